@@ -112,6 +112,16 @@ bool hashmap_remove(struct hashmap *map, struct hashmap_key key);
 /* Returns the 128-bit SipHash of a string. Collisions cannot be found without the salt. */
 struct hashmap_key hashmap_digest(uint64_t salt, struct span bytes);
 
+static inline struct hashmap_key hashmap_key_of_number(uint64_t number)
+{
+    return (struct hashmap_key){.low = number};
+}
+
+static inline struct hashmap_key hashmap_key_of_id(struct session_id id)
+{
+    return (struct hashmap_key){.high = id.instance, .low = id.serial};
+}
+
 /* Returns a string's key in that map. */
 static inline struct hashmap_key hashmap_key_of_bytes(const struct hashmap *map, struct span bytes)
 {

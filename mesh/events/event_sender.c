@@ -66,11 +66,6 @@ struct event_sender {
     uint64_t closed_total;
 };
 
-static struct hashmap_key listener_key(struct session_id id)
-{
-    return (struct hashmap_key){.high = id.instance, .low = id.serial};
-}
-
 bool event_sender_init(struct event_service *events)
 {
     struct context *context = events->env.context;
@@ -105,7 +100,7 @@ static void release_stream(struct event_service *events, struct event_stream *st
 {
     free_filter(events, stream);
     timer_wheel_cancel(events->env.context->deadlines, &stream->deadline);
-    hashmap_remove(&events->sender->by_listener, listener_key(stream->listener));
+    hashmap_remove(&events->sender->by_listener, hashmap_key_of_id(stream->listener));
     records_release(events->sender->records, stream);
 }
 
@@ -136,7 +131,7 @@ static struct event_stream *stream_next(const struct event_service *events,
 static struct event_stream *stream_find(const struct event_service *events,
                                         struct session_id listener)
 {
-    uint32_t slot = hashmap_get(&events->sender->by_listener, listener_key(listener));
+    uint32_t slot = hashmap_get(&events->sender->by_listener, hashmap_key_of_id(listener));
     return slot == HASHMAP_NONE ? NULL : records_at(events->sender->records, slot);
 }
 
@@ -207,8 +202,8 @@ static void add_stream(struct event_service *events, const struct listener_entry
         .listener = entry->session,
         .number = entry->number,
     };
-    if (stored == NULL ||
-        !hashmap_put(&sender->by_listener, listener_key(entry->session), stored->record.slot)) {
+    if (stored == NULL || !hashmap_put(&sender->by_listener, hashmap_key_of_id(entry->session),
+                                       stored->record.slot)) {
         if (stored != NULL)
             records_release(sender->records, stored);
         refuse_stream(events, &stream, ERROR_LIMIT_REACHED);

@@ -6,11 +6,6 @@
 
 enum { CAPACITY_FIRST = 16 };
 
-static struct hashmap_key session_key(struct session_id id)
-{
-    return (struct hashmap_key){.high = id.instance, .low = id.serial};
-}
-
 void event_snapshot_init(struct event_snapshot *snapshot, struct memory *memory, uint64_t salt,
                          size_t *retained_bytes)
 {
@@ -46,7 +41,7 @@ void event_snapshot_list_init(struct event_snapshot_list *list)
 
 uint32_t event_snapshot_find(const struct event_snapshot *snapshot, struct session_id id)
 {
-    uint32_t number = hashmap_get(&snapshot->by_id, session_key(id));
+    uint32_t number = hashmap_get(&snapshot->by_id, hashmap_key_of_id(id));
     return number == HASHMAP_NONE ? EVENT_SNAPSHOT_NONE : number;
 }
 
@@ -94,7 +89,7 @@ uint32_t event_snapshot_add(struct event_snapshot *snapshot, struct event_snapsh
         return EVENT_SNAPSHOT_NONE;
     bool is_reused = snapshot->first_free != EVENT_SNAPSHOT_NONE;
     uint32_t number = is_reused ? snapshot->first_free : snapshot->used;
-    if (!hashmap_put(&snapshot->by_id, session_key(id), number))
+    if (!hashmap_put(&snapshot->by_id, hashmap_key_of_id(id), number))
         return EVENT_SNAPSHOT_NONE;
     struct event_snapshot_session *session = &snapshot->sessions[number];
     if (is_reused)
@@ -134,7 +129,7 @@ void event_snapshot_remove(struct event_snapshot *snapshot, uint32_t number)
     struct event_snapshot_session *session = event_snapshot_at(snapshot, number);
     list_unlink(snapshot, number);
     drop_properties(snapshot, session);
-    hashmap_remove(&snapshot->by_id, session_key(session->id));
+    hashmap_remove(&snapshot->by_id, hashmap_key_of_id(session->id));
     session->next = snapshot->first_free;
     snapshot->first_free = number;
 }

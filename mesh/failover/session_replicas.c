@@ -77,11 +77,6 @@ struct session_replicas {
     struct deadline deadline;
 };
 
-static struct hashmap_key id_key(struct session_id id)
-{
-    return (struct hashmap_key){.high = id.instance, .low = id.serial};
-}
-
 static deadline_fn sweep_replicas;
 
 struct session_replicas *session_replicas_new(struct context *context, struct failover *failover)
@@ -105,7 +100,7 @@ static struct session_replica *replica_of(struct list_node *link)
 static void drop_replica(struct session_replicas *replicas, struct session_replica *replica)
 {
     list_remove(&replicas->buckets[session_replicas_bucket(replica->session)], &replica->link);
-    hashmap_remove(&replicas->by_id, id_key(replica->session));
+    hashmap_remove(&replicas->by_id, hashmap_key_of_id(replica->session));
     replicas->context->counters[COUNTER_copies_held] = replicas->by_id.count;
     slots_remove(&replicas->slots, replica->slot);
     memory_free(&replicas->context->memory, MEMORY_REPLICAS, replica,
@@ -149,7 +144,7 @@ void session_replicas_destroy(struct session_replicas **replicas)
 static struct session_replica *find_replica(const struct session_replicas *replicas,
                                             struct session_id session)
 {
-    uint32_t slot = hashmap_get(&replicas->by_id, id_key(session));
+    uint32_t slot = hashmap_get(&replicas->by_id, hashmap_key_of_id(session));
     return slot == HASHMAP_NONE ? NULL : slots_get(&replicas->slots, slot);
 }
 
@@ -171,7 +166,8 @@ static bool add_replica(struct session_replicas *replicas, uint64_t from,
     replica->bytes = (uint32_t)group.bytes;
     memcpy(replica->group, group.data, group.bytes);
     bool has_slot = slots_add(&replicas->slots, replica, &replica->slot);
-    if (!has_slot || !hashmap_put(&replicas->by_id, id_key(replica->session), replica->slot)) {
+    if (!has_slot ||
+        !hashmap_put(&replicas->by_id, hashmap_key_of_id(replica->session), replica->slot)) {
         if (has_slot)
             slots_remove(&replicas->slots, replica->slot);
         memory_free(memory, MEMORY_REPLICAS, replica, sizeof *replica + replica->bytes);

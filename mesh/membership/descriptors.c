@@ -112,11 +112,11 @@ static bool row_index(struct descriptors *store, uint32_t slot)
     struct descriptor *descriptor = row_at(store, slot);
     struct hashmap_key name = hashmap_key_of_bytes(&store->by_name, descriptors_name(descriptor));
     descriptor->next_of_name = hashmap_get(&store->by_name, name); /* HASHMAP_NONE is MEMBER_NONE */
-    if (!hashmap_put(&store->by_instance, (struct hashmap_key){0, descriptor->instance}, slot))
+    if (!hashmap_put(&store->by_instance, hashmap_key_of_number(descriptor->instance), slot))
         return false;
     if (hashmap_put(&store->by_name, name, slot))
         return true;
-    hashmap_remove(&store->by_instance, (struct hashmap_key){0, descriptor->instance});
+    hashmap_remove(&store->by_instance, hashmap_key_of_number(descriptor->instance));
     return false;
 }
 
@@ -180,14 +180,14 @@ void descriptors_drop(struct descriptors *store, uint32_t slot)
     if (--descriptor->references > 0)
         return;
     row_unchain(store, slot);
-    hashmap_remove(&store->by_instance, (struct hashmap_key){0, descriptor->instance});
+    hashmap_remove(&store->by_instance, hashmap_key_of_number(descriptor->instance));
     text_free(store, descriptor);
     row_free(store, slot);
 }
 
 uint32_t descriptors_find(const struct descriptors *store, uint64_t instance)
 {
-    return hashmap_get(&store->by_instance, (struct hashmap_key){0, instance});
+    return hashmap_get(&store->by_instance, hashmap_key_of_number(instance));
 }
 
 uint32_t descriptors_named(const struct descriptors *store, struct span name)

@@ -78,18 +78,13 @@ static bool updates_grow(struct dissemination *queue)
     return true;
 }
 
-static struct hashmap_key key_of(uint32_t slot)
-{
-    return (struct hashmap_key){0, slot};
-}
-
 /* Allocates an update for a member that has none. Returns UPDATE_NONE if full. */
 static uint32_t update_new(struct dissemination *queue, uint32_t slot)
 {
     if (queue->first_free == UPDATE_NONE && !updates_grow(queue))
         return UPDATE_NONE;
     uint32_t number = queue->first_free;
-    if (!hashmap_put(&queue->by_slot, key_of(slot), number))
+    if (!hashmap_put(&queue->by_slot, hashmap_key_of_number(slot), number))
         return UPDATE_NONE;
     queue->first_free = queue->updates[number].next;
     queue->updates[number] = (struct gossip_update){.slot = slot};
@@ -100,7 +95,7 @@ static uint32_t update_new(struct dissemination *queue, uint32_t slot)
 void dissemination_put(struct dissemination *queue, uint32_t slot, enum update_class class,
                        bool is_full)
 {
-    uint32_t number = hashmap_get(&queue->by_slot, key_of(slot));
+    uint32_t number = hashmap_get(&queue->by_slot, hashmap_key_of_number(slot));
     if (number != HASHMAP_NONE)
         update_unlink(queue, number);
     else
@@ -116,7 +111,7 @@ void dissemination_put(struct dissemination *queue, uint32_t slot, enum update_c
 
 static void update_free(struct dissemination *queue, uint32_t number)
 {
-    hashmap_remove(&queue->by_slot, key_of(queue->updates[number].slot));
+    hashmap_remove(&queue->by_slot, hashmap_key_of_number(queue->updates[number].slot));
     queue->updates[number] = (struct gossip_update){.next = queue->first_free};
     queue->first_free = number;
     queue->count--;
@@ -124,7 +119,7 @@ static void update_free(struct dissemination *queue, uint32_t number)
 
 void dissemination_remove(struct dissemination *queue, uint32_t slot)
 {
-    uint32_t number = hashmap_get(&queue->by_slot, key_of(slot));
+    uint32_t number = hashmap_get(&queue->by_slot, hashmap_key_of_number(slot));
     if (number == HASHMAP_NONE)
         return;
     update_unlink(queue, number);
@@ -214,7 +209,7 @@ static void share_take(struct dissemination_frame *frame, size_t bytes)
 void dissemination_accept(struct dissemination *queue, struct dissemination_frame *frame,
                           uint32_t slot, size_t bytes, uint32_t sends_max)
 {
-    uint32_t number = hashmap_get(&queue->by_slot, key_of(slot));
+    uint32_t number = hashmap_get(&queue->by_slot, hashmap_key_of_number(slot));
     require(number != HASHMAP_NONE);
     share_take(frame, bytes);
     update_unlink(queue, number);

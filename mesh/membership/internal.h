@@ -117,7 +117,7 @@ static inline bool membership_is_leaving(const struct membership *membership)
 static inline const struct suspicion *membership_suspicion(const struct membership *membership,
                                                            uint32_t slot)
 {
-    uint32_t index = hashmap_get(&membership->suspects.by_slot, (struct hashmap_key){0, slot});
+    uint32_t index = hashmap_get(&membership->suspects.by_slot, hashmap_key_of_number(slot));
     return index == HASHMAP_NONE ? NULL : &membership->suspects.list[index].suspicion;
 }
 

@@ -71,11 +71,6 @@ uint64_t suspicion_ends_ns(const struct suspicion *suspicion, const struct gossi
 
 enum { SUSPECTS_FIRST = 8 };
 
-static struct hashmap_key key_of(uint32_t slot)
-{
-    return (struct hashmap_key){0, slot};
-}
-
 void suspicion_init(struct membership *membership, uint64_t salt)
 {
     hashmap_init(&membership->suspects.by_slot, &membership->context->memory, MEMORY_MEMBERS, salt);
@@ -116,7 +111,7 @@ static void arm_timer(struct membership *membership)
 
 static struct suspect *suspect_find(const struct membership *membership, uint32_t slot)
 {
-    uint32_t index = hashmap_get(&membership->suspects.by_slot, key_of(slot));
+    uint32_t index = hashmap_get(&membership->suspects.by_slot, hashmap_key_of_number(slot));
     return index == HASHMAP_NONE ? NULL : &membership->suspects.list[index];
 }
 
@@ -133,7 +128,7 @@ static struct suspect *suspect_new(struct membership *membership, uint32_t slot)
         suspects->list = list;
         suspects->capacity = capacity;
     }
-    if (!hashmap_put(&suspects->by_slot, key_of(slot), suspects->count))
+    if (!hashmap_put(&suspects->by_slot, hashmap_key_of_number(slot), suspects->count))
         return NULL;
     return &suspects->list[suspects->count++];
 }
@@ -211,12 +206,13 @@ void suspicion_remove(struct membership *membership, uint32_t slot)
     struct suspect *suspect = suspect_find(membership, slot);
     if (suspect == NULL)
         return;
-    hashmap_remove(&suspects->by_slot, key_of(slot));
+    hashmap_remove(&suspects->by_slot, hashmap_key_of_number(slot));
     const struct suspect *last = &suspects->list[--suspects->count];
     if (suspect != last) {
         *suspect = *last;
         uint32_t index = (uint32_t)(suspect - suspects->list);
-        require(hashmap_put(&suspects->by_slot, key_of(suspect->slot), index)); /* it is there */
+        require(hashmap_put(&suspects->by_slot, hashmap_key_of_number(suspect->slot),
+                            index)); /* it is there */
     }
     arm_timer(membership);
 }

@@ -81,11 +81,6 @@ void links_destroy(struct links **links)
     *links = NULL;
 }
 
-static struct hashmap_key instance_key(uint64_t instance)
-{
-    return (struct hashmap_key){.low = instance};
-}
-
 /* Returns whether the address is not empty and fits with its NUL. */
 static bool is_address(struct span address)
 {
@@ -248,8 +243,8 @@ void links_bind(struct links *links, struct link *link, uint64_t instance)
         return;
     require(instance != 0 && links_of_instance(links, instance) == NULL);
     if (link->instance != 0)
-        hashmap_remove(&links->by_instance, instance_key(link->instance));
-    bool is_put = hashmap_put(&links->by_instance, instance_key(instance), link->number);
+        hashmap_remove(&links->by_instance, hashmap_key_of_number(link->instance));
+    bool is_put = hashmap_put(&links->by_instance, hashmap_key_of_number(instance), link->number);
     require(is_put);
     link->instance = instance;
     link->clock =
@@ -283,7 +278,7 @@ void links_close(struct links *links, struct link *link)
         channel_close(links, link, CHANNEL_FORWARD);
     channel_close(links, link, CHANNEL_GOSSIP);
     if (link->instance != 0)
-        hashmap_remove(&links->by_instance, instance_key(link->instance));
+        hashmap_remove(&links->by_instance, hashmap_key_of_number(link->instance));
     address_unlink(links, link);
     *link = (struct link){.number = link->number};
     slot_free(links, link);
@@ -301,7 +296,7 @@ struct link *links_of_instance(struct links *links, uint64_t instance)
     struct link *last = links->last_found; /* a closed link has no instance */
     if (last == NULL || instance == 0 || last->instance != instance)
         links->last_found =
-            links_find(links, hashmap_get(&links->by_instance, instance_key(instance)));
+            links_find(links, hashmap_get(&links->by_instance, hashmap_key_of_number(instance)));
     return links->last_found;
 }
 

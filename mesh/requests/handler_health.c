@@ -42,16 +42,11 @@ void handler_health_init(struct handler_health *health, const struct service_env
     hashmap_init_trusted(&health->by_session, &context->memory, MEMORY_TABLES, context->instance);
 }
 
-static struct hashmap_key key_of(struct session_id session)
-{
-    return (struct hashmap_key){.high = session.instance, .low = session.serial};
-}
-
 static void free_record(struct handler_health *health, struct health_record *record)
 {
     health->unresponsive -= record->interval_ns > 0;
     health->last = NULL;
-    (void)hashmap_remove(&health->by_session, key_of(record->session));
+    (void)hashmap_remove(&health->by_session, hashmap_key_of_id(record->session));
     slots_remove(&health->records, record->number);
     memory_free(&health->env->context->memory, MEMORY_TABLES, record, sizeof *record);
 }
@@ -84,7 +79,7 @@ static void prune_if_due(struct handler_health *health)
 static struct health_record *find_record(const struct handler_health *health,
                                          struct session_id session)
 {
-    uint32_t number = hashmap_get(&health->by_session, key_of(session));
+    uint32_t number = hashmap_get(&health->by_session, hashmap_key_of_id(session));
     return number == HASHMAP_NONE ? NULL : slots_get(&health->records, number);
 }
 
@@ -103,7 +98,7 @@ find_or_add_record(struct handler_health *health, struct session_id session)
         return NULL;
     }
     record->session = session;
-    if (hashmap_put(&health->by_session, key_of(session), record->number))
+    if (hashmap_put(&health->by_session, hashmap_key_of_id(session), record->number))
         return record;
     free_record(health, record);
     return NULL;

@@ -406,14 +406,9 @@ struct inflight *inflight_split(struct inflight_table *table, struct inflight *p
     return part;
 }
 
-static struct hashmap_key load_key(struct session_id handler)
-{
-    return (struct hashmap_key){.high = handler.instance, .low = handler.serial};
-}
-
 uint32_t inflight_load(const struct inflight_table *table, struct session_id handler)
 {
-    uint32_t load = hashmap_get(&table->loads, load_key(handler));
+    uint32_t load = hashmap_get(&table->loads, hashmap_key_of_id(handler));
     return load == HASHMAP_NONE ? 0 : load;
 }
 
@@ -421,7 +416,7 @@ uint32_t inflight_load(const struct inflight_table *table, struct session_id han
 static uint32_t *load_find(struct inflight_table *table, struct session_id handler)
 {
     if (table->load == NULL || !session_id_equal(table->load_of, handler)) {
-        table->load = hashmap_slot(&table->loads, load_key(handler));
+        table->load = hashmap_slot(&table->loads, hashmap_key_of_id(handler));
         table->load_of = handler;
     }
     return table->load;
@@ -432,7 +427,8 @@ static uint32_t load_add(struct inflight_table *table, struct session_id handler
     uint32_t *load = load_find(table, handler);
     if (load != NULL)
         return *load += count;
-    require(hashmap_put(&table->loads, load_key(handler), count)); /* see reserve_capacity */
+    require(
+        hashmap_put(&table->loads, hashmap_key_of_id(handler), count)); /* see reserve_capacity */
     table->load = NULL;
     return count;
 }
@@ -444,7 +440,7 @@ static void load_subtract(struct inflight_table *table, struct session_id handle
     *load -= count;
     if (*load > 0)
         return;
-    hashmap_remove(&table->loads, load_key(handler));
+    hashmap_remove(&table->loads, hashmap_key_of_id(handler));
     table->load = NULL;
 }
 

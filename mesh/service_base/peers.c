@@ -1,11 +1,6 @@
 /* peers.c - slots with a free list, and an index by instance. */
 #include "mesh/service_base/peers.h"
 
-static struct hashmap_key instance_key(uint64_t instance)
-{
-    return (struct hashmap_key){.high = 0, .low = instance};
-}
-
 bool peers_init(struct peers *peers, struct context *context)
 {
     uint32_t capacity = context->config->gossip.members_max + 1;
@@ -67,7 +62,7 @@ bool peers_joined(struct peers *peers, uint64_t instance, struct span name, stru
         node = alloc_slot(peers);
         if (node == NULL)
             return false;
-        if (!hashmap_put(&peers->by_instance, instance_key(instance), node->slot)) {
+        if (!hashmap_put(&peers->by_instance, hashmap_key_of_number(instance), node->slot)) {
             free_slot(peers, node);
             return false;
         }
@@ -88,14 +83,14 @@ void peers_gone(struct peers *peers, uint64_t instance)
     struct node *node = peers_find(peers, instance);
     if (node == NULL)
         return;
-    hashmap_remove(&peers->by_instance, instance_key(instance));
+    hashmap_remove(&peers->by_instance, hashmap_key_of_number(instance));
     free_slot(peers, node);
     peers->count--;
 }
 
 struct node *peers_find(const struct peers *peers, uint64_t instance)
 {
-    uint32_t slot = hashmap_get(&peers->by_instance, instance_key(instance));
+    uint32_t slot = hashmap_get(&peers->by_instance, hashmap_key_of_number(instance));
     return slot == HASHMAP_NONE ? NULL : &peers->slots[slot];
 }
 

@@ -4,16 +4,6 @@
 #include "mesh/sessions/claims.h"
 #include "mesh/sessions/session_terms.h"
 
-static struct hashmap_key connection_key(uint32_t connection)
-{
-    return (struct hashmap_key){.high = 0, .low = connection};
-}
-
-static struct hashmap_key id_key(struct session_id id)
-{
-    return (struct hashmap_key){.high = id.instance, .low = id.serial};
-}
-
 void session_table_init_queue(struct sessions *sessions, struct session *session)
 {
     struct context *context = sessions->context;
@@ -62,7 +52,7 @@ struct session *session_table_allocate(struct sessions *sessions, uint32_t conne
     if (slot == SESSION_NONE)
         return NULL;
     session_table_forget(sessions, connection);
-    if (!hashmap_put(&sessions->by_connection, connection_key(connection), slot))
+    if (!hashmap_put(&sessions->by_connection, hashmap_key_of_number(connection), slot))
         return NULL;
     return take_slot(sessions, slot, connection);
 }
@@ -91,7 +81,7 @@ void session_table_move_connection(struct sessions *sessions, struct session *fr
                                    struct session *to)
 {
     require(!from->is_connection_lost && to->is_connection_lost);
-    *hashmap_slot(&sessions->by_connection, connection_key(from->connection)) = to->slot;
+    *hashmap_slot(&sessions->by_connection, hashmap_key_of_number(from->connection)) = to->slot;
     to->connection = from->connection;
     to->is_connection_lost = false;
     session_table_set_parked(sessions, to, false);
@@ -101,9 +91,9 @@ void session_table_move_connection(struct sessions *sessions, struct session *fr
 
 void session_table_mark_closing(struct sessions *sessions, uint32_t connection)
 {
-    hashmap_remove(&sessions->by_connection, connection_key(connection));
+    hashmap_remove(&sessions->by_connection, hashmap_key_of_number(connection));
     if (sessions->connections_closing < TABLE_CLOSING_MAX + sessions->capacity &&
-        hashmap_put(&sessions->by_connection, connection_key(connection), TABLE_CLOSING))
+        hashmap_put(&sessions->by_connection, hashmap_key_of_number(connection), TABLE_CLOSING))
         sessions->connections_closing++;
 }
 
@@ -154,9 +144,9 @@ void session_table_release(struct sessions *sessions, struct session *session, b
     session_table_free_overrides(sessions, &session->overrides);
     session_table_free_pushed(sessions, session);
     if (!session->is_connection_lost)
-        hashmap_remove(&sessions->by_connection, connection_key(connection));
+        hashmap_remove(&sessions->by_connection, hashmap_key_of_number(connection));
     if (!session_id_is_none(session->id))
-        hashmap_remove(&sessions->by_id, id_key(session->id));
+        hashmap_remove(&sessions->by_id, hashmap_key_of_id(session->id));
     if (is_closing)
         session_table_mark_closing(sessions, connection);
     sessions->opening -= session->phase == SESSION_PHASE_OPENING;
@@ -172,7 +162,7 @@ void session_table_release(struct sessions *sessions, struct session *session, b
 void session_table_detach(struct sessions *sessions, struct session *session)
 {
     require(!session->is_connection_lost);
-    hashmap_remove(&sessions->by_connection, connection_key(session->connection));
+    hashmap_remove(&sessions->by_connection, hashmap_key_of_number(session->connection));
     session->is_connection_lost = true;
     sessions->disconnected++;
 }
@@ -180,12 +170,12 @@ void session_table_detach(struct sessions *sessions, struct session *session)
 bool session_table_attach(struct sessions *sessions, struct session *session, uint32_t connection)
 {
     session_table_forget(sessions, connection);
-    if (!hashmap_put(&sessions->by_connection, connection_key(connection), session->slot))
+    if (!hashmap_put(&sessions->by_connection, hashmap_key_of_number(connection), session->slot))
         return false;
     if (session->is_connection_lost)
         sessions->disconnected--;
     else
-        hashmap_remove(&sessions->by_connection, connection_key(session->connection));
+        hashmap_remove(&sessions->by_connection, hashmap_key_of_number(session->connection));
     session->is_connection_lost = false;
     session->connection = connection;
     session->transport = sessions->transport;
@@ -216,13 +206,14 @@ void session_table_abort_connection(struct sessions *sessions, uint32_t connecti
 
 bool session_table_is_closing(const struct sessions *sessions, uint32_t connection)
 {
-    return hashmap_get(&sessions->by_connection, connection_key(connection)) == TABLE_CLOSING;
+    return hashmap_get(&sessions->by_connection, hashmap_key_of_number(connection)) ==
+           TABLE_CLOSING;
 }
 
 void session_table_forget(struct sessions *sessions, uint32_t connection)
 {
     if (session_table_is_closing(sessions, connection)) {
-        hashmap_remove(&sessions->by_connection, connection_key(connection));
+        hashmap_remove(&sessions->by_connection, hashmap_key_of_number(connection));
         sessions->connections_closing--;
     }
 }

@@ -370,15 +370,10 @@ void shared_config_members_clear(struct shared_config *config)
     records_destroy(&config->members);
 }
 
-static struct hashmap_key instance_key(uint64_t instance)
-{
-    return (struct hashmap_key){.low = instance};
-}
-
 struct shared_member *shared_config_members_find(const struct shared_config *config,
                                                  uint64_t instance)
 {
-    uint32_t slot = hashmap_get(&config->by_instance, instance_key(instance));
+    uint32_t slot = hashmap_get(&config->by_instance, hashmap_key_of_number(instance));
     return slot == HASHMAP_NONE ? NULL : records_at(config->members, slot);
 }
 
@@ -692,7 +687,7 @@ void shared_config_members_joined(struct shared_config *config, uint64_t instanc
     if (member == NULL)
         return; /* the table is as large as that of membership */
     *member = (struct shared_member){.record = member->record, .instance = instance};
-    if (!hashmap_put(&config->by_instance, instance_key(instance), member->record.slot)) {
+    if (!hashmap_put(&config->by_instance, hashmap_key_of_number(instance), member->record.slot)) {
         records_release(config->members, member);
         return;
     }
@@ -710,7 +705,7 @@ void shared_config_members_gone(struct shared_config *config, uint64_t instance)
         shared_config_is_on(config) ? shared_config_members_find(config, instance) : NULL;
     if (member == NULL)
         return;
-    hashmap_remove(&config->by_instance, instance_key(instance));
+    hashmap_remove(&config->by_instance, hashmap_key_of_number(instance));
     records_release(config->members, member);
     shared_push_complete_ready(config);
     shared_config_update_synced(config);

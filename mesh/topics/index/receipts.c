@@ -46,11 +46,6 @@ void receipts_init(struct topics *topics)
     all->founded_ms = UINT64_MAX; /* until it has joined */
 }
 
-static struct hashmap_key producer_key(struct session_id id)
-{
-    return (struct hashmap_key){.high = id.instance, .low = id.serial};
-}
-
 static struct hashmap_key write_key(const struct producer *producer, uint64_t seq)
 {
     return (struct hashmap_key){.high = producer->slot, .low = seq};
@@ -66,7 +61,7 @@ static void *find_record(const struct slots *slots, const struct hashmap *map,
 static struct producer *find_producer(const struct topics *topics, struct session_id id)
 {
     const struct receipts *all = &topics->receipts;
-    return find_record(&all->producer_slots, &all->producers, producer_key(id));
+    return find_record(&all->producer_slots, &all->producers, hashmap_key_of_id(id));
 }
 
 static struct receipt *find_receipt(const struct topics *topics, const struct producer *producer,
@@ -95,7 +90,7 @@ static void free_producer_if_unused(struct topics *topics, struct producer *prod
 {
     if (producer->receipts.count > 0)
         return;
-    hashmap_remove(&topics->receipts.producers, producer_key(producer->id));
+    hashmap_remove(&topics->receipts.producers, hashmap_key_of_id(producer->id));
     slots_remove(&topics->receipts.producer_slots, producer->slot);
     memory_free(&topics->context->memory, MEMORY_DIRECTORY, producer, sizeof *producer);
 }
@@ -214,7 +209,7 @@ static struct producer *get_producer(struct topics *topics, const struct topic_r
     if (producer != NULL)
         return producer;
     producer = create_record(&topics->receipts.producer_slots, &topics->receipts.producers,
-                             producer_key(fields->producer), sizeof *producer, &slot);
+                             hashmap_key_of_id(fields->producer), sizeof *producer, &slot);
     if (producer != NULL)
         *producer =
             (struct producer){.id = fields->producer, .slot = slot, .is_keyed = fields->is_keyed};

@@ -18,11 +18,6 @@ static bool is_catching_up(const struct topics *topics)
     return topics->sequencers.state < SEQUENCING_SERVING || topics->sequencers.gained_all;
 }
 
-static struct hashmap_key session_key(struct session_id session)
-{
-    return (struct hashmap_key){.high = session.instance, .low = session.serial};
-}
-
 void topic_owners_init(struct topics *topics)
 {
     struct memory *memory = &topics->context->memory;
@@ -40,7 +35,7 @@ void topic_owners_clear(struct topics *topics)
 
 struct topic_owner *topic_owners_find(const struct topics *topics, struct session_id session)
 {
-    uint32_t slot = hashmap_get(&topics->owners_by_id, session_key(session));
+    uint32_t slot = hashmap_get(&topics->owners_by_id, hashmap_key_of_id(session));
     return slot == HASHMAP_NONE ? NULL : slots_get(&topics->owners_slots, slot);
 }
 
@@ -75,7 +70,7 @@ struct topic_owner *topic_owners_get(struct topics *topics, struct session_id se
         free_owner(topics, owner);
         return NULL;
     }
-    if (!hashmap_put(&topics->owners_by_id, session_key(session), owner->slot)) {
+    if (!hashmap_put(&topics->owners_by_id, hashmap_key_of_id(session), owner->slot)) {
         slots_remove(&topics->owners_slots, owner->slot);
         free_owner(topics, owner);
         return NULL;
@@ -88,7 +83,7 @@ static void free_if_unused(struct topics *topics, struct topic_owner *owner)
 {
     if (owner->topics > 0)
         return;
-    hashmap_remove(&topics->owners_by_id, session_key(owner->session));
+    hashmap_remove(&topics->owners_by_id, hashmap_key_of_id(owner->session));
     slots_remove(&topics->owners_slots, owner->slot);
     free_owner(topics, owner);
 }
