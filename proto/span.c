@@ -1,4 +1,4 @@
-/* span.c - sorted arrays, trimming and UTF-8 validation. */
+/* span.c - sorted arrays, trimming, UTF-8 validation and hexadecimal numbers. */
 #include "proto/span.h"
 
 bool span_search(const struct span *sorted, size_t count, struct span key, size_t *index)
@@ -116,6 +116,19 @@ bool span_is_text(struct span text)
     for (size_t at = 0; at < text.bytes - 8; at += 8) {
         if (has_nul_or_high(&text.data[at]))
             return is_utf8_text(span_of(&text.data[at], text.bytes - at));
+    }
+    return true;
+}
+
+bool span_parse_hex(struct span text, uint64_t *number)
+{
+    *number = 0;
+    for (size_t i = 0; i < text.bytes; i++) {
+        uint8_t byte = text.data[i];
+        bool is_digit = byte >= '0' && byte <= '9', is_letter = byte >= 'a' && byte <= 'f';
+        if (!is_digit && !is_letter)
+            return false;
+        *number = *number << 4 | (uint64_t)(is_digit ? byte - '0' : byte - 'a' + 10);
     }
     return true;
 }

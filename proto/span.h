@@ -78,6 +78,9 @@ size_t span_character_bytes(struct span text);
 /* Returns whether the bytes are well-formed UTF-8 without NUL. An empty span is. O(bytes). */
 bool span_is_text(struct span text);
 
+/* Parses at most 16 lower-case hexadecimal digits. Returns false if there is any other byte. */
+bool span_parse_hex(struct span text, uint64_t *number);
+
 static inline bool session_id_equal(struct session_id a, struct session_id b)
 {
     return a.instance == b.instance && a.serial == b.serial;

@@ -98,27 +98,13 @@ static bool test_session(const struct filter *filter, const struct session *sess
            filter_matches(filter, session->properties.subject, budget);
 }
 
-/* Parses sixteen lower-case hexadecimal digits. */
-static bool parse_id_half(struct span text, uint64_t *half)
-{
-    *half = 0;
-    for (size_t i = 0; i < text.bytes; i++) {
-        uint8_t byte = text.data[i];
-        bool is_digit = byte >= '0' && byte <= '9', is_letter = byte >= 'a' && byte <= 'f';
-        if (!is_digit && !is_letter)
-            return false;
-        *half = *half << 4 | (uint64_t)(is_digit ? byte - '0' : byte - 'a' + 10);
-    }
-    return true;
-}
-
 /* Parses an id as it is printed. */
 static bool parse_id(struct span text, struct session_id *id)
 {
     enum { HALF = 16 };
     return text.bytes == 2 * HALF + 1 && text.data[HALF] == '-' &&
-           parse_id_half(span_of(text.data, HALF), &id->instance) &&
-           parse_id_half(span_of(text.data + HALF + 1, HALF), &id->serial);
+           span_parse_hex(span_of(text.data, HALF), &id->instance) &&
+           span_parse_hex(span_of(text.data + HALF + 1, HALF), &id->serial);
 }
 
 /* Tests only the sessions with these ids. */

@@ -89,29 +89,12 @@ char *weft_session_id_format(struct weft_session_id id, char text[WEFT_SESSION_I
     return text;
 }
 
-static bool parse_half(const char *text, uint64_t *half)
-{
-    uint64_t value = 0;
-    for (int i = 0; i < 16; i++) {
-        char c = text[i];
-        unsigned digit;
-        if (c >= '0' && c <= '9')
-            digit = (unsigned)(c - '0');
-        else if (c >= 'a' && c <= 'f')
-            digit = (unsigned)(c - 'a') + 10;
-        else
-            return false;
-        value = value << 4 | digit;
-    }
-    *half = value;
-    return true;
-}
-
 bool weft_session_id_parse(const char *text, struct weft_session_id *id)
 {
     struct weft_session_id parsed;
     if (strlen(text) != WEFT_SESSION_ID_BYTES - 1 || text[16] != '-' ||
-        !parse_half(text, &parsed.instance) || !parse_half(text + 17, &parsed.serial))
+        !span_parse_hex(span_of(text, 16), &parsed.instance) ||
+        !span_parse_hex(span_of(text + 17, 16), &parsed.serial))
         return false;
     *id = parsed;
     return true;
@@ -159,7 +142,7 @@ bool weft_version_parse(const char *text, struct weft_version *version)
 {
     struct weft_version parsed;
     if (!parse_decimal(&text, &parsed.term) || *text++ != '-' || strnlen(text, 17) < 17 ||
-        !parse_half(text, &parsed.instance) || text[16] != '-')
+        !span_parse_hex(span_of(text, 16), &parsed.instance) || text[16] != '-')
         return false;
     text += 17;
     if (!parse_decimal(&text, &parsed.n) || *text != '\0')
