@@ -40,6 +40,22 @@ void *memory_extend(struct memory *memory, enum memory_kind kind, void *block, s
     return other;
 }
 
+bool memory_grow(struct memory *memory, enum memory_kind kind, void *array, size_t item_bytes,
+                 uint32_t count, uint32_t *capacity, uint32_t first)
+{
+    if (count < *capacity)
+        return true;
+    uint32_t larger = *capacity == 0 ? first : 2 * *capacity;
+    void *items;
+    memcpy((void *)&items, array, sizeof items);
+    items = memory_resize(memory, kind, items, *capacity * item_bytes, larger * item_bytes);
+    if (items == NULL)
+        return false;
+    memcpy(array, (const void *)&items, sizeof items);
+    *capacity = larger;
+    return true;
+}
+
 void memory_free(struct memory *memory, enum memory_kind kind, void *block, size_t bytes)
 {
     if (block == NULL)

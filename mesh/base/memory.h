@@ -43,6 +43,16 @@ void *memory_resize(struct memory *memory, enum memory_kind kind, void *block, s
 void *memory_extend(struct memory *memory, enum memory_kind kind, void *block, size_t old_bytes,
                     size_t new_bytes);
 
+/* Ensures that an array of `count` items has space for one more. If it is full, doubles *capacity,
+ * or sets it to `first` for an array without any, and updates the pointer at `array`. New items are
+ * zero. Returns false and changes nothing if out of memory. */
+bool memory_grow(struct memory *memory, enum memory_kind kind, void *array, size_t item_bytes,
+                 uint32_t count, uint32_t *capacity, uint32_t first);
+
+/* Calls memory_grow with the address and the item size of the pointer `items`. */
+#define MEMORY_GROW(memory, kind, items, count, capacity, first)                                   \
+    memory_grow(memory, kind, (void *)&(items), sizeof((items)[0]), count, capacity, first)
+
 /* Reserves bytes, so that memory_new of as many bytes after memory_release stays within the limit.
  * Returns false and changes nothing if the limit would be exceeded. */
 static inline bool memory_reserve(struct memory *memory, enum memory_kind kind, size_t bytes)

@@ -186,26 +186,11 @@ static struct hosted *table_find(const struct directory_shard *shard, uint64_t o
     return is_there ? shard->tables[index] : NULL;
 }
 
-static bool tables_grow(struct directory_shard *shard)
-{
-    if (shard->tables_count < shard->tables_capacity)
-        return true;
-    if (shard->tables_count >= SHARD_ORIGINS_MAX)
-        return false;
-    uint32_t capacity = shard->tables_capacity == 0 ? 1 : 2 * shard->tables_capacity;
-    struct hosted **tables =
-        memory_resize(shard->directory->memory, MEMORY_DIRECTORY, shard->tables,
-                      shard->tables_capacity * sizeof tables[0], capacity * sizeof tables[0]);
-    if (tables == NULL)
-        return false;
-    shard->tables = tables;
-    shard->tables_capacity = capacity;
-    return true;
-}
-
 static struct hosted *table_add(struct directory_shard *shard, uint64_t origin)
 {
-    if (!tables_grow(shard))
+    if (shard->tables_count >= SHARD_ORIGINS_MAX ||
+        !MEMORY_GROW(shard->directory->memory, MEMORY_DIRECTORY, shard->tables, shard->tables_count,
+                     &shard->tables_capacity, 1))
         return NULL;
     struct hosted *hosted = session_index_origins_add(&shard->directory->origins, origin, shard);
     if (hosted == NULL)

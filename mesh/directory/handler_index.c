@@ -412,20 +412,6 @@ struct handler *handler_index_next_of_shard(const struct handler *handler)
     return sorted_set_get(set, sorted_set_next(set, position_of(handler)));
 }
 
-static bool path_grow(struct handler_index *handlers, struct handler_path *path)
-{
-    if (path->count < path->capacity)
-        return true;
-    uint32_t capacity = path->capacity == 0 ? 1 : 2 * path->capacity;
-    struct handler **at = memory_resize(handlers->memory, MEMORY_DIRECTORY, path->at,
-                                        path->capacity * sizeof at[0], capacity * sizeof at[0]);
-    if (at == NULL)
-        return false;
-    path->at = at;
-    path->capacity = capacity;
-    return true;
-}
-
 /* Adds the registration to those of its path. Returns false if out of memory. */
 static bool link_at_path(struct handler_index *handlers, struct handler *handler)
 {
@@ -436,7 +422,8 @@ static bool link_at_path(struct handler_index *handlers, struct handler *handler
     struct handler_path *path = path_find(handlers, handler->kind, handler_index_path(handler));
     if (path == NULL)
         path = path_add(handlers, handler->kind, handler_index_path(handler));
-    if (path == NULL || !path_grow(handlers, path)) {
+    if (path == NULL || !MEMORY_GROW(handlers->memory, MEMORY_DIRECTORY, path->at, path->count,
+                                     &path->capacity, 1)) {
         if (path != NULL && path->count == 0)
             path_remove(handlers, path);
         return false;

@@ -187,20 +187,6 @@ static struct occupant *occupant_find(const struct room *room, bool is_anonymous
     return occupant;
 }
 
-static bool room_grow(struct room *room)
-{
-    if (room->count < room->capacity)
-        return true;
-    uint32_t capacity = room->capacity == 0 ? 1 : 2 * room->capacity;
-    struct occupant **at = memory_resize(&room->rooms->context->memory, MEMORY_DIRECTORY, room->at,
-                                         room->capacity * sizeof at[0], capacity * sizeof at[0]);
-    if (at == NULL)
-        return false;
-    room->at = at;
-    room->capacity = capacity;
-    return true;
-}
-
 static size_t occupant_bytes(size_t name_bytes)
 {
     return sizeof(struct occupant) + name_bytes;
@@ -210,8 +196,9 @@ static struct occupant *occupant_add(struct room *room, bool is_anonymous, struc
 {
     struct presence_index *rooms = room->rooms;
     struct memory *memory = &rooms->context->memory;
-    struct occupant *occupant =
-        room_grow(room) ? memory_new(memory, MEMORY_DIRECTORY, occupant_bytes(name.bytes)) : NULL;
+    if (!MEMORY_GROW(memory, MEMORY_DIRECTORY, room->at, room->count, &room->capacity, 1))
+        return NULL;
+    struct occupant *occupant = memory_new(memory, MEMORY_DIRECTORY, occupant_bytes(name.bytes));
     if (occupant == NULL)
         return NULL;
     occupant->room = room;

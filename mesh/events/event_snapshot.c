@@ -52,21 +52,6 @@ struct event_snapshot_session *event_snapshot_at(const struct event_snapshot *sn
     return &snapshot->sessions[number];
 }
 
-static bool grow_table(struct event_snapshot *snapshot)
-{
-    if (snapshot->first_free != EVENT_SNAPSHOT_NONE || snapshot->used < snapshot->capacity)
-        return true;
-    uint32_t capacity = snapshot->capacity == 0 ? CAPACITY_FIRST : 2 * snapshot->capacity;
-    struct event_snapshot_session *sessions =
-        memory_resize(snapshot->memory, MEMORY_TABLES, snapshot->sessions,
-                      snapshot->capacity * sizeof sessions[0], capacity * sizeof sessions[0]);
-    if (sessions == NULL)
-        return false;
-    snapshot->sessions = sessions;
-    snapshot->capacity = capacity;
-    return true;
-}
-
 static void list_link(struct event_snapshot *snapshot, struct event_snapshot_list *list,
                       uint32_t number)
 {
@@ -85,9 +70,10 @@ static void list_link(struct event_snapshot *snapshot, struct event_snapshot_lis
 uint32_t event_snapshot_add(struct event_snapshot *snapshot, struct event_snapshot_list *list,
                             struct session_id id)
 {
-    if (!grow_table(snapshot))
-        return EVENT_SNAPSHOT_NONE;
     bool is_reused = snapshot->first_free != EVENT_SNAPSHOT_NONE;
+    if (!is_reused && !MEMORY_GROW(snapshot->memory, MEMORY_TABLES, snapshot->sessions,
+                                   snapshot->used, &snapshot->capacity, CAPACITY_FIRST))
+        return EVENT_SNAPSHOT_NONE;
     uint32_t number = is_reused ? snapshot->first_free : snapshot->used;
     if (!hashmap_put(&snapshot->by_id, hashmap_key_of_id(id), number))
         return EVENT_SNAPSHOT_NONE;

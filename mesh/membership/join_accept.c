@@ -291,18 +291,10 @@ void join_accept_due(struct deadline *due)
 static struct joiner *joiner_new(struct membership *membership)
 {
     struct join_in *joiners = &membership->join_in;
-    if (joiners->count == joiners->capacity) {
-        uint32_t capacity = joiners->capacity == 0 ? JOIN_IN_FIRST : joiners->capacity * 2;
-        struct joiner *list =
-            capacity > JOIN_IN_MAX
-                ? NULL
-                : memory_resize(&membership->context->memory, MEMORY_MEMBERS, joiners->list,
-                                joiners->capacity * sizeof list[0], capacity * sizeof list[0]);
-        if (list == NULL)
-            return NULL;
-        joiners->list = list;
-        joiners->capacity = capacity;
-    }
+    if (joiners->count == JOIN_IN_MAX ||
+        !MEMORY_GROW(&membership->context->memory, MEMORY_MEMBERS, joiners->list, joiners->count,
+                     &joiners->capacity, JOIN_IN_FIRST))
+        return NULL;
     return &joiners->list[joiners->count++];
 }
 

@@ -118,16 +118,9 @@ static struct suspect *suspect_find(const struct membership *membership, uint32_
 static struct suspect *suspect_new(struct membership *membership, uint32_t slot)
 {
     struct suspects *suspects = &membership->suspects;
-    if (suspects->count == suspects->capacity) {
-        uint32_t capacity = suspects->capacity == 0 ? SUSPECTS_FIRST : suspects->capacity * 2;
-        struct suspect *list =
-            memory_resize(&membership->context->memory, MEMORY_MEMBERS, suspects->list,
-                          suspects->capacity * sizeof list[0], capacity * sizeof list[0]);
-        if (list == NULL)
-            return NULL;
-        suspects->list = list;
-        suspects->capacity = capacity;
-    }
+    if (!MEMORY_GROW(&membership->context->memory, MEMORY_MEMBERS, suspects->list, suspects->count,
+                     &suspects->capacity, SUSPECTS_FIRST))
+        return NULL;
     if (!hashmap_put(&suspects->by_slot, hashmap_key_of_number(slot), suspects->count))
         return NULL;
     return &suspects->list[suspects->count++];

@@ -69,22 +69,6 @@ static void delete_record(const struct service_env *env, struct lost_node *lost)
     note_change(env);
 }
 
-static bool grow_table(const struct service_env *env)
-{
-    struct lost_nodes *table = env->lost_nodes;
-    uint32_t capacity = table->capacity == 0 ? 4 : 2 * table->capacity;
-    struct lost_node *all =
-        capacity > LOST_NODES_MAX
-            ? NULL
-            : memory_resize(&env->context->memory, MEMORY_MEMBERS, table->all,
-                            table->capacity * sizeof *all, capacity * sizeof *all);
-    if (all == NULL)
-        return false;
-    table->all = all;
-    table->capacity = capacity;
-    return true;
-}
-
 /* Returns the oldest record, and if possible one of a node that is not expected. NULL: none. */
 static struct lost_node *find_victim(const struct service_env *env)
 {
@@ -112,7 +96,9 @@ static void store_record(const struct service_env *env, const struct lost_node *
     struct lost_nodes *table = env->lost_nodes;
     struct lost_node *lost = lost_nodes_find(env, record->node.instance);
     bool is_witnessed = record->source == LOST_WITNESSED;
-    if (lost == NULL && (table->count < table->capacity || grow_table(env))) {
+    if (lost == NULL && table->count < LOST_NODES_MAX &&
+        MEMORY_GROW(&env->context->memory, MEMORY_MEMBERS, table->all, table->count,
+                    &table->capacity, 4)) {
         lost = &table->all[table->count++];
     } else if (lost == NULL) {
         lost = find_victim(env);

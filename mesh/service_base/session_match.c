@@ -73,19 +73,9 @@ enum error session_match_validate(struct service_env *env, struct session *sessi
 
 static bool append_id(struct service_env *env, struct matching *matching, struct session_id id)
 {
-    struct memory *memory = &env->context->memory;
-    if (matching->count == matching->capacity) {
-        uint32_t capacity = matching->capacity == 0 ? CAPACITY_FIRST : 2 * matching->capacity;
-        size_t old_bytes = matching->capacity * sizeof *matching->ids;
-        size_t bytes = capacity * sizeof *matching->ids;
-        void *ids = matching->ids == NULL
-                        ? memory_new(memory, MEMORY_QUEUES, bytes)
-                        : memory_resize(memory, MEMORY_QUEUES, matching->ids, old_bytes, bytes);
-        if (ids == NULL)
-            return false;
-        matching->ids = ids;
-        matching->capacity = capacity;
-    }
+    if (!MEMORY_GROW(&env->context->memory, MEMORY_QUEUES, matching->ids, matching->count,
+                     &matching->capacity, CAPACITY_FIRST))
+        return false;
     matching->ids[matching->count++] = id;
     return true;
 }

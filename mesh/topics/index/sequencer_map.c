@@ -10,16 +10,9 @@ enum { MEMBERS_AT_FIRST = 16 };
 static bool add_member(struct topics *topics, uint64_t instance)
 {
     struct sequencers *all = &topics->sequencers;
-    if (all->count == all->capacity) {
-        uint32_t capacity = all->capacity == 0 ? MEMBERS_AT_FIRST : 2 * all->capacity;
-        uint64_t *members =
-            memory_resize(&topics->context->memory, MEMORY_DIRECTORY, all->members,
-                          all->capacity * sizeof all->members[0], capacity * sizeof members[0]);
-        if (members == NULL)
-            return false;
-        all->members = members;
-        all->capacity = capacity;
-    }
+    if (!MEMORY_GROW(&topics->context->memory, MEMORY_DIRECTORY, all->members, all->count,
+                     &all->capacity, MEMBERS_AT_FIRST))
+        return false;
     all->members[all->count++] = instance;
     return true;
 }

@@ -65,3 +65,20 @@ Test(memory, set_aside_counts_and_can_then_be_had)
     cr_assert_not_null(block);
     memory_free(&memory, MEMORY_QUEUES, block, 80);
 }
+
+Test(memory, of_an_array_doubles_when_it_is_full_and_stays_at_the_limit)
+{
+    struct memory memory = {.limit = {[MEMORY_TABLES] = 100}};
+    uint64_t *items = NULL;
+    uint32_t count = 0, capacity = 0;
+    for (; MEMORY_GROW(&memory, MEMORY_TABLES, items, count, &capacity, 2); count++) {
+        cr_assert_eq(capacity, count < 2 ? 2 : count < 4 ? 4 : 8);
+        cr_assert_eq(items[count], 0);
+        items[count] = count;
+    }
+    cr_assert(count == 8 && capacity == 8);
+    for (uint32_t i = 0; i < count; i++)
+        cr_assert_eq(items[i], i);
+    cr_assert_eq(memory.used[MEMORY_TABLES], capacity * sizeof items[0]);
+    memory_free(&memory, MEMORY_TABLES, items, capacity * sizeof items[0]);
+}
