@@ -14,6 +14,8 @@
 #include <unistd.h>
 #include <zmq.h>
 
+#include "common/array.h"
+
 static const char public_ending[] = ".key", secret_ending[] = ".key_secret";
 
 /* Formats the error message and returns false, for `return fail(..)`. */
@@ -154,19 +156,6 @@ static void detect_stray(struct keystore *store, const char *path, const char *f
         record_stray(is_secret ? &store->secrets : &store->misnamed, file);
 }
 
-static bool grow_store(struct keystore *store)
-{
-    if (store->count < store->capacity)
-        return true;
-    size_t capacity = store->capacity == 0 ? 16 : 2 * store->capacity;
-    struct keyfile *list = realloc(store->list, capacity * sizeof *list);
-    if (list == NULL)
-        return false;
-    store->list = list;
-    store->capacity = capacity;
-    return true;
-}
-
 static bool load_file(struct keystore *store, const char *folder, const char *file,
                       char errmsg[KEYSTORE_ERRMSG_BYTES])
 {
@@ -181,7 +170,7 @@ static bool load_file(struct keystore *store, const char *folder, const char *fi
     }
     if (store->count == KEYSTORE_KEYS_MAX)
         return fail(errmsg, "%s has more than %d keys", folder, KEYSTORE_KEYS_MAX);
-    if (!grow_store(store))
+    if (!ARRAY_RESERVE(store->list, &store->capacity, store->count + 1))
         return fail(errmsg, "no memory for the keys of %s", folder);
     struct keyfile *keyfile = &store->list[store->count];
     if (!keystore_read(path, KEYSTORE_PUBLIC, keyfile, errmsg))
@@ -260,7 +249,7 @@ bool keystore_add_unnamed(struct keystore *store, const char *public_key)
 {
     if (keystore_find(store, public_key) != NULL)
         return true;
-    if (!grow_store(store))
+    if (!ARRAY_RESERVE(store->list, &store->capacity, store->count + 1))
         return false;
     size_t at = store->count++;
     for (; at > 0 && strcmp(store->list[at - 1].public_key, public_key) > 0; at--)

@@ -9,6 +9,7 @@
 #include "client/ctl/ctl.h"
 #include "client/ctl/values.h"
 #include "client/weft_events.h"
+#include "common/array.h"
 
 /* After a failover the stream continues on the new node, which first reports every live member as
  * joined and every session as opened. */
@@ -280,14 +281,8 @@ static struct log_seen *get_cursor(struct log *log, uint64_t instance)
     for (size_t i = 0; i < log->seen_count; i++)
         if (log->seen[i].instance == instance)
             return &log->seen[i];
-    if (log->seen_count == log->seen_capacity) {
-        size_t room = log->seen_capacity * 2 + 16;
-        struct log_seen *seen = realloc(log->seen, room * sizeof *seen);
-        if (seen == NULL)
-            return NULL;
-        log->seen = seen;
-        log->seen_capacity = room;
-    }
+    if (!ARRAY_RESERVE(log->seen, &log->seen_capacity, log->seen_count + 1))
+        return NULL;
     log->seen[log->seen_count] = (struct log_seen){.instance = instance};
     return &log->seen[log->seen_count++];
 }

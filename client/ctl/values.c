@@ -12,6 +12,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/array.h"
 #include "common/base64.h"
 #include "common/text_file.h"
 #include "common/units.h"
@@ -57,15 +58,10 @@ char *values_read(FILE *file, size_t *bytes, const char **errmsg)
     char *data = NULL;
     size_t capacity = 0, used = 0;
     do {
-        if (used + 1 >= capacity) {
-            capacity = capacity == 0 ? 4096 : 2 * capacity;
-            char *larger = realloc(data, capacity);
-            if (larger == NULL) {
-                free(data);
-                *errmsg = "out of memory";
-                return NULL;
-            }
-            data = larger;
+        if (!ARRAY_RESERVE(data, &capacity, used + 4096)) {
+            free(data);
+            *errmsg = "out of memory";
+            return NULL;
         }
         used += fread(data + used, 1, capacity - used - 1, file);
     } while (!feof(file) && !ferror(file) && used <= VALUES_BYTES_MAX);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/array.h"
 #include "daemon/http/api_routes.h"
 #include "daemon/http/json_slice.h"
 #include "proto/room.h"
@@ -52,19 +53,6 @@ static size_t lower_bound(const struct sse_presence *presence, uint64_t hash)
     return from;
 }
 
-static bool reserve_users(struct sse_presence *presence, size_t count)
-{
-    if (count <= presence->capacity)
-        return true;
-    size_t capacity = 2 * count;
-    uint64_t *users = realloc(presence->users, capacity * sizeof *users);
-    if (users == NULL)
-        return false;
-    presence->users = users;
-    presence->capacity = capacity;
-    return true;
-}
-
 /* ---- events ---- */
 
 /* Begins an event, or adds another user to it. */
@@ -108,7 +96,8 @@ static void render_changes(struct sse_presence *presence, struct bytebuf *out, s
         if (user.sessions == 0 && !is_known)
             continue;
         int event = user.sessions == 0 ? LEFT : is_known ? UPDATED : ENTERED;
-        if (event == ENTERED && !reserve_users(presence, presence->count + 1)) {
+        if (event == ENTERED &&
+            !ARRAY_RESERVE(presence->users, &presence->capacity, presence->count + 1)) {
             out->has_failed = true;
             break;
         }
@@ -151,7 +140,7 @@ static void render_list(struct sse_presence *presence, struct bytebuf *out, uint
     while (schema_group_next(&room_user_schema, &rest, &user, &error))
         number++;
     struct user_update *all = calloc(number + 1, sizeof *all);
-    if (all == NULL || !reserve_users(presence, number)) {
+    if (all == NULL || !ARRAY_RESERVE(presence->users, &presence->capacity, number)) {
         out->has_failed = true;
         free(all);
         return;

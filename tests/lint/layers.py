@@ -139,7 +139,7 @@ def ours_refused(root, path, target):
                    or (path == "daemon/config/config_gossip.c" and target == SUSPICION))
     elif room == "client":
         allowed = (top == "proto" or room_of(target) == "client"
-                   or target in (*KEY_FILES, "common/list.h"))
+                   or target in (*KEY_FILES, "common/array.h", "common/list.h"))
     elif room == "client/ctl":
         allowed = (top in ("proto", "common") or room_of(target) in ("client", room)
                    or target in (FILTER, BACKUP, *SHARED))

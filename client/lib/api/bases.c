@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/array.h"
 #include "proto/delta.h"
 #include "proto/selector.h"
 
@@ -45,14 +46,8 @@ static struct base *get_base(struct bases *bases, struct span path)
     struct base *found = find_base(bases, path);
     if (found != NULL)
         return found;
-    if (bases->count == bases->capacity) {
-        uint32_t capacity = bases->capacity == 0 ? 4 : 2 * bases->capacity;
-        struct base *items = realloc(bases->items, capacity * sizeof *items);
-        if (items == NULL)
-            return NULL;
-        bases->items = items;
-        bases->capacity = capacity;
-    }
+    if (!ARRAY_RESERVE(bases->items, &bases->capacity, bases->count + 1))
+        return NULL;
     const struct path_entry *topic = path_map_put(&bases->paths, path, bases->count + 1);
     if (topic == NULL)
         return NULL;

@@ -22,7 +22,8 @@ struct base {
 struct bases {
     struct path_map paths; /* each value is an index into items, from 1 */
     struct base *items;
-    uint32_t count, capacity;
+    size_t capacity;
+    uint32_t count;
     bool takes_deltas;   /* large values become bases */
     size_t delta_bytes;  /* of the bases that do not grow */
     uint8_t *delivering; /* the value being delivered; a callback may drop its base */

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "common/array.h"
 #include "proto/path.h"
 #include "proto/selector.h"
 
@@ -25,14 +26,8 @@ static struct cursor *get_cursor(struct cursors *cursors, struct span path)
     struct cursor *found = cursors_find(cursors, path);
     if (found != NULL || cursors->count == CURSORS_MAX)
         return found;
-    if (cursors->count == cursors->capacity) {
-        uint32_t capacity = cursors->capacity == 0 ? 4 : 2 * cursors->capacity;
-        struct cursor *items = realloc(cursors->items, capacity * sizeof *items);
-        if (items == NULL)
-            return NULL;
-        cursors->items = items;
-        cursors->capacity = capacity;
-    }
+    if (!ARRAY_RESERVE(cursors->items, &cursors->capacity, cursors->count + 1))
+        return NULL;
     const struct path_entry *topic = path_map_put(&cursors->paths, path, cursors->count + 1);
     if (topic == NULL)
         return NULL;

@@ -25,7 +25,8 @@ struct cursor {
 struct cursors {
     struct path_map paths; /* each value is an index into items, from 1 */
     struct cursor *items;
-    uint32_t count, capacity;
+    size_t capacity;
+    uint32_t count;
     bool has_skipped; /* the last cursors_advance passed a gap that was not reported */
 };
 

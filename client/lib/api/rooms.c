@@ -13,6 +13,7 @@
 #include "client/lib/core/query.h"
 #include "client/lib/core/reactor.h"
 #include "client/lib/core/slot_table.h"
+#include "common/array.h"
 #include "proto/room.h"
 
 enum { SETTLE_RETRY_MS = 1000 }; /* while disconnected, delayed departures wait for a list */
@@ -36,7 +37,7 @@ static void users_clear(struct watched_room *watched)
     free(watched->users);
     path_map_clear(&watched->names);
     watched->users = NULL;
-    watched->count = watched->capacity = 0;
+    watched->capacity = watched->count = 0;
     watched->is_listed = false;
     timer_heap_cancel(&watched->timer);
 }
@@ -51,14 +52,8 @@ static struct watched_user *user_get(struct watched_room *watched, const struct 
     uint32_t index = path_map_get(&watched->names, name);
     if (index > 0 || fields->sessions == 0)
         return index > 0 ? &watched->users[index - 1] : NULL;
-    if (watched->count == watched->capacity) {
-        uint32_t capacity = watched->capacity == 0 ? 8 : 2 * watched->capacity;
-        struct watched_user *users = realloc(watched->users, capacity * sizeof *users);
-        if (users == NULL)
-            return NULL;
-        watched->users = users;
-        watched->capacity = capacity;
-    }
+    if (!ARRAY_RESERVE(watched->users, &watched->capacity, watched->count + 1))
+        return NULL;
     const struct path_entry *known = path_map_put(&watched->names, name, watched->count + 1);
     if (known == NULL)
         return NULL;
@@ -109,14 +104,8 @@ static bool append_user(struct user_rows *changes, const struct watched_user *us
     else
         row.principal = span_of(user->name->path, user->name->path_bytes);
     size_t bytes = 4 + schema_measure(&room_user_schema, &row);
-    if (changes->bytes + bytes > changes->capacity) {
-        size_t capacity = 2 * (changes->bytes + bytes);
-        uint8_t *data = realloc(changes->data, capacity);
-        if (data == NULL)
-            return false;
-        changes->data = data;
-        changes->capacity = capacity;
-    }
+    if (!ARRAY_RESERVE(changes->data, &changes->capacity, changes->bytes + bytes))
+        return false;
     struct writer writer;
     writer_init(&writer, changes->data + changes->bytes, bytes);
     schema_group_encode(&room_user_schema, &row, &writer);

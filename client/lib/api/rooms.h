@@ -44,7 +44,8 @@ struct watched_room {
 
     struct path_map names; /* each value is an index into users, from 1 */
     struct watched_user *users;
-    uint32_t count, capacity;
+    size_t capacity;
+    uint32_t count;
     uint32_t list;     /* counts the node's lists */
     bool is_building;  /* the last part of a list has not come yet */
     bool is_listed;    /* a list was reported; only changes follow */

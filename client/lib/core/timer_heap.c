@@ -5,7 +5,7 @@
 
 #include <stdlib.h>
 
-enum { HEAP_CAPACITY_FIRST = 64 };
+#include "common/array.h"
 
 void timer_heap_clear(struct timer_heap *timers)
 {
@@ -16,16 +16,8 @@ void timer_heap_clear(struct timer_heap *timers)
 bool timer_heap_reserve(struct timer_heap *timers, size_t count)
 {
     size_t wanted = timers->reserved + count;
-    if (wanted > timers->capacity) {
-        size_t capacity = timers->capacity == 0 ? HEAP_CAPACITY_FIRST : timers->capacity;
-        while (capacity < wanted)
-            capacity *= 2;
-        struct timer_heap_entry *heap = realloc(timers->heap, capacity * sizeof *heap);
-        if (heap == NULL)
-            return false;
-        timers->heap = heap;
-        timers->capacity = capacity;
-    }
+    if (!ARRAY_RESERVE(timers->heap, &timers->capacity, wanted))
+        return false;
     timers->reserved = wanted;
     return true;
 }
