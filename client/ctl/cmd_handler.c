@@ -68,9 +68,7 @@ int cmd_handler_ls(struct ctl *ctl)
     cJSON_AddBoolToObject(document, "synced", result->is_complete);
     cJSON_AddNumberToObject(document, "total", result->total);
     ctl_note_missing(UINT64_MAX, result->total, (uint64_t)cJSON_GetArraySize(handlers), "handlers");
-    bool is_written = output_write(&ctl->output, document, &view);
-    cJSON_Delete(document);
-    return is_written ? EXIT_COMPLETE : output_error_report("INTERNAL", "out of memory");
+    return output_finish(&ctl->output, document, &view);
 }
 
 static void stats_add(cJSON *handlers, const struct weft_handler_row *row)

@@ -92,9 +92,7 @@ int cmd_node_ls(struct ctl *ctl)
     struct weft_member_row row;
     while (weft_next_member(&rows, &row))
         add_member(ctl, nodes, &row);
-    bool is_written = output_write(&ctl->output, document, &view);
-    cJSON_Delete(document);
-    return is_written ? EXIT_COMPLETE : output_error_report("INTERNAL", "out of memory");
+    return output_finish(&ctl->output, document, &view);
 }
 
 /* ---- node stats ---- */
@@ -247,9 +245,7 @@ static int show_config(struct ctl *ctl, const char *name, struct weft_rows rows)
     const struct output_view view = {.list = "settings",
                                      .columns = columns,
                                      .columns_count = sizeof columns / sizeof columns[0]};
-    bool is_written = output_write(&ctl->output, document, &view);
-    cJSON_Delete(document);
-    return is_written ? EXIT_COMPLETE : output_error_report("INTERNAL", "out of memory");
+    return output_finish(&ctl->output, document, &view);
 }
 
 int cmd_node_config(struct ctl *ctl)
@@ -679,11 +675,9 @@ int cmd_node_cluster_status(struct ctl *ctl)
                                               ? STATUS_CSV_COLUMNS
                                               : sizeof status_columns / sizeof status_columns[0],
                                       .footer = footer};
-    bool is_written = output_write(&ctl->output, document, &shown);
-    cJSON_Delete(document);
-    if (!is_written)
-        return output_error_report("INTERNAL", "out of memory");
-    code = coverage_check(result);
+    code = output_finish(&ctl->output, document, &shown);
+    if (code == EXIT_COMPLETE)
+        code = coverage_check(result);
     if (code == EXIT_COMPLETE && expected > 0)
         code = check_expected(&view, expected);
     return code;

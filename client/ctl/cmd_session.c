@@ -286,9 +286,7 @@ static int write_done(struct ctl *ctl, const struct change *change,
         add_previous(document, result);
     if (change->shows_removed)
         cJSON_AddNumberToObject(document, "removed", result->removed);
-    bool is_written = output_write(&ctl->output, document, &view);
-    cJSON_Delete(document);
-    return is_written ? EXIT_COMPLETE : output_error_report("INTERNAL", "out of memory");
+    return output_finish(&ctl->output, document, &view);
 }
 
 /* ---- results by filter ---- */
