@@ -152,51 +152,37 @@ static void set_action(struct argp_state *state, enum options_action action, con
     options->backup_path = path;
 }
 
-static const char *options_key(int flag)
-{
-    switch (flag) {
-    case 'n':
-        return "name";
-    case OPTION_CLUSTER:
-        return "cluster";
-    case OPTION_ZONE:
-        return "zone";
-    case OPTION_HOST:
-        return "host";
-    case OPTION_INSECURE:
-        return "insecure";
-    case OPTION_KEY:
-        return "curve.key_file";
-    case OPTION_PEERS:
-        return "curve.peers";
-    case OPTION_CLIENTS:
-        return "curve.clients";
-    case OPTION_PORT:
-        return "port";
-    case OPTION_ADVERTISE:
-        return "advertise";
-    case OPTION_EXPECT:
-        return "expect";
-    case OPTION_WEB:
-        return "web.on";
-    case OPTION_MQTT:
-        return "mqtt.on";
-    case OPTION_LOG_LEVEL:
-        return "log.level";
-    case OPTION_LOG_JSON:
-        return "log.json";
-    default:
-        return NULL;
-    }
-}
+/* The flags that stand for one setting each. */
+static const struct {
+    int flag;
+    const char *key;
+} shorthands[] = {
+    {'n', "name"},
+    {OPTION_CLUSTER, "cluster"},
+    {OPTION_ZONE, "zone"},
+    {OPTION_HOST, "host"},
+    {OPTION_INSECURE, "insecure"},
+    {OPTION_KEY, "curve.key_file"},
+    {OPTION_PEERS, "curve.peers"},
+    {OPTION_CLIENTS, "curve.clients"},
+    {OPTION_PORT, "port"},
+    {OPTION_ADVERTISE, "advertise"},
+    {OPTION_EXPECT, "expect"},
+    {OPTION_WEB, "web.on"},
+    {OPTION_MQTT, "mqtt.on"},
+    {OPTION_LOG_LEVEL, "log.level"},
+    {OPTION_LOG_JSON, "log.json"},
+};
 
 static error_t parse_flag(int flag, char *argument, struct argp_state *state)
 {
     struct options *options = state->input;
-    const char *key = options_key(flag);
-    if (key != NULL) {
-        options_setting(state, key, strlen(key), argument != NULL ? argument : "true");
-        return 0;
+    for (size_t i = 0; i < sizeof(shorthands) / sizeof(shorthands[0]); i++) {
+        const char *key = shorthands[i].key;
+        if (shorthands[i].flag == flag) {
+            options_setting(state, key, strlen(key), argument != NULL ? argument : "true");
+            return 0;
+        }
     }
     switch (flag) {
     case 'c':
