@@ -69,9 +69,6 @@ static inline uint64_t reader_u64(struct reader *reader)
            (uint64_t)b[7] << 56;
 }
 
-/* Returns the next id (instance, serial), or all zero from a bad reader. */
-struct session_id reader_id(struct reader *reader);
-
 /* Consumes `bytes` bytes. If fewer remain, returns an empty span and marks the reader bad. */
 static inline struct span reader_span(struct reader *reader, size_t bytes)
 {

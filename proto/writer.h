@@ -67,17 +67,6 @@ static inline void writer_u64(struct writer *writer, uint64_t value)
         memcpy(b, &wire, sizeof wire);
 }
 
-/* Appends the lowest 1 to 8 bytes of an integer, little-endian. */
-static inline void writer_uint(struct writer *writer, uint64_t value, size_t bytes)
-{
-    uint8_t *b = writer_claim(writer, bytes);
-    for (size_t i = 0; b != NULL && i < bytes; i++)
-        b[i] = (uint8_t)(value >> (8 * i));
-}
-
-/* Appends an id: instance, serial. */
-void writer_id(struct writer *writer, struct session_id id);
-
 /* Returns the member at `offset` of a struct to fill in. For schema.c. */
 static inline void *writer_member(void *message, size_t offset)
 {

@@ -17,15 +17,6 @@ Test(reader, takes_little_endian_integers_in_order)
     cr_assert(!reader.is_bad);
 }
 
-Test(reader, takes_an_id_instance_first)
-{
-    struct reader reader;
-    reader_init(&reader, span_of(input, sizeof input));
-    struct session_id id = reader_id(&reader);
-    cr_assert_eq(id.instance, UINT64_C(0x0807060504030201));
-    cr_assert_eq(id.serial, UINT64_C(0x100f0e0d0c0b0a09));
-}
-
 Test(reader, a_value_that_does_not_fit_makes_it_bad_for_good)
 {
     struct reader reader;
@@ -35,17 +26,8 @@ Test(reader, a_value_that_does_not_fit_makes_it_bad_for_good)
     cr_assert_eq(reader_u8(&reader), 0, "the bytes that are there are not given out any more");
     cr_assert_eq(reader_u16(&reader), 0);
     cr_assert_eq(reader_u64(&reader), 0);
-    cr_assert(session_id_is_none(reader_id(&reader)));
     cr_assert_eq(reader_span(&reader, 1).bytes, 0);
     cr_assert_eq(reader_rest(&reader).bytes, 0);
-}
-
-Test(reader, half_an_id_is_none)
-{
-    struct reader reader;
-    reader_init(&reader, span_of(input, 15));
-    cr_assert(session_id_is_none(reader_id(&reader)));
-    cr_assert(reader.is_bad);
 }
 
 Test(reader, spans_point_into_the_input)
