@@ -655,9 +655,8 @@ static enum backup_result restore_source(struct pass *pass, const struct config 
     return result;
 }
 
-/* shard: "I/N", or NULL for all sessions. */
-static enum backup_result restore_shard(const struct config *config, const char *path,
-                                        const char *shard, char report[BACKUP_REPORT_BYTES])
+enum backup_result backup_restore(const struct config *config, const char *path, const char *shard,
+                                  char report[BACKUP_REPORT_BYTES])
 {
     struct pass *pass = new_pass(report);
     if (pass == NULL)
@@ -666,12 +665,6 @@ static enum backup_result restore_shard(const struct config *config, const char 
         return end_pass(pass, refuse(pass, "--shard", "takes I/N with I from 0 to N-1, as in 0/3"));
     enum backup_result result = open_source(pass, path);
     return end_pass(pass, result == BACKUP_OK ? restore_source(pass, config) : result);
-}
-
-enum backup_result backup_restore(const struct config *config, const char *path,
-                                  char report[BACKUP_REPORT_BYTES])
-{
-    return restore_shard(config, path, NULL, report);
 }
 
 /* ---- the command line ---- */
@@ -691,7 +684,7 @@ int backup_run(const struct options *options, struct config *config)
     else if (options->action == OPTIONS_BACKUP)
         result = backup_create(config, path, report);
     else
-        result = restore_shard(config, path, options->shard, report);
+        result = backup_restore(config, path, options->shard, report);
     if (result != BACKUP_OK || strcmp(path, "-") == 0)
         fprintf(stderr, "weftd: %s\n", report);
     else

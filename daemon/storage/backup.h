@@ -27,8 +27,9 @@ enum backup_result backup_create(const struct config *config, const char *path,
 enum backup_result backup_verify(const char *path, char report[BACKUP_REPORT_BYTES]);
 
 /* Creates topics.file and shared.file from a backup or a topics file, unless they have data. What
- * is readable of a damaged backup is left in FILE.partial. */
-enum backup_result backup_restore(const struct config *config, const char *path,
+ * is readable of a damaged backup is left in FILE.partial. shard: "I/N", or NULL for all
+ * sessions. */
+enum backup_result backup_restore(const struct config *config, const char *path, const char *shard,
                                   char report[BACKUP_REPORT_BYTES]);
 
 /* Runs the action of the command line and prints its report. Returns the exit code. */

@@ -480,7 +480,8 @@ static void expect_rejected_backup(size_t detail)
 {
     put_file("backup", &image);
     cr_assert_eq(backup_verify("backup", report), BACKUP_FAILED, "%zu: %s", detail, report);
-    cr_assert_neq(backup_restore(&config, "backup", report), BACKUP_OK, "%zu: %s", detail, report);
+    cr_assert_neq(backup_restore(&config, "backup", NULL, report), BACKUP_OK, "%zu: %s", detail,
+                  report);
     cr_assert(access("topics", F_OK) != 0 && access("shared", F_OK) != 0, "%zu", detail);
     remove_files();
 }
@@ -514,7 +515,7 @@ Test(topics_file, the_rest_of_a_damaged_backup_can_be_salvaged)
     make_good_backup();
     good.data[good.bytes - 50] ^= 1; /* in the last topic */
     put_file("backup", &good);
-    cr_assert_eq(backup_restore(&config, "backup", report), BACKUP_FAILED);
+    cr_assert_eq(backup_restore(&config, "backup", NULL, report), BACKUP_FAILED);
     cr_assert_not_null(strstr(report, "2 topic entries, with the shared"), "%s", report);
     cr_assert_eq(backup_verify("shared.partial", report), BACKUP_OK);
     cr_assert_eq(rename("topics.partial", "topics"), 0);
@@ -531,7 +532,7 @@ Test(topics_file, a_large_shared_file_is_restored)
     cr_assert(shared_file_write("shared", span_of(documents, sizeof(documents))));
     cr_assert_eq(backup_create(&config, "backup", report), BACKUP_OK, "%s", report);
     cr_assert_eq(unlink("shared"), 0);
-    cr_assert_eq(backup_restore(&config, "backup", report), BACKUP_OK, "%s", report);
+    cr_assert_eq(backup_restore(&config, "backup", NULL, report), BACKUP_OK, "%s", report);
     cr_assert(shared_file_read("shared", &shared, errmsg));
     cr_assert(span_equal(shared.documents, span_of(documents, sizeof(documents))));
     shared_file_clear(&shared);
