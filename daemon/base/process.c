@@ -17,7 +17,6 @@ void process_open(struct process *process)
         .statm = open("/proc/self/statm", O_RDONLY | O_CLOEXEC),
         .page_bytes = (uint64_t)sysconf(_SC_PAGESIZE),
         .started_ns = clock_now_ns(),
-        .started_ms = clock_wall_ms(),
     };
     process->has_statm = process->statm >= 0;
 }
@@ -29,23 +28,14 @@ void process_close(struct process *process)
     process->has_statm = false;
 }
 
-/* Reads the first two numbers of the file: all pages, and the resident ones. The file stays open,
+/* Reads the second number of the file, which counts the resident pages. The file stays open,
  * because opening it costs more than reading it. */
-static void read_memory_use(const struct process *process, struct process_use *use)
+uint64_t process_resident_bytes(const struct process *process)
 {
     char line[128];
     ssize_t read = process->has_statm ? pread(process->statm, line, sizeof(line) - 1, 0) : 0;
     line[read > 0 ? read : 0] = '\0';
-    char *second = line;
-    use->virtual_bytes = strtoull(line, &second, 10) * process->page_bytes;
-    use->resident_bytes = strtoull(second, NULL, 10) * process->page_bytes;
-}
-
-uint64_t process_resident_bytes(const struct process *process)
-{
-    struct process_use use = {0};
-    read_memory_use(process, &use);
-    return use.resident_bytes;
+    return strtoull(line + strcspn(line, " "), NULL, 10) * process->page_bytes;
 }
 
 /* Returns the size of the descriptor table; 0 if unknown. */
@@ -89,7 +79,7 @@ struct process_use process_measure(struct process *process)
     struct rlimit limit;
     struct timespec cpu;
     struct stat folder;
-    read_memory_use(process, &use);
+    use.resident_bytes = process_resident_bytes(process);
     if (stat("/proc/self/fd", &folder) == 0 && folder.st_size > 0)
         process->descriptors = (uint32_t)folder.st_size;
     else

@@ -11,15 +11,14 @@ struct process {
     int statm; /* /proc/self/statm; valid if has_statm */
     bool has_statm;
     uint64_t page_bytes;
-    uint64_t started_ns, started_ms; /* when it was opened, by both clocks of clock.h */
-    uint32_t descriptors;            /* in use, at the end of the last count */
-    uint32_t counted, position;      /* progress of an incremental count */
+    uint64_t started_ns;        /* when it was opened */
+    uint32_t descriptors;       /* in use, at the end of the last count */
+    uint32_t counted, position; /* progress of an incremental count */
 };
 
 /* Current usage. Values that the system does not report are 0. */
 struct process_use {
     uint64_t resident_bytes; /* RSS */
-    uint64_t virtual_bytes;
     uint32_t descriptors, descriptors_max;
     uint64_t cpu_us; /* since the start, of all threads */
 };

@@ -36,10 +36,9 @@ Test(process, is_told_its_memory)
     cr_assert_neq(block, MAP_FAILED);
     struct process_use with = process_measure(&process);
     cr_assert_geq(with.resident_bytes, before.resident_bytes + BYTES / 2);
-    cr_assert_geq(with.virtual_bytes, before.virtual_bytes + BYTES);
     cr_assert_geq(process_resident_bytes(&process), before.resident_bytes + BYTES / 2);
     munmap(block, BYTES);
-    cr_assert_lt(process_measure(&process).virtual_bytes, with.virtual_bytes);
+    cr_assert_lt(process_measure(&process).resident_bytes, with.resident_bytes);
     process_close(&process);
     cr_assert_eq(process_resident_bytes(&process), 0, "the file is closed");
 }
@@ -87,9 +86,7 @@ Test(process, counts_descriptors_itself_where_the_system_does_not)
 Test(process, is_told_its_cpu_time_and_its_start)
 {
     struct process process;
-    uint64_t wall_ms = clock_wall_ms();
     process_open(&process);
-    cr_assert_geq(process.started_ms, wall_ms);
     cr_assert_leq(process.started_ns, clock_now_ns());
     uint64_t cpu_us = process_measure(&process).cpu_us, until_ns = clock_now_ns() + 60 * CLOCK_S_NS;
     while (process_measure(&process).cpu_us < cpu_us + 20000 && clock_now_ns() < until_ns)
