@@ -241,7 +241,9 @@ static void add_node_keys(struct setup *setup)
     add_key(setup, "node/server.key_secret", MODE_SECRET, &setup->server);
     add_key(setup, "node/server.key", MODE_PUBLIC, &setup->server);
     append(add_file(setup, "node/users", MODE_SECRET), "admin %s admin\n", setup->hash);
-    append(add_file(setup, "node/tokens", MODE_SECRET), "%s", setup->token);
+    /* The chart's ServiceMonitor sends the whole file as the token. */
+    append(add_file(setup, "node/tokens", MODE_SECRET), "%s%s", setup->token,
+           setup->release == NULL ? "\n" : "");
 }
 
 static void add_node_certificate(struct setup *setup)

@@ -40,6 +40,8 @@ def the_files_are_valid_and_private(mesh):
         check(not is_admins or path.parent.name == "admin", f"nodes do not get {path}")
         if is_admins or any(word in text for word in ("secret-key", "PRIVATE KEY", "$argon2")):
             check(path.stat().st_mode & 0o077 == 0, f"{path} is private")
+        # That file is one value, which a program may put into a header as it is.
+        check(text.endswith("\n") != (path.name == "metrics-token"), f"the last line of {path}")
     check("new or empty" in run("weftctl", *words, code=1) and contents(folder) == files, "kept")
     manual = pathlib.Path(SOURCE, "docs/operations/deployment.md").read_text()
     run("sh", "-c", re.search("openssl x509[^`]*", manual)[0], cwd=folder)
@@ -73,6 +75,8 @@ def every_kind_of_output_has_the_recommended_settings(mesh):
         config = yaml.safe_load((helm / "values.yaml").read_text())["config"]
         check(settings["rebalance.auto"]["value"] and config["rebalance"] == {"auto": True}, config)
         check(settings["expect_strict"]["value"] and config["expect_strict"], config)
+        secret = next(yaml.safe_load_all((helm / "secrets.yaml").read_text()))["stringData"]
+        check(secret["tokens"] == (helm / "admin/metrics-token").read_text(), "only the token")
 
 
 def invalid_options_write_nothing(mesh):
