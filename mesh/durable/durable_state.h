@@ -111,7 +111,7 @@ struct hosted_part {
     struct durable_name name; /* as in the directory */
     enum host_life life;
     enum close_reason reason; /* why it is ending or over */
-    bool is_discarded;        /* it ends at its client's request, and so must its other copies */
+    bool is_discarded;        /* its client ends it or its user is barred, so other copies end */
     bool is_substitute;       /* as in struct durable_record */
     bool must_release;        /* likewise */
     bool is_stored;           /* it is replicated and persisted */

@@ -80,6 +80,9 @@ void hosting_end(struct durable *durable, struct named *named, enum close_reason
     if (durable->quorum.replicas > 0 && host->is_discarded && recipient->emitting > 0 &&
         (named_commit_is_blocked(durable) || reason == CLOSE_REASON_REPLACED))
         window_cancel_unrouted(durable->emitter, recipient, 0);
+    /* Its user was deleted or banned. By the time that an absent node returns with a copy, the name
+     * may belong to somebody else, and only a tombstone would show that. */
+    host->is_discarded |= reason == CLOSE_REASON_ACCESS_DENIED && named->session->is_durable;
     host_state_set_life(durable, named, HOST_ENDING);
     named_clear_overdue(durable, named);
     host->reason = reason;

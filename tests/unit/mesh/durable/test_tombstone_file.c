@@ -7,7 +7,7 @@
 enum { CLOSER, OTHER, STALE }; /* STALE stops first, and its file still has the session */
 enum { RECOVERY_MS = 20000, FORGOTTEN_MS = 300000 };
 
-enum ending { BY_CONTROLLER, BY_CLIENT, BY_CLEAN_SESSION, ENDINGS };
+enum ending { BY_CONTROLLER, BY_CLIENT, BY_CLEAN_SESSION, BY_BAN, BY_BAN_OFFLINE, ENDINGS };
 
 /* The nodes that start first after the power cut. The remaining one follows. */
 enum restart { ALL, WITHOUT_CLOSER, WITHOUT_OTHER, WITHOUT_STALE, TWICE, COMPACTED, RESTARTS };
@@ -60,6 +60,18 @@ static void close_session(uint32_t node, struct session_id id)
     devices_await(controller, KIND_RESULT);
 }
 
+/* The ban is lifted again, as when the name is given to another user. */
+static void ban_briefly(void)
+{
+    static const struct span anonymous;
+    uint32_t client = emitters_open(CLOSER);
+    cluster_nodes[CLOSER].config.banned = &anonymous;
+    cluster_nodes[CLOSER].config.banned_count = 1;
+    cluster_tell(client, MESH_RECONFIGURED);
+    cluster_wait_ms(1000);
+    cluster_nodes[CLOSER].config.banned_count = 0;
+}
+
 /* Leaves a session with a message and a will in the file of STALE, and ends it on CLOSER. */
 static void end_session_after_stale_file(enum ending ending)
 {
@@ -70,7 +82,13 @@ static void end_session_after_stale_file(enum ending ending)
     cut_power(STALE);
     cluster_wait_ms(RECOVERY_MS);
     device = devices_resume(CLOSER, DURABLE());
-    if (ending == BY_CONTROLLER)
+    if (ending == BY_BAN_OFFLINE) {
+        devices_goodbye(device, (struct client_goodbye){.detach = true});
+        cluster_wait_ms(1000);
+    }
+    if (ending == BY_BAN || ending == BY_BAN_OFFLINE)
+        ban_briefly();
+    else if (ending == BY_CONTROLLER)
         close_session(CLOSER, cluster_clients[device].session);
     else if (ending == BY_CLIENT)
         devices_goodbye(device, (struct client_goodbye){0});
