@@ -53,7 +53,7 @@ static void sweep_sessions(struct deadline *due)
     if (minority->slot < used)
         return;
     const uint64_t values[4] = {minority->disconnected, context->config->min_members};
-    if (!minority->is_logged)
+    if (!minority->is_logged && !context->disk.has_withdrawn) /* its disk has been reported */
         outbox_notice(context->outbox, NOTICE_MINORITY, values, NULL);
     minority->is_logged = true;
     minority->slot = 0;

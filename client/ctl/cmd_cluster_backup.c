@@ -7,9 +7,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/random.h>
 
 #include "client/ctl/cmd_remove.h"
+#include "client/ctl/coverage.h"
 #include "client/lib/core/query.h"
 #include "daemon/storage/backup_file.h"
 
@@ -173,27 +175,31 @@ static bool run_step(struct backup_run *run, enum backup_step step, const char *
     return run->error == WEFT_OK;
 }
 
-/* The members on one side of a partition agree with each other, and still lack the newest data.
+/* The members on one side of a partition agree with each other, and still lack the newest data,
+ * unless the others are fewer than writes.min_members, like a node that withdraws with a full disk.
  * Even a majority lacks the sessions whose host and replicas are all unreachable. */
 static void check_size(struct backup_run *run)
 {
     struct weft_member_row row;
+    struct weft_node_answer answer = {0};
     uint32_t dead = 0, expected = run->nodes_min > 0 ? (uint32_t)run->nodes_min : run->expect;
-    if (run->count < expected)
+    uint32_t missing = expected > run->count ? expected - run->count : 0, quorum = 0;
+    const struct weft_result *result = weft_status_wait(run->ctl->client, run->ctl->timeout_ms);
+    if (run->nodes_min == 0 && coverage_next(result, &answer) && answer.error == WEFT_OK)
+        quorum = coverage_status(answer.rows).min_members;
+    if (missing > 0 && missing >= quorum)
         fail(run, WEFT_CLUSTER_REPARTITION,
              "only %u of %u nodes are alive; --nodes sets the number", run->count, expected);
     if (run->nodes_min > 0)
         return;
-    const struct weft_result *result =
-        weft_members_wait(run->ctl->client, true, run->ctl->timeout_ms);
+    /* A node that has started since a loss has no such member, but expects it. */
+    uint32_t absent = cmd_remove_count_expected(result);
+    result = weft_members_wait(run->ctl->client, true, run->ctl->timeout_ms);
     if (result->error != WEFT_OK)
         fail_node(run, result->node, result->error, result->text);
     for (struct weft_rows rows = result->rows; weft_next_member(&rows, &row);)
         dead += row.state == WEFT_MEMBER_DEAD;
-    /* A node that has started since a loss has no such member, but expects it. */
-    uint32_t absent =
-        cmd_remove_count_expected(weft_status_wait(run->ctl->client, run->ctl->timeout_ms));
-    dead = absent > dead ? absent : dead;
+    dead = MAX(dead, MAX(absent, missing));
     if (dead >= run->count || dead > run->copies)
         fail(run, WEFT_CLUSTER_REPARTITION,
              "%u of %u nodes are unreachable, and may have newer data; if they are gone, pass "

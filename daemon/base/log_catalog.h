@@ -139,7 +139,7 @@
     X(info, "topics-kept", "file after_s",                                                         \
       "`topics.file` is writable and complete again.", "")                                         \
     X(error, "topics-not-kept", "file why then",                                                   \
-      "`topics.file` cannot be written or has disappeared. The node keeps serving and writes "     \
+      "`topics.file` cannot be written, is 10 s behind, or has disappeared. The node writes "      \
       "everything later. At most once per minute.",                                                \
       "check disk space, permissions and that no other program uses the file")                     \
     X(info, "sessions-read", "file bytes took_ms",                                                 \

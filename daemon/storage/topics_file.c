@@ -513,23 +513,35 @@ static void log_unsaved(const struct topics_file *file, struct logger *logger, i
     logger_text(&line, "why",
                 reason == ESTALE   ? "another program has changed or replaced it"
                 : reason == EMLINK ? "it cannot be replaced until copies next to it are removed"
+                : reason == ETIME  ? "the disk hangs, or has fallen 10 s behind"
                                    : strerror(reason));
     logger_text(&line, "then", then);
     logger_end(&line);
+}
+
+static void log_if_due(struct topics_file *file, struct logger *logger, int reason, uint64_t now_ns)
+{
+    if (now_ns < file->next_log_ns)
+        return;
+    file->next_log_ns = now_ns + TOPICS_FILE_LOG_NS;
+    log_unsaved(file, logger, reason,
+                file->syncs_always && topics_file_unsaved_s(file, now_ns) > 0
+                    ? "the node is not ready, and acknowledges no writes until the file is complete"
+                    : "the node keeps serving, and writes everything as soon as it can");
 }
 
 static void topics_file_log_failure(struct topics_file *file, struct logger *logger,
                                     uint64_t now_ns)
 {
     if (file->failed_ns == 0)
-        file->failed_ns = now_ns;
-    if (now_ns < file->next_log_ns)
-        return;
-    file->next_log_ns = now_ns + TOPICS_FILE_LOG_NS;
-    log_unsaved(file, logger, file->job->reason != 0 ? file->job->reason : file->job->lost,
-                file->syncs_always && file->is_failing
-                    ? "the node is not ready, and acknowledges no writes until the file is complete"
-                    : "the node keeps serving, and writes everything as soon as it can");
+        file->failed_ns = file->next_log_ns = now_ns;
+    log_if_due(file, logger, file->job->reason != 0 ? file->job->reason : file->job->lost, now_ns);
+}
+
+void topics_file_log_stall(struct topics_file *file, struct logger *logger, uint64_t now_ns)
+{
+    if (!file->is_failing && topics_file_unsaved_s(file, now_ns) > 0)
+        log_if_due(file, logger, ETIME, now_ns);
 }
 
 static void topics_file_log_success(struct topics_file *file, struct logger *logger,

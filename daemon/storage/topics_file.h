@@ -98,6 +98,9 @@ void topics_file_on_complete(struct topics_file *file, struct core_input *core,
 /* Returns the gauge topics_file_unsaved_seconds. */
 uint64_t topics_file_unsaved_s(const struct topics_file *file, uint64_t now_ns);
 
+/* Logs a disk that is too slow, which returns no error that could be logged. */
+void topics_file_log_stall(struct topics_file *file, struct logger *logger, uint64_t now_ns);
+
 /* Returns the gauge topics_file_copies. It includes a copy that is due. */
 uint32_t topics_file_copies(const struct topics_file *file);
 

@@ -32,7 +32,10 @@ groups:
           todo: "`weftctl node ls --all` names them. Start them again, or run `weftctl node remove NAME` for one that is gone for good. Stop nodes with TERM, so that they leave."
 
       - alert: WeftMeshSplit
-        expr: max by (job) (weft_members{state="alive"}) != min by (job) (weft_members{state="alive"})
+        # A node can withdraw because of its disk, which WeftTopicsNotSaved reports.
+        expr: |
+          max by (job) (weft_members{state="alive"}) != min by (job) (
+            weft_members{state="alive"} unless on (job, instance) weft_topics_file_unsaved_seconds > 0)
         for: 2m
         labels: { severity: page }
         annotations:
@@ -190,7 +193,7 @@ groups:
         labels: { severity: page }
         annotations:
           summary: "{{ $labels.instance }} has not saved its topics for {{ $value | humanizeDuration }}"
-          todo: "`topics-not-kept` in its log gives the cause; without it, the disk is too slow. Free space or replace the disk, and do not restart all nodes until then."
+          todo: "`topics-not-kept` in its log gives the cause. Free space or replace the disk, and do not restart all nodes until then."
 
       - alert: WeftTopicsFileSetAside
         expr: weft_topics_file_copies > 0

@@ -386,6 +386,7 @@ static void alone_check(struct membership *membership)
     if (!join->has_joined)
         serve_alone(membership);
     if (members_live(&membership->members) == 1 && discovery_seeds_count(membership) > 0 &&
+        !membership->context->disk.has_withdrawn &&
         now_ns - join->alone_logged_ns >= STILL_ALONE_MS * MS_NS)
         notice_alone(membership, NOTICE_STILL_ALONE);
 }

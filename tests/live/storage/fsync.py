@@ -113,6 +113,14 @@ def sessions_avoid_a_failing_disk(mesh):
                    "the check agrees with /readyz")
 
 
+def a_withdrawn_node_prevents_no_backup(mesh):
+    a, _, c = boot(DiskMachines(mesh), 3, "writes.min_members=2")
+    with disk_is(c, "failing"):
+        mesh.ctl(a, "-t", "1s", "topic", "set", "price", "4", code=None)
+        wait_until(lambda: "state=dead" in a.log(), "the node withdraws")
+        mesh.ctl(a, "-t", "20s", "cluster", "backup", f"{mesh.folder}/backup")
+
+
 def compaction_ends_under_continuous_writes(mesh):
     machines = DiskMachines(mesh)
     node, = boot(machines, 1, "topics.purge=1s")
@@ -150,4 +158,5 @@ _partitions.enter_own_network()
 run_tests([nothing_is_acknowledged_while_a_disk_stalls, a_peer_does_not_replace_the_own_disk,
            the_disk_of_the_peer_is_awaited, a_failed_sync_stops_writes_until_the_file_is_rewritten,
            sessions_avoid_a_failing_disk, compaction_ends_under_continuous_writes,
-           the_check_warns_of_a_node_that_does_not_sync, mistakes_are_named])
+           a_withdrawn_node_prevents_no_backup, the_check_warns_of_a_node_that_does_not_sync,
+           mistakes_are_named])
