@@ -419,6 +419,9 @@ static void apply_reload(struct loop *loop, struct settings_fresh *fresh)
     log_keys_and_warnings(loop, fresh->config);
     if (config_is_open(loop->config) && !was_open)
         warn_open_access(loop);
+    if (changes.overridden[0] != '\0')
+        log_warning(loop, "overruled", "entries", changes.overridden,
+                    "their local change has no effect, because the shared configuration has them");
     loop->logger.level = loop->config->log_level;
     loop->logger.is_json = loop->config->log_json;
     log_reloaded(loop, &changes, files);

@@ -83,6 +83,10 @@
     X(warn, "open", "why",                                                                         \
       "Neither `auth` nor `permissions` is set, so every client may do everything. A second "      \
       "line appears if browsers connect through a proxy.", "")                                     \
+    X(warn, "overruled", "entries why",                                                            \
+      "A reload found local users, keys or roles changed, but the shared configuration overrides " \
+      "them, as after `weftctl config import`. A former password or key is still valid.",          \
+      "change these lines with `weftctl config set`, or delete them from that configuration")      \
     X(info, "page-refused", "pages why origin host",                                               \
       "Pages were not allowed to open sessions. `origin` and `host` are the latest request's "     \
       "headers, and `why` names the setting. If a proxy rewrites `Host`, preserve it (Apache: "    \

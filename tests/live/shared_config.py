@@ -128,6 +128,7 @@ def own_files_do_not_change_what_the_document_names(mesh):
     write({"*": ["configure", "send_to_handler:y"], "desk": ["view_mesh"]}, "eu")
     line = shared.reload(a)
     check('overruled="role *,user ada"' in line, line)
+    a.wait_log(r' warn overruled entries="role \*,user ada"')
     check(shared.may_send(mesh, a, "x") and not shared.may_send(mesh, a, "y"), "no effect")
     shared.push(mesh, a, "# nobody\n")
     check(shared.may_send(mesh, a, "y") and not shared.may_send(mesh, a, "x"),
