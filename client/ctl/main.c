@@ -56,12 +56,23 @@ static bool is_check_cluster(const struct ctl *ctl, int count, char **words)
     return false;
 }
 
+/* Paths ignore a leading slash, but to MQTT clients it makes another topic. */
+static void hint_at_leading_slash(const struct ctl *ctl)
+{
+    if (ctl->subcommand != NULL && strcmp(ctl->subcommand->noun, "topic") == 0 &&
+        strcmp(ctl->subcommand->name, "import") != 0 && ctl->words_count > 0 &&
+        ctl->words[0][0] == '/')
+        output_error_note("HINT", "a leading slash is ignored; for that MQTT topic, use '#e%.200s'",
+                          ctl->words[0]);
+}
+
 static int run_subcommand(int count, char **words, struct ctl *ctl)
 {
     int code = command_line_read(count, words, ctl);
     bool is_check = is_check_cluster(ctl, count, words);
     if (code != EXIT_COMPLETE) /* for Nagios, 2 would mean CRITICAL; 3 is UNKNOWN */
         return is_check ? 3 : code;
+    hint_at_leading_slash(ctl);
     if (ctl->wants_help && ctl->noun != NULL)
         command_line_help_noun(ctl->noun, stdout);
     else if (ctl->wants_help)

@@ -227,6 +227,8 @@ def other_systems_words_get_a_hint(mesh):
         said = mesh.ctl(a, "topic", "ls", selector, code=None)[1]
         check("weftctl: HINT: " in said and 'Use "prices/' in said, f"{selector}: {said!r}")
     check("HINT" not in mesh.ctl(a, "topic", "ls", "v1.2", code=None)[1], "a dot alone is a name")
+    for words in (("emit", "/lead", "5"), ("get", "/lead")):
+        check("use '#e/lead'" in mesh.ctl(a, "topic", *words, code=None)[1], f"{words}: a hint")
     check('Use "a/+/c"' in mesh.ctl(a, "topic", "ls", "a/*/c", code=1)[1], "in the middle")
     check(mesh.ctl(a, "topic", "ls", "a/**")[1] == "", "none without need")
 
