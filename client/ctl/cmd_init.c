@@ -30,6 +30,9 @@ enum {
     TEXT_BYTES = 32 * 1024, /* these limits keep every file below it */
 };
 
+/* An MQTT client leaves a silent node after up to twice its keepalive, which is usually 60 s. */
+#define WILL_GRACE "135s"
+
 #define DIGITS "0123456789"
 #define LOWERCASE "abcdefghijklmnopqrstuvwxyz"
 #define LABEL_CHARACTERS LOWERCASE "ABCDEFGHIJKLMNOPQRSTUVWXYZ" DIGITS "-_"
@@ -266,7 +269,8 @@ static void add_host_files(struct setup *setup)
            "  \"seeds\": [%s],\n"
            "  \"expect\": %u,\n"
            "  \"expect_strict\": true,\n"
-           "  \"writes\": { \"min_members\": %u },\n%s"
+           "  \"writes\": { \"min_members\": %u },\n"
+           "  \"sessions\": { \"will_grace\": \"" WILL_GRACE "\"%s },\n"
            "  \"curve\": { \"cluster_key_file\": \"cluster.key_secret\",\n"
            "             \"client_key_file\": \"server.key_secret\", \"clients\": \"any\" },\n"
            "  \"auth\": { \"chain\": [\"users\"], \"users_file\": \"users\" },\n"
@@ -285,9 +289,9 @@ static void add_host_files(struct setup *setup)
            "}\n",
            host, setup->seeds, setup->hosts_count,
            setup->min_members == 0 ? 1 : (unsigned)setup->min_members,
-           setup->needs_majority ? "  \"sessions\": { \"safety\": \"majority\" },\n" : "",
-           setup->data_dir, setup->needs_majority ? ", \"fsync\": \"always\"" : "", setup->data_dir,
-           host, setup->web_names, host);
+           setup->needs_majority ? ", \"safety\": \"majority\"" : "", setup->data_dir,
+           setup->needs_majority ? ", \"fsync\": \"always\"" : "", setup->data_dir, host,
+           setup->web_names, host);
 }
 
 /* Appends a Secret with the files that `add_files` adds, which are not written by themselves. */
@@ -328,6 +332,7 @@ static void add_helm_files(struct setup *setup)
            "  expect_strict: true\n"
            "  mqtt: { silent_close: true }\n"
            "  rebalance: { auto: true }\n"
+           "  sessions: { will_grace: " WILL_GRACE " }\n"
            "  web: { token_file: /keys/secret/tokens }\n",
            setup->release, setup->release, setup->web_names, setup->release);
     if (setup->needs_majority) /* the chart derives writes.min_members from its replicas */

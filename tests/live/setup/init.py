@@ -75,6 +75,8 @@ def every_kind_of_output_has_the_recommended_settings(mesh):
         config = yaml.safe_load((helm / "values.yaml").read_text())["config"]
         check(settings["rebalance.auto"]["value"] and config["rebalance"] == {"auto": True}, config)
         check(settings["expect_strict"]["value"] and config["expect_strict"], config)
+        check(config["sessions"] == {"will_grace": "135s"}, config)
+        check(settings["sessions.will_grace"]["value"] == "135s", settings["sessions.will_grace"])
         secret = next(yaml.safe_load_all((helm / "secrets.yaml").read_text()))["stringData"]
         check(secret["tokens"] == (helm / "admin/metrics-token").read_text(), "only the token")
 
