@@ -195,7 +195,7 @@ static void shared_writer_ended(struct shared_writer *writer, uint64_t now_ns)
     writer->next_ns = has_failed && !writer->is_due ? now_ns + SHARED_WRITER_RETRY_NS : now_ns;
     writer->is_due = writer->is_due || has_failed;
     writer->is_failing = has_failed;
-    if (!has_failed)
+    if (!has_failed || writer->unsaved_ns == 0)
         writer->unsaved_ns = writer->is_due ? now_ns : 0;
 }
 
@@ -226,11 +226,19 @@ void shared_file_writer_on_complete(struct shared_writer *writer, struct core_in
                          mesh_counter(core->mesh, COUNTER_shared_file_unsaved_seconds));
 }
 
+/* A start without the file would readmit banned principals, so a deleted one is written again. */
+static void shared_writer_check_file(struct shared_writer *writer)
+{
+    if (!writer->is_in_progress && writer->newest.bytes > 0 && access(writer->job->path, F_OK) != 0)
+        writer->is_due = true;
+}
+
 void shared_file_writer_retry(struct shared_writer *writer, struct core_input *core,
                               struct input_batch *batch)
 {
     if (writer->job == NULL)
         return;
+    shared_writer_check_file(writer);
     if (core->now_ns >= writer->next_ns)
         shared_writer_begin(writer);
     shared_file_writer_on_complete(writer, core, batch);
@@ -249,9 +257,8 @@ bool shared_file_writer_clear(struct shared_writer *writer)
         shared_writer_ended(writer, 0);
     }
     worker_clear(&writer->worker);
-    bool is_gone = writer->newest.bytes > 0 && access(writer->job->path, F_OK) != 0;
-    bool must_write = writer->is_due || is_gone; /* a lost file would readmit banned principals */
-    bool is_unsaved = must_write && !shared_file_write(writer->job->path, writer->newest);
+    shared_writer_check_file(writer);
+    bool is_unsaved = writer->is_due && !shared_file_write(writer->job->path, writer->newest);
     free(writer->job);
     *writer = (struct shared_writer){.is_unsaved = is_unsaved};
     return true;

@@ -68,7 +68,7 @@ void shared_file_writer_submit(struct shared_writer *writer, struct core_input *
 void shared_file_writer_on_complete(struct shared_writer *writer, struct core_input *core,
                                     struct input_batch *batch);
 
-/* Retries a failed write once a minute has passed. */
+/* Retries a failed write once a minute has passed, and replaces a file that was deleted. */
 void shared_file_writer_retry(struct shared_writer *writer, struct core_input *core,
                               struct input_batch *batch);
 

@@ -40,6 +40,17 @@ def a_file_that_was_removed_is_written_at_the_end(mesh):
         check(not shared.may_send(mesh, a, "other"), "the rights are as they were")
 
 
+def a_file_that_was_removed_is_written_before_a_crash(mesh):
+    mesh.wait_ready(a := shared.start(mesh, "a"))
+    shared.push(mesh, a, "role * send_to_handler:mine/**\n")
+    for _ in range(2):  # the second node has read the file, and written none
+        os.remove(shared.stored(mesh, "a"))
+        wait_until(lambda: os.path.exists(shared.stored(mesh, "a")), "the file is written again")
+        a.kill()
+        mesh.wait_ready(a := shared.start(mesh, "a"))
+        check(not shared.may_send(mesh, a, "other"), "the rights are as they were")
+
+
 def refused(mesh, path, says):
     """A check and a start refuse the file with the same words, and leave it as it is."""
     with open(path, "rb") as file:
@@ -131,5 +142,6 @@ def a_full_disk_changes_nothing_of_what_holds(mesh):
 
 run_tests([a_node_that_restarts_alone_knows_its_rights,
            a_file_that_was_removed_is_written_at_the_end,
+           a_file_that_was_removed_is_written_before_a_crash,
            a_bad_file_stops_the_start_and_is_replaced_by_the_meshs,
            a_file_needs_keys_beyond_loopback, a_full_disk_changes_nothing_of_what_holds])
