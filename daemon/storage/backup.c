@@ -487,14 +487,15 @@ static bool create_partial(struct target *target)
 }
 
 /* Makes the first start count as one after a crash, so that the numbers of messages published after
- * the backup are not reused. An existing state file has that effect too: its mark differs. */
+ * the backup are not reused, and begins a new lineage (mesh/membership/known_peers.h). */
 static enum backup_result record_unclean_stop(struct pass *pass, const struct config *config)
 {
-    static const struct node_state unclean = {.is_clean = false};
+    static const struct node_state unclean = {.is_clean = false, .peers = "1", .peers_bytes = 1};
     char path[DISK_PATH_BYTES];
     uint8_t bytes[STATE_FILE_BYTES_MAX];
     if (!state_file_path(config, path))
         return BACKUP_OK;
+    state_file_remove(path);
     int fd = create_for_node(path);
     if (fd < 0)
         return errno == EEXIST ? BACKUP_OK : fail_with_errno(pass, "create", path);

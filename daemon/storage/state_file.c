@@ -179,6 +179,14 @@ static enum state_file_status read_state(struct state_file *file, struct topics_
     return state_file_decode(span_of(bytes, got > 0 ? (size_t)got : 0), &file->previous);
 }
 
+void state_file_remove(const char *path)
+{
+    struct state_file file = {0};
+    snprintf(file.job.path, sizeof(file.job.path), "%s", path);
+    if (read_state(&file, (struct topics_file_end){0}) != STATE_FILE_FOREIGN)
+        (void)unlink(path);
+}
+
 /* (S1) On a full disk, an empty file has the same effect. */
 static void record_start(struct state_file *file, struct logger *logger)
 {

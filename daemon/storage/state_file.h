@@ -56,6 +56,9 @@ struct state_file {
 /* Writes the path of the node's state file. Returns false if the node has no disk. */
 bool state_file_path(const struct config *config, char path[DISK_PATH_BYTES]);
 
+/* Removes the file at that path, unless it is not a state file. */
+void state_file_remove(const char *path);
+
 /* Starts the thread if the node has a disk. Call it before any port is open: see worker_open. */
 bool state_file_start(struct state_file *file, const struct config *config, struct poller *poller);
 

@@ -7,26 +7,66 @@
 
 enum { SEEDS_LISTED_MAX = 32 }; /* leaves three quarters of the list for members */
 
+enum { RANDOM_BITS = 20 }; /* of a lineage, below its time */
+
+/* The lowest two bits of a lineage. A higher origin prevails. */
+enum origin { ORIGIN_NONE, ORIGIN_BACKUP, ORIGIN_FOUNDED, ORIGIN_RESTORED, ORIGINS };
+
+static enum origin origin_of(uint64_t lineage)
+{
+    return (enum origin)(lineage % ORIGINS);
+}
+
 /* A lineage begins with the time of its creation, so that a new node's is higher. */
 void cluster_match_start(struct membership *membership)
 {
     const struct context *context = membership->context;
     struct known_peers *own = &membership->join.peers;
-    if (own->is_stored && own->lineage == 0)
-        own->lineage = context->wall_ms / 1000 << 32 | (uint32_t)context->instance;
+    uint64_t fresh =
+        context->wall_ms << RANDOM_BITS | context->instance * ORIGINS % (1 << RANDOM_BITS);
+    if (own->is_stored && own->lineage < ORIGINS)
+        own->lineage = fresh + (own->lineage == ORIGIN_BACKUP ? ORIGIN_BACKUP : ORIGIN_FOUNDED);
 }
 
-/* The oldest lineage prevails, because absent members have that one. A starting node that remembers
- * no peers may have been moved from another cluster, and must not pass that one's lineage on. */
+/* The oldest lineage prevails, because absent members have that one. Of two restores, the later one
+ * has replaced the earlier. */
+static bool prevails(uint64_t lineage, uint64_t other)
+{
+    if (origin_of(lineage) != origin_of(other))
+        return origin_of(lineage) > origin_of(other);
+    return origin_of(lineage) == ORIGIN_RESTORED ? lineage > other : lineage < other;
+}
+
+/* A starting node that remembers no peers may have been moved from another cluster, and must not
+ * pass that one's lineage on. */
 void cluster_match_merge(struct membership *membership, const struct gossip_swim *swim)
 {
     struct known_peers *own = &membership->join.peers;
+    uint32_t expect = membership->context->config->expect;
     bool is_newcomer = !membership->seed_wait.is_established && own->count == 0;
-    bool is_older = swim->lineage != 0 && swim->lineage < own->lineage;
-    if (swim->is_starting || !(is_older || is_newcomer || own->lineage == 0))
+    if (swim->is_starting)
         return;
-    own->lineage = swim->lineage;
+    if (swim->lineage == own->lineage && origin_of(own->lineage) == ORIGIN_BACKUP &&
+        membership->seed_wait.is_ready && expect > 1 &&
+        members_live(&membership->members) > expect / 2)
+        own->lineage += ORIGIN_RESTORED - ORIGIN_BACKUP;
+    else if (is_newcomer || prevails(swim->lineage, own->lineage))
+        own->lineage = swim->lineage;
     cluster_match_start(membership); /* the member may have none */
+}
+
+uint64_t cluster_match_data_lineage(const struct membership *membership)
+{
+    const struct known_peers *own = &membership->join.peers;
+    bool may_have_data = own->had_lineage || membership->seed_wait.is_ready;
+    return may_have_data && origin_of(own->lineage) != ORIGIN_BACKUP ? own->lineage : 0;
+}
+
+bool cluster_match_spans_restore(const struct membership *membership, uint64_t lineage)
+{
+    uint64_t own = cluster_match_data_lineage(membership);
+    return own != 0 && lineage != 0 && own != lineage &&
+           origin_of(own > lineage ? own : lineage) == ORIGIN_RESTORED;
 }
 
 static uint64_t identity_of(const struct descriptor *member)

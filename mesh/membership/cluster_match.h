@@ -12,6 +12,12 @@
  * Instances, seeds and remembered peers all change while a node is away for repair. The *lineage*
  * does not: it is a number on which the members agree by gossip, and which those with a disk keep.
  *
+ * A machine that is down during a restore keeps files that are newer than the backup, and would
+ * undo the restore on its return. A restore therefore begins a new lineage, whose members and those
+ * of an older one refuse each other. That applies only once most of the expected nodes serve with
+ * restored files. Until then, any other lineage prevails, so that a single restored node still
+ * merges with the intact rest of its cluster.
+ *
  * Memory: none. */
 #ifndef WEFT_MESH_MEMBERSHIP_CLUSTER_MATCH_H
 #define WEFT_MESH_MEMBERSHIP_CLUSTER_MATCH_H
@@ -25,6 +31,12 @@ void cluster_match_start(struct membership *membership);
 
 /* Takes the lineage of a member's message, if that one prevails. */
 void cluster_match_merge(struct membership *membership, const struct gossip_swim *swim);
+
+/* Returns the lineage for a JOIN; 0: this node can have no data except from a backup. */
+uint64_t cluster_match_data_lineage(const struct membership *membership);
+
+/* Returns whether either this node or the sender of that lineage has missed the other's restore. */
+bool cluster_match_spans_restore(const struct membership *membership, uint64_t lineage);
 
 /* Encodes the contacts for a JOIN to that address into `bytes`. The result is never empty. */
 struct span cluster_match_contacts(const struct membership *membership, struct span address,

@@ -536,6 +536,7 @@ static void send_join(struct membership *membership, struct handshake *handshake
         .wire_max = WIRE_VERSION_MAX,
         .members = members_live(&membership->members),
         .member = span_of(bytes, sizeof bytes - writer.left),
+        .lineage = cluster_match_data_lineage(membership),
     };
     if (handshake->seed == HANDSHAKE_NO_SEED || handshake->seed == HANDSHAKE_KNOWN_PEER) {
         join.contacts =

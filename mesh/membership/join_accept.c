@@ -421,6 +421,15 @@ static enum error validate_join(const struct membership *membership, const struc
                      "the joining node's incarnation is out of range, which violates the protocol");
         return ERROR_INVALID_ARGUMENT;
     }
+    if (cluster_match_spans_restore(membership, join->lineage)) {
+        bool is_own = join->lineage > membership->join.peers.lineage;
+        strbuf_start(reason, "");
+        strbuf_add_span(reason,
+                        is_own ? span_text(membership->context->config->name) : record->name);
+        strbuf_add(reason, " has missed a restore, and would undo it; move its files away, "
+                           "including the .state file");
+        return ERROR_UNSATISFIED_CONSTRAINT;
+    }
     if (membership_is_leaving(membership)) {
         strbuf_start(reason, "this node is leaving the cluster");
         return ERROR_LEAVING;

@@ -31,6 +31,7 @@ void known_peers_init(struct known_peers *peers, struct span text)
     }
     for (; start < text.bytes; start++)
         peers->lineage = 10 * peers->lineage + (uint8_t)(text.data[start] - '0');
+    peers->had_lineage = peers->lineage > 1;
 }
 
 bool known_peers_has(const struct known_peers *peers, struct span address)

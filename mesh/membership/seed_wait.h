@@ -18,7 +18,7 @@ struct seed_wait {
     char silent[ADDRESS_BYTES_MAX + 1];   /* the last address of a seed that was no member */
     char refusing[ADDRESS_BYTES_MAX + 1]; /* the last one that has refused this node */
     uint64_t refused_until_ns;
-    bool is_established;
+    bool is_established, is_ready;
     bool has_found_all; /* all seeds and remembered peers have been members at one time */
 };
 

@@ -1,11 +1,41 @@
-"""3,000 reconnecting sessions on five nodes restore onto three."""
+"""3,000 reconnecting sessions on five nodes restore onto three, and a restore is not undone."""
 
-from _backups import back_up_and_restore
-from _mesh import run_tests
+import pathlib
+import signal
+
+import _mqtt
+from _backups import back_up_and_restore, files, restore, start_cluster
+from _mesh import check, run_tests, wait_until
 
 
 def five_nodes_restore_onto_three(mesh):
     back_up_and_restore(mesh, 3000)
 
 
-run_tests([five_nodes_restore_onto_three])
+def remove_files(mesh, name, *suffixes):
+    for suffix in ("topics", "topics.sessions", *suffixes):
+        pathlib.Path(mesh.folder, f"{name}.{suffix}").unlink(missing_ok=True)
+
+
+def a_machine_that_missed_the_restore_does_not_undo_it(mesh):
+    nodes, path = start_cluster(mesh, "abc"), f"{mesh.folder}/backup"
+    mesh.ctl(nodes[0], "topic", "set", "price", "good")
+    mesh.ctl(nodes[0], "cluster", "backup", path)
+    mesh.ctl(nodes[0], "topic", "set", "price", "garbage")
+    for node in nodes:
+        node.signal(signal.SIGTERM)
+        node.wait_exit()
+    for name in "ab":
+        remove_files(mesh, name)  # the state file stays, as a restore allows
+    a, b = restore(mesh, [], path, "ab")
+    state = pathlib.Path(mesh.folder, "a.topics.state")
+    wait_until(lambda: int(state.read_bytes()[-10:-8]) % 4 == 3, "the lineage is that of a restore")
+    c = mesh.spawn("c", *files(mesh, "c"), seeds=[a])
+    c.wait_log("c has missed a restore")
+    c.kill()
+    remove_files(mesh, "c", "topics.state")
+    mesh.wait_agreed(a, b, c := _mqtt.start(mesh, "c", *files(mesh, "c"), seeds=[a]))
+    check("good" in mesh.ctl(c, "topic", "get", "price")[0], "the backup's value stays")
+
+
+run_tests([five_nodes_restore_onto_three, a_machine_that_missed_the_restore_does_not_undo_it])

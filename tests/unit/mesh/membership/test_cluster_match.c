@@ -110,3 +110,107 @@ Test(cluster_match, a_node_that_moves_to_another_cluster_does_not_unite_the_two)
     move_to_another_cluster(true);
     move_to_another_cluster(false);
 }
+
+/* Starts a node that becomes ready in time, as after topics.wait. */
+static void serve(uint32_t node)
+{
+    start(node);
+    membership_set_ready(world->nodes[node].membership);
+    world_run_ms(world, SETTLE_MS);
+}
+
+static void restore(uint32_t node)
+{
+    if (world->nodes[node].membership != NULL)
+        world_kill(world, node);
+    world->nodes[node].state = "1";
+}
+
+static void found_cluster_with_seeds(uint64_t seed)
+{
+    const uint32_t seeds[] = {FOUNDER, ABSENT, STAYING};
+    world = world_new(NODES, seed);
+    for (uint32_t node = 0; node < NODES; node++) {
+        world->nodes[node].state = "";
+        world->nodes[node].config.expect = 3;
+        world_seed(world, node, seeds, 3);
+    }
+    for (uint32_t node = 0; node < ADDED; node++)
+        serve(node);
+}
+
+/* What else happens around a restore that ABSENT misses. Each subset is a case. */
+enum {
+    RESTORED_BEFORE = 1,
+    CUT_OFF = 2,       /* instead of being down */
+    RETURNS_FIRST = 4, /* at the next start of the restored nodes */
+    NODE_ADDED = 8,    /* an empty one, whose clock is early */
+    RESTORE_CASES = 16,
+};
+
+static void miss_restore(uint32_t changes)
+{
+    for (uint32_t node = 0; node < ADDED && (changes & RESTORED_BEFORE) != 0; node++)
+        restore(node);
+    for (uint32_t node = 0; node < ADDED && (changes & RESTORED_BEFORE) != 0; node++)
+        serve(node);
+    for (uint32_t node = 0; node < NODES; node++) {
+        world_cut(world, node, ABSENT);
+        world_cut(world, ABSENT, node);
+    }
+    if ((changes & CUT_OFF) == 0)
+        power_off(ABSENT, false);
+    restore(FOUNDER);
+    restore(STAYING);
+    serve(FOUNDER);
+    serve(STAYING);
+    if ((changes & RETURNS_FIRST) != 0) {
+        power_off(FOUNDER, false);
+        power_off(STAYING, false);
+    }
+    world_heal(world);
+    if ((changes & CUT_OFF) == 0)
+        start(ABSENT);
+    if ((changes & RETURNS_FIRST) != 0) {
+        serve(FOUNDER);
+        serve(STAYING);
+    }
+}
+
+Test(cluster_match, a_node_that_has_missed_a_restore_joins_only_without_its_files)
+{
+    for (uint32_t changes = 0; changes < RESTORE_CASES; changes++) {
+        found_cluster_with_seeds(changes);
+        miss_restore(changes);
+        world_run_ms(world, REDIALED_MS);
+        cr_assert_eq(membership_alive(world->nodes[FOUNDER].membership), 2, "changes %u", changes);
+        cr_assert_eq(membership_alive(world->nodes[ABSENT].membership), 1, "changes %u", changes);
+        cr_assert_not_null(strstr(world->nodes[ABSENT].last_refusal, "n1 has missed a restore"));
+        world_kill(world, ABSENT);
+        world->wall_jump_ms = (changes & NODE_ADDED) != 0 ? -3600000 : 0;
+        if ((changes & NODE_ADDED) != 0)
+            serve(ADDED);
+        world->nodes[ABSENT].state = "";
+        start(ABSENT);
+        cr_assert(world_agrees(world), "changes %u", changes);
+        world_destroy(&world);
+    }
+}
+
+Test(cluster_match, a_minority_of_restored_nodes_merges_and_so_does_a_late_shard)
+{
+    for (uint32_t restored = 0; restored < 1 << ADDED; restored++) {
+        if (restored == (1 << FOUNDER | 1 << ABSENT))
+            continue; /* they serve before the third one starts */
+        found_cluster_with_seeds(restored);
+        for (uint32_t node = 0; node < ADDED; node++) {
+            power_off(node, false);
+            if ((restored >> node & 1) != 0)
+                restore(node);
+        }
+        for (uint32_t node = 0; node < ADDED; node++)
+            serve(node);
+        cr_assert(world_agrees(world), "restored %u", restored);
+        world_destroy(&world);
+    }
+}
