@@ -142,7 +142,8 @@ enum config_type {
       "tokens.")                                                                                   \
     X(FAILURES, "auth.failures_per_address", NUMBER, failures_per_address, 0, 1000000,             \
       "Failed logins per minute from one address, except loopback. Further logins fail "           \
-      "unchecked with `LIMIT_REACHED`. 0 disables the limit.")                                     \
+      "unchecked with `LIMIT_REACHED`, unless they have succeeded from that address before. 0 "    \
+      "disables the limit.")                                                                       \
     X(TRUST_ANONYMOUS, "auth.trust_anonymous", SWITCH, mesh.trusts_anonymous, 0, 1,                \
       "Accepts the properties that anonymous clients offer. Defaults to false once any `auth` "    \
       "setting is present.")                                                                       \

@@ -14,6 +14,7 @@
 #include <string.h>
 
 #include "mesh/auth/auth_handlers.h"
+#include "mesh/auth/known_logins.h"
 #include "mesh/auth/verdict.h"
 #include "mesh/queue/outbox.h"
 #include "mesh/requests/requests.h"
@@ -179,6 +180,7 @@ static void login_fail(struct auth *auth, struct login *login, enum login_failur
     } else if (failure == LOGIN_POSTPONED) {
         login_postpone(auth, login);
     } else if (failure == LOGIN_DENIED) {
+        known_logins_remove(&auth->known, &claim);
         login_end(auth, login);
         verdict_deny(auth, &claim);
     } else {
@@ -257,6 +259,7 @@ static void login_admit(struct auth *auth, struct login *login, struct login_res
     if (claim.is_opening && claim.session->terms != NULL)
         claim.session->terms->was_login_slow =
             auth->env.context->now_ns - login->began_ns >= LOGIN_SLOW_MS * MS_NS;
+    known_logins_add(&auth->known, &claim);
     verdict_admit(auth, &claim, result);
     login_end(auth, login);
 }
@@ -433,7 +436,8 @@ static void begin_login(struct auth *auth, const struct claim *claim, bool is_li
     } else if (verdict == AUTH_CHAIN_DENIED) {
         verdict_report_denial(auth, claim, at, verdict_denial_by_chain(auth, &proof));
         verdict_deny(auth, claim);
-    } else if (is_limited && !claim->renewal.is_uncounted) {
+    } else if (is_limited && !claim->renewal.is_uncounted &&
+               !known_logins_match(&auth->known, claim)) {
         returning_clients_record(&auth->returning, claim->session, RETURNING_DENIED);
         count(auth->env.context, COUNTER_authentications_refused_address);
         verdict_refuse(auth, claim, ERROR_LIMIT_REACHED,
@@ -556,7 +560,8 @@ void auth_denied(struct auth *auth, struct login *login, uint8_t retry)
                         span_text(has_failed ? "the authentication handler failed"
                                              : "the authentication handler asked to retry later"),
                         NULL);
-    if (has_failed) /* some handlers throw on a wrong password, which must not be free to guess */
+    /* Some handlers throw on a wrong password, which must not be free to guess. */
+    if (has_failed && !known_logins_match(&auth->known, &claim))
         verdict_count_failure(auth, &claim);
     login_fail(auth, login, LOGIN_POSTPONED);
 }

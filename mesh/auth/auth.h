@@ -28,6 +28,7 @@ struct auth {
     struct auth_requests *pending;
     struct lost_handlers lost;
     struct returning_clients returning;
+    struct hashmap known;        /* see known_logins.h */
     uint64_t password_logged_ns; /* when PASSWORD_UNCHECKED was last logged; 0: never */
 };
 
@@ -49,7 +50,7 @@ void auth_token_checked(struct auth *auth, uint64_t number, enum mesh_password t
 #define AUTHENTICATION_NS (UINT64_C(30000) * 1000000)
 
 /* Handles HELLO after OPENING_AUTHENTICATES. is_limited: the address has too many failed logins, so
- * neither the password file nor a handler is consulted. */
+ * neither the password file nor a handler is consulted, except for a known login. */
 void auth_hello(struct auth *auth, const struct opening *opening, bool is_limited);
 
 /* Handles REAUTHENTICATE from an open session. Returns an error if the message is malformed. */

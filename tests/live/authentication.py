@@ -294,19 +294,23 @@ def who_fails_often_is_not_asked_any_more(mesh):
     if own is None:
         print("  this machine has no address but loopback, which is not limited")
         return
-    users = write(mesh, "users", passwd("ada", SECRET))
+    users = write(mesh, "users", passwd("ada", SECRET) + passwd("bob", SECRET))
     path = write(mesh, "a.json", {
         "auth": {"chain": ["anonymous", "users"], "users_file": users, "failures_per_address": 2},
         "permissions": {"*": ["*"]}})
     a = mesh.start("a", "-c", path, "--host", own, "--insecure")
     mesh.wait_ready(a)
-    somebody = Somebody(a)
+    neighbor, somebody = Somebody(a), Somebody(a)
+    allowed = neighbor.code(REAUTHENTICATE, {1: "bob", 2: SECRET})
+    neighbor.close()
     codes = [somebody.code(REAUTHENTICATE, {1: "ada", 2: password})
              for password in (GUESS, GUESS, GUESS, SECRET)]
     check(codes == [ACCESS_DENIED, ACCESS_DENIED, LIMIT_REACHED, LIMIT_REACHED], f"{codes}")
     counters = mesh.counters(a)
-    check(counters["passwords_checked"] == 2, "the others cost nothing")
+    check(counters["passwords_checked"] == 3, "the others cost nothing")
     check(counters["authentications_refused_address"] == 2, "and are counted")
+    code = somebody.code(REAUTHENTICATE, {1: "bob", 2: SECRET})
+    check(code == allowed != LIMIT_REACHED, f"a known login passes, from another port: {code}")
     mesh.ctl(a, "session", "ls")
     somebody.close()
 

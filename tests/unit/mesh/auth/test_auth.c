@@ -235,6 +235,42 @@ Test(auth, an_address_that_failed_too_often_is_refused_without_a_check)
     cluster_excess = MESH_LIMIT_NONE;
 }
 
+/* Returns the answer to a login, which the handler decides in this way if it is asked. */
+static enum error try_login(uint32_t handler, const char *principal, const char *password,
+                            struct decision decision)
+{
+    cluster_forget(handler);
+    uint32_t client = visitors_hello(0, principal, password);
+    const struct message *request = cluster_find(handler, KIND_AUTHENTICATE, 0);
+    if (request != NULL)
+        cluster_say(handler, KIND_DECISION, request->correlation, &decision_schema, &decision,
+                    (struct span){0});
+    return visitors_answer(client);
+}
+
+Test(auth, a_known_login_passes_a_blocked_address_but_helps_no_guesser)
+{
+    const struct decision allow = {.code = DECISION_ALLOW}, deny = {.code = DECISION_DENY};
+    const struct decision fail = {.code = DECISION_DENY, .retry = DECISION_RETRY_FAILED};
+    visitors_city(1, "anonymous,handler:corp");
+    uint32_t handler = visitors_handler(0, "corp");
+    cr_assert_eq(try_login(handler, "ada", "x", allow), ERROR_OK);
+    cr_assert_eq(try_login(handler, "bob", "y", allow), ERROR_OK);
+    cr_assert_eq(try_login(handler, "ada", "x", fail), ERROR_ACCESS_DENIED);
+    cr_assert_eq(cluster_nodes[0].logins_failed, 0);
+    cluster_excess = MESH_LIMIT_FAILURES;
+    cr_assert_eq(try_login(handler, "eve", "x", allow), ERROR_LIMIT_REACHED);
+    for (int i = 0; i < 3; i++)
+        cr_assert_eq(try_login(handler, "ada", "former", allow), ERROR_LIMIT_REACHED);
+    cr_assert_eq(try_login(handler, "ada", "x", allow), ERROR_OK);
+    cr_assert_eq(try_login(handler, "ada", "first guess", allow), ERROR_LIMIT_REACHED);
+    cr_assert_eq(try_login(handler, "ada", "second guess", allow), ERROR_LIMIT_REACHED);
+    cr_assert_eq(try_login(handler, "ada", "x", allow), ERROR_LIMIT_REACHED);
+    cr_assert_eq(try_login(handler, "bob", "y", deny), ERROR_ACCESS_DENIED);
+    cr_assert_eq(try_login(handler, "bob", "y", deny), ERROR_LIMIT_REACHED);
+    cluster_excess = MESH_LIMIT_NONE;
+}
+
 Test(auth, waiting_strangers_are_limited_by_address_and_their_properties)
 {
     static uint8_t groups[LOGIN_OFFERED_BYTES_MAX + 200];

@@ -1,0 +1,24 @@
+/* known_logins.h - recognizes a login that repeats one which has succeeded from the same address.
+ * That is no guess, so auth.failures_per_address neither counts nor blocks it. Otherwise a few
+ * devices with an outdated password would lock out all others behind their NAT router.
+ *
+ * A guesser at that address must not get its guesses compared for free. The second distinct wrong
+ * one therefore makes the node forget the principal, until its next successful login. The first is
+ * tolerated, because devices may share a principal and some of them have its former password.
+ * Memory: up to 3 MiB of MEMORY_TABLES. Only 15 bits of a keyed digest of credentials are kept. */
+#ifndef WEFT_MESH_AUTH_KNOWN_LOGINS_H
+#define WEFT_MESH_AUTH_KNOWN_LOGINS_H
+
+#include "mesh/auth/pending_logins.h"
+#include "mesh/base/hashmap.h"
+
+/* Records a login that was allowed. Without memory, it stays unknown. */
+void known_logins_add(struct hashmap *known, const struct claim *claim);
+
+/* Returns whether the login is a known one, and otherwise records it as a guess. */
+bool known_logins_match(struct hashmap *known, const struct claim *claim);
+
+/* Forgets a known login that has been denied. */
+void known_logins_remove(struct hashmap *known, const struct claim *claim);
+
+#endif
