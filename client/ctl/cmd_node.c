@@ -803,8 +803,8 @@ static enum verdict check_cluster(struct ctl *ctl, uint32_t expected, char *text
 }
 
 /* Adds the storage findings, if requested. Waiting would not help, so they are queried once. */
-static enum verdict add_storage(struct ctl *ctl, enum verdict verdict, char *text,
-                                size_t text_bytes)
+static enum verdict add_storage(struct ctl *ctl, uint32_t expected, enum verdict verdict,
+                                char *text, size_t text_bytes)
 {
     if (ctl_flag(ctl, FLAG_STORAGE) == NULL || verdict == VERDICT_UNKNOWN)
         return verdict;
@@ -812,7 +812,7 @@ static enum verdict add_storage(struct ctl *ctl, enum verdict verdict, char *tex
     enum verdict found = VERDICT_CRITICAL;
     size_t used = strlen(text);
     if (result->error == WEFT_OK)
-        found = (enum verdict)storage_check(result, text, text_bytes);
+        found = (enum verdict)storage_check(result, expected, text, text_bytes);
     else
         (void)snprintf(text + used, text_bytes - used, "; storage: %s",
                        weft_error_name(result->error));
@@ -863,7 +863,8 @@ int cmd_node_cluster_check(struct ctl *ctl)
         uint64_t now_ms = ctl_now_ms();
         if (verdict == VERDICT_OK || now_ms >= end_ms) {
             (void)fputs(note, stderr); /* scripts compare the verdict's line */
-            return print_verdict(ctl, add_storage(ctl, verdict, text, sizeof text), text);
+            verdict = add_storage(ctl, (uint32_t)expected, verdict, text, sizeof text);
+            return print_verdict(ctl, verdict, text);
         }
         uint32_t left_ms = (uint32_t)(end_ms - now_ms);
         ctl->timeout_ms = left_ms < least_ms ? least_ms : left_ms;

@@ -68,7 +68,8 @@ static void check_node(struct findings *findings, const struct weft_node_answer 
     }
 }
 
-enum storage_health storage_check(const struct weft_result *counters, char *text, size_t text_bytes)
+enum storage_health storage_check(const struct weft_result *counters, uint32_t expected, char *text,
+                                  size_t text_bytes)
 {
     struct findings findings = {.text = text, .text_bytes = text_bytes};
     struct weft_rows nodes = counters->nodes;
@@ -76,7 +77,10 @@ enum storage_health storage_check(const struct weft_result *counters, char *text
     while (weft_next_node(&nodes, &answer))
         check_node(&findings, &answer);
     size_t used = strlen(text);
-    if (findings.health == STORAGE_OK)
+    if (counters->nodes_asked < expected) /* a node can withdraw because of its disk */
+        (void)snprintf(text + used, text_bytes - used,
+                       "; storage of missing nodes unknown: see their /readyz");
+    else if (findings.health == STORAGE_OK)
         (void)snprintf(text + used, text_bytes - used, "; no storage problems");
     return findings.health;
 }

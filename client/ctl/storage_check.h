@@ -7,8 +7,9 @@
 /* The values are Nagios exit codes. */
 enum storage_health { STORAGE_OK, STORAGE_WARNING, STORAGE_CRITICAL };
 
-/* Evaluates the counters of all nodes, and appends the findings to the text. */
-enum storage_health storage_check(const struct weft_result *counters, char *text,
+/* Evaluates the counters of all nodes, of which `expected` should be members, and appends the
+ * findings to the text. */
+enum storage_health storage_check(const struct weft_result *counters, uint32_t expected, char *text,
                                   size_t text_bytes);
 
 #endif

@@ -119,6 +119,8 @@ def a_withdrawn_node_prevents_no_backup(mesh):
         mesh.ctl(a, "-t", "1s", "topic", "set", "price", "4", code=None)
         wait_until(lambda: "state=dead" in a.log(), "the node withdraws")
         mesh.ctl(a, "-t", "20s", "cluster", "backup", f"{mesh.folder}/backup")
+        out = mesh.ctl(a, "-t", "1s", "check", "cluster", "--nodes", "3", "--storage", code=2)[0]
+        check("no storage problems" not in out, out)
 
 
 def compaction_ends_under_continuous_writes(mesh):
