@@ -68,14 +68,16 @@ void check_renewals_clear(struct check_renewals *check)
     free(check->by_client);
 }
 
-/* Has an observer decide about logins. Returns its node; UINT32_MAX: there is none. */
+/* Has an observer decide about logins. Returns its node; UINT32_MAX: there is none. That node must
+ * be able to take in the clients of the one that dies, and they never call the spare. */
 static uint32_t keeper_find(struct check_renewals *check, struct world *world)
 {
     const struct registration registration = {.kind = HANDLER_AUTHENTICATION,
                                               .path = span_text(WORLD_GATE)};
     uint32_t keeper = 0;
     while (keeper < check->clients->observers &&
-           !sim_clients_is_present(check->clients, world, keeper))
+           (!sim_clients_is_present(check->clients, world, keeper) ||
+            check->clients->all[keeper].node == world->spare))
         keeper++;
     if (keeper == check->clients->observers)
         return UINT32_MAX;
