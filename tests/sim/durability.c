@@ -160,9 +160,12 @@ static void describe_writer(const struct world *world, uint32_t node, struct lin
     const struct durability *durability = world->durability;
     bool may_diverge = !durability_has_majority(world) || durability->has_rival_views;
     update_sides(world, node);
-    for (uint32_t of = 0; of < world->nodes_count && may_diverge; of++)
+    for (uint32_t of = 0; of < world->nodes_count && may_diverge; of++) {
         if (is_apart(world, node, of) || is_apart(world, of, node))
             write->other_side |= UINT64_C(1) << of % SIDE_BITS;
+        if (!sees_alive(world, node, of))
+            write->unseen |= UINT64_C(1) << of % SIDE_BITS;
+    }
 }
 
 static bool knows_rule_holder(const struct world *world, uint32_t node)
@@ -355,20 +358,23 @@ static bool was_hidden(const struct lineage_write *earlier, const struct lineage
     return false;
 }
 
-/* Returns whether a node's current value descends from a higher version of another side. */
-static bool has_lost_conflict(const struct world *world, struct span path,
-                              const struct lineage_write *write)
+/* Returns whether the later write's sequencer has survived all nodes that held the earlier one, at
+ * least two, and had to continue without it. Their files, or a process that has restarted out of
+ * its sight, then bring the earlier write back too late. Only a majority rules that out. */
+static bool has_outlived_holders(const struct lineage_write *earlier,
+                                 const struct lineage_write *later)
 {
-    for (uint32_t node = 0; node < world->nodes_count; node++) {
-        if (!world_is_running(world, node))
+    bool has_second_node = false;
+    if (later->writer->started_ns > earlier->written_ns)
+        return false; /* a starting node waits for the files of the others */
+    for (const struct lineage_copy *copy = earlier->copies; copy != NULL; copy = copy->next) {
+        if (copy->next_number > later->number)
             continue;
-        for (const struct lineage_write *rival = find_current(world, node, path);
-             rival != NULL && topic_version_compare(&rival->version, &write->version) >= 0;
-             rival = rival->base)
-            if (rival->number < write->number ? was_hidden(rival, write) : was_hidden(write, rival))
-                return true;
+        if ((later->unseen >> copy->process->node % SIDE_BITS & 1) == 0)
+            return false;
+        has_second_node |= copy->process->node != earlier->writer->node;
     }
-    return false;
+    return has_second_node;
 }
 
 static enum waiver partition_waiver(const struct world *world)
@@ -376,12 +382,32 @@ static enum waiver partition_waiver(const struct world *world)
     return durability_has_majority(world) ? WAIVER_STARTED_APART : WAIVER_PARTITION;
 }
 
+/* Returns a waiver if a node's current value descends from a higher version whose sequencer could
+ * not know the write. */
+static enum waiver conflict_waiver(const struct world *world, struct span path,
+                                   const struct lineage_write *write)
+{
+    for (uint32_t node = 0; node < world->nodes_count; node++) {
+        if (!world_is_running(world, node))
+            continue;
+        for (const struct lineage_write *rival = find_current(world, node, path);
+             rival != NULL && topic_version_compare(&rival->version, &write->version) >= 0;
+             rival = rival->base) {
+            if (rival->number < write->number ? was_hidden(rival, write) : was_hidden(write, rival))
+                return partition_waiver(world);
+            if (rival->number > write->number && !durability_has_majority(world) &&
+                has_outlived_holders(write, rival))
+                return WAIVER_BEYOND;
+        }
+    }
+    return WAIVER_NONE;
+}
+
 static enum waiver value_waiver(const struct world *world, struct span path,
                                 const struct lineage_write *write)
 {
     enum waiver waiver = copies_waiver(world, write);
-    return waiver == WAIVER_NONE && has_lost_conflict(world, path, write) ? partition_waiver(world)
-                                                                          : waiver;
+    return waiver == WAIVER_NONE ? conflict_waiver(world, path, write) : waiver;
 }
 
 /* A deadline is copied as the time that is left, so the clock of each holder matters. */
