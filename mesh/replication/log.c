@@ -56,10 +56,10 @@ uint64_t log_head(const struct log *log)
     return log->ring.head;
 }
 
-void log_move_horizon(struct log *log)
+void log_move_horizon(struct log *log, uint64_t at_ns)
 {
     log->horizon_position = log_head(log) + 1;
-    log->horizon_ns = log->context->now_ns;
+    log->horizon_ns = at_ns > log->horizon_ns ? at_ns : log->horizon_ns;
 }
 
 void log_schedule_compare(struct log *log)

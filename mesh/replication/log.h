@@ -52,9 +52,9 @@ void log_append(struct log *log, struct span entry);
 /* Schedules a push for after the current input, so that the next appends leave together. */
 void log_push_soon(struct log *log);
 
-/* Sends the present time as `horizon_ms` with the entries up to the next one, so that no peer
- * applies that entry without it. */
-void log_move_horizon(struct log *log);
+/* Sends that time, or a later one of an earlier call, as `horizon_ms` with the entries up to the
+ * next one, so that no peer applies that entry without it. */
+void log_move_horizon(struct log *log, uint64_t at_ns);
 
 uint64_t log_head(const struct log *log);
 

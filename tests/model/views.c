@@ -328,13 +328,26 @@ static bool may_execute(const struct state *s, const struct node *node, int path
            is_serving(s, node);
 }
 
-/* Returns the horizon that the node must log before it uses the path's value. */
+static int last_append_in(const struct state *s, int e)
+{
+    int last = 0;
+    EACH(i, s->entry[e].lineage)
+    {
+        last = MAX(last, s->entry[i].append);
+    }
+    return last;
+}
+
+/* Returns the horizon that the node must log before it uses the path's value. That of a file is the
+ * time when the node first saw it, which can be right after the value's last append. */
 static int horizon_for_value(const struct state *s, const struct node *node, int path)
 {
     int e = node->store.value[path];
     bool is_covered = e == 0 || s->entry[e].log == node->instance ||
                       (s->entry[e].kind != ENTRY_FILE && HAS(s->view[node->view].cut, e));
-    return rule.late_horizon && bound.retries && !is_covered ? s->appends : 0;
+    if (!rule.late_horizon || !bound.retries || is_covered)
+        return 0;
+    return s->entry[e].kind == ENTRY_FILE ? last_append_in(s, e) : s->appends;
 }
 
 static int write_value(struct state *s, struct node *node, int path, int era, int append)

@@ -214,7 +214,7 @@ static struct world *world_of(const struct run_options *options)
     if (options->subject == SUBJECT_SHARED)
         world->disks = disks_new(world->nodes_count);
     if (options->subject == SUBJECT_DISKS ||
-        (options->subject == SUBJECT_RETRIES && options->syncs_always && !options->has_majority) ||
+        (options->subject == SUBJECT_RETRIES && options->syncs_always) ||
         (options->subject == SUBJECT_EXPIRY && options->seed % 2 == 1))
         world->disk_topics = disk_topics_new(world->nodes_count);
     world->has_splits = options->has_splits;

@@ -144,13 +144,17 @@ void views_prepare_use(struct topics *topics, const struct topic *topic)
     const struct log_writer *source = topic == NULL ? NULL : topic->log_writer;
     if (!views_is_serving(topics) || source == NULL || source == &topics->own)
         return;
-    if (topic->type == TOPIC_ENTRY_RULE || topic->type == TOPIC_ENTRY_GRANT)
+    if (topic->type == TOPIC_ENTRY_RULE || topic->type == TOPIC_ENTRY_GRANT ||
+        topic->type == TOPIC_ENTRY_AGE)
         return; /* any node writes these in any view, and they have no receipts */
-    if (!log_writers_is_file(topics, source) &&
-        is_within_cut(topics->views.served, source->instance, topic->position))
+    bool is_file = log_writers_is_file(topics, source);
+    if (!is_file && is_within_cut(topics->views.served, source->instance, topic->position))
         return;
-    receipts_note_gap(topics, 0);
-    log_move_horizon(&topics->log);
+    /* A file has no write from after this node first saw it, however late its entries are used. */
+    uint64_t now_ns = topics->context->now_ns;
+    uint64_t at_ns = is_file && source->lost_ns != 0 ? source->lost_ns : now_ns;
+    receipts_note_gap(topics, (now_ns - at_ns) / MS_NS);
+    log_move_horizon(&topics->log, at_ns);
 }
 
 bool views_has_lost_coordinator(struct topics *topics)

@@ -204,15 +204,18 @@ static void note_elsewhere(struct log_writer *log_writer, uint64_t position)
         log_writer->elsewhere = position;
 }
 
-/* Handles an entry that is already known from another log. It moves only from a dead writer to a
- * live one. If it could move between the logs of two files, a node that pulls one before the move
- * and one after it would miss the entry. */
-static void move_to_log(struct topic *topic, struct log_writer *log_writer,
-                        const struct topic_entry *entry)
+/* Handles an entry that is already known from another log. It moves from a dead writer to a live
+ * one. If it could move between any two dead logs, a node that pulls one before the move and one
+ * after it would miss the entry. With views, a snapshot covers all logs together, and the entry
+ * also leaves a file for a dead node's log. There, the cut shows that its receipts are complete. */
+static void move_to_log(const struct topics *topics, struct topic *topic,
+                        struct log_writer *log_writer, const struct topic_entry *entry)
 {
     if (topic->log_writer == log_writer)
         return;
-    if (topic->log_writer->is_live || !log_writer->is_live ||
+    bool leaves_file = topics->views.is_enabled && log_writers_is_file(topics, topic->log_writer) &&
+                       !log_writers_is_file(topics, log_writer);
+    if (topic->log_writer->is_live || !(log_writer->is_live || leaves_file) ||
         is_taken(log_writer, topic, entry->position)) {
         note_elsewhere(log_writer, entry->position);
         return;
@@ -241,7 +244,7 @@ static enum error merge_copy(struct topics *topics, struct topic *topic,
             return ERROR_LIMIT_REACHED;
         expiry_index_add(topics, topic, entry->ttl_ms);
     }
-    move_to_log(topic, log_writer, entry);
+    move_to_log(topics, topic, log_writer, entry);
     if (entry->type == TOPIC_ENTRY_STUB && entry->is_erased)
         amendments_erase_copy(topics, topic);
     return ERROR_OK;

@@ -6,6 +6,7 @@
 #include "mesh/core.h"
 #include "mesh/topics/index/eras.h"
 #include "mesh/topics/index/log_writers.h"
+#include "mesh/topics/store/topic_merge.h"
 #include "tests/unit/mesh/topics/writers.h"
 
 enum { X = 0, S = 1, T = 2 }; /* S sequences `path`, and T succeeds it */
@@ -180,6 +181,72 @@ Test(view_change, a_joiner_gets_several_chunks_and_honors_earlier_receipts)
     writers_kill(X);
     cr_assert_eq(code_at(S, append(S, "a")), ERROR_OK);
     writers_expect_value(path, "a");
+}
+
+/* Retries an append that has reached no sequencer, and whose first attempt was at that time. */
+static unsigned retry_since(uint64_t first_ns, const char *piece)
+{
+    const struct topic_set set = {.path = path,
+                                  .mode = TOPIC_SET_APPEND,
+                                  .producer = {1, (uint8_t)piece[0]},
+                                  .seq = 1,
+                                  .age_ms = 1 + (cluster_now_ns - first_ns) / MS_NS};
+    return code_at(X, writers_send(clients[X], set, piece));
+}
+
+/* Returns a log that only S knows, as if it had pulled it from a node that is gone by now. */
+static struct log_writer *learn_log(uint64_t writer, bool is_file)
+{
+    const struct log_head head = {.writer = writer, .have = 2, .is_file = is_file};
+    struct log_writer *log = log_writers_learn(topics_at(S), &head);
+    replica_skip_to(&log->replica, &topics_at(S)->log, head.have);
+    return log;
+}
+
+/* Merges a later value of `path` as that log's entry. */
+static void merge_value_from(struct log_writer *log)
+{
+    static uint8_t bytes[128];
+    struct topic_entry entry = {.type = TOPIC_ENTRY_SET,
+                                .position = 2,
+                                .term = topics_at(S)->term,
+                                .instance = UINT64_MAX,
+                                .n = 1,
+                                .path = path,
+                                .value_type = VALUE_STRING,
+                                .value = span_text("f")};
+    struct span encoded = span_of(bytes, topic_entry_measure(&entry));
+    struct writer writer;
+    enum error error;
+    writer_init(&writer, bytes, sizeof bytes);
+    topic_entry_encode(&entry, &writer);
+    cr_assert(topic_entry_next(&encoded, &entry, &error));
+    cr_assert_eq(topic_merge_entry(topics_at(S), log, &entry), ERROR_OK);
+}
+
+Test(view_change, a_value_in_both_a_file_and_a_dead_log_fails_no_retry)
+{
+    cluster_wait_ms(10 * SECOND); /* so that the horizon of the cluster's start is far behind */
+    uint64_t first_ns = cluster_now_ns;
+    merge_value_from(learn_log(77, true));
+    merge_value_from(learn_log(78, false));
+    force_view();
+    cr_assert_eq(retry_since(first_ns, "b"), ERROR_OK);
+    writers_expect_value(path, "fb");
+}
+
+Test(view_change, a_value_that_only_a_file_has_fails_no_write_that_began_after_the_restart)
+{
+    cluster_wait_ms(10 * SECOND);
+    uint64_t before_ns = cluster_now_ns;
+    struct log_writer *file = learn_log(77, true);
+    cluster_wait_ms(SECOND);
+    uint64_t after_ns = cluster_now_ns;
+    merge_value_from(file);
+    force_view();
+    cr_assert_eq(retry_since(before_ns, "b"), ERROR_OUTCOME_UNKNOWN);
+    cr_assert_eq(retry_since(after_ns, "c"), ERROR_OK);
+    writers_expect_value(path, "fc");
 }
 
 /* After a cold start, a file's log is empty at peers that got its entries from another file. */
