@@ -3,6 +3,7 @@
  * it, or 0 if there is no such element. */
 #include "proto/value.h"
 
+#include "proto/hash.h"
 #include "proto/request.h"
 #include "proto/word.h"
 
@@ -239,4 +240,114 @@ const char *value_validate(unsigned type, struct span bytes)
         return value_too_deep;
     return is_utf8(bytes) ? "a JSON value that does not parse"
                           : "a JSON value that is not valid UTF-8";
+}
+
+/* ---- comparing valid JSON ---- */
+
+/* Reads the next character of a string, which may be an escape. */
+static uint32_t read_character(struct span text, size_t *at)
+{
+    static const char escapes[] = "bfnrt";
+    uint32_t c = text.data[(*at)++];
+    if (c >= 0xc0) {
+        int more = 1 + (c >= 0xe0) + (c >= 0xf0);
+        for (c &= 0x3fU >> more; more > 0; more--)
+            c = c << 6 | (text.data[(*at)++] & 0x3fU);
+        return c;
+    }
+    if (c != '\\')
+        return c;
+    c = text.data[(*at)++];
+    if (c != 'u') {
+        const char *escape = strchr(escapes, (int)c);
+        return escape == NULL ? c : (uint32_t) "\b\f\n\r\t"[escape - escapes];
+    }
+    c = 0;
+    for (size_t end = *at + 4; *at < end; (*at)++)
+        c = c << 4 | ((text.data[*at] & 0xfU) + (text.data[*at] > '9' ? 9 : 0));
+    return c;
+}
+
+/* Hashes a string's UTF-16 code units, because escapes have that form. */
+static uint64_t hash_string(struct span text)
+{
+    uint64_t hash = HASH_FNV1A_SEED;
+    for (size_t at = 1; at < text.bytes - 1;) {
+        uint32_t c = read_character(text, &at);
+        if (c > 0xffff)
+            hash = hash_mix(hash + 0xd7c0 + (c >> 10));
+        hash = hash_mix(hash + (c > 0xffff ? 0xdc00 + (c & 0x3ff) : c));
+    }
+    return hash;
+}
+
+/* Hashes a number's sign, significant digits and exponent. A double would confuse large integers. */
+static uint64_t hash_number(struct span text)
+{
+    uint64_t hash = 0, zeros = 0, decimals = 0, exponent = 0;
+    bool is_fraction = false, is_small = false;
+    size_t at = 0;
+    for (; at < text.bytes && text.data[at] != 'e' && text.data[at] != 'E'; at++) {
+        decimals += is_fraction;
+        is_fraction = is_fraction || text.data[at] == '.';
+        zeros += text.data[at] == '0' && hash != 0;
+        if (text.data[at] > '0') {
+            hash = hash_mix(hash + (zeros << 8) + text.data[at]);
+            zeros = 0;
+        }
+    }
+    while (++at < text.bytes) {
+        is_small = is_small || text.data[at] == '-';
+        exponent = text.data[at] < '0' ? 0 : 10 * exponent + (text.data[at] & 0xfU);
+    }
+    exponent = (is_small ? 0 - exponent : exponent) + zeros - decimals;
+    return hash == 0 ? 0 : hash_mix(hash + 2 * exponent + (text.data[0] == '-'));
+}
+
+static uint64_t hash_scalar(struct span text)
+{
+    if (text.data[0] == '"')
+        return hash_string(text);
+    return text.data[0] >= 'a' ? hash_fnv1a(0, text) : hash_number(text);
+}
+
+/* Adds up the hashes of all elements, each combined with its place: the hash of the names and
+ * indexes that lead to it. The order of an object's members therefore makes no difference. */
+static uint64_t hash_json(struct span text)
+{
+    uint64_t outer[VALUE_JSON_DEPTH_MAX + 2] = {0}, place = HASH_FNV1A_SEED, sum = 0;
+    size_t depth = 0;
+    for (size_t at = skip_blanks(text, 0), end; at < text.bytes; at = skip_blanks(text, end)) {
+        uint8_t c = text.data[at];
+        end = at + 1;
+        if (c == '{' || c == '[') {
+            outer[++depth] = place;
+            place = hash_mix(place + c);
+            sum += place;
+        } else if (c == '}' || c == ']') {
+            place = outer[depth--];
+        } else if (c == ',') {
+            place = hash_mix(place + c);
+        } else if (c != ':') {
+            end = skip_scalar(text, at);
+            uint64_t hash = hash_scalar(span_of(&text.data[at], end - at));
+            if (peek(text, skip_blanks(text, end)) == ':')
+                place = hash_mix(hash_mix(outer[depth] + ':') + hash);
+            else
+                sum += hash_mix(hash_mix(place + '=') + hash);
+        }
+    }
+    return sum;
+}
+
+bool value_is_equal(unsigned type, struct span a, struct span b)
+{
+    /* Escapes make a text at most six times longer, and indentation hardly more. The limit keeps a
+     * small request from having a large value parsed. */
+    enum { RATIO_MAX = 32 };
+    if (span_equal(a, b))
+        return true;
+    return type == VALUE_JSON && a.bytes / RATIO_MAX <= b.bytes && b.bytes / RATIO_MAX <= a.bytes &&
+           value_validate(type, a) == NULL && value_validate(type, b) == NULL &&
+           hash_json(a) == hash_json(b);
 }

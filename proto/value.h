@@ -13,4 +13,9 @@ extern const char value_too_deep[]; /* what value_validate returns beyond that *
  * describes the error. O(bytes), without recursion. */
 const char *value_validate(unsigned type, struct span bytes);
 
+/* Returns whether two values of the type are equal. Each language writes JSON differently, so it is
+ * compared without regard to whitespace, escapes, the notation of numbers and the order of members.
+ * That uses a 64-bit hash, which does not resist deliberate collisions. O(bytes). */
+bool value_is_equal(unsigned type, struct span a, struct span b);
+
 #endif

@@ -107,7 +107,8 @@ static void add_value(cJSON *to, const struct weft_value *value)
 /* Reads a value of a step. It is valid until the next call. */
 static struct weft_value value_of(const cJSON *step, const char *key)
 {
-    static char bytes[STEP_BYTES];
+    static char buffers[2][STEP_BYTES]; /* a step can have an expected value as well */
+    char *bytes = buffers[strcmp(key, "if_value") == 0];
     const cJSON *typed = cJSON_GetObjectItemCaseSensitive(step, key);
     const cJSON *item = typed == NULL ? NULL : typed->child;
     if (item == NULL)
@@ -118,11 +119,11 @@ static struct weft_value value_of(const cJSON *step, const char *key)
         return weft_double(item->valuedouble);
     if (strcmp(item->string, "json") == 0) {
         char *text = cJSON_PrintUnformatted(item);
-        (void)snprintf(bytes, sizeof bytes, "%s", text);
+        (void)snprintf(bytes, STEP_BYTES, "%s", text);
         free(text);
         return weft_json(bytes);
     }
-    (void)snprintf(bytes, sizeof bytes, "%s", item->valuestring);
+    (void)snprintf(bytes, STEP_BYTES, "%s", item->valuestring);
     if (strcmp(item->string, "string") == 0)
         return weft_string(bytes);
     size_t count = strlen(bytes) / 2;
@@ -371,7 +372,7 @@ static void do_request_matching(struct client *client, const cJSON *step, cJSON 
 
 static void do_set(struct client *client, const cJSON *step, cJSON *answer)
 {
-    struct weft_value expected = value_of(step, "if_value"); /* a number: texts share memory */
+    struct weft_value expected = value_of(step, "if_value");
     struct weft_value value = value_of(step, "value");
     const struct weft_set_options options = {
         .if_absent = has(step, "if_absent"),

@@ -13,6 +13,7 @@
 #include "mesh/topics/write/dedup.h"
 #include "mesh/topics/write/pending_writes.h"
 #include "proto/kind.h"
+#include "proto/value.h"
 
 enum {
     NUMBER_BYTES = 8, /* of an int64 or a double */
@@ -189,8 +190,8 @@ static bool is_satisfied(const struct topic *topic, const struct topic_set *set,
     case TOPIC_CONSTRAINT_NO_TOPIC:
         return !exists;
     case TOPIC_CONSTRAINT_VALUE_IS:
-        return exists &&
-               span_equal(topic_tree_value(topic), span_of(body.data, set->expected_bytes));
+        return exists && value_is_equal(topic->value_type, topic_tree_value(topic),
+                                        span_of(body.data, set->expected_bytes));
     case TOPIC_CONSTRAINT_VERSION_IS:
         return exists && topic_version_compare(&topic->version, &named) == 0;
     case TOPIC_CONSTRAINTS:

@@ -141,3 +141,75 @@ Test(value, judges_every_byte_at_every_position_of_a_string_or_number)
         }
     }
 }
+
+Test(value, json_is_equal_in_any_notation_and_otherwise_different)
+{
+    /* The texts of a row are equal, and differ from those of all other rows. */
+    static const char *const rows[][5] = {
+        {"0", "-0", "0.000", "0e17"},
+        {"1", "1.0", "10E-1", " 0.01e+2\n"},
+        {"-1"},
+        {"10", "1e1"},
+        {"0.1", "1e-1", "0.10"},
+        {"101"},
+        {"11"},
+        {"1001", "10.01e2"},
+        {"9007199254740992"},
+        {"9007199254740993"},
+        {"null"},
+        {"true"},
+        {"false"},
+        {"\"\""},
+        {"\"\\u0000\""},
+        {"\"1\"", "\"\\u0031\""},
+        {"\"null\""},
+        {"\"a b\""},
+        {"\"ab\""},
+        {"\"ba\""},
+        {"\"n\""},
+        {"\"\\n\"", "\"\\u000A\""},
+        {"\"/\\\"\\\\\"", "\"\\/\\u0022\\u005c\""},
+        {"\"\xc3\xab\xe2\x82\xac\"", "\"\\u00eb\\u20AC\""},
+        {"\"\xf0\x9f\x98\x80\"", "\"\\ud83d\\ude00\""},
+        {"[]", "[ ]"},
+        {"{}"},
+        {"[0]"},
+        {"[[]]"},
+        {"[1,2]", "[1, 2.0]"},
+        {"[2,1]"},
+        {"[[1],2]"},
+        {"[[1,2]]"},
+        {"[1,[2]]"},
+        {"{\"a\":1,\"b\":[2]}", "{ \"b\" : [2], \"\\u0061\": 1 }"},
+        {"{\"a\":[2],\"b\":1}"},
+        {"{\"a\":{\"b\":1}}"},
+        {"{\"b\":{\"a\":1}}"},
+        {"{\"a\":{},\"b\":1}"},
+        {"[{\"a\":1,\"b\":2},{\"a\":3}]", "[{\"b\":2,\"a\":1},{\"a\":3}]"},
+        {"[{\"a\":1},{\"a\":3,\"b\":2}]"},
+        {"[1"}, /* older clients can store invalid JSON */
+        {"[ 1"},
+    };
+    enum { COLUMNS = 5, TEXTS = sizeof rows / sizeof rows[0] * COLUMNS };
+    for (size_t i = 0; i < (size_t)TEXTS * TEXTS; i++) {
+        size_t first = i / TEXTS, second = i % TEXTS;
+        const char *a = rows[first / COLUMNS][first % COLUMNS];
+        const char *b = rows[second / COLUMNS][second % COLUMNS];
+        if (a == NULL || b == NULL)
+            continue;
+        cr_assert_eq(value_is_equal(VALUE_JSON, span_text(a), span_text(b)),
+                     first / COLUMNS == second / COLUMNS, "%s and %s", a, b);
+        cr_assert_eq(value_is_equal(VALUE_STRING, span_text(a), span_text(b)), first == second);
+    }
+}
+
+Test(value, the_deepest_json_can_be_compared)
+{
+    enum { LEVELS = VALUE_JSON_DEPTH_MAX + 1 }; /* an empty array is no level */
+    char text[2 * LEVELS + 1];
+    memset(text, '[', LEVELS);
+    memset(text + LEVELS, ']', LEVELS);
+    text[sizeof text - 1] = ' ';
+    cr_assert(
+        value_is_equal(VALUE_JSON, span_of(text, sizeof text), span_of(text, sizeof text - 1)));
+}
