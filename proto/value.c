@@ -281,7 +281,7 @@ static uint64_t hash_string(struct span text)
     return hash;
 }
 
-/* Hashes a number's sign, significant digits and exponent. A double would confuse large integers. */
+/* Hashes a number's sign, significant digits and exponent. Doubles would round large integers. */
 static uint64_t hash_number(struct span text)
 {
     uint64_t hash = 0, zeros = 0, decimals = 0, exponent = 0;
