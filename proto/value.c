@@ -247,7 +247,8 @@ const char *value_validate(unsigned type, struct span bytes)
 /* Reads the next character of a string, which may be an escape. */
 static uint32_t read_character(struct span text, size_t *at)
 {
-    static const char escapes[] = "bfnrt";
+    static const uint8_t controls[] = {
+        ['b'] = '\b', ['f'] = '\f', ['n'] = '\n', ['r'] = '\r', ['t'] = '\t'};
     uint32_t c = text.data[(*at)++];
     if (c >= 0xc0) {
         int more = 1 + (c >= 0xe0) + (c >= 0xf0);
@@ -258,10 +259,8 @@ static uint32_t read_character(struct span text, size_t *at)
     if (c != '\\')
         return c;
     c = text.data[(*at)++];
-    if (c != 'u') {
-        const char *escape = strchr(escapes, (int)c);
-        return escape == NULL ? c : (uint32_t) "\b\f\n\r\t"[escape - escapes];
-    }
+    if (c != 'u')
+        return c < sizeof controls && controls[c] != 0 ? controls[c] : c;
     c = 0;
     for (size_t end = *at + 4; *at < end; (*at)++)
         c = c << 4 | ((text.data[*at] & 0xfU) + (text.data[*at] > '9' ? 9 : 0));
