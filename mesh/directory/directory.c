@@ -669,6 +669,7 @@ struct session_location directory_locate(const struct directory *directory, stru
         return location;
     location.instance = shard->writer;
     location.is_host_down = shard->visibility == SHARD_LOST;
+    location.is_disconnected = directory_shard_session(shard, id).state == SESSION_DISCONNECTED;
     location.lost_ns = shard->lost_ns;
     location.epoch = directory_shard_session(shard, id).claim;
     return location;

@@ -1,8 +1,10 @@
 /* test_failover.c - a client that comes to another node has the same session there, and no client
  * has it twice. Node 0 hosts the session at first. */
 #include <criterion/criterion.h>
+#include <stdio.h>
 
 #include "mesh/core.h"
+#include "mesh/topics/topics.h"
 #include "proto/topic.h"
 #include "tests/unit/mesh/heard_events.h"
 #include "tests/unit/mesh/returners.h"
@@ -597,4 +599,31 @@ Test(failover, a_session_that_closes_after_it_is_not_unreachable_again)
     cluster_wait_ms(100);
     cluster_say(controller, KIND_REQUEST, 2, &request_schema, &request, span_text("open"));
     cr_assert_eq(cluster_outcome(controller, 2), ERROR_NO_SUCH_SESSION);
+}
+
+/* The isolated node ends its copy of the session, because the client does not return to it. */
+Test(failover, a_node_that_was_cut_off_does_not_remove_the_topics_of_a_session_that_has_moved)
+{
+    enum { TOPICS = 12 };
+    char text[64];
+    for (int i = 0; i < TOPICS; i++) {
+        snprintf(text, sizeof text, "holds/%d", i);
+        struct topic_set set = {
+            .path = span_text(text), .type = VALUE_STRING, .remove_with_session = true};
+        cluster_say(client.connection, KIND_SET, 100, &topic_set_schema, &set, span_text("mine"));
+    }
+    cluster_wait_ms(1000);
+    cluster_cut_off(0);
+    cluster_disconnect(client.connection);
+    cluster_wait_ms(8000);
+    returners_move(&client, 1);
+    for (int seconds = 0; seconds < 80; seconds += 5) {
+        if (seconds == 30) {
+            cr_assert_eq(returners_hosted(0), 0);
+            cluster_heal(0);
+        }
+        cluster_wait_ms(5000);
+        cr_assert(returners_stay(&client));
+        cr_assert_eq(topics_count(cluster_nodes[1].mesh->topics), TOPICS, "after %d s", seconds);
+    }
 }
