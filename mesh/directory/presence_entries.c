@@ -159,7 +159,10 @@ static bool evaluate_entry(struct presence_entries *entries, struct presence_ent
         if (presence->is_outdated)
             return presence->counts && is_held(entries, presence);
         presence->until_ns = 0;
-        return presence->state == ROOM_HERE && host->is_present;
+        /* A node that returns still lists the sessions that have failed over and closed since. */
+        return presence->state == ROOM_HERE && host->is_present &&
+               (presence->counts || entries->has_ended == NULL ||
+                !entries->has_ended(entries->owner, presence->handler->session));
     }
     /* If a later host ends the session, it is over, and not back at this node. */
     struct session_id session = presence->handler->session;

@@ -12,6 +12,7 @@
  *   another node has the session     counts for ENTRIES_MOVE_MS, or until that node has an entry
  *   now, or will soon                for the room too
  *   it was adopted without a client  counts during the lost host's grace period
+ *   it was closed at another node    does not count again when its former host returns
  *   anything else                    does not count
  *
  * Memory: MEMORY_DIRECTORY. If that runs out, a moving session may leave its rooms and come
@@ -44,6 +45,9 @@ struct presence_entries {
     struct entries_hold *holds;        /* from holds_first to holds_end; the oldest comes first */
     uint32_t holds_first, holds_end, holds_capacity;
     struct deadline work;
+    /* Returns whether a session is known to have been closed. NULL: none is. */
+    bool (*has_ended)(const void *owner, struct session_id session);
+    const void *owner;
 };
 
 void presence_entries_init(struct presence_entries *entries, struct directory_index *directory,

@@ -84,14 +84,22 @@ static void sweep_tombstones(struct deadline *due)
                         env->context->now_ns + (left == 0 ? 0 : SWEEP_MS * MS_NS));
 }
 
+static bool has_session_ended(const void *env, struct session_id id)
+{
+    return tombstones_has_ended(env, id);
+}
+
 void tombstones_init(struct service_env *env)
 {
+    directory_entries(env->directory)->has_ended = has_session_ended;
+    directory_entries(env->directory)->owner = env;
     chain_pool_init(&env->tombstones->pool, &env->context->memory, MEMORY_DIRECTORY);
     env->tombstones->sweep = deadline_make(sweep_tombstones, env);
 }
 
 void tombstones_clear(const struct service_env *env)
 {
+    directory_entries(env->directory)->has_ended = NULL;
     timer_wheel_cancel(env->context->deadlines, &env->tombstones->sweep);
     chain_clear(&env->tombstones->pool, &env->tombstones->written);
     chain_pool_trim(&env->tombstones->pool);

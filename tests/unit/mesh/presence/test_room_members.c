@@ -265,3 +265,24 @@ Test(room_members, shows_who_the_user_is_after_another_login)
     visitors_reauthenticate(client, 7, "eve", "");
     all_see("chat", "eve 1 {\"name\":\"eve\"}");
 }
+
+Test(room_members, a_returning_node_does_not_show_a_session_that_has_closed_elsewhere)
+{
+    returners_cluster(3, 1);
+    struct returner client = returners_open(0, "fx");
+    enter(client.connection, "chat", "hi");
+    all_see("chat", " 1 hi");
+    cluster_stop(0);
+    cluster_wait_ms(8000);
+    returners_move(&client, 1);
+    enter(client.connection, "chat", "hi");
+    const struct client_goodbye goodbye = {.reason = CLOSE_REASON_CLOSED_BY_CLIENT};
+    cluster_say(client.connection, KIND_GOODBYE, 0, &client_goodbye_schema, &goodbye,
+                (struct span){0});
+    cluster_wait_ms(ENTRIES_MOVE_MS);
+    cluster_go_on(0, true);
+    for (int ms = 0; ms < 5000; ms += 10) {
+        cr_assert_str_eq(listed_users(cluster_nodes[2].mesh->directory, "chat"), "", "%d ms", ms);
+        cluster_wait_ms(10);
+    }
+}
