@@ -499,7 +499,7 @@ enum error sequencer_takeover_collect_received(struct topics *topics, uint64_t p
                                      .has_crashed = !topics->sequencers.is_open &&
                                                     topics->context->config->has_crashed,
                                      .reads = TOPIC_ENTRY_TYPES - 1};
-    if (topics->sequencers.is_open && topics->histories.count > 0)
+    if (topics->histories.count > 0)
         response.wall_ms = topics->context->wall_ms;
     if (count > 0)
         replica_set_heads_send_collected(&topics->log, peer, message->correlation, &response, heads,

@@ -116,6 +116,26 @@ void writers_restart_with(uint32_t node, struct span file)
     clients[node] = cluster_open(node, NULL, NULL);
 }
 
+void writers_restart_all(void)
+{
+    struct span files[CLUSTER_NODES];
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++)
+        files[node] = writers_save(node);
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++)
+        cluster_crash(node);
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++) {
+        cluster_nodes[node].config.random_seed[1]++;
+        cluster_nodes[node].config.expect = CLUSTER_NODES;
+        cluster_nodes[node].notices_count = 0;
+        memset(cluster_nodes[node].links, 0, sizeof cluster_nodes[node].links);
+        start_with(node, files[node]);
+    }
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++) {
+        (void)pubsub_await_ready(node);
+        clients[node] = cluster_open(node, NULL, NULL);
+    }
+}
+
 void writers_expect_value(struct span path, const char *value)
 {
     char found[64];

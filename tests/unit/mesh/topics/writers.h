@@ -32,6 +32,9 @@ struct span writers_save(uint32_t node);
 /* As writers_restart, with that file. */
 void writers_restart_with(uint32_t node, struct span file);
 
+/* Crashes all nodes, starts them together with their files, and waits until they are ready. */
+void writers_restart_all(void);
+
 /* Makes the other nodes treat that one as release 0.3.0, until it next pulls or collects. */
 void writers_treat_as_older(uint32_t node);
 

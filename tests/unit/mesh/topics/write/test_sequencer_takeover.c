@@ -399,3 +399,20 @@ Test(sequencer_takeover, a_joiner_whose_clock_is_ahead_expires_messages_on_time)
     for (uint32_t i = 0; i < PATHS; i++)
         expect_history(paths[i], "");
 }
+
+Test(sequencer_takeover, a_clock_that_is_ahead_expires_no_message_when_all_nodes_restart)
+{
+    enum { PATHS = 12, AGE_MS = 120 * SECOND };
+    const struct topic_rule rule = {.selector = span_text("chat/**"), .last = 9, .age_ms = AGE_MS};
+    char paths[PATHS][16];
+    cluster_say(clients[X], KIND_KEEP, 77, &topic_rule_schema, &rule, (struct span){0});
+    for (uint32_t i = 0; i < PATHS; i++) {
+        snprintf(paths[i], sizeof paths[i], "chat/%u", i);
+        publish_at(X, paths[i], "m");
+    }
+    cluster_nodes[S].wall_offset_ms = 10 * AGE_MS;
+    writers_restart_all();
+    wait_and_reconnect(AGE_MS / 4);
+    for (uint32_t i = 0; i < PATHS; i++)
+        expect_history(paths[i], "m");
+}
