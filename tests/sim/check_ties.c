@@ -6,6 +6,7 @@
 
 #include "mesh/base/require.h"
 #include "proto/topic.h"
+#include "tests/sim/faults.h"
 
 enum {
     TOPICS = 6, /* of each client: each node orders some */
@@ -15,6 +16,8 @@ enum {
     AGREE_MS = 60000,
     /* A session that nobody closed is over by then, and its topics are removed. */
     GONE_MS = 70000,
+    DEAD_MS = 5000,    /* until most nodes have declared an isolated one dead */
+    OUTAGE_MS = 25000, /* until that node has ended its sessions, and could remove their topics */
 };
 
 static void on_heard(void *state, struct world *world, uint32_t client,
@@ -150,6 +153,44 @@ static void await_home(struct check_ties *check, struct world *world, uint32_t p
                    HOME_MS / 1000);
 }
 
+static void set_isolated(struct world *world, uint32_t node, bool is_isolated)
+{
+    for (uint32_t other = 0; other < world->nodes_count; other++) {
+        if (other == node)
+            continue;
+        (is_isolated ? world_cut : world_mend)(world, node, other);
+        (is_isolated ? world_cut : world_mend)(world, other, node);
+    }
+    world_set_apart(world, node, is_isolated);
+}
+
+/* Cuts a client's node off from its peers and its clients, who fail over, until it has ended its
+ * copies of their sessions. It must be the smaller side, so at least two others have to run. */
+static void survive_outage(struct check_ties *check, struct world *world, uint32_t first)
+{
+    struct sim_clients *clients = check->clients;
+    uint32_t node = clients->all[first].node, present = 0;
+    for (uint32_t client = 0; client < clients->observers; client++)
+        present += sim_clients_is_present(clients, world, client);
+    if (world_has_failed(world) || present < 3 || present < clients->observers)
+        return;
+    world_run_ms(world, 2 * ANSWER_MS); /* copies of the sessions are there */
+    faults_disturb(world, true);
+    set_isolated(world, node, true);
+    for (uint32_t client = clients->observers; client < clients->count; client++)
+        if (clients->all[client].state == CLIENT_OPEN && clients->all[client].node == node)
+            sim_clients_break(clients, world, client, LINE_CLOSED);
+    world_run_ms(world, DEAD_MS);
+    await_home(check, world, first);
+    world_run_ms(world, OUTAGE_MS);
+    set_isolated(world, node, false);
+    if (!world_has_failed(world) && !world_run_until(world, world_agrees, AGREE_MS))
+        world_fail(world, "ties", "%s does not return from its outage", world->nodes[node].name);
+    world_run_ms(world, DEAD_MS);
+    faults_disturb(world, false);
+    judge(check, world, 0, "after a node returned from an outage");
+}
+
 void check_ties_probe(struct check_ties *check, struct world *world)
 {
     struct random *random = &world->random[STREAM_TAKEOVERS];
@@ -182,6 +223,8 @@ void check_ties_probe(struct check_ties *check, struct world *world)
     if (!world_has_failed(world) && !world_run_until(world, world_agrees, AGREE_MS))
         world_fail(world, "ties", "%s is not known to all after its restart",
                    world->nodes[node].name);
+    if (random_below(random, 4) == 0)
+        survive_outage(check, world, first);
     leave(check, world, first);
     judge(check, world, GONE_MS, "after a session ended");
 }

@@ -1,6 +1,7 @@
 /* check_ties.h - checks topics that are removed with their session (I45). In quiet, clients of one
- * node are away for seconds while that node dies and is started again at once. All topics of
- * sessions that go on must stay, and those of sessions that end must go.
+ * node are away for seconds while that node dies and is started again at once. Sometimes
+ * a node is then cut off for longer than its sessions last. All topics of sessions that go on must
+ * stay, and those of sessions that end must go.
  * Memory: check_ties_clear frees it. */
 #ifndef WEFT_TESTS_SIM_CHECK_TIES_H
 #define WEFT_TESTS_SIM_CHECK_TIES_H
