@@ -44,6 +44,7 @@ simulate --seed 1 --runs 100 --minutes 0.5 --retries
 simulate --seed 1 --runs 30 --minutes 0.5 --retries --nodes 2 --faults none
 simulate --seed 1 --runs 30 --minutes 0.5 --retries --nodes 3 --faults none
 simulate --seed 1 --runs 45 --minutes 0.5 --retries --nodes 3 --fsync --faults none
+simulate --seed 1 --runs 15 --minutes 0.5 --retries --nodes 3 --fsync --majority
 for workload in '' --retries '--retries --nodes 3' --texts --expiry '--older 0.4.0'; do
     simulate --seed 1 --runs 20 --minutes 0.5 --majority $workload
 done
