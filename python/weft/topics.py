@@ -18,10 +18,11 @@ from math import ceil, inf
 from typing import Any, overload
 
 from . import wire
-from .callbacks import Stop, notify
+from .callbacks import LOG, Stop, notify
 from .channel import Channel
 from .debug import explain_fetch, probe_emitted
 from .durations import Duration, seconds
+from .emit_fields import Absent
 from .errors import Error, error_of
 from .feed import FOR_LOOP, Feed, iterate
 from .inbox import Inbox, Subscription, Wanted
@@ -122,6 +123,7 @@ class Topics:
         self._inbox = Inbox(self._session, self._fetch_rows)
         self._texts: dict[Channel, Texts] = {}  # each node has its own bases
         self._types: dict[str, int] = {}  # of topics that did not take a number as it was
+        self._has_warned_of_none = False
         receivers = self._session.receivers
         self._session.left.append(self._forget_removals)
         receivers[Kind.UPDATE] = self._updated
@@ -136,7 +138,7 @@ class Topics:
 
     async def set(self, path: str, value: Value, *, mode: str = "set",
                   policy: Policy = Policy.CONFLATE, remove_with_session: bool = False,
-                  if_absent: bool = False, if_value: Value | None = None,
+                  if_absent: bool = False, if_value: Value | Absent = Absent.VALUE,
                   if_version: Version | str | None = None, ttl: Duration | None = None,
                   timeout: Duration = 0) -> Version:
         """Sets a topic and returns its new version. A topic keeps the type of its first value, so a
@@ -148,13 +150,21 @@ class Topics:
         remove_with_session: remove the topic when this session ends
         ttl: remove the topic after this time. Each set replaces the TTL; None or 0 clears it
         if_absent, if_value, if_version: at most one condition, which raises UNSATISFIED_CONSTRAINT
-            unless the topic is absent, or has that value or version"""
+            unless the topic is absent, or has that value or version. if_value=None is no
+            condition; Json(None) requires JSON null"""
         if mode not in MODES:
             raise Error(Code.INVALID_ARGUMENT, f"mode is {mode!r}, not one of {', '.join(MODES)}")
         path = normal_path(path)
         fields: dict[str, Any] = {"path": path, "policy": policy, "mode": MODES[mode],
                                   "remove_with_session": remove_with_session,
                                   "ttl_ms": _ttl_ms(ttl)}
+        if if_value is Absent.VALUE:
+            if_value = None
+        elif if_value is None and not (if_absent or if_version or self._has_warned_of_none):
+            # Programs pass None for no condition, but it is also what fetch() returns for null.
+            self._has_warned_of_none = True
+            LOG.warning("set(%r, if_value=None) has no condition; pass weft.Json(None) to require "
+                        "JSON null, or omit if_value", path)
         if bool(if_absent) + (if_value is not None) + (if_version is not None) > 1:
             raise Error(Code.INVALID_ARGUMENT, "set only one of if_absent, if_value and "
                         "if_version")

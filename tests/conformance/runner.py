@@ -93,8 +93,8 @@ class Runner:
                                               {"error": str(part.code)})} for part in result.parts]}
 
     async def set(self, client, step):
-        if_value = read(step["if_value"]) if "if_value" in step else None
-        await client.weft.set(step["path"], read(step["value"]), if_value=if_value,
+        expected = {"if_value": read(step["if_value"])} if "if_value" in step else {}
+        await client.weft.set(step["path"], read(step["value"]), **expected,
                               if_absent=step.get("if_absent", False))
 
     async def append(self, client, step):

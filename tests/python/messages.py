@@ -2,6 +2,7 @@
 told once and in order after a time away. Against nodes in this process."""
 
 import asyncio
+import logging
 import unittest
 from datetime import timedelta
 
@@ -96,6 +97,15 @@ class Calls(MessagesTest):
         for bad in ("", "3-1", "0-1-1", "3-g-1", "3-1-1\n", 17, "9" * 20 + "-1-1"):
             with self.assertRaisesRegex(weft.Error, "INVALID_ARGUMENT"):
                 await self.client.set("a", "x", if_version=bad)
+
+    async def test_none_as_the_expected_value_is_no_condition_and_warns_once(self):
+        await self.client.set("a", {"by": "ada"})
+        logging.disable(logging.NOTSET)
+        with self.assertLogs("weft", "WARNING") as caught:
+            for _ in range(2):
+                await self.client.set("a", {"by": "bob"}, if_value=None)
+        self.assertEqual(len(caught.output), 1)
+        self.assertIn("Json(None)", caught.output[0])
 
     async def test_no_condition_is_ignored(self):
         a = self.nodes[0]
