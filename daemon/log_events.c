@@ -104,6 +104,7 @@ static const struct notice_form forms[] = {
 #define NOTICES_GRANTS_RESUMED .values = {"members", "min_members"}
 #define NOTICES_VIEW_INSTALLED .values = {"era", "members", "quorum"}
 #define NOTICES_VIEW_RECOVERED .values = {"era", "members", "quorum"}
+#define NOTICES_WRITES_DISCARDED .texts = {"path"}
 #define NOTICES_SHARED .texts = {"principal", "node"}
 #define NOTICES_SHARED_CONFLICT .texts = {"versions"}
 #define NOTICES_AUTH_HANDLER_LOST .texts = {"name", "state", "step"}

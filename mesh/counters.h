@@ -178,6 +178,7 @@
     X(replica_timeouts, "Times that commits stopped waiting for a silent replica.")                \
     X(emit_left_behind, "Messages still being routed when their session left this node.")          \
     X(writes_unreplicated, "Writes acknowledged while this node had no peer.")                     \
+    X(writes_discarded, "Writes from across a partition that lost against this node's own.")       \
     X(topics_file_syncs, "Batches of changes synced to topics.file or its sessions file.")         \
     X(writes_deduplicated, "Repeated writes that received their original result.")                 \
     X(receipts_evicted, "Deduplication records dropped early at their limit.")                     \

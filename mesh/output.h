@@ -376,6 +376,11 @@ static inline const char *mesh_denial_text(uint64_t denial)
       "files.",                                                                                    \
       "writes may be lost unless all nodes are present and stopped cleanly, or topics.fsync is "   \
       "always")                                                                                    \
+    /* texts: path */                                                                              \
+    X(WRITES_DISCARDED, warn, "writes-discarded", "path",                                          \
+      "A member has returned with a write to a topic that this node has written too, and that "    \
+      "write is lost. Logged for the first such topic of each return.",                            \
+      "both sides of a partition accepted writes; set writes.min_members to prevent that")         \
     /* the file was not used; values: entries */                                                   \
     X(TOPICS_OUTDATED, warn, "topics-outdated", "entries why",                                     \
       "This node's `topics.file` was not used because it may contain removed topics. The old "     \

@@ -68,6 +68,7 @@ struct log_writer {
     uint64_t died_ns;
     uint64_t lost_ns;             /* 0: it will never return */
     uint64_t lost_era, lost_head; /* of this node, when it last declared the writer dead */
+    uint64_t conflict_ns;         /* the `died_ns` of the last absence that cost it a write */
     uint64_t returned_ns;  /* when it, or this node, last came back from the dead; 0: never */
     uint64_t pushed_ns;    /* when a push was last applied, other than just after a return */
     uint64_t file_term;    /* the highest term of the provisional file that this log is; 0: none */

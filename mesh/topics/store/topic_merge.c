@@ -360,6 +360,26 @@ static void note_relay(const struct topics *topics, struct log_writer *log_write
         log_writer->relayed_ns = topics->context->now_ns;
 }
 
+/* Skips a superseded entry. It is reported if a returning member wrote it, and this node has
+ * written the topic since it declared that member dead. With views, it was never acknowledged. */
+static enum error discard_entry(struct topics *topics, struct log_writer *log_writer,
+                                const struct topic_entry *entry, const struct topic *topic)
+{
+    const struct span texts[3] = {entry->path};
+    bool is_write = entry->type == TOPIC_ENTRY_SET || entry->type == TOPIC_ENTRY_PIECE;
+    bool is_rival = topic->log_writer == &topics->own && log_writer->lost_era != 0 &&
+                    topic->version.instance == topics->own.instance &&
+                    topic->position > log_writer->lost_head;
+    if (!is_write || !is_rival || entry->instance != log_writer->instance ||
+        !topics->is_catching_up || topics->views.is_enabled)
+        return ERROR_OK;
+    count(topics->context, COUNTER_writes_discarded);
+    if (log_writer->conflict_ns != log_writer->died_ns)
+        outbox_notice(topics->context->outbox, NOTICE_WRITES_DISCARDED, NULL, texts);
+    log_writer->conflict_ns = log_writer->died_ns;
+    return ERROR_OK;
+}
+
 enum error topic_merge_entry(struct topics *topics, struct log_writer *log_writer,
                              const struct topic_entry *entry)
 {
@@ -386,7 +406,7 @@ enum error topic_merge_entry(struct topics *topics, struct log_writer *log_write
     if (order == 0 && topic->log_writer != NULL)
         return merge_copy(topics, topic, log_writer, entry);
     if (order <= 0)
-        return ERROR_OK;
+        return discard_entry(topics, log_writer, entry, topic);
     if (is_taken(log_writer, topic, entry->position)) {
         count(topics->context, COUNTER_log_rejected);
         return ERROR_OK; /* the rest of its log is still merged */
