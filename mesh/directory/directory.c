@@ -667,11 +667,12 @@ struct session_location directory_locate(const struct directory *directory, stru
     const struct directory_shard *shard = directory_takeovers_find(&directory->index, id);
     if (shard == NULL)
         return location;
+    const struct session_value value = directory_shard_session(shard, id);
     location.instance = shard->writer;
     location.is_host_down = shard->visibility == SHARD_LOST;
-    location.is_disconnected = directory_shard_session(shard, id).state == SESSION_DISCONNECTED;
+    location.is_disconnected = value.state == SESSION_DISCONNECTED;
     location.lost_ns = shard->lost_ns;
-    location.epoch = directory_shard_session(shard, id).claim;
+    location.epoch = value.claim;
     return location;
 }
 
