@@ -5,13 +5,12 @@ import json
 import os
 import resource
 import signal
-import socket
 import subprocess
 import sys
 import time
 
 sys.path.insert(0, os.path.dirname(__file__))
-from _mesh import BIN, SOURCE, check, run_tests, wait_until  # noqa: E402
+from _mesh import BIN, SOURCE, check, in_own_network, run_tests, wait_until  # noqa: E402
 from _rights import Session, Zmq  # noqa: E402
 
 sys.path.insert(0, os.path.join(SOURCE, "examples"))
@@ -261,22 +260,10 @@ def the_first_password_may_come_when_no_descriptor_is_free(mesh):
     somebody.close()
 
 
-def own_address():
-    """The machine's, beside loopback; None: it has none."""
-    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
-        try:
-            probe.connect(("192.0.2.1", 9))  # nothing is sent
-            own = probe.getsockname()[0]
-        except OSError:
-            own = "127.0.0.1"
-    return None if own.startswith("127.") else own
-
-
 def a_reload_opens_nothing_to_the_outside(mesh):
     """What would do on loopback does not on the host that the node keeps until it is restarted."""
-    own = own_address()
-    if own is None:
-        print("  this machine has no address but loopback, where all may be open")
+    own = "10.9.0.1"
+    if not in_own_network(a_reload_opens_nothing_to_the_outside, own):
         return
     path = write(mesh, "a.json", {"host": own, "insecure": True, "auth": {"chain": ["anonymous"]},
                                   "permissions": {"*": ["send_to_handler"]}})
@@ -290,9 +277,8 @@ def a_reload_opens_nothing_to_the_outside(mesh):
 
 def who_fails_often_is_not_asked_any_more(mesh):
     """By address; loopback is not limited, so the machine's own address is the client's."""
-    own = own_address()
-    if own is None:
-        print("  this machine has no address but loopback, which is not limited")
+    own = "10.9.0.1"
+    if not in_own_network(who_fails_often_is_not_asked_any_more, own):
         return
     users = write(mesh, "users", passwd("ada", SECRET) + passwd("bob", SECRET))
     path = write(mesh, "a.json", {
