@@ -11,7 +11,7 @@
 
 #include "mesh/sessions/sessions.h"
 
-/* Returns whether a controller has changed the session, or a named one's subscriptions. */
+/* Returns whether a controller has changed the session or its subscriptions. */
 static inline bool session_overrides_exist(const struct session *session)
 {
     return session->overrides.bytes > 0 || session->pushed.bytes > 0;

@@ -134,7 +134,8 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
         (10, "replay", "uint", False, False, 255),
         (11, "tag", "uint", False, False, 18446744073709551615),
         (12, "restores", "bool", False, False, 0),
-        (13, "only_end", "bool", False, True, 0)],
+        (13, "only_end", "bool", False, True, 0),
+        (14, "keeps_pushed", "bool", False, False, 0)],
     "topic_update": [
         (1, "path", "text", True, False, 1024),
         (2, "type", "uint", True, False, 255),

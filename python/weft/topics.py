@@ -406,8 +406,8 @@ class Topics:
         selector, last = normal_selector(selector), wanted.last
         if last is not None and not 0 <= last <= LAST_MAX:
             raise Error(Code.INVALID_ARGUMENT, f"last is {last}, and can be 0 to {LAST_MAX}")
-        standing = Standing(Kind.SUBSCRIBE, fields_of(
-            {"selector": selector, "wants_end": True}, "subscription"), selector)
+        standing = Standing(Kind.SUBSCRIBE, fields_of(  # these are the fields of its UNSUBSCRIBE
+            {"selector": selector, "keeps_pushed": True}, "subscription"), selector)
         subscription = _Subscription(selector, Feed(self._session, callback, str(standing)),
                                      standing, wanted)
         standing.says = lambda: self._encode_subscribe(subscription)

@@ -97,9 +97,8 @@ test('topics that operators push are told, unless a subscription has them', asyn
     mesh.say({ kind: 'UNSUBSCRIBED', fields: { path: 'news', reason: 4 } });
     const stopping = stop(), { correlation } = await mesh.heard('UNSUBSCRIBE');
     mesh.say(update('prices/tea', 2, '5')); // said before the node read that
-    mesh.say({ kind: 'DONE', correlation });
+    mesh.say({ kind: 'DONE', correlation }, update('prices/tea', 3, '6'));
     await stopping;
-    mesh.say(update('prices/tea', 3, '6'));
     assert.deepEqual([told, pushed],
         [['prices/tea=4'], ['news hi', 'news removed', 'prices/tea 6']]);
     client.close();

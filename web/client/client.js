@@ -53,7 +53,7 @@ const ENDED = new Set(['NO_HANDLER', 'NO_SUCH_TOPIC', 'OUTCOME_UNKNOWN', 'SESSIO
  * @property {(kind: Kind, fields: Fields, options?: import('./calls.js').CallOptions
  *     & { body?: Uint8Array }) => Promise<WireAnswer>} stand asks for something that stands until
  *     it is ended
- * @property {(kind: Kind, fields: Fields) => Promise<void>} end
+ * @property {(kind: Kind, fields: Fields, done?: () => void) => Promise<void>} end
  * @property {(fields: Fields) => Promise<unknown>} unregister ends a handler; during a move at
  *     both nodes, because the old one routes to it too
  * @property {(options?: CallOptions) => Promise<unknown>} roundTrip resolves when the node has
@@ -141,9 +141,9 @@ export class Client {
             stand: (kind, fields, { timeout = STANDING_MS, signal, begun, done, body } = {}) =>
                 this.#calls.call(kind, fields, body,
                     { timeout, signal, begun, done, isRepeatable: true }),
-            end: (kind, fields) => this.#end(kind, fields),
+            end: (kind, fields, done) => this.#end(kind, fields, { done }),
             unregister: fields => Promise.all([this.#session.here, this.#session.former].map(
-                connection => connection && this.#end('UNREGISTER', fields, connection))),
+                connection => connection && this.#end('UNREGISTER', fields, { connection }))),
             roundTrip: ({ timeout, signal } = {}) =>
                 this.#calls.call('ACK', {}, undefined, { timeout, signal, isRepeatable: true }),
             reply: (connection, message) => {
@@ -444,11 +444,12 @@ export class Client {
         return this.#calls.call(kind, fields, body, { timeout, signal });
     }
 
-    /** @param {Kind} kind @param {Fields} fields @param {Connection} [connection] */
-    async #end(kind, fields, connection) {
+    /** @param {Kind} kind @param {Fields} fields
+     *  @param {import('./calls.js').CallOptions} options */
+    async #end(kind, fields, options) {
         try {
             await this.#calls.call(kind, fields, undefined,
-                { isRepeatable: kind === 'UNSUBSCRIBE', connection });
+                { isRepeatable: kind === 'UNSUBSCRIBE', ...options });
         } catch (error) {
             // A hung node has the message, and reads it if it continues.
             const { code, mayHaveRun } = /** @type {WeftError} */ (error);

@@ -127,9 +127,11 @@ export class Subscriptions {
             },
             forget: () => this.#drop(subscription) && !this.#subscriptions.has(path),
             end: async () => {
+                // The values of a controller's subscription can follow DONE in the same frame.
+                const done = () => this.#leaving.delete(subscription);
                 this.#leaving.add(subscription);
-                await this.#wire.end('UNSUBSCRIBE', { selector: path })
-                    .finally(() => this.#leaving.delete(subscription));
+                await this.#wire.end('UNSUBSCRIBE', { selector: path, keeps_pushed: true }, done)
+                    .finally(done);
             },
         }, options.signal);
     }

@@ -198,6 +198,7 @@ export const TABLES = {
         '11 tag uint',
         '12 restores bool',
         '13 only_end? bool',
+        '14 keeps_pushed bool',
     ],
     topic_update: [
         '1 path! text 1024',

@@ -5,8 +5,9 @@
  * and each login restores them. As in session_overrides.h, each change has a timestamp, and the
  * later one wins when two copies of the session merge.
  *
- * A client can also miss that a controller has ended one of its own subscriptions, and would then
- * restore it. For that reason an unnamed session has a list too, of only such ends.
+ * An unnamed session has a list too. Its client can miss that a controller has ended one of its own
+ * subscriptions, and would then restore it. And when a client ends its own subscription, the list
+ * shows whether a controller still wants that selector.
  * Memory: one block of MEMORY_SUBSCRIPTIONS, in the format of `pushed` in proto/durable.h. */
 #ifndef WEFT_MESH_TOPICS_READ_PUSHED_SUBSCRIPTIONS_H
 #define WEFT_MESH_TOPICS_READ_PUSHED_SUBSCRIPTIONS_H
@@ -35,8 +36,8 @@ bool pushed_subscriptions_has_ended(const struct session *session, struct span s
 /* Iterates over the active ones, from *rest = session->pushed until it returns false. */
 bool pushed_subscriptions_next(struct span *rest, struct span *selector);
 
-/* Subscribes a session that has logged in. Limits do not apply, and read_topic is checked for each
- * topic that is delivered. */
+/* Adds the active ones that the session lacks, as after a login. Limits do not apply, and
+ * read_topic is checked for each topic that is delivered. */
 void pushed_subscriptions_restore(struct topics *topics, struct session *session);
 
 /* Takes over the later changes from the record of another copy, and applies them to the session's

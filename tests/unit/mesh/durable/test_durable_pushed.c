@@ -100,6 +100,44 @@ Test(durable_pushed, end_at_the_replicas_when_the_client_unsubscribes)
     EXPECT(resume(1), "");
 }
 
+/* Subscribes and unsubscribes as a library does, and returns without reading what follows DONE. */
+static void subscribe_and_stop(const char *selector)
+{
+    const struct subscription fields = {.selector = span_text(selector), .keeps_pushed = true};
+    cr_assert_eq(pubsub_subscribe(device, selector), ERROR_OK);
+    cluster_wait_ms(100);
+    cluster_forget(device);
+    cluster_say(device, KIND_UNSUBSCRIBE, 1, &subscription_schema, &fields, (struct span){0});
+    cluster_wait_ms(100);
+    cr_assert_not_null(cluster_find(device, KIND_DONE, 1));
+}
+
+static void expect_only_the_pushed_one_to_continue(void)
+{
+    subscribe_and_stop("b");
+    subscribe_and_stop("a");
+    (void)pubsub_set(controller, "a", "3");
+    (void)pubsub_set(controller, "b", "4");
+    cluster_wait_ms(100);
+    EXPECT(device, "a:=1 a:=3");
+}
+
+Test(durable_pushed, outlast_the_clients_own_subscription_of_the_selector)
+{
+    begin();
+    expect_only_the_pushed_one_to_continue();
+    EXPECT(resume(1), "a:=3");
+}
+
+Test(durable_pushed, outlast_it_in_an_unnamed_session_too)
+{
+    begin();
+    device = emitters_open(0);
+    id = cluster_clients[device].session;
+    command(controller, COMMAND_SUBSCRIBE, "a");
+    expect_only_the_pushed_one_to_continue();
+}
+
 Test(durable_pushed, end_with_the_session)
 {
     begin();
