@@ -3,7 +3,8 @@
 libzmq must not reconnect: the node would take a silent second connection for a stranger. A monitor
 reports the result of a dial, and the end of the connection. What came before the end is read first,
 because it gives the reason. libzmq would discard that with IMMEDIATE or with RECONNECT_IVL -1, so
-the interval is merely longer than any socket lasts after its connection.
+the interval is merely longer than any socket lasts after its connection. It would also discard what
+waits behind RCVHWM, so only the session's credit limits the input.
 
 libzmq's descriptors report an event once, and sending can use that up. So after each call the
 socket is asked for its events."""
@@ -36,7 +37,7 @@ _IN, _OUT, _NOBLOCK = int(zmq.POLLIN), int(zmq.POLLOUT), int(zmq.NOBLOCK)
 
 _OPTIONS = {
     zmq.LINGER: 0, zmq.IPV6: 1, zmq.RECONNECT_IVL: NEVER_MS, zmq.SNDHWM: HIGH_WATER,
-    zmq.RCVHWM: HIGH_WATER, zmq.CONNECT_TIMEOUT: CONNECT_MS, zmq.HANDSHAKE_IVL: HANDSHAKE_MS,
+    zmq.RCVHWM: 0, zmq.CONNECT_TIMEOUT: CONNECT_MS, zmq.HANDSHAKE_IVL: HANDSHAKE_MS,
     zmq.TCP_KEEPALIVE: 1, zmq.TCP_KEEPALIVE_IDLE: KEEPALIVE_IDLE_S,
     zmq.TCP_KEEPALIVE_INTVL: KEEPALIVE_PAUSE_S, zmq.TCP_KEEPALIVE_CNT: KEEPALIVE_COUNT,
     zmq.TCP_MAXRT: RETRANSMIT_MS, zmq.MAXMSGSIZE: FRAME_BYTES_MAX,

@@ -344,11 +344,12 @@ class Dealers(unittest.IsolatedAsyncioTestCase):
             await dealer.connect()
             dealer.send(b"hello")
             peer = router.recv_multipart()[0]
-            for _ in range(20):
-                router.send_multipart([peer, b"frame"])
+            for _ in range(200):
+                router.send_multipart([peer, bytes(200)])
+        dealer.send(b"late")  # which the peer's kernel answers with a reset
         sleep(0.2)  # the program stalls, while libzmq's thread sees the connection end
         await asyncio.wait_for(lost.wait(), 30)
-        self.assertEqual(len(frames), 20)
+        self.assertEqual(len(frames), 200)
 
 
 if __name__ == "__main__":
