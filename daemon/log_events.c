@@ -98,6 +98,8 @@ static const struct notice_form forms[] = {
 #define NOTICES_HINTS_DROPPED .texts = {"reason"}, .values = {NULL, NULL, "messages"}
 #define NOTICES_MINORITY .values = {"clients", "min_members"}
 #define NOTICES_REPLICA_SILENT .texts = {"name"}, .is_rate_limited = true
+#define NOTICES_MESSAGES_ABANDONED                                                                 \
+    .texts = {"principal"}, .values = {NULL, NULL, "messages"}, .is_rate_limited = true
 #define NOTICES_MESSAGES_LEFT_BEHIND .values = {NULL, NULL, "messages"}, .is_rate_limited = true
 #define NOTICES_TOPICS_OUTDATED .values = {"entries"}
 #define NOTICES_GRANTS_SUSPENDED .values = {"members", "min_members"}
@@ -175,6 +177,7 @@ static bool has_session(enum mesh_notice_code code)
     case NOTICE_INBOX_FULL:
     case NOTICE_LIMIT_REACHED:
     case NOTICE_RETAIN_FAILED:
+    case NOTICE_MESSAGES_ABANDONED:
     case NOTICE_MESSAGES_LEFT_BEHIND:
     case NOTICE_COMMAND_FORGOTTEN:
     case NOTICE_HINTS_DROPPED:

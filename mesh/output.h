@@ -449,6 +449,11 @@ static inline const char *mesh_denial_text(uint64_t denial)
     /* texts: name */                                                                              \
     X(REPLICA_SILENT, info, "replica-silent", "name",                                              \
       "This member was silent for 2 s, so sessions commit without their replicas there.", "")      \
+    /* texts: principal; values: session, messages */                                              \
+    X(MESSAGES_ABANDONED, warn, "messages-abandoned", "principal messages session name address",   \
+      "A group member's session ended with unacknowledged level 2 messages. No other member gets " \
+      "them, because its client may have processed them.",                                         \
+      "find out whether the client has processed its last messages, and resend those it has not")  \
     /* values: session, messages */                                                                \
     X(MESSAGES_LEFT_BEHIND, info, "messages-left-behind", "messages session",                      \
       "A session left while this node was routing its messages. A crash now can lose those for "   \

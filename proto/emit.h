@@ -76,6 +76,7 @@ struct emit_ack {
     uint64_t position; /* 0: none */
     uint16_t more;     /* this many following positions are acknowledged too */
     bool is_received;  /* level 2, first stage: the node answers with a stub */
+    bool is_declined;  /* no callback has received it, so a group can pass it on at level 2 */
     uint64_t key;      /* 0: none */
 };
 

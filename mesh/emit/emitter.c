@@ -465,6 +465,7 @@ void emitter_session_ended(struct emitter *emitter, struct session *session)
     fanout_session_ended(&session->outbound);
     emit_subscriptions_remove_all(emitter, recipient, false);
     recipient_reassign(emitter, recipient, 0, REASSIGN_ALL);
+    recipient_report_abandoned(emitter, recipient);
     recipient_free(emitter, recipient);
 }
 

@@ -586,6 +586,28 @@ void recipient_update(struct emitter *emitter)
         set_wait(emitter, recipient, serve_recipient(emitter, recipient));
 }
 
+/* Returns whether the entry is a group's message that no other member may get, because this one's
+ * client may have processed it. */
+static bool is_bound_to_member(const struct inbox_entry *entry)
+{
+    return entry->group != 0 && entry->message != NULL && !entry->is_reassigned &&
+           !recipient_may_reassign(entry);
+}
+
+void recipient_report_abandoned(struct emitter *emitter, const struct recipient *recipient)
+{
+    const struct session *session = recipient->session;
+    uint64_t values[4] = {session->id.instance, session->id.serial, 0};
+    for (uint64_t at = recipient->inbox.first; at < recipient->inbox.next; at++) {
+        const struct inbox_entry *entry = inbox_at(&recipient->inbox, at);
+        values[2] += entry != NULL && is_bound_to_member(entry);
+    }
+    emitter->env.context->counters[COUNTER_emit_unreached] += values[2];
+    if (values[2] > 0)
+        client_events_log(emitter->env.sessions, session, NOTICE_MESSAGES_ABANDONED, values,
+                          (struct span[3]){session_table_principal(session)});
+}
+
 void recipient_acknowledge(struct emitter *emitter, struct recipient *recipient,
                            const struct emit_ack *ack)
 {
@@ -614,6 +636,9 @@ void recipient_acknowledge(struct emitter *emitter, struct recipient *recipient,
         if (!ack->is_received) {
             recipient_settle(emitter, recipient, at);
         } else if (entry->level == EMIT_EXACTLY_ONCE) {
+            if (ack->is_declined && is_bound_to_member(entry))
+                (void)window_reassign(emitter, entry->message, entry->group, entry->level,
+                                      recipient->session->id);
             inbox_make_stub(&emitter->store, inbox, at);
             recipient_charge(emitter, recipient);
             emit_note_change(emitter, recipient, RECIPIENT_CHANGED_INBOX);

@@ -121,6 +121,9 @@ void recipient_drop_message(struct emitter *emitter, struct recipient *recipient
 void recipient_acknowledge(struct emitter *emitter, struct recipient *recipient,
                            const struct emit_ack *ack);
 
+/* Counts and logs the level 2 messages of groups that an ending session has not acknowledged. */
+void recipient_report_abandoned(struct emitter *emitter, const struct recipient *recipient);
+
 static inline bool recipient_may_reassign(const struct inbox_entry *entry)
 {
     return entry->group != 0 && entry->message != NULL && !entry->is_reassigned &&

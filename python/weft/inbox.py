@@ -165,6 +165,7 @@ class _Consumer:
         if isinstance(item, Update):
             return self._callback(item)
         item.is_running = True
+        item.delivery.acks.start(item.delivery.fields)
         try:
             result = self._callback(emitted_update_of(item.delivery.fields, item.delivery.body,
                                                       item.failures > 0))
@@ -451,11 +452,13 @@ class Inbox:
         for acks in self._acks.values():
             acks.flush()
 
-    def _leave(self) -> None:
+    def _leave(self, ends_session: bool) -> None:
         """Acknowledges what is done, and starts nothing that could not be acknowledged."""
-        self._flush()
         self._is_leaving = True
         for acks in self._acks.values():
+            if ends_session:
+                acks.decline_rest()
+            acks.flush()
             acks.end()
         for entry in list(self._entries.values()):
             self._delete(entry)
@@ -537,6 +540,7 @@ class Inbox:
     def _dispatch(self, delivery: _Delivery) -> None:
         fields = delivery.fields
         if self._overlap.is_duplicate(fields, self._session.is_moving()):
+            delivery.acks.start(fields)  # through the other node
             entries = []
         elif fields.get("is_group") or fields.get("is_replay"):
             tagged = self._by_tag.get(fields.get("tag", 0))

@@ -106,7 +106,8 @@ class Session:
         self.connected: list[Callable[[], None]] = []  # called for each connection with a session
         self.resent: set[int] = set()  # calls that their owner encodes again for another node
         self.user: object = object()  # replaced by each login; None during one
-        self.leaving: list[Callable[[], None]] = []  # called before GOODBYE, and at the end
+        # Called before GOODBYE, and at the end: whether that GOODBYE ends the session.
+        self.leaving: list[Callable[[bool], None]] = []
         self.stops: set[Callable[[], None]] = set()  # called when the client closes
         self._last = 0  # correlation
         self._credentials = Credentials(options)
@@ -636,7 +637,7 @@ class Session:
     def _say_goodbye(self, detach: bool, fire_will: bool) -> None:
         if self.here.is_open:
             for callback in self.leaving:
-                callback()
+                callback(not (detach and self.is_durable))
             self.here.flush()
             self.here.tell(Kind.GOODBYE, "client_goodbye", reason=Reason.CLOSED_BY_CLIENT,
                            detach=detach, fire_will=fire_will and self.options.will is not None)
@@ -662,7 +663,7 @@ class Session:
             return
         self.closed.set_result(why)
         for callback in self.leaving:
-            callback()
+            callback(False)
         answered = [standing.number for standing in self.standings.all if standing.first.done()]
         self.here.end_calls(why.code_of_calls(), why.text, answered)
         for leave in self.left:

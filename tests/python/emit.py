@@ -296,6 +296,22 @@ class Receiving(EmitTest):
         self.assertEqual([each.kind for each in a.heard if each.kind > Kind.SUBSCRIBE],
                          [Kind.UNSUBSCRIBE, Kind.ACK])
 
+    async def check_declined(self, leave, expected):
+        a = self.nodes[0]
+        await self.subscribe("jobs/**", lambda _: asyncio.Event().wait(), group="w", delivery=2)
+        for position, level in (1, 2), (2, 2), (3, 1), (4, 2):
+            job(a, position, is_group=True, tag=JOBS_TAG, delivery=level)
+        await leave()
+        self.assertEqual([(each["position"], each.get("more", 0))
+                          for each in await self.fields(a, Kind.ACK, "emit_ack")
+                          if "is_declined" in each], expected)
+
+    async def test_level_2_jobs_that_were_not_started_are_declined_by_unsubscribe(self):
+        await self.check_declined(lambda: self.client.unsubscribe("jobs/**"), [(2, 0), (4, 0)])
+
+    async def test_close_also_declines_those_in_transit(self):
+        await self.check_declined(self.client.close, [(2, 0), (4, 0), (5, 65535)])
+
 
 class Durable(EmitTest):
     welcome = {"takes_emit": True, "expiry_s": 3600}

@@ -360,6 +360,22 @@ test('callbacks share a subscription of the node, and a group its messages', asy
     assert.deepEqual([got, await mesh.all('UNSUBSCRIBE')], [[['j1', 'j3'], ['j2']], []]);
 });
 
+for (const [how, expected] of [['break', [[2], [4]]], ['close', [[2], [4], [5, 65535]]]])
+    test(`${how} declines the level 2 jobs that a loop has not received`, async context => {
+        const { mesh, client } = await start(context);
+        const loop = client.subscribe('jobs/**', { emitted: true, group: 'w', delivery: 2 });
+        const first = loop.next();
+        await mesh.done('SUBSCRIBE');
+        mesh.say(...[2, 2, 1, 2].map((delivery, i) =>
+            job(i + 1, { delivery, is_group: true, tag: JOBS_TAG })));
+        await first;
+        await (how === 'close' ? client.close()
+            : Promise.all([loop.return(), mesh.done('UNSUBSCRIBE')]));
+        const declined = (await mesh.all('ACK')).filter(({ fields }) => fields.is_declined);
+        assert.deepEqual(declined.map(({ fields: { position, more } }) =>
+            more ? [position, more] : [position]), expected);
+    });
+
 test('a will is sent with HELLO; detach follows the last ACK; replaced is final', async context => {
     const will = { path: 'state/w', value: 'offline', retain: true, delay: 1500 };
     const { mesh, client, subscribe } = await start(context, { ...DURABLE, will });

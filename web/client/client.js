@@ -380,12 +380,12 @@ export class Client {
     }
 
     close() {
-        this.#inbox.flush();
+        this.#inbox.flush(true);
         return this.#session.close();
     }
 
     detach() {
-        this.#inbox.flush();
+        this.#inbox.flush(!this.#session.isDurable);
         return this.#session.close(this.#session.isDurable);
     }
 

@@ -295,9 +295,11 @@ export class Inbox {
         }
     }
 
-    /** Sends the acknowledgements that wait. */
-    flush() {
-        this.#acks.get(this.#session.here)?.flush();
+    /** Sends the acknowledgements that wait, which are the last ones if the session ends. */
+    flush(endsSession = false) {
+        const acks = this.#acks.get(this.#session.here);
+        if (endsSession) acks?.declineRest();
+        else acks?.flush();
     }
 
     /** The client is closed. Nothing more is acknowledged. */
@@ -382,7 +384,9 @@ export class Inbox {
     /** @param {Delivery} delivery */
     #dispatch(delivery) {
         const { fields } = delivery, { path = '', tag = 0 } = fields;
-        if (!this.#overlap.isDuplicate(fields, this.#session.isMoving)) {
+        if (this.#overlap.isDuplicate(fields, this.#session.isMoving)) {
+            delivery.acks.start(fields, {}); // through the other node
+        } else {
             const isTagged = fields.is_group || fields.is_replay;
             for (const entry of isTagged ? [this.#byTag.get(tag)] : this.#matching(path)) {
                 if (!entry) continue;
@@ -425,6 +429,7 @@ export class Inbox {
         if (!entry.consumers.includes(consumer)) return this.#giveBack(entry, job);
         const update = emittedUpdateOf(fields, body, job.failures > 0);
         if (!fields.position) return this.#wire.tell(consumer.then, update.value, update);
+        delivery.acks.start(fields, update);
         const succeeded = (/** @type {unknown} */ result) => {
             if (result !== NOT_TAKEN) this.#finish(delivery);
             else this.#giveBack(entry, { delivery, failures: job.failures + 1 });

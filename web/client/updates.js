@@ -8,6 +8,8 @@ import { versionOf } from './versions.js';
 
 /** What a loop's callback resolves with if the loop was left before it finished the item. */
 export const NOT_TAKEN = Symbol('not taken');
+/** The items that a loop's callback has accepted, but the loop has not yielded. */
+export const unyielded = new WeakSet();
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
 
 /** Returns a path or selector without `/` at its ends. @param {string} path */
@@ -98,11 +100,13 @@ export async function* iterate(client, begin, isEnd, { signal, emitted }) {
     try {
         stop = await begin(item => new Promise(taken => {
             waiting.push({ item, taken });
+            unyielded.add(item);
             wake();
         }));
         signal?.addEventListener('abort', abort);
         while (!isOver || (waiting.length > 0 && !emitted))
             if (waiting.length > 0) {
+                unyielded.delete(waiting[0].item);
                 yield waiting[0].item;
                 waiting.shift()?.taken();
             } else {

@@ -383,6 +383,7 @@ export const TABLES = {
         '2 more uint 65535',
         '3 is_received bool',
         '4 key uint',
+        '5 is_declined bool',
     ],
     reauthenticate: [
         '1 principal text 256',

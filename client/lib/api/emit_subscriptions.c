@@ -584,6 +584,13 @@ bool emit_subscriptions_has_unclaimed(const struct emit_subscriptions *all,
     return false;
 }
 
+bool emit_subscriptions_has_callback(const struct emit_subscriptions *all,
+                                     struct emit_audience audience)
+{
+    const struct emit_subscription *entry = find_addressed(all, &audience);
+    return entry != NULL && entry->callback != NULL;
+}
+
 bool emit_subscriptions_deliver(struct weft_client *client, const struct emit_audience *audience,
                                 const struct weft_emitted *message, uint64_t after_claim)
 {

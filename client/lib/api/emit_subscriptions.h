@@ -87,6 +87,10 @@ void emit_subscriptions_abandon(struct weft_client *client, const char *selector
 bool emit_subscriptions_has_unclaimed(const struct emit_subscriptions *all,
                                       const struct emit_audience *audience);
 
+/* Returns whether the subscription of a tagged message has a callback. */
+bool emit_subscriptions_has_callback(const struct emit_subscriptions *all,
+                                     struct emit_audience audience);
+
 /* Calls the callbacks of the audience that were claimed after `after_claim`. message NULL: calls
  * none. Returns whether the audience has any subscription, even an ending one. A callback may have
  * destroyed the client. */

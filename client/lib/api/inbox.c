@@ -6,7 +6,9 @@
  *   messages and may lag. Holding keeps the order, and origin and seq identify the duplicates.
  *
  * (I1) A position joins the pending ACK before its callbacks, so that one which throws or destroys
- *      the client has consumed the message. The ACK is queued only after them. */
+ *      the client has consumed the message. The ACK is queued only after them.
+ * (I2) A job, which is a group's message of level 2, is declined only if no callback has received it
+ *      or ever will. The node then passes it to another member. */
 #include "client/lib/api/inbox.h"
 
 #include <stdlib.h>
@@ -61,6 +63,7 @@ void inbox_on_open(struct inbox *inbox, bool is_same_node, bool is_kept)
     if (is_kept)
         return;
     inbox->generation++;
+    inbox->last_job = 0;
     path_map_clear(&inbox->received);
 }
 
@@ -77,7 +80,7 @@ void inbox_send_ack(struct weft_client *client)
 }
 
 static void acknowledge(struct weft_client *client, const struct emit_delivery *fields,
-                        enum slot_route route)
+                        enum slot_route route, bool is_declined)
 {
     struct inbox *inbox = &client->inbox;
     struct emit_ack *run = &inbox->run;
@@ -87,15 +90,30 @@ static void acknowledge(struct weft_client *client, const struct emit_delivery *
     if (is_received && route == SLOT_CURRENT)
         (void)path_map_put(&inbox->received, position_key(&fields->position), 1);
     if (run->position != 0 && fields->position == run->position + run->more + 1 &&
-        run->more < UINT16_MAX && run->is_received == is_received && inbox->run_route == route) {
+        run->more < UINT16_MAX && run->is_received == is_received &&
+        run->is_declined == is_declined && inbox->run_route == route) {
         run->more++;
         return;
     }
     if (run->position != 0)
         inbox_send_ack(client);
-    *run = (struct emit_ack){.position = fields->position, .is_received = is_received};
+    *run = (struct emit_ack){
+        .position = fields->position, .is_received = is_received, .is_declined = is_declined};
     inbox->run_route = route;
     inbox->run_ns = client->context->recent_ns;
+}
+
+void inbox_decline_unread(struct weft_client *client)
+{
+    struct inbox *inbox = &client->inbox;
+    if (inbox->last_job == 0)
+        return;
+    inbox->run = (struct emit_ack){.position = inbox->last_job + 1,
+                                   .more = UINT16_MAX,
+                                   .is_received = true,
+                                   .is_declined = true};
+    inbox->run_route = SLOT_CURRENT;
+    inbox_send_ack(client);
 }
 
 /* ---- duplicates of a migration ---- */
@@ -137,6 +155,18 @@ static struct emit_audience audience_of(const struct emit_delivery *fields)
 {
     return (struct emit_audience){fields->path, fields->is_group || fields->is_replay,
                                   fields->is_group, fields->tag};
+}
+
+static bool is_job(const struct emit_delivery *fields)
+{
+    return fields->is_group && fields->delivery == EMIT_EXACTLY_ONCE;
+}
+
+/* Returns whether a job has arrived for a subscription that the program has ended. */
+static bool is_unwanted(const struct weft_client *client, const struct emit_delivery *fields)
+{
+    return is_job(fields) &&
+           !emit_subscriptions_has_callback(&client->emit_subscriptions, audience_of(fields));
 }
 
 /* Returns whether both nodes of a migration may send the message. */
@@ -238,7 +268,7 @@ static void settle_held(struct weft_client *client, struct inbox_held *previous,
         inbox->last = previous;
     inbox->held_bytes -= sizeof *held + measure_copy(&held->fields, held->body);
     if (held->generation == inbox->generation)
-        acknowledge(client, &held->fields, SLOT_CURRENT);
+        acknowledge(client, &held->fields, SLOT_CURRENT, is_unwanted(client, &held->fields));
 }
 
 static void free_held(struct inbox_held **held)
@@ -320,9 +350,11 @@ void inbox_on_deliver(struct weft_client *client, const struct message *message)
         path_map_remove(&inbox->received, position_key(&fields.position));
     if (fields.is_stub ||
         (is_repeat && path_map_get(&inbox->received, position_key(&fields.position)) != 0)) {
-        acknowledge(client, &fields, route);
+        acknowledge(client, &fields, route, false);
         return;
     }
+    if (is_current && is_job(&fields) && fields.position > inbox->last_job)
+        inbox->last_job = fields.position;
     if ((is_repeat && is_held(inbox, fields.position)) ||
         (is_current && has_former(client) && is_sent_by_both(&fields) &&
          hold_for_former(client, &fields, message->body)))
@@ -332,7 +364,7 @@ void inbox_on_deliver(struct weft_client *client, const struct message *message)
         emit_subscriptions_has_unclaimed(&client->emit_subscriptions, &audience))
         (void)hold(inbox, &fields, message->body, client->emit_subscriptions.claims);
     else
-        acknowledge(client, &fields, route);
+        acknowledge(client, &fields, route, is_unwanted(client, &fields));
     if (!is_sent_by_both(&fields) || !is_duplicate(client, identity_of(&fields)))
         deliver(client, &fields, message->body, 0);
     if (!is_current && !client->is_destroyed)

@@ -17,6 +17,7 @@ struct inbox {
     struct emit_ack run;   /* consecutive positions whose ACK is not queued yet; position 0: none */
     enum slot_route run_route;
     uint64_t run_ns;
+    uint64_t last_job;        /* the highest position of a group's level 2 message; 0: none */
     struct path_map received; /* level 2 positions that were delivered, until their stub */
     struct inbox_held *first, *last;
     size_t held_bytes;
@@ -47,5 +48,9 @@ void inbox_release(struct weft_client *client);
 
 /* Queues the pending ACK, of which there must be one. */
 void inbox_send_ack(struct weft_client *client);
+
+/* Returns the level 2 messages that are still in transit to their groups. Call it after the last
+ * ACK of a session that ends. */
+void inbox_decline_unread(struct weft_client *client);
 
 #endif

@@ -651,6 +651,8 @@ bool session_close_begin(struct weft_client *client)
     struct connection *connection = &client->connection;
     struct session_close *closing = &client->closing;
     client_flush_acks(client);
+    if (!goodbye.detach)
+        inbox_decline_unread(client);
     migration_return_unsent(client);
     write_retry_flush(client);
     closing->seen = transport_traffic(&connection->transport);

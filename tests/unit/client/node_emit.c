@@ -94,7 +94,8 @@ static void receive_ack(struct node *node, const struct message *message)
     if (ack.key != 0)
         node->emit.released = ack.key;
     log_if(node, ack.key != 0, "RELEASE;");
-    for (uint64_t i = 0; ack.position != 0 && i <= ack.more; i++)
+    log_if(node, ack.is_declined, "DECLINED %" PRIu64 "+%u;", ack.position, ack.more);
+    for (uint64_t i = 0; ack.position != 0 && !ack.is_declined && i <= ack.more; i++)
         log_if(node, true, "%s %" PRIu64 ";", ack.is_received ? "RECEIVED" : "ACK",
                ack.position + i);
 }

@@ -80,6 +80,35 @@ Test(groups, so_does_one_that_unsubscribes)
     cr_assert_eq(cluster_count(1, COUNTER_inbox_messages), 1);
 }
 
+static void close_first(void)
+{
+    cluster_say(first, KIND_GOODBYE, 0, &client_goodbye_schema,
+                &(struct client_goodbye){.reason = CLOSE_REASON_CLOSED_BY_CLIENT},
+                (struct span){0});
+}
+
+Test(groups, a_declined_level_2_message_goes_to_another_member_once)
+{
+    const struct emit_ack rest = {
+        .position = 1, .more = UINT16_MAX, .is_received = true, .is_declined = true};
+    fill_first();
+    emitters_ack(first, rest);
+    emitters_ack(first, rest);
+    close_first();
+    cluster_wait_ms(10);
+    EXPECT(second, "jobs/a=2/2@1+group jobs/a=1/1@2+group jobs/a=3/2@3+group");
+    cr_assert_eq(cluster_count(1, COUNTER_emit_unreached), 0);
+}
+
+Test(groups, a_level_2_message_that_ends_with_its_member_is_counted_and_logged)
+{
+    fill_first();
+    close_first();
+    expect_passed_on(0);
+    cr_assert_eq(cluster_count(1, COUNTER_emit_unreached), 1);
+    cr_assert(cluster_heard(1, NOTICE_MESSAGES_ABANDONED));
+}
+
 Test(groups, a_member_that_may_not_read_everything_is_suspended)
 {
     fill_first();
@@ -129,9 +158,7 @@ Test(groups, a_message_for_a_member_that_has_just_ended_goes_to_another)
     JOIN(second);
     cluster_hold(0, 1, CHANNEL_FORWARD);
     EMIT(publisher, "jobs/a", "1", .delivery = 2);
-    cluster_say(first, KIND_GOODBYE, 0, &client_goodbye_schema,
-                &(struct client_goodbye){.reason = CLOSE_REASON_CLOSED_BY_CLIENT},
-                (struct span){0});
+    close_first();
     cluster_nodes[0].waits_to[1] = 0;
     cluster_release();
     cluster_wait_ms(20);

@@ -125,6 +125,20 @@ Test(inbox, a_message_is_acknowledged_after_its_callback_and_later_ones_stay_aft
     scene_expect(scene.log, "- a 1;");
 }
 
+Test(inbox, level_two_jobs_that_no_callback_receives_are_declined)
+{
+    subscribe("s", "a", "g");
+    uint64_t tag = scene.first.emit.tag;
+    DELIVER(first, "a", "1", .delivery = 2, .position = 1, .is_group = true, .tag = tag);
+    scene_expect(scene.first.emit.log, "RECEIVED 1;");
+    DELIVER(first, "a", "2", .delivery = 2, .position = 2, .is_group = true, .tag = tag);
+    cr_assert_eq(weft_unsubscribe_emitted(scene.client, "a", "g"), WEFT_OK);
+    scene_expect(scene.first.emit.log, "UNSUBSCRIBE a group=g;DECLINED 2+0;");
+    weft_close(scene.client);
+    scene_expect(scene.first.emit.log, "DECLINED 3+65535;");
+    scene_expect(scene.log, "s a 1;");
+}
+
 Test(inbox, level_two_is_delivered_once_across_a_failover)
 {
     name_session();
