@@ -49,6 +49,7 @@ function commandsOf(report) {
         members: () => weft.control.onMembers(
             ({ event, node, sequence }) => report('member', event, node, sequence), PATIENT),
         subscribe: path => weft.subscribe(path, onUpdate, PATIENT),
+        visit: async path => (await weft.subscribe(path, () => {}, PATIENT))(),
         recover: path => weft.subscribe(path, onUpdate, { last: 1, ...PATIENT }),
         emitted: path => weft.subscribe(path, onUpdate, { emitted: true, delivery: 1, ...PATIENT }),
         enter: room => weft.room(room).enter('here', PATIENT),

@@ -77,6 +77,9 @@ class Session:
     async def subscribe(self, path):
         await self.client.subscribe(path, self.on_update)
 
+    async def visit(self, path):
+        await (await self.client.subscribe(path, lambda _: None))()
+
     async def recover(self, path):
         await self.client.subscribe(path, self.on_update, last=1)
 

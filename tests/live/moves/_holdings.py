@@ -189,11 +189,17 @@ class PushedSubscription(Subscription):
     async def acquire(self):
         await self.world.controller.subscribe_sessions(self.case.session(), self.path)
 
+    async def begin(self):
+        """The client subscribes to the same selector and stops again, which ends only its own."""
+        await self.remote.do("visit", self.path)
+        await super().begin()
+        self.visited = len(self.received())
+
     async def losses(self):
         async for loss in super().losses():
             yield loss._replace(what="pushed subscriptions")
         # The current value can come again after each move, but the two nodes' streams must merge.
-        numbers = [number for number, _ in self.received()]
+        numbers = [number for number, _ in self.received()[self.visited:]]
         if len(numbers) - len(set(numbers)) > self.case.moves():
             yield Loss("order of pushed values", f"{numbers}", may_heal=False)
 

@@ -63,6 +63,15 @@ static void on_subscribed(struct weft_client *client, struct weft_text selector,
     on_registered(client, error, text, user);
 }
 
+static void on_visited(struct weft_client *client, struct weft_text selector, enum weft_error error,
+                       struct weft_text text, void *user)
+{
+    char path[256];
+    (void)snprintf(path, sizeof path, "%.*s", (int)selector.bytes, selector.data);
+    on_subscribed(client, selector, error, text, user);
+    (void)weft_unsubscribe(client, path);
+}
+
 static void on_listening(struct weft_client *client, const struct weft_listening *got, void *user)
 {
     on_registered(client, got->error, got->text, user);
@@ -233,6 +242,8 @@ static enum weft_error begin(struct session *session, const char *command, const
         return weft_listen_members(client, on_member, on_listening, session);
     if (strcmp(command, "subscribe") == 0)
         return weft_subscribe(client, path, on_subscribed, session);
+    if (strcmp(command, "visit") == 0)
+        return weft_subscribe(client, path, on_visited, session);
     if (strcmp(command, "recover") == 0)
         return weft_subscribe_with(client, path, 1, NULL, on_subscribed, session);
     if (strcmp(command, "emitted") == 0)

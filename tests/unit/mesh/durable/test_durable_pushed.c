@@ -119,7 +119,7 @@ static void expect_only_the_pushed_one_to_continue(void)
     (void)pubsub_set(controller, "a", "3");
     (void)pubsub_set(controller, "b", "4");
     cluster_wait_ms(100);
-    EXPECT(device, "a:=1 a:=3");
+    EXPECT(device, "done a:=1 a:=3");
 }
 
 Test(durable_pushed, outlast_the_clients_own_subscription_of_the_selector)
