@@ -12,11 +12,14 @@
  * Notices have no answer, so the subscriber's node remembers to which registration it has reported
  * each subscription. If that is lost, they join a waitlist, which skips those that have a topic.
  *
+ * The handler may fail to create the topic, or the topic may be removed at once. Its node therefore
+ * also returns the last notice that it has coalesced, when the quiet second is over.
+ *
  * A subscription without a handler, or without the permission to read, is unreported. All of these
  * are reviewed after a change that may have ended that.
  *
  * (M1) While there is a waitlist or a review, the timer is set. The same holds for loss_check with
- *      reports and unreported subscriptions. */
+ *      reports, unreported subscriptions and coalesced notices. */
 #include "mesh/requests/missing_topics.h"
 
 #include "mesh/base/strbuf.h"
@@ -68,8 +71,9 @@ struct report {
 struct recent_selector {
     struct hashmap_key key;
     uint64_t notified_ns;
-    uint32_t coalesced; /* notices merged since then */
-    uint16_t bytes;     /* 0: unused */
+    struct session_id waiting; /* the subscriber of the last merged notice, until it is returned */
+    uint32_t coalesced;        /* notices merged since then */
+    uint16_t bytes;            /* 0: unused */
     uint8_t text[PATH_BYTES_MAX];
 };
 
@@ -236,7 +240,9 @@ static void notify_handler(struct requests *requests, struct session_id handler,
     bool is_quiet = !is_new && context->now_ns - recent->notified_ns < MISSING_QUIET_NS;
     if (is_quiet) {
         recent->coalesced += recent->coalesced < UINT32_MAX;
+        recent->waiting = notice->session;
         count(context, COUNTER_missing_topics_coalesced);
+        arm_timer(context, &requests->missing->loss_check, LOSS_CHECK_NS);
         return;
     }
     struct missing_topic fields = *notice;
@@ -258,6 +264,7 @@ static void notify_handler(struct requests *requests, struct session_id handler,
     }
     recent->notified_ns = context->now_ns;
     recent->coalesced = 0;
+    recent->waiting = (struct session_id){0};
     count(context, COUNTER_missing_topics_told);
     arm_timer(context, &requests->missing->stall_check, STALL_CHECK_NS);
 }
@@ -547,6 +554,50 @@ static void retry_waiting(struct deadline *due)
         arm_timer(context, due, RETRY_NS);
 }
 
+static bool return_notice(struct requests *requests, const struct node *node,
+                          struct missing_topic notice)
+{
+    struct send_queue *queue = peers_queue(requests->env.peers, node);
+    notice.is_returned = true;
+    moving_handlers_flush(&requests->moving);
+    return queue != NULL && send_notice(queue, &notice, (struct span){0}) == ERROR_OK;
+}
+
+/* An older node would mistake a returned notice for a new one. */
+static bool accepts_returns(const struct requests *requests, const struct node *node)
+{
+    return features_of_peer(&requests->env.context->features, node->instance,
+                            FEATURE_RETURNED_NOTICES);
+}
+
+/* Finds the node to which a subscriber's notice can be returned; *origin NULL: this one. */
+static bool find_origin(const struct requests *requests, struct session_id subscriber,
+                        const struct node **origin)
+{
+    *origin = NULL;
+    if (sessions_find(requests->env.sessions, subscriber) != NULL)
+        return true;
+    *origin = peers_find(requests->env.peers, directory_find_session(requests->env.directory,
+                                                                     subscriber, &(bool){false}));
+    return *origin != NULL && accepts_returns(requests, *origin);
+}
+
+/* Returns the last coalesced notice of a selector. It names no handler, so that it pauses none. */
+static void return_coalesced(struct requests *requests, struct recent_selector *recent)
+{
+    const struct missing_topic notice = {.selector = span_of(recent->text, recent->bytes),
+                                         .session = recent->waiting};
+    const struct node *origin;
+    recent->waiting = (struct session_id){0};
+    if (!find_origin(requests, notice.session, &origin))
+        return;
+    recent->coalesced--;
+    if (origin == NULL)
+        defer_notice(requests, &notice);
+    else
+        (void)return_notice(requests, origin, notice);
+}
+
 /* Reports the subscriptions again if their registration has ended or its client is disconnected,
  * as soon as a connected handler can take them. */
 static void check_report(struct requests *requests, struct report *report)
@@ -585,6 +636,15 @@ static void check_reports(struct deadline *due)
         else
             free_report(missing, report);
     }
+    for (uint32_t i = 0; i < MISSING_MAX && missing->recent[i].bytes > 0; i++) {
+        struct recent_selector *recent = &missing->recent[i];
+        if (session_id_is_none(recent->waiting))
+            continue;
+        if (missing->context->now_ns - recent->notified_ns < MISSING_QUIET_NS)
+            arm_timer(missing->context, due, LOSS_CHECK_NS);
+        else
+            return_coalesced(requests, recent);
+    }
     if (changes != missing->reviewed_changes && missing->unreported.count > 0) {
         missing->reviewed_changes = changes;
         missing->unreviewed = missing->unreported.count;
@@ -619,22 +679,6 @@ void missing_topics_subscribed(struct requests *requests, const struct session *
                                                        .handler = choice.session});
 }
 
-static bool return_notice(struct requests *requests, const struct node *node,
-                          struct missing_topic notice)
-{
-    struct send_queue *queue = peers_queue(requests->env.peers, node);
-    notice.is_returned = true;
-    moving_handlers_flush(&requests->moving);
-    return queue != NULL && send_notice(queue, &notice, (struct span){0}) == ERROR_OK;
-}
-
-/* An older node would mistake a returned notice for a new one. */
-static bool accepts_returns(const struct requests *requests, const struct node *node)
-{
-    return features_of_peer(&requests->env.context->features, node->instance,
-                            FEATURE_RETURNED_NOTICES);
-}
-
 struct reclaimed_notice {
     struct reclaimed_notice *next;
     const struct node *origin; /* NULL: this node */
@@ -649,15 +693,9 @@ static struct reclaimed_notice *reclaim_notice(struct requests *requests, struct
     struct missing_topic notice;
     if (schema_decode(&missing_topic_schema, message->fields, &notice) != ERROR_OK)
         return NULL;
-    const struct node *origin = NULL;
-    if (sessions_find(requests->env.sessions, notice.session) == NULL) {
-        bool is_down;
-        origin = peers_find(requests->env.peers, directory_find_session(requests->env.directory,
-                                                                        notice.session, &is_down));
-        if (origin == NULL || !accepts_returns(requests, origin))
-            return NULL;
-    }
-    if (!has_other_handler(requests, handler, notice.selector))
+    const struct node *origin;
+    if (!find_origin(requests, notice.session, &origin) ||
+        !has_other_handler(requests, handler, notice.selector))
         return NULL;
     struct reclaimed_notice *copy = arena_new(scratch, sizeof *copy);
     struct span selector = arena_copy(scratch, notice.selector);

@@ -3,7 +3,6 @@
 import json
 import os
 import sys
-import time
 
 sys.path.insert(0, os.path.dirname(__file__))
 from _mesh import check, run_tests, wait_until  # noqa: E402
@@ -48,15 +47,10 @@ def the_same_selector_is_told_once_a_second(mesh):
     known(mesh, b, 1)
     for node in (a, b, c, a):
         mesh.ctl_stream(node, "topic", "sub", "prices/x")
-    wait_until(lambda: mesh.counters(c)["missing_topics_told"] +
-               mesh.counters(c)["missing_topics_coalesced"] == 4, "all have come to c")
-    told = mesh.counters(c)["missing_topics_told"]
-    wait_until(lambda: len(lines(handler)) == told, "and to the handler, as far as it is told")
-    time.sleep(1.1)  # the second in which it would be left out
-    mesh.ctl_stream(b, "topic", "sub", "prices/x")
-    wait_until(lambda: len(lines(handler)) == told + 1, "told again")
-    every = len(lines(handler)) + sum(line["coalesced"] for line in lines(handler))
-    check(every == 5, f"each is told or counted: {lines(handler)}")
+    wait_until(lambda: sum(1 + line["coalesced"] for line in lines(handler)) >= 4,
+               "the last subscription is reported, at the latest after the quiet second")
+    every = sum(1 + line["coalesced"] for line in lines(handler))
+    check(every == 4, f"each is told or counted: {lines(handler)}")
 
 
 run_tests([a_topic_missed_on_a_is_created_by_a_handler_on_c,

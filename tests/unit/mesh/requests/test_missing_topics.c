@@ -6,6 +6,7 @@
 #include "mesh/requests/missing_topics.h"
 #include "proto/missing.h"
 #include "proto/topic.h"
+#include "proto/value.h"
 #include "tests/unit/mesh/returners.h"
 
 TestSuite(missing_topics, .init = cluster_begin, .fini = cluster_end);
@@ -136,7 +137,7 @@ Test(missing_topics, the_same_selector_within_a_second_is_told_once_and_counted)
     subscribe(b, "prices/x");
     cr_assert_eq(cluster_count(1, COUNTER_missing_topics_coalesced), 2);
     cr_assert_eq(cluster_count(1, COUNTER_missing_topics_told), 3);
-    cr_assert_eq(notice(handler).coalesced, 2);
+    cr_assert_eq(notice(handler).coalesced, 1, "the last one was returned to its node");
     cr_assert_eq(cluster_count(1, COUNTER_missing_topics_coalesced), 2);
 }
 
@@ -245,6 +246,29 @@ static void stay_alive(uint32_t client, uint32_t ms)
     for (; ms > 0; ms -= 100) {
         cluster_wait_ms(100);
         cluster_say(client, KIND_PONG, 0, NULL, NULL, (struct span){0});
+    }
+}
+
+Test(missing_topics, a_coalesced_notice_follows_if_its_topic_is_still_missing)
+{
+    static const char *const selectors[] = {"menu/local", "menu/remote"};
+    cluster_pair();
+    uint32_t handler = handler_at(0, "menu");
+    for (uint32_t node = 0; node < 2; node++) {
+        cluster_forget(handler);
+        for (int i = 0; i < 3; i++) {
+            subscribe_lastingly(cluster_open(node, NULL, NULL), selectors[node]);
+            subscribe_lastingly(cluster_open(node, NULL, NULL), node == 0 ? "menu/a" : "menu/b");
+        }
+        const struct topic_set set = {.path = span_text(node == 0 ? "menu/a" : "menu/b"),
+                                      .type = VALUE_STRING};
+        cluster_say(handler, KIND_SET, 6, &topic_set_schema, &set, span_text("made"));
+        cr_assert_eq(cluster_letters(handler, KIND_MISSING_TOPIC), 2);
+        cluster_forget(handler);
+        stay_alive(handler, 5000);
+        cr_assert_eq(cluster_letters(handler, KIND_MISSING_TOPIC), 1);
+        cr_assert(span_equal(notice(handler).selector, span_text(selectors[node])));
+        cr_assert_eq(notice(handler).coalesced, 1);
     }
 }
 
