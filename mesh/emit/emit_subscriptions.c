@@ -293,9 +293,10 @@ static bool apply_options(struct emitter *emitter, struct emit_subscription *sub
     subscription->skip_own = fields->skip_own;
     subscription->tag = fields->tag;
     subscription->wants_replay = fields->replay != TOPIC_REPLAY_NEVER && fields->group.bytes == 0;
-    subscription->is_suspended =
-        fields->group.bytes > 0 &&
-        !may_join(emitter, subscription->recipient->session, fields->selector);
+    bool is_whole = may_join(emitter, subscription->recipient->session, fields->selector);
+    subscription->is_suspended = fields->group.bytes > 0 && !is_whole;
+    if (is_new)
+        subscription->access = is_whole ? ACCESS_WHOLE : ACCESS_PARTIAL;
     if (!subscription->is_addressed)
         return !is_new || hold_node_interest(emitter, subscription->selector);
     if (subscription->is_suspended) {
@@ -575,13 +576,28 @@ void emit_subscriptions_from_session(struct emitter *emitter, struct session *se
     }
 }
 
+/* Sends MISSED when a subscription of level 1 or 2 regains the access that it had lost, because
+ * acknowledged messages have passed it by meanwhile. */
+static void update_access(struct emitter *emitter, struct emit_subscription *subscription,
+                          bool is_whole)
+{
+    if (is_whole && subscription->access == ACCESS_LOST && subscription->level > 0)
+        recipient_report_missed(emitter, subscription->recipient,
+                                emit_selector_text(subscription->selector), true);
+    if (is_whole || subscription->access == ACCESS_WHOLE)
+        subscription->access = is_whole ? ACCESS_WHOLE : ACCESS_LOST;
+}
+
 void emit_subscriptions_recheck(struct emitter *emitter, struct recipient *recipient)
 {
     struct emit_subscription *member = subscription_at(recipient->subscriptions.first);
     for (; member != NULL; member = subscription_at(member->of_recipient.next)) {
-        if (member->group_bytes == 0 ||
-            member->is_suspended !=
-                may_join(emitter, recipient->session, emit_selector_text(member->selector)))
+        if (member->group_bytes == 0 && member->level == 0)
+            continue;
+        bool is_whole = may_join(emitter, recipient->session, emit_selector_text(member->selector));
+        if (!recipient_is_paused(emitter, recipient)) /* its inbox then keeps the messages */
+            update_access(emitter, member, is_whole);
+        if (member->group_bytes == 0 || member->is_suspended != is_whole)
             continue;
         if (member->is_suspended) {
             member->is_suspended = !register_session(emitter, member);

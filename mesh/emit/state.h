@@ -68,6 +68,9 @@ struct local_selector {
 
 enum replay_state { REPLAY_NONE, REPLAY_AWAITS_REPLY, REPLAY_DUE, REPLAY_JOINT };
 
+/* Whether the session may read a subscription's whole selector. */
+enum subscription_access { ACCESS_PARTIAL, ACCESS_WHOLE, ACCESS_LOST };
+
 struct emit_subscription {
     struct list_node of_selector, of_recipient, of_replay;
     struct recipient *recipient;
@@ -83,6 +86,7 @@ struct emit_subscription {
     uint32_t serial;        /* recipient->subscribes at its last SUBSCRIBE .. */
     uint32_t replay_serial; /* .. and at the one that asked for the replay */
     uint8_t replay_state;   /* enum replay_state */
+    uint8_t access;         /* enum subscription_access */
     uint8_t level;
     bool wants_replay; /* its option `replay` is not `never` */
     bool may_be_stale; /* its barrier left writes open, so its replay may have had old values */

@@ -4,7 +4,7 @@
 
 TestSuite(missed, .fini = cluster_end);
 
-enum obstacle { NONE, FREEZE, PARTITION, FULL_INBOX, EVICTION, OBSTACLES };
+enum obstacle { NONE, FREEZE, PARTITION, REVOCATION, FULL_INBOX, EVICTION, OBSTACLES };
 enum subscriber { UNNAMED, NAMED, DURABLE_SESSION, SUBSCRIBERS };
 
 struct story {
@@ -12,6 +12,17 @@ struct story {
     enum subscriber subscriber;
     uint8_t level;
 };
+
+static void permit(uint32_t client, const char *permission)
+{
+    static struct mesh_permission entries[2];
+    struct mesh_config *config = &cluster_nodes[cluster_clients[client].node].config;
+    struct mesh_permission *entry = &entries[config->permissions == entries];
+    *entry = (struct mesh_permission){"*", permission};
+    config->permissions = entry;
+    config->permissions_count = 1;
+    cluster_tell(client, MESH_RECONFIGURED);
+}
 
 static void run_story(const struct story *story)
 {
@@ -32,6 +43,8 @@ static void run_story(const struct story *story)
         cluster_stop(2);
     else if (story->obstacle == PARTITION)
         cluster_cut_off(2);
+    else if (story->obstacle == REVOCATION)
+        permit(subscriber, "read_topic:other");
     cluster_wait_ms(15000);
     for (uint64_t key = 1; key <= 3; key++)
         EMIT(publisher, "jobs/a", "1", .delivery = 2, .key = key);
@@ -41,10 +54,12 @@ static void run_story(const struct story *story)
         cluster_go_on(2, true);
     else if (story->obstacle == PARTITION)
         cluster_heal(2);
+    else if (!is_full) /* a change that takes nothing away causes no report */
+        permit(subscriber, "read_topic:jobs/**");
     cluster_wait_ms(15000);
     if (is_full) {
         EXPECT(subscriber, story->level == 1 ? "jobs/a=1/1@1 jobs/a-1" : "jobs/a=1/2@1 jobs/a-1");
-    } else if (story->obstacle == NONE || is_durable) {
+    } else if (story->obstacle == NONE || (is_durable && story->obstacle != REVOCATION)) {
         cr_assert_eq(cluster_letters(subscriber, KIND_MISSED), 0);
         EXPECT_VALUES(subscriber, "1 1 1");
     } else {

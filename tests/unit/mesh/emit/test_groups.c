@@ -125,7 +125,7 @@ Test(groups, a_member_that_may_not_read_everything_is_suspended)
     set_permissions(first, all);
     EMIT(publisher, "jobs/a", "6", .delivery = 0);
     EMIT(publisher, "jobs/a", "7", .delivery = 0);
-    EXPECT(first, "jobs/a=7+group");
+    EXPECT(first, "jobs/+-1 jobs/a=7+group");
 }
 
 Test(groups, a_revoked_permission_stops_what_waits_in_the_inbox)
