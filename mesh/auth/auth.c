@@ -491,6 +491,9 @@ enum error auth_from_session(struct auth *auth, struct session *session,
         .correlation = message->correlation,
         .principal = decoded.principal,
         .credentials = decoded.credentials,
+        /* An anonymous session may have opened with more, and must still be able to log in. */
+        .offered =
+            message->body.bytes <= LOGIN_OFFERED_BYTES_MAX ? message->body : (struct span){0},
         .renewal = {.is_one = decoded.is_renewal,
                     .is_uncounted =
                         decoded.is_renewal && reauth_consume_permit(session, decoded.principal)},

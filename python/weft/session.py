@@ -222,7 +222,7 @@ class Session:
                       is_renewal: bool = False) -> None:
         fields = fields_of({"principal": principal, "credentials": credentials,
                             "is_renewal": is_renewal}, "reauthenticate")
-        answer = await self.call(Kind.REAUTHENTICATE, fields, b"", timeout, is_renewal)
+        answer = await self.call(Kind.REAUTHENTICATE, fields, self._offered(), timeout, is_renewal)
         if answer.kind == Kind.ERROR:
             raise error_of(answer)
         if not is_renewal:
@@ -367,9 +367,13 @@ class Session:
             received = QUORUM_SEARCH_SEQ if self._quorum_search else self.here.credit.received
             fields.update(session=self.id, token=self._token, epoch=self._epoch,
                           received_seq=received)
-        properties = ({"key": key, "value": value} for key, value in options.properties.items())
-        return wire.message(Kind.HELLO, fields_of(fields, "client_hello"),
-                            wire.groups_encode("property", properties), 1, wire.WANTS_ANSWER)
+        return wire.message(Kind.HELLO, fields_of(fields, "client_hello"), self._offered(), 1,
+                            wire.WANTS_ANSWER)
+
+    def _offered(self) -> bytes:
+        """Encodes the properties that each login offers."""
+        return wire.groups_encode("property", (
+            {"key": key, "value": value} for key, value in self.options.properties.items()))
 
     def _welcomed(self, channel: Channel, message: Message) -> None:
         """The session is open. The node's messages may follow in the same frame."""

@@ -144,13 +144,15 @@ class Credentials(ClientTest):
         return self.asked
 
     async def test_the_node_asks_for_a_renewal(self):
-        await self.open(principal="ada", credentials=self.give)
+        await self.open(principal="ada", credentials=self.give, properties={"exam": "math"})
         for _ in range(3):
             self.node.say(Kind.RENEW)
         await until(lambda: self.node.count(Kind.REAUTHENTICATE))
         self.assertEqual(self.heard(Kind.REAUTHENTICATE), ["token 2"])
         fields = wire.decode("reauthenticate", self.node.heard[-1].fields)
         self.assertEqual((fields["principal"], fields["is_renewal"]), ("ada", True))
+        self.assertEqual(list(wire.groups_decode("property", self.node.heard[-1].body)),
+                         [{"key": "exam", "value": "math"}])
         await until(lambda: self.client._session._renewal is None)
         self.node.say(Kind.RENEW)
         await until(lambda: len(self.heard(Kind.REAUTHENTICATE)) == 2)

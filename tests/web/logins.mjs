@@ -70,7 +70,8 @@ test('a login is renewed when the node asks', async () => {
     let asked = 0;
     const credentials = () => ++asked === 1 ? 'token 1'
         : new Promise((resolve, reject) => waiting.push({ resolve, reject }));
-    const client = await mesh.connect({ principal: 'ada', credentials });
+    const properties = { exam: 'math' };
+    const client = await mesh.connect({ principal: 'ada', credentials, properties });
     console.warn = (...words) => warned.push(words.at(-1).message);
     mesh.say({ kind: 'RENEW' }, { kind: 'RENEW' });
     await turn();
@@ -78,6 +79,7 @@ test('a login is renewed when the node asks', async () => {
     waiting.shift().resolve('token 2');
     const renewal = await mesh.heard('REAUTHENTICATE');
     assert.deepEqual([...who(renewal), renewal.fields.is_renewal], ['ada', 'token 2', true]);
+    assert.match(new TextDecoder().decode(renewal.body), /exam.*math/s);
     const { correlation } = renewal;
     mesh.say({ kind: 'ERROR', correlation, fields: { code: 33, text: 'old' } });
     await until(() => warned.length === 1, 'a warning');

@@ -373,8 +373,8 @@ export class Client {
     /** @param {string} principal @param {string | Uint8Array} credentials
      *  @param {CallOptions} [options] */
     async login(principal, credentials, { timeout = LOGIN_MS, signal } = {}) {
-        const call = this.#calls.call('REAUTHENTICATE', { principal, credentials }, undefined,
-            { timeout, signal });
+        const call = this.#calls.call('REAUTHENTICATE', { principal, credentials },
+            this.#session.offered(), { timeout, signal });
         await (this.#retries?.login(call) ?? call);
         this.#session.become(principal, credentials, (await call).body);
     }
@@ -415,8 +415,8 @@ export class Client {
         this.#isRenewing = true;
         try {
             const user = await this.#session.identify();
-            await this.#calls.call('REAUTHENTICATE', { ...user, is_renewal: true }, undefined,
-                { timeout: LOGIN_MS });
+            await this.#calls.call('REAUTHENTICATE', { ...user, is_renewal: true },
+                this.#session.offered(), { timeout: LOGIN_MS });
         } catch (error) {
             if (this.state !== 'closed')
                 console.warn('weft: the login is not renewed yet:', /** @type {Error} */ (error));

@@ -295,7 +295,7 @@ export class Session {
     /** @param {{ principal?: string, credentials?: string | Uint8Array }} user
      *  @returns {Outgoing} */
     #hello(user) {
-        const { properties = {}, deltas = true } = this.#options;
+        const { deltas = true } = this.#options;
         const resumed = this.#token && {
             session: this.id, token: this.#token, epoch: this.#epoch,
             received_seq: this.#isQuorumSearch() ? QUORUM_SEARCH_SEQ : this.here.credit.received,
@@ -311,9 +311,14 @@ export class Session {
                 can_move: true, returns_at_once: true, ...resumed, ...this.#named,
                 previous: (this.#named && this.id) || undefined,
             },
-            body: writeGroups(entriesOf(properties).map(([key, value]) =>
-                ({ key, value: String(value) })), 'property'),
+            body: this.offered(),
         };
+    }
+
+    /** Encodes the properties that each login offers. */
+    offered() {
+        return writeGroups(entriesOf(this.#options.properties ?? {}).map(([key, value]) =>
+            ({ key, value: String(value) })), 'property');
     }
 
     /** Passes a failed attempt to the program, outside the state change that is in progress.

@@ -154,6 +154,7 @@ static void renew_now(struct weft_client *client)
         .kind = KIND_REAUTHENTICATE,
         .schema = &reauthenticate_schema,
         .fields = &fields,
+        .body = client->hello_properties,
         .timeout_ms = client->options.request_timeout_ms,
     };
     choose_login(client, &fields.principal, &fields.credentials);

@@ -284,6 +284,7 @@ static void receive_reauthenticate(struct node *node, int session, const struct 
     const struct client_error error = {.code = ERROR_ACCESS_DENIED, .text = span_text("no")};
     note_login(node, said.principal, said.credentials);
     node->renewals += said.is_renewal;
+    node->offers += message->body.bytes > 0;
     if (span_equal(said.principal, said.credentials))
         node_say(node, session, NULL, NULL, KIND_DONE, message->correlation, nothing());
     else

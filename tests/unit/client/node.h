@@ -70,6 +70,7 @@ struct node {
     char principal[64];     /* of the last HELLO */
     char login[96];         /* principal:credentials of the last HELLO or REAUTHENTICATE */
     int renewals;           /* REAUTHENTICATE messages that answer RENEW */
+    int offers;             /* REAUTHENTICATE messages with properties */
     uint64_t lasts_ms;      /* of the last DECISION */
     char property[64];      /* the first one it offered, key=value */
     uint8_t dropped;        /* bits for WELCOME: properties that a new session does not have */

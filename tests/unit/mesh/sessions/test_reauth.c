@@ -294,6 +294,20 @@ Test(reauth, keeps_the_properties_that_a_controller_has_set_or_removed)
     cr_expect_str_eq(tier_after_login("bob", false, "other"), "new");
 }
 
+Test(reauth, shows_the_handler_the_properties_that_the_client_offers)
+{
+    for (uint64_t is_renewal = 0; is_renewal < 2; is_renewal++) {
+        const struct reauthenticate said = {.principal = span_text("ada"),
+                                            .credentials = span_text("second"),
+                                            .is_renewal = is_renewal};
+        cluster_say(ada.connection, KIND_REAUTHENTICATE, 7 + is_renewal, &reauthenticate_schema,
+                    &said, visitors_group("exam", "math"));
+        cr_assert(visitors_was_shown(handler, "exam", "math"));
+        allow(LOGIN_MS + 1);
+        cr_assert(is_done(7 + is_renewal));
+    }
+}
+
 Test(reauth, that_is_decided_after_the_grace_counts)
 {
     for (uint32_t i = 0; i < CLUSTER_NODES; i++)

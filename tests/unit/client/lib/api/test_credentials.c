@@ -58,6 +58,8 @@ static void begin(void)
                                          .principal = "ada",
                                          .credentials = "fixed",
                                          .credentials_bytes = 5,
+                                         .properties = &(struct weft_property){"exam", "math"},
+                                         .properties_count = 1,
                                          .connect_timeout_ms = 500,
                                          .lost = on_lost};
     client = weft_new(&options);
@@ -84,6 +86,7 @@ Test(credentials, are_repeated_if_the_program_gives_no_others)
     renew();
     node_until(&node, context, node.renewals == 2);
     cr_assert_str_eq(node.login, "ada:later");
+    cr_assert_eq(node.offers, 2);
     cr_assert(weft_is_open(client), "a refused renewal ends nothing");
 }
 
