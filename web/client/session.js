@@ -317,7 +317,8 @@ export class Session {
 
     /** Encodes the properties that each login offers. */
     offered() {
-        return writeGroups(entriesOf(this.#options.properties ?? {}).map(([key, value]) =>
+        const { properties = {} } = this.#options;
+        return writeGroups(entriesOf(properties).map(([key, value]) =>
             ({ key, value: String(value) })), 'property');
     }
 

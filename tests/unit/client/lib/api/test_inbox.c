@@ -135,7 +135,7 @@ Test(inbox, level_two_jobs_that_no_callback_receives_are_declined)
     cr_assert_eq(weft_unsubscribe_emitted(scene.client, "a", "g"), WEFT_OK);
     scene_expect(scene.first.emit.log, "UNSUBSCRIBE a group=g;DECLINED 2+0;");
     weft_close(scene.client);
-    scene_expect(scene.first.emit.log, "DECLINED 3+65535;");
+    scene_expect(scene.first.emit.log, "DECLINED 3+65535;GOODBYE;");
     scene_expect(scene.log, "s a 1;");
 }
 
