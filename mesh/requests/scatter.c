@@ -642,6 +642,17 @@ static bool relay_part(struct requests *requests, struct scatter *scatter, const
     return send_queue_send(queue, &message) == ERROR_OK;
 }
 
+/* Returns whether a node has reported a session as closed that continues on another one. That node
+ * may have counted it too, and then reports its real outcome. */
+static bool has_moved(const struct requests *requests, const struct node *node,
+                      const struct part *part)
+{
+    if (part->outcome != ERROR_NO_SUCH_SESSION)
+        return false;
+    struct session_location host = directory_locate(requests->env.directory, part->session);
+    return host.instance != 0 && host.instance != node->instance && !host.is_host_down;
+}
+
 void scatter_part(struct requests *requests, const struct node *node, uint64_t number,
                   const struct part *part, struct span body)
 {
@@ -654,13 +665,15 @@ void scatter_part(struct requests *requests, const struct node *node, uint64_t n
     }
     scatter->ended++;
     scatter->outstanding--;
-    if (relay_part(requests, scatter, part, body)) {
+    bool is_moved = has_moved(requests, node, part);
+    if (!is_moved && relay_part(requests, scatter, part, body)) {
         from->answered++;
         count(requests->env.context, COUNTER_parts_answered);
     } else {
         from->failed++;
-        from->tracked.code = ERROR_LIMIT_REACHED;
-        from->reason = "a response did not fit into the caller's queue";
+        from->tracked.code = is_moved ? ERROR_CLUSTER_ROUTING : ERROR_LIMIT_REACHED;
+        from->reason = is_moved ? "a session moved to another node after it was counted"
+                                : "a response did not fit into the caller's queue";
         count(requests->env.context, COUNTER_parts_failed);
     }
     if (scatter->ended == scatter->sent)

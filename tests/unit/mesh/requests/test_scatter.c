@@ -3,7 +3,7 @@
 #include <criterion/criterion.h>
 #include <string.h>
 
-#include "tests/unit/mesh/cluster.h"
+#include "tests/unit/mesh/returners.h"
 
 TestSuite(scatter, .init = cluster_begin, .fini = cluster_end);
 
@@ -269,6 +269,23 @@ Test(scatter, take_a_session_that_closes_for_lost_or_for_none)
     cr_assert_eq(part_of(caller, far), ERROR_HANDLER_LOST);
     cr_assert_eq(part_of(caller, waiting), ERROR_NO_SUCH_SESSION);
     cr_assert_eq(end_of(caller, 9).outcome, ERROR_OK);
+}
+
+Test(scatter, do_not_report_a_session_that_has_moved_as_closed)
+{
+    returners_cluster(3, 1);
+    struct returner mover = returners_open(1, "a");
+    uint32_t caller = cluster_open(0, NULL, NULL);
+    cluster_wait_ms(500);
+    cluster_hold(2, 0, CHANNEL_FORWARD); /* its count, so that no session gets the request yet */
+    ask(caller, 9, "desk is 'a'", 5000);
+    returners_move(&mover, 2);
+    cluster_wait_ms(100);
+    cluster_nodes[2].waits_to[0] = 0;
+    cluster_release();
+    cluster_wait_ms(100);
+    cr_assert_eq(cluster_letters(caller, KIND_PART), 0);
+    cr_assert_eq(end_of(caller, 9).outcome, ERROR_HANDLER_LOST);
 }
 
 Test(scatter, whose_frames_come_twice_ask_once_and_tell_once)
