@@ -28,6 +28,7 @@
 #include "mesh/requests/local_handlers.h"
 #include "mesh/requests/registrations.h"
 #include "mesh/sessions/client_events.h"
+#include "mesh/topics/index/topic_owners.h"
 #include "mesh/topics/read/subscribers.h"
 #include "proto/missing.h"
 #include "proto/path.h"
@@ -55,7 +56,8 @@ struct waitlist {
     bool is_for_move; /* `handler` is the pseudo-session of an announcement (moving_handlers.h) */
 };
 
-/* The subscriptions that were reported to one registration. */
+/* The subscriptions that were reported to one registration. With number 0, it has ended, and they
+ * have topics that may end with its session. */
 struct report {
     struct list_node node;
     struct session_id handler;
@@ -360,32 +362,37 @@ static const struct handler *find_registration(const struct requests *requests,
     return newest;
 }
 
-/* Without memory, the subscription is not reported again. */
+/* Adds a subscription to the report with the handler and number of `key`. Without memory, the
+ * subscription is not reported again. */
+static void add_to_report(struct missing_topics *missing, struct subscription_entry *subscription,
+                          struct report key)
+{
+    struct report *report = LIST_ITEM(missing->reports.first, struct report, node);
+    while (report != NULL &&
+           (report->number != key.number || !session_id_equal(report->handler, key.handler)))
+        report = LIST_ITEM(report->node.next, struct report, node);
+    if (report == NULL) {
+        if ((report = memory_new(&missing->context->memory, MEMORY_TABLES, sizeof *report)) == NULL)
+            return;
+        *report = key;
+        list_prepend(&missing->reports, &report->node);
+    }
+    subscribers_set_waitlist(subscription, &report->subscriptions);
+    arm_timer(missing->context, &missing->loss_check, LOSS_CHECK_NS);
+}
+
 static void remember_report(struct requests *requests, const struct session *subscriber,
                             struct span selector, const struct choice *choice)
 {
-    struct context *context = requests->env.context;
-    struct missing_topics *missing = requests->missing;
     struct subscription_entry *subscription =
         subscribers_find(requests->env.topics, subscriber, selector);
     const struct handler *handler =
         find_registration(requests, choice->session, choice->path, 0, &(bool){false});
-    struct list_node *at = missing->reports.first;
-    if (subscription == NULL || handler == NULL)
-        return;
-    while (at != NULL && CONTAINER_OF(at, struct report, node)->number != handler->number)
-        at = at->next;
-    struct report *report = LIST_ITEM(at, struct report, node);
-    if (report == NULL) {
-        if ((report = memory_new(&context->memory, MEMORY_TABLES, sizeof *report)) == NULL)
-            return;
-        *report = (struct report){.handler = choice->session,
-                                  .number = handler->number,
-                                  .path_bytes = choice->path.bytes};
-        list_prepend(&missing->reports, &report->node);
-    }
-    subscribers_set_waitlist(subscription, &report->subscriptions);
-    arm_timer(context, &missing->loss_check, LOSS_CHECK_NS);
+    if (subscription != NULL && handler != NULL)
+        add_to_report(requests->missing, subscription,
+                      (struct report){.handler = choice->session,
+                                      .number = handler->number,
+                                      .path_bytes = choice->path.bytes});
 }
 
 /* Sends the notice to the chosen handler or its node. Returns false if it must wait. */
@@ -446,9 +453,14 @@ static bool retry_subscription(struct requests *requests, const struct waitlist 
     const struct session *subscriber = sessions_at(requests->env.sessions, subscription->session);
     struct span selector = subscription_index_text(subscription);
     struct choice choice, other;
-    if (subscriber->phase != SESSION_PHASE_OPEN ||
-        !subscribers_lacks_topic(requests->env.topics, subscription))
+    if (subscriber->phase != SESSION_PHASE_OPEN)
         return true;
+    if (!subscribers_lacks_topic(requests->env.topics, subscription)) {
+        if (topic_owners_find(requests->env.topics, waitlist->handler) != NULL)
+            add_to_report(requests->missing, subscription,
+                          (struct report){.handler = waitlist->handler});
+        return true;
+    }
     if (!may_report(requests, subscriber, selector)) {
         keep_unreported(requests->missing, subscription);
         return true;
@@ -598,10 +610,12 @@ static void return_coalesced(struct requests *requests, struct recent_selector *
         (void)return_notice(requests, origin, notice);
 }
 
-/* Reports the subscriptions again if their registration has ended or its client is disconnected,
- * as soon as a connected handler can take them. */
-static void check_report(struct requests *requests, struct report *report)
+/* Returns whether the subscriptions must be reported again: their registration has ended or its
+ * client is disconnected, and a connected handler can take them. */
+static bool check_report(struct requests *requests, struct report *report)
 {
+    if (report->number == 0)
+        return topic_owners_find(requests->env.topics, report->handler) == NULL;
     uint64_t now_ns = requests->env.context->now_ns;
     const struct subscription_entry *first =
         CONTAINER_OF(report->subscriptions.first, struct subscription_entry, in_waitlist);
@@ -612,15 +626,11 @@ static void check_report(struct requests *requests, struct report *report)
     if (is_registered && moving_handlers_is_connected(newest)) {
         report->number = newest->number; /* a client that moves keeps its notices */
         report->repeat_ns = 0;
-        return;
+        return false;
     }
     if (report->repeat_ns == 0) /* an earlier repeat could be coalesced with the lost notice */
         report->repeat_ns = now_ns + MISSING_QUIET_NS;
-    if (now_ns < report->repeat_ns || !has_other_handler(requests, (struct session_id){0}, path))
-        return;
-    struct waitlist *waitlist = get_waitlist(requests->missing, report->handler);
-    if (waitlist != NULL)
-        move_subscriptions(&report->subscriptions, &waitlist->subscriptions);
+    return now_ns >= report->repeat_ns && has_other_handler(requests, (struct session_id){0}, path);
 }
 
 static void check_reports(struct deadline *due)
@@ -631,10 +641,12 @@ static void check_reports(struct deadline *due)
     for (struct list_node *at = missing->reports.first, *next; at != NULL; at = next) {
         struct report *report = CONTAINER_OF(at, struct report, node);
         next = at->next;
-        if (report->subscriptions.first != NULL)
-            check_report(requests, report);
-        else
+        struct waitlist *waitlist;
+        if (report->subscriptions.first == NULL)
             free_report(missing, report);
+        else if (check_report(requests, report) &&
+                 (waitlist = get_waitlist(missing, report->handler)) != NULL)
+            move_subscriptions(&report->subscriptions, &waitlist->subscriptions);
     }
     for (uint32_t i = 0; i < MISSING_MAX && missing->recent[i].bytes > 0; i++) {
         struct recent_selector *recent = &missing->recent[i];

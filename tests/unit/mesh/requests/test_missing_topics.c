@@ -272,6 +272,24 @@ Test(missing_topics, a_coalesced_notice_follows_if_its_topic_is_still_missing)
     }
 }
 
+Test(missing_topics, a_topic_that_ends_with_its_handler_is_reported_to_the_next_one)
+{
+    const struct topic_set set = {
+        .path = span_text("menu/tea"), .type = VALUE_STRING, .remove_with_session = true};
+    cluster_pair();
+    uint32_t old = handler_at(0, "menu");
+    subscribe_lastingly(cluster_open(1, NULL, NULL), "menu/tea");
+    cluster_say(old, KIND_SET, 6, &topic_set_schema, &set, span_text("v1"));
+    uint32_t next = handler_at(1, "menu");
+    const struct registration fields = {.kind = HANDLER_MISSING_TOPIC, .path = span_text("menu")};
+    cluster_say(old, KIND_UNREGISTER, 7, &registration_schema, &fields, (struct span){0});
+    stay_alive(next, 3000);
+    cr_assert_eq(cluster_letters(next, KIND_MISSING_TOPIC), 0);
+    cluster_disconnect(old);
+    stay_alive(next, 5000);
+    cr_assert_eq(cluster_letters(next, KIND_MISSING_TOPIC), 1);
+}
+
 Test(missing_topics, a_frozen_handler_is_replaced_until_it_answers_again)
 {
     cluster_pair();
