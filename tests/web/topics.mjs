@@ -90,6 +90,16 @@ test('a later subscription gets the values that there are', async () => {
     client.close();
 });
 
+test('a later listener gets the present values of the topics that operators push', async () => {
+    const { mesh, client } = await watching(), pushed = [];
+    mesh.say(update('news', 1, 'old'), update('news', 2, 'new'), update('ended/1', 1, 'x'),
+        { kind: 'UNSUBSCRIBED', fields: { selector: 'ended/+', reason: 1 } });
+    client.on('pushed', ({ path, value }) => pushed.push(`${path} ${value}`));
+    await turn();
+    assert.deepEqual(pushed, ['news new']);
+    client.close();
+});
+
 test('topics that operators push are told, unless a subscription has them', async () => {
     const { mesh, client, told, stop } = await watching(), pushed = [];
     client.on('pushed', ({ path, value, gone }) => pushed.push(`${path} ${gone ?? value}`));

@@ -203,6 +203,8 @@ export class Client {
         if (state) return this.on('state', event => void (event.state === state && then(event)));
         checkEvent(name);
         const heard = this.#heard.get(name) ?? new Set();
+        if (name === 'pushed' && heard.size === 0)
+            queueMicrotask(() => this.#subscriptions.tellPushed());
         this.#heard.set(name, heard.add(then));
         return () => void heard.delete(then);
     }

@@ -50,7 +50,7 @@ export function selectorPattern(selector) {
     return new RegExp(`^${segments.join('/')}${isDeep ? '(/|$)' : '$'}`);
 }
 
-/** @param {Subscription} subscription @param {string} path */
+/** @param {Pick<Subscription, 'selector' | 'pattern'>} subscription @param {string} path */
 function isMeant({ selector, pattern }, path) {
     return pattern ? pattern.test(path) : selector === path;
 }
@@ -165,6 +165,16 @@ export class Subscriptions {
         }
     }
 
+    /** Delivers the values that controllers have pushed while the program had no listener. */
+    tellPushed() {
+        for (const path of this.#pushed.told.keys()) {
+            const value = this.#values.get(path);
+            if (!value || !this.#matching(path).includes(this.#pushed)) continue;
+            const { version, type, body } = value;
+            this.#tell(this.#pushed, { path, type, ...version, is_snapshot: true }, body);
+        }
+    }
+
     /** @returns {Iterable<Subscription>} */
     * #all() {
         for (const sharing of this.#subscriptions.values()) yield* sharing;
@@ -179,7 +189,9 @@ export class Subscriptions {
         const isThere = sharing?.delete(subscription) ?? false;
         if (sharing?.size === 0) this.#subscriptions.delete(subscription.selector);
         for (const path of subscription.told.keys()) { // of others the node sends no more changes
-            if (this.#matching(path).length > 0) continue;
+            const isUser = (/** @type {Subscription} */ each) =>
+                each !== this.#pushed || each.told.has(path) || this.#wire.isHeard('pushed');
+            if (this.#matching(path).some(isUser)) continue;
             this.#values.delete(path);
             if (!this.#inbox.matches(path)) this.#texts?.forget(path);
         }
@@ -252,7 +264,7 @@ export class Subscriptions {
 
     /** @param {string} path of a topic that no subscription means */
     #isPushed(path) {
-        return this.#wire.isHeard('pushed') && !this.#inbox.matches(path)
+        return !this.#inbox.matches(path)
             && ![...this.#leaving].some(subscription => isMeant(subscription, path));
     }
 
@@ -375,6 +387,12 @@ export class Subscriptions {
         const { path, selector, reason } = fields, gone = GONE[reason] ?? String(reason);
         if (selector) {
             this.#subscriptions.get(selector)?.forEach(subscription => this.#drop(subscription));
+            const pattern = selectorPattern(selector), { told } = this.#pushed;
+            for (const known of told.keys()) {
+                if (!isMeant({ selector, pattern }, known)) continue;
+                told.delete(known);
+                if (this.#matching(known).includes(this.#pushed)) this.#values.delete(known);
+            }
             this.#wire.ended('subscription', selector);
         } else {
             const version = fields.term ? /** @type {Version} */ (fields) : undefined;
