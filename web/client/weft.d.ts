@@ -133,7 +133,7 @@ export interface Client {
     on(name: 'permissions', then: () => void): () => void;
     on(name: 'ended', then: (ended: Ended) => void): () => void;
     /** Updates from subscriptions that an operator made for this session, unless one of its own
-     *  subscriptions matches. */
+     *  subscriptions matches. The first listener begins with the current values. */
     on(name: 'pushed', then: (update: Update) => void): () => void;
 
     /** Sends a request to the handler of a path, and resolves with the response. */
@@ -198,7 +198,8 @@ export interface Client {
     /** Removes the matching topics, and resolves with their count. */
     remove(selector: string, options?: CallOptions): Promise<number>;
 
-    /** Reauthenticates the session, possibly as another principal. */
+    /** Reauthenticates the session, possibly as another principal. A named client uses these
+     *  credentials from then on; others open a later new session with the options of connect(). */
     login(principal: string, credentials: string | Uint8Array,
         options?: CallOptions): Promise<void>;
     /** Closes the session. Resolves when the node has received all pending messages, or has stopped
