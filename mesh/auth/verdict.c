@@ -106,6 +106,9 @@ enum mesh_denial verdict_denial_by_chain(const struct auth *auth,
 static const char *denial_message(const struct auth_chain *chain, const struct claim *claim)
 {
     bool has_credentials = claim->credentials.bytes > 0;
+    if (claim->credentials.bytes > PASSWORD_BYTES_MAX && auth_chain_has(chain, AUTH_STEP_HANDLER))
+        return "authentication failed with these credentials; they exceed 4 KiB, which is the "
+               "limit for every step but jwt (auth.chain)";
     if (claim->principal.bytes == 0)
         return has_credentials ? "authentication failed with these credentials (auth.chain)"
                                : "the node requires a principal (auth.chain)";

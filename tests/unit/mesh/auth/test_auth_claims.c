@@ -109,7 +109,10 @@ Test(auth_claims, credentials_beyond_4_kib_neither_reach_nor_bypass_a_handler)
     memset(padded, 'x', PASSWORD_BYTES_MAX + 1);
     visitors_city(1, "anonymous,handler:corporate,allow");
     uint32_t handler = visitors_handler(0, "corporate");
-    cr_expect_eq(visitors_answer(visitors_hello(0, "eve", padded)), ERROR_ACCESS_DENIED);
+    uint32_t eve = visitors_hello(0, "eve", padded);
+    const struct span refusal = cluster_find(eve, KIND_REFUSED, 1)->fields;
+    cr_expect_not_null(memmem(refusal.data, refusal.bytes, "4 KiB", 5));
+    cr_expect_eq(visitors_answer(eve), ERROR_ACCESS_DENIED);
     cr_expect_eq(cluster_letters(handler, KIND_AUTHENTICATE), 0);
     (void)visitors_hello(0, "ada", padded + 1);
     cr_expect_eq(visitors_asked(handler).credentials.bytes, PASSWORD_BYTES_MAX);
