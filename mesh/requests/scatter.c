@@ -642,12 +642,12 @@ static bool relay_part(struct requests *requests, struct scatter *scatter, const
     return send_queue_send(queue, &message) == ERROR_OK;
 }
 
-/* Returns whether a node has reported a session as closed that continues on another one. That node
- * may have counted it too, and then reports its real outcome. */
+/* Returns whether a node has reported a session as closed or moving that is on another node now.
+ * That node may have counted it too, and then reports its real outcome. */
 static bool has_moved(const struct requests *requests, const struct node *node,
                       const struct part *part)
 {
-    if (part->outcome != ERROR_NO_SUCH_SESSION)
+    if (part->outcome != ERROR_NO_SUCH_SESSION && part->outcome != ERROR_CLUSTER_ROUTING)
         return false;
     struct session_location host = directory_locate(requests->env.directory, part->session);
     return host.instance != 0 && host.instance != node->instance && !host.is_host_down;

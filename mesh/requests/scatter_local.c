@@ -269,7 +269,9 @@ static void send_to_session(struct requests *requests, struct scatter_share *sha
     struct local_handler *local_handler =
         local_handlers_find(requests->local_handlers, session->slot, HANDLER_DIRECT, payload->path);
     bool can_queue = local_handler != NULL && session->is_connection_lost;
-    if (!can_queue && moving_handlers_awaits_direct(&requests->moving, id, payload->path)) {
+    /* If it has moved since it was counted, its new node may have counted it too. */
+    if (sessions_drain_has_moved(session) ||
+        (!can_queue && moving_handlers_awaits_direct(&requests->moving, id, payload->path))) {
         refuse_session(requests, share, ERROR_CLUSTER_ROUTING,
                        span_text("the session is moving; a request to its ID waits for it"));
         return;
