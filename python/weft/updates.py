@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from .emit_fields import Header, headers_decode
-from .numbers import Ended
+from .numbers import Ended, Type
 from .records import Version, version_of
 from .values import value_decode
 from .wire import SessionId
@@ -48,6 +48,8 @@ class Update:
     delivery: int = 0  # the lower of the message's and the subscription's level
     is_retained: bool = False  # emitted with `retain`; if that removed the topic, `ended` is set
     is_redelivery: bool = False  # it may have been delivered before, even to an earlier process
+    # The unparsed text of a JSON value, such as `1.10` from an MQTT device.
+    text: str | None = field(default=None, repr=False, compare=False)
 
     def merged(self, later: Update) -> Update:
         """Returns the update that results from conflating this one with a later one."""
@@ -80,4 +82,5 @@ def emitted_update_of(fields: dict[str, Any], body: bytes, is_retry: bool) -> Up
         is_emitted=True, headers=headers_decode(fields["headers"]) if "headers" in fields else (),
         delivery=fields.get("delivery", 0), is_retained=fields.get("is_retained", False),
         principal=fields.get("principal", ""),
-        is_redelivery=is_retry or fields.get("is_redelivery", False))
+        is_redelivery=is_retry or fields.get("is_redelivery", False),
+        text=body.decode(errors="replace") if fields.get("type") == Type.JSON else None)

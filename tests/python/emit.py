@@ -175,6 +175,11 @@ class Emitting(EmitTest):
 
 
 class Receiving(EmitTest):
+    async def test_the_text_of_json_is_kept(self):
+        await self.subscribe("jobs/1")
+        deliver(self.nodes[0], "1.10", type=Type.JSON)
+        self.assertEqual([(each.value, each.text) for each in self.seen], [(1.1, "1.10")])
+
     async def test_deliveries_go_by_selector_tag_and_the_dollar_rule(self):
         a, grouped = self.nodes[0], []
         await self.subscribe("**", skip_own=True, replay="if_new")

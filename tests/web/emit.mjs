@@ -376,6 +376,13 @@ for (const [how, expected] of [['break', [[2], [4]]], ['close', [[2], [4], [5, 6
             more ? [position, more] : [position]), expected);
     });
 
+test('the text of JSON is kept', async context => {
+    const { mesh, seen, subscribe } = await start(context);
+    await subscribe('jobs/1');
+    mesh.say(deliver('1.10', { type: 1 }));
+    assert.deepEqual(seen.map(({ value, text: sent }) => [value, sent]), [[1.1, '1.10']]);
+});
+
 test('a will is sent with HELLO; detach follows the last ACK; replaced is final', async context => {
     const will = { path: 'state/w', value: 'offline', retain: true, delay: 1500 };
     const { mesh, client, subscribe } = await start(context, { ...DURABLE, will });

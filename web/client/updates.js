@@ -57,6 +57,7 @@ export function emittedUpdateOf(fields, body, isRetry) {
         isRetained: !!fields.is_retained, isRedelivery: isRetry || !!fields.is_redelivery,
         headers: fields.headers ? readGroups(fields.headers, 'emit_header').map(headerOf) : [],
     };
+    if (type === 'json') update.text = decoder.decode(body);
     if (fields.principal) update.principal = fields.principal;
     if (clears) update.gone = 'removed';
     return update;

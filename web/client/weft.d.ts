@@ -420,7 +420,7 @@ export interface Update {
     isErased?: boolean;
     /** In `history`: when the message was last replaced, in ms since 1970. */
     amendedAt?: number;
-    /** An emitted message, or with `isSnapshot` a replayed value. Only these have the next four. */
+    /** An emitted message, or with `isSnapshot` a replayed value. Only these have the next five. */
     isEmitted?: boolean;
     headers?: Header[];
     /** The lower of the message's and the subscription's level. */
@@ -429,6 +429,8 @@ export interface Update {
     isRetained?: boolean;
     /** The message may have been delivered before, possibly to an earlier process. */
     isRedelivery?: boolean;
+    /** The unparsed text of a `json` value, such as `1.10` from an MQTT device. */
+    text?: string;
 }
 export interface SubscribeOptions extends CallOptions {
     /** Replays up to this many history entries per path, from 0 to 10000. It also enables
