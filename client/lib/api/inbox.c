@@ -7,8 +7,8 @@
  *
  * (I1) A position joins the pending ACK before its callbacks, so that one which throws or destroys
  *      the client has consumed the message. The ACK is queued only after them.
- * (I2) A job, which is a group's message of level 2, is declined only if no callback has received it
- *      or ever will. The node then passes it to another member. */
+ * (I2) A job, which is a group's message of level 2, is declined only if no callback has received
+ *      it or ever will. The node then passes it to another member. */
 #include "client/lib/api/inbox.h"
 
 #include <stdlib.h>
