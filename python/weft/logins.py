@@ -30,7 +30,7 @@ RETRY_LATER, RETRY_FAILED = 1, 2  # make DENY temporary
 # A node takes no decision with other ones, and the login would wait for it in vain.
 _KEY = re.compile(r"""[^\s"'()\[\],]{1,128}""")
 _ROLE = re.compile(r"""(?!\*$)[^\s"'\\()\[\],]{1,64}""")
-PROPERTIES_MAX = 120
+PROPERTIES_MAX, ROLES_MAX = 120, 32
 CLAIMS_BYTES_MAX = 60000  # encoded; this only keeps the message's fields under 64 KiB
 
 
@@ -79,8 +79,9 @@ class Login:
             for name in names:
                 if not rule.fullmatch(name):
                     raise Error(Code.INVALID_ARGUMENT, f"{name!r} can't be a {what}")
-        if len(given) > PROPERTIES_MAX:
-            raise Error(Code.INVALID_ARGUMENT, f"more than {PROPERTIES_MAX} properties")
+        if len(given) > PROPERTIES_MAX or len(set(roles)) > ROLES_MAX:
+            raise Error(Code.INVALID_ARGUMENT, f"a login can have at most {ROLES_MAX} roles and "
+                        f"{PROPERTIES_MAX} properties")
         if principal is not None:
             given["$Principal"] = principal
         if roles:

@@ -39,6 +39,7 @@ class Decisions(ClientTest):
                 (later, 1, {"$Principal": "Ada"}), (lambda login: login.deny(), 2, {}),
                 (lambda login: login.abstain(), 3, {}), (lambda _: True, 2, {}),
                 (lambda _: 1 // 0, 2, {}), (lambda login: login.allow(roles="a b"), 2, {}),
+                (lambda login: login.allow(roles=map(str, range(33))), 2, {}),
                 (lambda login: login.allow(roles="*"), 2, {})):
             self.assertEqual(await self.decide(answer), (code, properties))
 

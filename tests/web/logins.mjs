@@ -65,6 +65,18 @@ test('a login lasts as long as its handler says', async () => {
 const who = ({ fields: { principal, credentials } }) =>
     [principal, credentials && new TextDecoder().decode(credentials)];
 
+test('a decision with more roles than a session can have fails at once', async context => {
+    const mesh = new FakeMesh(), client = await mesh.connect();
+    const logged = context.mock.method(console, 'error', () => {});
+    const roles = Array.from({ length: 33 }, (_, i) => `r${i}`);
+    await Promise.all([client.handleLogins('shop', login => login.allow({ roles })),
+        mesh.done('REGISTER')]);
+    mesh.say({ kind: 'AUTHENTICATE', correlation: 1, fields: { name: 'shop', timeout_ms: 1000 } });
+    assert.equal((await mesh.heard('DECISION')).fields.code, 2);
+    assert.match(logged.mock.calls[0].arguments.at(-1).message, /32 roles/);
+    client.close();
+});
+
 test('a login is renewed when the node asks', async () => {
     const mesh = new FakeMesh(), { warn } = console, warned = [], waiting = [];
     let asked = 0;

@@ -9,6 +9,7 @@ const ALLOW = 1, DENY = 2, ABSTAIN = 3;
 const RETRY_LATER = 1, RETRY_FAILED = 2; // make DENY temporary
 // A node takes no decision with other ones, and the login would wait for it in vain.
 const KEY = /^[^\s"'()[\],]{1,128}$/, ROLE = /^(?!\*$)[^\s"'\\()[\],]{1,64}$/;
+const ROLES_MAX = 32;
 
 /**
  * @typedef {import('./codec.js').Fields} Fields
@@ -59,6 +60,8 @@ class Login {
         for (const role of roles) if (!ROLE.test(role)) throw mistake(`"${role}" can't be a role`);
         for (const key of Object.keys(properties))
             if (!KEY.test(key)) throw mistake(`"${key}" can't be a property`);
+        if (new Set(roles).size > ROLES_MAX)
+            throw mistake(`a login can have at most ${ROLES_MAX} roles`);
         const given = { ...properties };
         if (principal !== undefined) given.$Principal = principal;
         if (roles.length > 0) given.$Roles = roles.map(role => `"${role}"`).join();
