@@ -5,6 +5,7 @@
 #include "mesh/emit/broadcasts.h"
 #include "mesh/emit/emit_subscriptions.h"
 #include "mesh/emit/following.h"
+#include "mesh/emit/group_load.h"
 #include "mesh/emit/hints.h"
 #include "mesh/emit/last_retained.h"
 #include "mesh/emit/link_receiver.h"
@@ -438,6 +439,8 @@ void emitter_session_changed(struct emitter *emitter, struct session *session, u
         inbox_rewind(&recipient->inbox);
     if (sessions_state(session) == SESSION_DISCONNECTED)
         recipient_reassign(emitter, recipient, 0, REASSIGN_IF_CONNECTED);
+    if (recipient->has_stranded && !session->is_durable)
+        group_load_watch(emitter, recipient);
     resume_delivery(emitter, recipient);
 }
 

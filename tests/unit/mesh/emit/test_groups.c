@@ -80,6 +80,17 @@ Test(groups, so_does_one_that_unsubscribes)
     cr_assert_eq(cluster_count(1, COUNTER_inbox_messages), 1);
 }
 
+Test(groups, a_member_that_joins_later_gets_the_jobs_of_a_disconnected_one)
+{
+    EMIT(publisher, "jobs/a", "1", .delivery = 1);
+    cluster_wait_ms(2000);
+    cluster_disconnect(first);
+    cluster_wait_ms(2000);
+    JOIN(second);
+    cluster_wait_ms(500);
+    EXPECT(second, "jobs/a=1/1@1+group");
+}
+
 static void close_first(void)
 {
     cluster_say(first, KIND_GOODBYE, 0, &client_goodbye_schema,
