@@ -295,7 +295,9 @@ static bool apply_options(struct emitter *emitter, struct emit_subscription *sub
     subscription->wants_replay = fields->replay != TOPIC_REPLAY_NEVER && fields->group.bytes == 0;
     bool is_whole = may_join(emitter, subscription->recipient->session, fields->selector);
     subscription->is_suspended = fields->group.bytes > 0 && !is_whole;
-    if (is_new)
+    if (fields->restores && !is_whole)
+        subscription->access = ACCESS_LOST; /* perhaps; only its former node knew */
+    else if (is_new)
         subscription->access = is_whole ? ACCESS_WHOLE : ACCESS_PARTIAL;
     if (!subscription->is_addressed)
         return !is_new || hold_node_interest(emitter, subscription->selector);
@@ -546,6 +548,17 @@ static void subscribe_or_refuse(struct emitter *emitter, struct session *session
                         span_text(errmsg != NULL ? errmsg : cannot_register));
 }
 
+/* Returns whether a client repeats a subscription that has moved with its session. It needs no
+ * permission for that, because it would have kept the subscription without the move. */
+static bool is_continued(const struct emitter *emitter, const struct session *session,
+                         const struct subscription *fields)
+{
+    const struct recipient *recipient = recipient_find(emitter, session);
+    return fields->restores && recipient != NULL &&
+           emit_subscription_of(emitter, recipient,
+                                interest_index_id(fields->group, fields->selector)) != NULL;
+}
+
 void emit_subscriptions_from_session(struct emitter *emitter, struct session *session,
                                      const struct message *message,
                                      const struct subscription *fields)
@@ -563,7 +576,8 @@ void emit_subscriptions_from_session(struct emitter *emitter, struct session *se
         if (!unsubscribe(emitter, session, &parsed, correlation))
             sessions_send_error(sessions, session, correlation, ERROR_NO_SUCH_TOPIC,
                                 span_text("the session is not subscribed to that selector"));
-    } else if (!is_permitted(emitter, session, &parsed)) {
+    } else if (!is_continued(emitter, session, &parsed) &&
+               !is_permitted(emitter, session, &parsed)) {
         struct strbuf denied;
         code = is_for_stats(session, &parsed)
                    ? sessions_format_denied(sessions, session, PERMISSION_VIEW_STATS,

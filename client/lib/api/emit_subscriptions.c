@@ -375,6 +375,7 @@ void emit_subscriptions_renew(struct weft_client *client, enum emit_renewal rene
     for (uint32_t i = 0; i < all->count; i++) {
         struct emit_subscription *entry = &all->entries[i];
         struct subscription fields = entry->fields;
+        fields.restores = entry->has_begun;
         if (entry->has_begun && renewal != EMIT_RENEW_AFTER_GAP)
             fields.replay = TOPIC_REPLAY_NEVER;
         if (renewal != EMIT_RENEW_MOVED) {

@@ -68,6 +68,31 @@ static void run_story(const struct story *story)
     cluster_end();
 }
 
+Test(missed, a_subscription_is_restored_while_its_permission_is_suspended)
+{
+    const struct subscription value = {.selector = span_text("jobs/b"), .restores = true};
+    devices_begin();
+    devices_start(3);
+    uint32_t publisher = emitters_open(0), device = devices_open(2, DURABLE());
+    SUBSCRIBE(device, "jobs/a", .delivery = 1);
+    permit(emitters_open(1), "read_topic:other");
+    device = devices_resume(1, DURABLE());
+    cluster_wait_ms(100);
+    cluster_forget(device);
+    SUBSCRIBE(device, "jobs/a", .delivery = 1, .restores = true);
+    cluster_say(device, KIND_SUBSCRIBE, 1, &subscription_schema, &value, (struct span){0});
+    emitters_request(device, KIND_SUBSCRIBE,
+                     (struct subscription){.selector = span_text("new"), .restores = true});
+    (void)pubsub_set(publisher, "jobs/b", "1");
+    cluster_wait_ms(100);
+    EXPECT(device, "done ACCESS_DENIED");
+    permit(device, "read_topic:jobs/**");
+    cluster_wait_ms(500);
+    EMIT(publisher, "jobs/a", "2", .delivery = 0);
+    cluster_wait_ms(100);
+    EXPECT(device, "jobs/b:=1 jobs/a-1 jobs/a=2");
+}
+
 Test(missed, is_reported_for_each_loss)
 {
     for (unsigned i = 0; i < OBSTACLES * SUBSCRIBERS * 2; i++)
