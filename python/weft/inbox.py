@@ -10,7 +10,9 @@ entry is a consumer. An entry without consumers is stale: a durable session stil
 (I3) UNSUBSCRIBE precedes the ACKs of what was not processed, so that a group can take it back.
 (I4) A retained message that was cleared while the client was away is reported as removed. The node
      is asked for those that no replay has brought again, one page at a time and with pauses, so
-     that the program keeps its share of a rate limit."""
+     that the program keeps its share of a rate limit.
+(I5) In a move, the new node replays retained values while the former one still delivers. A replay
+     is dropped if the former node has delivered a message for its path, which may be newer."""
 
 from __future__ import annotations
 
@@ -74,6 +76,7 @@ class _Delivery:
     fields: dict[str, Any]
     body: bytes
     acks: Acks
+    is_former: bool  # from the node that the session has left
     pending: int = 1  # consumers and stale entries that have not finished with it
 
     def finish(self) -> None:
@@ -134,6 +137,7 @@ class _Consumer:
         self.standing.when_restored = self.report_gap
         self.jobs: dict[_Job, None] = {}
         self.has_gap = False  # it may have missed messages, and has not received `missed` yet
+        self.overtaken: set[str] = set()  # paths whose replay it must not get (I5)
         self._loop, self._callback, self._give_back = session.loop, callback, give_back
 
     def put(self, job: _Job) -> None:
@@ -302,6 +306,7 @@ class Inbox:
                 replay = max(replay, IF_NEW)
         return wire.encode("subscription", {
             **entry.fields(), "tag": entry.tags[0], "replay": replay,
+            "restores": consumer.standing.first.done(),
             "delivery": max(each.wanted.delivery for each in entry.consumers),
             "skip_own": all(each.wanted.skip_own for each in entry.consumers)})
 
@@ -375,6 +380,7 @@ class Inbox:
         session = self._session
         is_moved = session.former is not None
         self._is_continuous = is_moved or session.is_resumed_by_name
+        self._forget_overtaken()
         if is_moved:
             self._overlap.begin()
         else:
@@ -387,6 +393,11 @@ class Inbox:
                 self._acks.pop(session.here).end()
             for entry in [entry for entry in self._entries.values() if not entry.consumers]:
                 self._delete(entry)
+
+    def _forget_overtaken(self) -> None:
+        for entry in self._entries.values():
+            for consumer in entry.consumers:
+                consumer.overtaken.clear()
 
     def _left(self, channel: Channel) -> None:
         if channel is not self._session.here:
@@ -408,6 +419,7 @@ class Inbox:
 
     def _subscribe_again(self) -> None:
         self._is_continuous = False
+        self._forget_overtaken()
         self._begin_comparison()
         for entry in self._entries.values():
             for consumer in entry.consumers[:1]:
@@ -531,7 +543,7 @@ class Inbox:
             acks = self._acks[channel] = Acks(channel)
         if not acks.admit(fields):
             return
-        delivery = _Delivery(fields, message.body, acks)
+        delivery = _Delivery(fields, message.body, acks, channel is not self._session.here)
         if self._overlap.is_holding() and channel is self._session.here:
             self._overlap.hold(partial(self._dispatch, delivery))
         else:
@@ -569,8 +581,11 @@ class Inbox:
             entry.offered += 1
             chosen = [chosen[entry.offered % len(chosen)]]
         for consumer in chosen:
-            if consumer.replay == NEVER and fields.get("is_replay"):
-                continue
+            if fields.get("is_replay"):
+                if consumer.replay == NEVER or fields.get("path") in consumer.overtaken:
+                    continue
+            elif delivery.is_former and fields.get("is_retained"):
+                consumer.overtaken.add(fields.get("path", ""))
             if "position" in fields:
                 delivery.pending += 1
                 consumer.put(_Job(delivery, job.failures))

@@ -263,6 +263,18 @@ class Receiving(EmitTest):
         self.assertEqual((self.values(), await self.acks(b)),
                          (["m1", "m2", "m3", "j8", "m5"], ["1"]))
 
+    async def test_a_replay_does_not_follow_the_former_nodes_newer_message(self):
+        a, b = self.nodes[:2]
+        await self.subscribe("jobs/**")
+        await self.drain()
+        tag = (await self.fields(b, Kind.SUBSCRIBE, "subscription"))[0]["tag"]
+        deliver(b, "old", is_replay=True, is_retained=True, tag=tag)
+        deliver(b, "other", path="jobs/2", is_replay=True, is_retained=True, tag=tag)
+        for node in b, a:
+            deliver(node, "new", seq=1, is_retained=True)
+        self.end_former()
+        self.assertEqual(self.values(), ["new", "other"])
+
     async def test_a_drain_that_leaves_messages_behind_is_reported_at_levels_1_and_2(self):
         await self.subscribe("jobs/+", delivery=1)
         await self.subscribe("ticks")

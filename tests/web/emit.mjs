@@ -260,6 +260,19 @@ test('during a drain each message arrives once and in order', async context => {
         [socket === former, fields.position]), [[true, 8], [false, 1]]);
 });
 
+test("a replay does not follow the former node's newer message", async context => {
+    const { mesh, subscribe, values } = await start(context);
+    const { tag } = await subscribe('jobs/+'), former = mesh.socket;
+    const replay = { is_replay: true, is_retained: true, tag };
+    const newer = deliver('new', { seq: 1, is_retained: true });
+    Object.assign(mesh.welcome, { epoch: 1, node: 'b' });
+    mesh.say({ kind: 'MOVE' });
+    await mesh.done('SUBSCRIBE');
+    mesh.say(deliver('old', replay), deliver('other', { ...replay, path: 'jobs/2' }), newer);
+    mesh.sayTo(former, newer, { kind: 'GOODBYE', fields: { reason: 11, is_drained: true } });
+    assert.deepEqual(values(), ['new', 'other']);
+});
+
 test('a drain that leaves messages behind is reported after the resubscription', async context => {
     const { mesh, subscribe, seen } = await start(context);
     await subscribe('jobs/+', { delivery: 1 });

@@ -11,6 +11,8 @@
 // (I4) A retained message that was cleared while the client was away is reported as gone. The node
 //      is asked for those that no replay has brought again, one page at a time and with pauses, so
 //      that the program keeps its share of a rate limit.
+// (I5) In a move, the new node replays retained values while the former one still delivers. A
+//      replay is dropped if the former node has delivered a message for its path since then.
 import { Acks } from './acks.js';
 import { EMPTY, readGroups } from './codec.js';
 import { INBOX_WINDOW } from './credit.js';
@@ -32,11 +34,12 @@ const COMPARE_MS = 250, PAGE = 10000;
  * @typedef {import('./codec.js').Fields} Fields
  * @typedef {import('./codec.js').Incoming} Incoming
  * @typedef {import('./connection.js').Connection} Connection
- * @typedef {{ fields: Fields, body: Uint8Array, acks: Acks, pending: number }} Delivery
+ * @typedef {{ fields: Fields, body: Uint8Array, acks: Acks, pending: number,
+ *             isFormer: boolean }} Delivery
  *     pending: consumers and stale entries that have not finished with it
  * @typedef {{ delivery: Delivery, failures: number }} Job a delivery for one consumer
  * @typedef {{ then: import('./weft.js').Watcher, delivery: number, skipOwn: boolean,
- *             replay: number, isReady: boolean, hasGap?: boolean,
+ *             replay: number, isReady: boolean, hasGap?: boolean, overtaken?: Set<string>,
  *             failed: Map<Job, ReturnType<typeof setTimeout>> }} Consumer
  * @typedef {{ key: string, selector: string, group: string, tags: (number | bigint)[],
  *             pattern: RegExp | null, consumers: Consumer[], offered: number, held: Job[],
@@ -165,9 +168,9 @@ export class Inbox {
 
     /** Sends SUBSCRIBE with options that serve all consumers. @param {Entry} entry
      *  @param {number} replay @param {import('./weft.js').CallOptions} [options] */
-    #request({ selector, group, tags, consumers }, replay, options) {
+    #request({ selector, group, tags, consumers }, replay, options, restores = false) {
         return this.#wire.stand('SUBSCRIBE', {
-            selector, emitted: true, group, tag: tags[0], replay,
+            selector, emitted: true, group, tag: tags[0], replay, restores,
             delivery: Math.max(...consumers.map(({ delivery }) => delivery)),
             skip_own: consumers.every(({ skipOwn }) => skipOwn),
         }, options);
@@ -217,6 +220,7 @@ export class Inbox {
         }
         for (const entry of [...this.#entries.values()]) {
             const ready = entry.consumers.filter(({ isReady }) => isReady);
+            for (const { overtaken } of entry.consumers) overtaken?.clear();
             if (entry.consumers.length === 0 && !isResumedByName) this.#delete(entry);
             if (ready.length === 0) continue;
             const replay = Math.min(...ready.map(consumer => consumer.replay));
@@ -224,7 +228,7 @@ export class Inbox {
             entry.isRenewing = true;
             if (!isMoved) entry.unseen = new Set(entry.retained);
             const send = () => this.#request(entry,
-                isContinuous ? Math.max(replay, IF_NEW) : replay, { timeout: Infinity })
+                isContinuous ? Math.max(replay, IF_NEW) : replay, { timeout: Infinity }, true)
                 .then(() => this.#reportGap(entry));
             restore(entry, () => entry.consumers.length > 0, send).catch(error => {
                 if (this.#session.state === 'closed') return;
@@ -375,8 +379,9 @@ export class Inbox {
             this.#acks.set(connection, acks);
         }
         if (!acks.admit(fields)) return;
-        const delivery = { fields, body, acks, pending: 1 };
-        if (this.#overlap.isHolding && connection === this.#session.here)
+        const isFormer = connection !== this.#session.here;
+        const delivery = { fields, body, acks, pending: 1, isFormer };
+        if (this.#overlap.isHolding && !isFormer)
             this.#overlap.hold(() => this.#dispatch(delivery));
         else this.#dispatch(delivery);
     }
@@ -410,7 +415,11 @@ export class Inbox {
         const chosen = entry.group && consumers.length > 0
             ? [consumers[entry.offered++ % consumers.length]] : consumers;
         for (const consumer of chosen) {
-            if (fields.is_replay && consumer.replay === NEVER) continue;
+            if (fields.is_replay) {
+                if (consumer.replay === NEVER || consumer.overtaken?.has(fields.path)) continue;
+            } else if (delivery.isFormer && fields.is_retained) {
+                (consumer.overtaken ??= new Set()).add(fields.path);
+            }
             delivery.pending++;
             this.#run(entry, consumer, { ...job });
         }

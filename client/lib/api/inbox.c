@@ -8,7 +8,9 @@
  * (I1) A position joins the pending ACK before its callbacks, so that one which throws or destroys
  *      the client has consumed the message. The ACK is queued only after them.
  * (I2) A job, which is a group's message of level 2, is declined only if no callback has received
- *      it or ever will. The node then passes it to another member. */
+ *      it or ever will. The node then passes it to another member.
+ * (I3) In a migration, the new node replays retained values while the former one still delivers. A
+ *      replay is dropped if the former node has delivered a message for its path since then. */
 #include "client/lib/api/inbox.h"
 
 #include <stdlib.h>
@@ -51,6 +53,7 @@ void inbox_clear(struct inbox *inbox)
         free(held);
     }
     path_map_clear(&inbox->received);
+    path_map_clear(&inbox->overtaken);
     forget_seen(inbox);
 }
 
@@ -58,6 +61,7 @@ void inbox_on_open(struct inbox *inbox, bool is_same_node, bool is_kept)
 {
     inbox->has_overflowed = false;
     inbox->is_releasing = false;
+    path_map_clear(&inbox->overtaken);
     if (!is_same_node)
         inbox->run.position = 0;
     if (is_kept)
@@ -365,8 +369,12 @@ void inbox_on_deliver(struct weft_client *client, const struct message *message)
         (void)hold(inbox, &fields, message->body, client->emit_subscriptions.claims);
     else
         acknowledge(client, &fields, route, is_unwanted(client, &fields));
+    if (!is_current && fields.is_retained && is_sent_by_both(&fields))
+        (void)path_map_put(&inbox->overtaken, fields.path,
+                           (uint32_t)client->emit_subscriptions.claims);
     if (!is_sent_by_both(&fields) || !is_duplicate(client, identity_of(&fields)))
-        deliver(client, &fields, message->body, 0);
+        deliver(client, &fields, message->body,
+                fields.is_replay ? path_map_get(&inbox->overtaken, fields.path) : 0);
     if (!is_current && !client->is_destroyed)
         drop_seen(client);
 }

@@ -19,6 +19,8 @@ struct inbox {
     uint64_t run_ns;
     uint64_t last_job;        /* the highest position of a group's level 2 message; 0: none */
     struct path_map received; /* level 2 positions that were delivered, until their stub */
+    /* Paths that the former node has retained, with the last claim that received them (I3). */
+    struct path_map overtaken;
     struct inbox_held *first, *last;
     size_t held_bytes;
     bool is_releasing;       /* inbox_release is due, or an exception has interrupted it */

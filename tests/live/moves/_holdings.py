@@ -262,10 +262,16 @@ class RetainedMessages(Streamed):
         async for loss in super().losses():
             yield loss
         rows = await self.world.controller.fetch(f"{self.path}/+")
-        stale = self.reported("value") - self.reported("removed") - self.numbers(
-            row.path for row in rows)
+        present = self.numbers(row.path for row in rows)
+        stale = self.reported("value") - self.reported("removed") - present
         if stale := {number for number in stale if number < self.after}:
             yield Loss("removal of retained messages", f"{sorted(stale)} were not reported")
+        values, removals = ({words[0]: at for words, at in zip(
+            self.remote.events[event], self.remote.times[event])} for event in ("value", "removed"))
+        late = self.numbers(path for path in removals if values.get(path, 0) > removals[path])
+        has_two_nodes = self.case.row["cause"] == "drain" and self.case.row["kind"] == "unnamed"
+        if late - present and has_two_nodes:
+            yield Loss("order of retained messages", f"{sorted(late)} came back", may_heal=False)
 
 
 class RoomWatcher(Subscription):

@@ -192,6 +192,17 @@ Test(inbox, a_drain_delivers_each_message_once_and_in_order)
     scene_expect(scene.second.emit.log, "ACK 2;");
 }
 
+Test(inbox, a_replay_does_not_follow_the_former_nodes_newer_message)
+{
+    subscribe("s", "a/+", NULL);
+    scene_move();
+    DELIVER(first, "a/1", "new", .origin = 1, .seq = 1, .is_retained = true);
+    scene_expect(scene.log, "s a/1 new retained;");
+    DELIVER(second, "a/1", "old", .is_replay = true, .tag = scene.second.emit.tag);
+    DELIVER(second, "a/2", "other", .is_replay = true, .tag = scene.second.emit.tag);
+    scene_expect(scene.log, "s a/2 other replay;");
+}
+
 Test(inbox, a_drain_that_leaves_messages_behind_is_reported_at_levels_1_and_2)
 {
     const struct weft_emitted_options options = {.delivery = 1};
