@@ -350,6 +350,8 @@ static bool apply_item(struct event_service *events, struct event_feed *feed,
     case EVENT_SESSION_UPDATED:
         if (is_there)
             return update_known(events, feed, number, item);
+        if (is_resync && tombstones_has(&events->env, item->id))
+            return true; /* a node that has returned lists its copy until it sees the close */
         if (!deliver_event(events, feed,
                            item->event == EVENT_SESSION_UPDATED ? EVENT_SESSION_ENTERED
                                                                 : (enum event_session)item->event,

@@ -5,6 +5,7 @@
 #include "mesh/core.h"
 #include "mesh/events/event_subscriptions.h"
 #include "mesh/events/listeners.h"
+#include "mesh/service_base/tombstones.h"
 #include "tests/unit/mesh/heard_events.h"
 
 TestSuite(event_receiver, .init = heard_events_trio, .fini = cluster_end);
@@ -184,6 +185,24 @@ Test(event_receiver, tell_what_a_comparison_finds_as_a_resync)
         cr_assert(heard_events[i].is_resync);
         cr_assert_eq(heard_events[i].reason, CLOSE_REASON_NONE);
     }
+}
+
+Test(event_receiver, do_not_reopen_a_closed_session_that_a_returning_node_still_lists)
+{
+    uint8_t buffer[256], proof[TOMBSTONE_PROOF_BYTES] = {0};
+    const struct session_item copy = {
+        .id = {1, 2}, .event = EVENT_SESSION_OPENED, .state = SESSION_ACTIVE};
+    uint32_t listener = heard_events_listen(0, "has tier", "tier");
+    tombstones_add(&cluster_nodes[0].mesh->services->env, copy.id, proof, span_text("closed"));
+    struct event event = next_event();
+    event.sequence++; /* a gap, so that the stream restarts */
+    cluster_hold(0, 2, CHANNEL_FORWARD);
+    cr_assert_eq(event_from_c(&event, (struct span){0}), ERROR_OK);
+    cluster_wait_ms(200);
+    event = next_event_of(FEED_REQUESTED);
+    event.is_slice = true;
+    cr_assert_eq(event_from_c(&event, item(buffer, sizeof buffer, &copy)), ERROR_OK);
+    cr_assert_eq(heard_events_take(listener), 0);
 }
 
 Test(event_receiver, of_malformed_items_are_a_strike_and_begin_anew)
