@@ -77,7 +77,7 @@ export function loopOptions(words) {
 
 /** Yields what a callback would get, until the loop is left, or what it is about has ended. What
  *  waits for the loop counts against the window, as with a slow callback.
- *  @template T @param {import('./weft.js').Client} client
+ *  @template {object} T @param {import('./weft.js').Client} client
  *  @param {(then: (item: T) => Promise<void>) => Promise<import('./weft.js').Stop>} begin
  *  @param {(ended: import('./weft.js').Ended) => boolean} isEnd
  *  @param {{ signal?: AbortSignal, emitted?: boolean }} options with `emitted`, what waits at the
