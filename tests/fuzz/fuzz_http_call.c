@@ -68,6 +68,17 @@ static void check_emit(const struct api_message *message)
     bytebuf_clear(&json);
 }
 
+/* Valid JSON equals itself with a blank behind it, which makes the comparison parse both. */
+static void check_comparison(struct span body)
+{
+    struct bytebuf padded = {0};
+    bytebuf_append(&padded, body.data, body.bytes);
+    bytebuf_append(&padded, " ", 1);
+    need(value_is_equal(VALUE_JSON, body, span_of(padded.data, padded.bytes)) ==
+         (value_validate(VALUE_JSON, body) == NULL));
+    bytebuf_clear(&padded);
+}
+
 static void parse_batch(const struct api_params *given)
 {
     struct api_request call = {.params = *given, .cluster_key = "0123456789abcdef0123456789abcdef"};
@@ -113,6 +124,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     char name[32] = "", why[PARAMS_ERRMSG_BYTES] = "";
     struct api_params given = {0};
     struct span rest = span_of(data, size), call = line_take(&rest), field = line_take(&rest);
+    check_comparison(rest);
     if (call.bytes >= sizeof name)
         return 0;
     memcpy(name, call.data, call.bytes);
