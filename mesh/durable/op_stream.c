@@ -6,11 +6,6 @@ enum {
     PIECE_BYTES = 512 * 1024,
 };
 
-static struct hashmap_key key_of(struct session_id id)
-{
-    return (struct hashmap_key){.high = id.instance, .low = id.serial};
-}
-
 /* ---- writing ---- */
 
 void op_stream_writer_init(struct op_writer *writer, struct memory *memory, uint64_t salt)
@@ -111,9 +106,9 @@ void op_stream_write(struct op_writer *writer, const struct durable_op *op)
 void op_stream_define(struct op_writer *writer, struct session_id id,
                       const struct emit_message *message, uint64_t now_ns)
 {
-    if (hashmap_get(&writer->defined, key_of(id)) != HASHMAP_NONE)
+    if (hashmap_get(&writer->defined, hashmap_key_of_id(id)) != HASHMAP_NONE)
         return;
-    if (!hashmap_put(&writer->defined, key_of(id), 0))
+    if (!hashmap_put(&writer->defined, hashmap_key_of_id(id), 0))
         require_memory_failed();
     writer->defined_bytes += sizeof *message + message->bytes;
     op_stream_write(writer, &(struct durable_op){.type = DURABLE_MESSAGE,
@@ -166,7 +161,7 @@ void op_stream_reader_clear(struct op_reader *reader)
 
 struct emit_message *op_stream_message(const struct op_reader *reader, struct session_id id)
 {
-    uint32_t index = hashmap_get(&reader->defined, key_of(id));
+    uint32_t index = hashmap_get(&reader->defined, hashmap_key_of_id(id));
     return index == HASHMAP_NONE || reader->messages == NULL ? NULL : reader->messages[index];
 }
 
@@ -187,7 +182,7 @@ static void read_message(struct op_reader *reader, const struct durable_op *op, 
                           reader->capacity * sizeof(struct emit_message *));
         require_memory(reader->messages);
     }
-    if (!hashmap_put(&reader->defined, key_of(op->id), index))
+    if (!hashmap_put(&reader->defined, hashmap_key_of_id(op->id), index))
         require_memory_failed();
     reader->messages[index] =
         emit_message_new(&reader->store->pool, &fields, value, EMIT_EXACTLY_ONCE,

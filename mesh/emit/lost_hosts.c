@@ -17,11 +17,6 @@ enum {
     SCANNED_PER_PAUSE_MS = 20,
 };
 
-static struct hashmap_key key_of(struct session_id session)
-{
-    return (struct hashmap_key){.high = session.instance, .low = session.serial};
-}
-
 struct lost_host *lost_hosts_find(const struct emitter *emitter, uint64_t instance)
 {
     struct lost_host *host = lost_hosts_at(emitter->lost.hosts.last);
@@ -90,7 +85,8 @@ void lost_hosts_clear(struct emitter *emitter)
 
 static enum session_fate get_fate(const struct lost_host *host, struct session_id session)
 {
-    uint32_t fate = host == NULL ? HASHMAP_NONE : hashmap_get(&host->fates, key_of(session));
+    uint32_t fate =
+        host == NULL ? HASHMAP_NONE : hashmap_get(&host->fates, hashmap_key_of_id(session));
     return fate == HASHMAP_NONE ? FATE_UNREACHABLE : (enum session_fate)fate;
 }
 
@@ -102,7 +98,7 @@ bool lost_hosts_is_unreachable(const struct lost_host *host, struct session_id s
 static void advance_fate(struct lost_host *host, struct session_id session, enum session_fate fate)
 {
     if (fate > get_fate(host, session)) /* without memory, its messages keep waiting */
-        (void)hashmap_put(&host->fates, key_of(session), fate);
+        (void)hashmap_put(&host->fates, hashmap_key_of_id(session), fate);
 }
 
 /* Returns a time as a hashmap value, which wraps after 13 years. */
@@ -123,8 +119,9 @@ static void note_continued(struct emitter *emitter, struct session_id session, u
         maps[1] = newer;
         emitter->lost.continued_ns = emit_now_ns(emitter) + LOST_CONTINUED_MS * MS_NS;
     }
-    if (epoch != HASHMAP_NONE && hashmap_put(&maps[0].epochs, key_of(session), epoch))
-        (void)hashmap_put(&maps[0].ticks, key_of(session), tick_of(emit_now_ns(emitter)));
+    if (epoch != HASHMAP_NONE && hashmap_put(&maps[0].epochs, hashmap_key_of_id(session), epoch))
+        (void)hashmap_put(&maps[0].ticks, hashmap_key_of_id(session),
+                          tick_of(emit_now_ns(emitter)));
 }
 
 /* Returns whether a host that was lost after this one still had the session. Its copy may have
@@ -149,12 +146,12 @@ enum session_fate lost_hosts_fate(const struct emitter *emitter, struct session_
         fate = FATE_UNREACHABLE;
     for (int i = 0; i < 2 && fate == FATE_UNREACHABLE; i++) {
         const struct continued_sessions *continued = &emitter->lost.continued[i];
-        uint32_t tick = hashmap_get(&continued->ticks, key_of(session));
+        uint32_t tick = hashmap_get(&continued->ticks, hashmap_key_of_id(session));
         /* Only an adoption after this loss counts. An earlier one happened during a partition that
          * the host has outlived, so the session may have returned to the host since. */
         if (tick != HASHMAP_NONE &&
             (uint64_t)tick + LOST_VERDICT_MS / TICK_MS >= tick_of(at->lost_ns) &&
-            hashmap_get(&continued->epochs, key_of(session)) >= at->epoch)
+            hashmap_get(&continued->epochs, hashmap_key_of_id(session)) >= at->epoch)
             fate = FATE_CONTINUED;
     }
     return fate;
@@ -405,7 +402,7 @@ static void note_late_name(struct emitter *emitter, const struct listed_name *li
         return;
     host->stranded = (struct session_id){0};
     if (get_fate(host, listed->session) == FATE_CONTINUED)
-        hashmap_remove(&host->fates, key_of(listed->session));
+        hashmap_remove(&host->fates, hashmap_key_of_id(listed->session));
 }
 
 struct session_id lost_hosts_note_name(struct emitter *emitter, const struct handler *handler)

@@ -120,7 +120,7 @@ static void free_if_empty(struct emitter *emitter, struct route *route)
         return;
     move_route(route, NULL);
     emit_message_release(&emitter->store.pool, route->address);
-    hashmap_remove(&emitter->routes.by_session, emit_route_key(route->session));
+    hashmap_remove(&emitter->routes.by_session, hashmap_key_of_id(route->session));
     slots_remove(&emitter->routes.slots, route->number);
     emit_message_pool_release(&emitter->store.pool, route);
 }
@@ -145,7 +145,7 @@ static struct route *get_route(struct emitter *emitter, struct session_id sessio
     route = emit_message_pool_take(&emitter->store.pool, sizeof *route);
     route->session = session;
     if (slots_add(&emitter->routes.slots, route, &route->number)) {
-        if (!hashmap_put(&emitter->routes.by_session, emit_route_key(session), route->number))
+        if (!hashmap_put(&emitter->routes.by_session, hashmap_key_of_id(session), route->number))
             require_memory_failed();
         if (!timer_wheel_is_set(&emitter->timers[EMIT_TIMER_SWEEP]))
             emit_wake_in(emitter, EMIT_TIMER_SWEEP, sweep_routes, SWEEP_MS);

@@ -622,15 +622,10 @@ emit_subscription_of(const struct emitter *emitter, const struct recipient *reci
     return number == HASHMAP_NONE ? NULL : slots_get(&emitter->subscriptions.slots, number);
 }
 
-static inline struct hashmap_key emit_route_key(struct session_id session)
-{
-    return (struct hashmap_key){.high = session.instance, .low = session.serial};
-}
-
 /* Returns the route of a session; NULL: nothing is pending for it. */
 static inline struct route *emit_route_of(const struct emitter *emitter, struct session_id session)
 {
-    uint32_t number = hashmap_get(&emitter->routes.by_session, emit_route_key(session));
+    uint32_t number = hashmap_get(&emitter->routes.by_session, hashmap_key_of_id(session));
     return number == HASHMAP_NONE ? NULL : slots_get(&emitter->routes.slots, number);
 }
 
