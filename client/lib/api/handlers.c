@@ -870,6 +870,7 @@ enum weft_error weft_reauthenticate(struct weft_client *client, const char *prin
         .kind = KIND_REAUTHENTICATE,
         .schema = &reauthenticate_schema,
         .fields = &fields,
+        .body = client->hello_properties,
         .timeout_ms = timeout_ms,
         .user = user,
     };
