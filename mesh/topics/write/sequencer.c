@@ -139,7 +139,11 @@ static bool may_update(struct topics *topics, const struct topic *topic,
              result);
         return false;
     }
-    bool may_retype = set->is_emitted && (set->rights & TOPIC_PERMISSION_MODIFY) != 0;
+    /* A retained MQTT payload is typed by its content, which a writer of text cannot know. */
+    bool is_text_over_message =
+        topic->is_emitted && set->type == VALUE_STRING && set->mode != TOPIC_SET_APPEND;
+    bool may_retype =
+        (set->is_emitted || is_text_over_message) && (set->rights & TOPIC_PERMISSION_MODIFY) != 0;
     if (set->mode == TOPIC_SET_CREATE ? !has_definition(topic, set)
                                       : topic->value_type != set->type && !may_retype) {
         refuse_mismatch(topics, topic, set, result);

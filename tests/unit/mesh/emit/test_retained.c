@@ -281,6 +281,19 @@ Test(retained, a_path_with_history_is_refused_before_delivery)
     EXPECT(reader, "chat=3");
 }
 
+Test(retained, text_replaces_a_message_of_any_type_but_no_value_that_was_set)
+{
+    const struct topic_set json = {.path = span_text("set"), .type = VALUE_JSON};
+    const struct topic_set append = {
+        .path = span_text(path), .type = VALUE_STRING, .mode = TOPIC_SET_APPEND};
+    EMIT(publisher, path, "0", .retain = true, .delivery = 1, .type = VALUE_JSON);
+    cluster_wait_ms(20);
+    cr_assert_eq(pubsub_set_as(publisher, &append, "x").code, ERROR_TOPIC_EXISTS_MISMATCH);
+    cr_assert_eq(pubsub_set(publisher, path, "auto").code, ERROR_OK);
+    cr_assert_eq(pubsub_set_as(publisher, &json, "0").code, ERROR_OK);
+    cr_assert_eq(pubsub_set(publisher, "set", "auto").code, ERROR_TOPIC_EXISTS_MISMATCH);
+}
+
 Test(retained, subscribers_converge_after_a_partition)
 {
     SUBSCRIBE(reader, path, .delivery = 0);
