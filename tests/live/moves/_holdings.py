@@ -185,23 +185,30 @@ class Subscription(Streamed):
 
 class PushedSubscription(Subscription):
     name, libraries = "pushed", Holding.libraries
+    visited = None  # how many values had arrived before visit()
 
     async def acquire(self):
         await self.world.controller.subscribe_sessions(self.case.session(), self.path)
 
-    async def begin(self):
-        """The client subscribes to the same selector and stops again, which ends only its own."""
-        await self.remote.do("visit", self.path)
-        await super().begin()
-        self.visited = len(self.received())
-
     async def losses(self):
+        is_intact = True
         async for loss in super().losses():
+            is_intact = False
             yield loss._replace(what="pushed subscriptions")
         # The current value can come again after each move, but the two nodes' streams must merge.
-        numbers = [number for number, _ in self.received()[self.visited:]]
+        numbers = [number for number, _ in self.received()[:self.visited]]
         if len(numbers) - len(set(numbers)) > self.case.moves():
             yield Loss("order of pushed values", f"{numbers}", may_heal=False)
+        if is_intact and self.case.moves() and self.visited is None:
+            await self.visit()
+            yield Loss(self.name, "nothing since the client's own subscription")
+
+    async def visit(self):
+        """Subscribes the client to the same selector and stops again, which ends only its own
+        subscription. Each of the two steps repeats the current value."""
+        self.visited = len(self.received())
+        await self.remote.do("visit", self.path)
+        self.after = len(self.calls) + 1
 
 
 class RecoveringSubscription(Subscription):
