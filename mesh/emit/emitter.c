@@ -388,6 +388,12 @@ void emitter_node_joined(struct emitter *emitter, const struct node *node)
         (lost_nodes_may_return(&emitter->env, node->instance) ||
          lost_nodes_is_removed(&emitter->env, node->instance)) &&
         features_of_peer(&emitter->env.context->features, node->instance, FEATURE_HINTS);
+    /* Near the end of the hint window, it may have stopped keeping messages for the durable
+     * subscriptions here. They then need its retained values as others do (last_retained.h). */
+    if (lost_nodes_find(&emitter->env, node->instance) != NULL &&
+        lost_nodes_left_ms(&emitter->env, node->instance) <
+            emitter->env.context->config->hint_window_ms / 2)
+        emitter->barrier.whole = 0;
     barrier_report_absence(emitter, peer);
     emitter->is_congested = true; /* its link may not be up yet */
 }

@@ -160,3 +160,26 @@ Test(returns, a_value_is_not_mistaken_for_an_equal_message_that_a_set_has_replac
     cluster_wait_ms(15000);
     EXPECT(subscriber, "valve=on+retained valve:=off valve=on+retained");
 }
+
+Test(returns, a_durable_subscription_gets_the_value_of_a_message_beyond_the_hint_window)
+{
+    devices_begin();
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++)
+        cluster_nodes[node].config.hint_window_ms = 15000;
+    devices_start(3);
+    uint32_t subscriber = devices_open(NEARBY, DURABLE());
+    SUBSCRIBE(subscriber, "valve", .delivery = 1);
+    cluster_wait_ms(1000);
+    /* The replica must not be on the node that is cut off, which would keep the message in it. */
+    uint32_t absent = devices_replicas_at(ABSENT) == 0 ? ABSENT : PUBLISHER;
+    uint32_t publisher = emitters_open(absent);
+    cluster_cut_off(absent);
+    cluster_wait_ms(40000);
+    EMIT(publisher, "valve", "on", .retain = true, .delivery = 1);
+    devices_await(publisher, KIND_EMITTED);
+    cluster_heal(absent);
+    cluster_wait_ms(15000);
+    cr_assert(pubsub_is_same(publisher, 7));
+    cr_assert_eq(devices_closed(subscriber), 0);
+    EXPECT_VALUES(subscriber, "on");
+}
