@@ -36,6 +36,7 @@ static size_t starts[TOPICS + 1]; /* of the blocks of `good`, and its end */
 /* ---- the core ---- */
 
 static unsigned held, changed; /* one bit per topic */
+static size_t holes;           /* the damaged places that were reported to the core */
 static size_t value_bytes = 1;
 
 static size_t encode_topics(uint8_t *block, unsigned topics)
@@ -89,6 +90,9 @@ bool mesh_restore_sessions(struct mesh *mesh, const struct mesh_input *clocks, s
 
 bool mesh_restore(struct mesh *mesh, const struct mesh_input *clocks, struct span block)
 {
+    holes += block.bytes == 0;
+    if (block.bytes == 0)
+        return false;
     struct span rest = span_of(block.data + 16, block.bytes - 16);
     struct topic_entry entry;
     enum error error;
@@ -315,6 +319,7 @@ Test(topics_file, every_flipped_bit_of_the_middle_block_is_reported_and_destroys
 {
     make_good_file();
     cr_assert_eq(flip_each_bit(starts[1], starts[2]), 0);
+    cr_assert_eq(holes, 8 * (starts[2] - starts[1]));
 }
 
 Test(topics_file, every_flipped_bit_of_the_last_block_is_reported_and_destroys_nothing)
