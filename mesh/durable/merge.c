@@ -68,9 +68,12 @@ static uint64_t lowest_stamp(const struct durable *durable, const struct named *
                              const struct named *replica, const struct durable_record *record)
 {
     const struct recipient *recipient = named_recipient(durable, into);
-    /* The cancellations that the client has made since such a file was written may be gone. */
+    /* The cancellations that the client has made since such a file was written may be gone. None of
+     * them concerns a request that is later than all that the hosted copy knows. */
     bool is_outdated = replica->replica.source == NULL &&
                        durable->file.age_ms > durable->env.context->config->hint_window_ms;
+    if (is_outdated && session_id_equal(into->id, replica->id) && recipient->last_stamp != 0)
+        return recipient->last_stamp + 1;
     if (is_outdated || record->expiry_s == 0)
         return UINT64_MAX;
     if (session_id_equal(into->id, replica->id) || record->first_number > into->host.first_number)

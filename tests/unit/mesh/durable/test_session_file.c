@@ -644,3 +644,31 @@ Test(session_file, an_intact_copy_that_returns_late_adds_what_a_damaged_one_lack
     cluster_wait_ms(1000);
     cr_assert_not_null(strchr(devices_values(device), '2'));
 }
+
+/* A node that had just given a session up has two copies in its file: its own, which goes first,
+ * and the newer replica. The file is older than the hint window, but the client has made no request
+ * since that could have ended the replica's last subscription. */
+Test(session_file, an_old_file_keeps_the_later_subscriptions_of_its_second_copy)
+{
+    cluster_nodes[0].config.hint_window_ms = 60000;
+    devices_start(2);
+    devices_open(1, (struct device){.name = "other"}); /* the copies then have different handles */
+    uint32_t device = devices_subscriber(0, 1);
+    save_all(2);
+    SUBSCRIBE(device, "late", .delivery = 1);
+    cluster_wait_ms(100);
+    save(1);
+    cluster_crash(0);
+    cluster_crash(1);
+    for (size_t i = 0; i < files[1].count; i++) {
+        memcpy(block, files[1].blocks[i].data, files[1].blocks[i].bytes);
+        (void)append(&files[0], files[1].blocks[i].bytes);
+    }
+    cluster_wait_ms(120000);
+    restore(0);
+    cluster_wait_ms(20000);
+    device = devices_resume(0, DURABLE());
+    EMIT(emitters_open(0), "late", "1", .delivery = 1);
+    cluster_wait_ms(1000);
+    EXPECT_VALUES(device, "1");
+}
