@@ -226,7 +226,7 @@ Test(reauth, works_while_the_address_is_shut_out_for_others_failures)
     renew(20, "ada", "second");
     allow(LOGIN_MS + 1);
     cr_assert(is_done(20));
-    renew(21, "ada", "second");
+    renew(21, "ada", "third"); /* neither due, nor a known login */
     cr_assert_eq(visitors_error(ada.connection, 21), ERROR_LIMIT_REACHED);
     cluster_excess = MESH_LIMIT_NONE;
 }
