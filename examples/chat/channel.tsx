@@ -36,7 +36,8 @@ export function Channel({ team, name, unread }: { team: string; name: string; un
 
     async function submit(text: string) {
         const isSent = await send(editing ? 'edit' : 'post', { ...editing, text });
-        if (isSent) setEditing(undefined);
+        // The user may have begun another edit while the answer was on its way.
+        if (isSent) setEditing(current => current === editing ? undefined : current);
         return isSent;
     }
 

@@ -75,9 +75,13 @@ class User {
         await this.shows(text);
     }
 
-    async edit(before, after) {
+    async beginEdit(before) {
         await this.click('Edit', before);
-        await this.page.until(`(window.editor = document.querySelector('input')).value`);
+        await this.page.until(
+            `(window.editor = document.querySelector('input')).value === ${quote(before)}`);
+    }
+
+    async endEdit(before, after) {
         await this.write(after, before);
         await this.page.until('!editor.isConnected');
     }
@@ -93,14 +97,21 @@ class User {
     }
 }
 
-async function talk(ada, bob) {
+/** Ada begins an edit while her last message is on its way. Its answer must not end the edit. */
+async function talk(backend, ada, bob) {
     await bob.shows('No messages yet.');
     await ada.write('Lunch at 12?');
     await bob.shows('ada Lunch at 12?');
-    await ada.edit('Lunch at 12?', 'Lunch at one?');
-    await bob.shows('ada Lunch at one? (edited)');
+    backend.kill('SIGSTOP');
+    await ada.type('The door code is 4711');
+    await ada.page.key('Enter');
+    await ada.beginEdit('Lunch at 12?');
+    backend.kill('SIGCONT');
+    await bob.shows('4711');
     await bob.write('Fine, see you there.');
-    await ada.write('The door code is 4711');
+    await ada.shows('Fine, see you there.');
+    await ada.endEdit('Lunch at 12?', 'Lunch at one?');
+    await bob.shows('ada Lunch at one? (edited)');
     await bob.shows('°C');
     await bob.shows('#leads', false);
     await ada.click('#leads');
@@ -158,7 +169,8 @@ async function goOffline(network, ms, ada, bob) {
         return (await bob.texts())[0] === 'Lunch at one?';
     }, 'the oldest message comes from SQLite');
     await bob.shows('Load older', false);
-    await ada.edit('Lunch at one?', 'Lunch was good');
+    await ada.beginEdit('Lunch at one?');
+    await ada.endEdit('Lunch at one?', 'Lunch was good');
     await bob.shows('ada Lunch was good (edited)');
     await bob.click('Delete', 'Fine, see you');
     for (const user of [ada, bob]) {
@@ -167,7 +179,7 @@ async function goOffline(network, ms, ada, bob) {
     }
 }
 
-/** Starts two nodes and the backend, and returns the site's port. */
+/** Starts two nodes and the backend, and returns the backend and the site's port. */
 async function startChat(mesh, script, ends) {
     const { folder } = mesh, free = await listen(), { port } = free.address();
     mkdirSync(join(folder, 'data'));
@@ -185,15 +197,15 @@ async function startChat(mesh, script, ends) {
         ['-B', join(EXAMPLE, 'backend.py'), port, ...mesh.nodes.map(node => node.url)],
         { env: { ...process.env, PYTHONPATH: pathOf('../../python') },
             stdio: ['ignore', 'pipe', 'inherit'] });
-    ends.push(() => backend.kill());
+    ends.push(() => backend.kill('SIGKILL')); // which also ends a stopped process
     await until(() => backend.stdout.read(), 'the backend serves');
-    return port;
+    return { backend, port };
 }
 
 export const tryChat = (mode, offlineMs) => withMesh(async mesh => {
     const script = bundle(installReact(`chat-${mode}`), join(EXAMPLE, 'app.tsx'), mode), ends = [];
     try {
-        const port = await startChat(mesh, script, ends), network = new Network();
+        const { backend, port } = await startChat(mesh, script, ends), network = new Network();
         const route = await network.route(
             [port, ...mesh.nodes.map(({ url }) => new URL(url).port)]);
         const users = [];
@@ -207,7 +219,7 @@ export const tryChat = (mode, offlineMs) => withMesh(async mesh => {
             await user.shot('sign-in');
             await user.click(name);
         }
-        await talk(...users);
+        await talk(backend, ...users);
         await killNode(mesh, ...users);
         await revoke(...users);
         await goOffline(network, offlineMs, ...users);
