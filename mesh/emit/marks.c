@@ -327,7 +327,11 @@ bool marks_lack_of(const struct marks *marks, const struct marks *other, uint64_
     uint64_t arrivals = group == 0 ? 0 : count_arrivals(other, group_origin, seq);
     if (arrivals > 0)
         return count_arrivals(marks, group_origin, seq) < arrivals;
-    return marks_lack(marks, origin, seq);
+    /* It has also passed one that was refused here. A merge copies refusals, so one that the other
+     * copy has too may have been followed by the message. */
+    return marks_lack(marks, origin, seq) ||
+           (group != 0 && marks_have_refusal(marks, origin, seq, group) &&
+            !marks_have_refusal(other, origin, seq, group));
 }
 
 static void open_gap(struct mark *mark)

@@ -53,3 +53,31 @@ Test(merged_groups, the_losers_replica_does_not_repeat_it)
     cr_assert_eq(devices_total(COUNTER_sessions_merged), 2);
     EXPECT_VALUES(device, "job");
 }
+
+/* The host refuses a message because the inbox is full, and is cut off before it can say so. The
+ * publisher's node then delivers it to the adopted copy. The host's mark has passed the message,
+ * but must not make the merge skip it. */
+Test(merged_groups, a_message_that_the_winner_had_refused_survives)
+{
+    cluster_nodes[1].config.inbox_messages = 1;
+    devices_start(2);
+    uint32_t publisher = emitters_open(0), device = devices_open(1, DURABLE());
+    SUBSCRIBE(device, "jobs/+", .group = span_text("workers"), .delivery = 2);
+    SUBSCRIBE(device, "news", .delivery = 1);
+    EMIT(publisher, "news", "1", .delivery = 1);
+    EXPECT(publisher, "ok");
+    EXPECT_VALUES(device, "1");
+    cluster_hold(1, 0, CHANNEL_FORWARD);
+    EMIT(publisher, "jobs/a", "job", .delivery = 2, .key = 7);
+    cluster_cut_off(1);
+    cluster_drop_held();
+    devices_await_adoption(1);
+    devices_await(publisher, KIND_EMITTED);
+    emitters_ack(device, (struct emit_ack){.position = 1});
+    cluster_wait_ms(15000);
+
+    cluster_heal(1);
+    cluster_wait_ms(15000);
+    cr_assert_eq(devices_total(COUNTER_sessions_merged), 1);
+    EXPECT_VALUES(device, "job");
+}
