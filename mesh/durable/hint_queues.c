@@ -367,7 +367,7 @@ static void adopt_queue(struct durable *durable, struct named *named)
     struct replica_part *replica = &named->replica;
     const struct durable_record record = state_codec_record(durable, named);
     session_backup_preserve(durable, named);
-    if (replica->source != NULL || !survivors_exist(durable, named, &record))
+    if (replica->source != NULL || !survivors_include(durable, named, &record, 0))
         adopt_hints(durable, &replica->inbox);
     replica->adopted_ticket = durable->awaited = durable->ticket;
     durable->has_output = true;

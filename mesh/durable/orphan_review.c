@@ -221,21 +221,21 @@ static bool is_file_ahead(const struct durable *durable, const struct review *re
      * rest of its bucket therefore lacks it. */
     if (named->replica.rank == 0 && was_only_copy(review) && !is_superseded_by(review, running))
         return true;
-    if (survivors_exist(durable, named, &review->record))
+    if (survivors_include(durable, named, &review->record, 0))
         return began_from_older(review, copy) && copy->instance == review->record.absent_copy;
     return began_from_older(review, copy) || was_only_copy(review) ||
            (!named->replica.is_continued && review->record.absent_copy != 0);
 }
 
 /* Returns whether a member that shared the session may not have adopted it yet. If that one is
- * stopping, it never will, so its replica is no reason to discard the file's. */
+ * starting or stopping, it may never do so, and its replica is no reason to discard the file's. */
 static bool has_undecided_survivor(const struct durable *durable, const struct review *review)
 {
-    struct reader reader;
-    for (reader_init(&reader, review->record.nodes); reader.left > 0;) {
-        const struct durable_peer *peer = durable_peer_of(durable, reader_u64(&reader));
-        if (peer != NULL && peer->is_member && peer->has_streams &&
-            (peer->sync.is_busy || !peer_sync_is_current(durable, peer)))
+    const struct durable_peer *peer;
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+        if (peer->is_member && peer->has_streams &&
+            (peer->sync.is_busy || !peer_sync_is_current(durable, peer)) &&
+            survivors_include(durable, review->orphan, &review->record, peer->instance))
             return true;
     }
     return false;
@@ -252,7 +252,7 @@ static bool is_survived(const struct durable *durable, const struct review *revi
         return false;
     if (!is_running && is_superseded_by(review, lost))
         return survivors_exist_of(durable, review->orphan, lost->instance);
-    return survivors_exist(durable, review->orphan, &review->record);
+    return survivors_include(durable, review->orphan, &review->record, 0);
 }
 
 static enum orphan_verdict decide_file(struct durable *durable, const struct review *review)
@@ -274,13 +274,14 @@ static enum orphan_verdict decide_file(struct durable *durable, const struct rev
      * If the old login's clock was ahead, adopting it would discard the session that is in use. */
     if (review->record.expiry_s == 0 && running->name.is_served)
         return ORPHAN_IS_USELESS;
-    if (live->instance == 0 && !has_waited(durable, review->since_ns, ORPHAN_LINGER_MS) &&
-        has_undecided_survivor(durable, review))
+    bool is_undecided = live->instance == 0 && has_undecided_survivor(durable, review);
+    if (is_undecided && (!has_waited(durable, review->since_ns, ORPHAN_LINGER_MS) ||
+                         member_status_next_adopter(durable, &(uint32_t){0}) != NULL))
         return ORPHAN_WAITS;
     /* A member that shared the session has continued it, and may have ended it since. That is asked
      * only until the orphan is first due: one that then found no room has no other copy. */
-    bool has_survivor =
-        !replica->is_overflow && replica->listed_ns == 0 && is_survived(durable, review);
+    bool has_survivor = !is_undecided && !replica->is_overflow && replica->listed_ns == 0 &&
+                        is_survived(durable, review);
     if (has_survivor || is_superseded_by(review, &review->here))
         return ORPHAN_IS_USELESS;
     if (is_superseded_by(review, live))
@@ -306,7 +307,7 @@ static enum durable_offer choose_offer(const struct durable *durable, const stru
     if (named->replica.is_continued || !has_contents(review) || review->record.expiry_s == 0)
         return DURABLE_NO_OFFER;
     if (named->replica.source != NULL ||
-        (age_ms < ORPHAN_RECENT_FILE_MS && !survivors_exist(durable, named, &review->record)))
+        (age_ms < ORPHAN_RECENT_FILE_MS && !survivors_include(durable, named, &review->record, 0)))
         return DURABLE_OFFER;
     return age_ms < context->config->hint_window_ms &&
                    features_of_all(&context->features, FEATURE_TOMBSTONES)

@@ -111,8 +111,8 @@ static bool is_registered(const struct durable *durable, const struct survived_h
     return false;
 }
 
-bool survivors_exist(const struct durable *durable, const struct named *named,
-                     const struct durable_record *record)
+bool survivors_include(const struct durable *durable, const struct named *named,
+                       const struct durable_record *record, uint64_t member)
 {
     struct reader reader;
     reader_init(&reader, record->nodes);
@@ -122,11 +122,11 @@ bool survivors_exist(const struct durable *durable, const struct named *named,
     /* The file can still list a replica that was dropped when its bucket moved to another node. */
     for (reader_init(&reader, record->nodes); reader.left > 0;) {
         uint64_t node = reader_u64(&reader);
-        if (peers_find(durable->env.peers, node) != NULL &&
+        if ((member == 0 || node == member) && peers_find(durable->env.peers, node) != NULL &&
             !is_registered(durable, &host, node, false))
             return true;
     }
-    return is_registered(durable, &host, 0, true);
+    return is_registered(durable, &host, member, true);
 }
 
 bool survivors_exist_of(const struct durable *durable, const struct named *named, uint64_t host)

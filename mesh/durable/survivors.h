@@ -21,9 +21,10 @@ void survivors_write(const struct durable *durable, struct op_writer *writer, ui
 /* Adds a lost member whose buckets this node has replicated, and registers all such hosts. */
 void survivors_register(struct durable *durable, const struct durable_peer *lost);
 
-/* Returns whether a member has shared the session with the record's writer. O(members). */
-bool survivors_exist(const struct durable *durable, const struct named *named,
-                     const struct durable_record *record);
+/* Returns whether that member (0: any) has shared the session with the record's writer.
+ * O(members). */
+bool survivors_include(const struct durable *durable, const struct named *named,
+                       const struct durable_record *record, uint64_t member);
 
 /* Returns whether a member has replicated the session's bucket for that lost host. */
 bool survivors_exist_of(const struct durable *durable, const struct named *named, uint64_t host);

@@ -518,3 +518,40 @@ Test(file_survivors, an_adoption_by_a_lost_node_proves_nothing)
     cluster_wait_ms(RECOVERY_MS);
     EXPECT_VALUES(device, "1");
 }
+
+/* Node 1 receives the replicas while it waits for more members, so it adopts none of them. However
+ * long that lasts, the restarted host must not leave it with the only copies. */
+static void restart_beside_a_starting_node(bool does_file_list_it)
+{
+    cluster_nodes[1].config.expect = 3;
+    /* Without hints, no member keeps the entries that show these sessions to be unreachable. */
+    cluster_nodes[0].config.hint_window_ms = cluster_nodes[1].config.hint_window_ms = 0;
+    devices_start(1);
+    open_fleet(0);
+    cr_assert(cluster_disks_save(0));
+    cluster_start(1);
+    cluster_wait_ms(1000);
+    cr_assert_eq(devices_replicas_at(1), FLEET);
+    if (does_file_list_it)
+        cr_assert(cluster_disks_save(0));
+    cluster_crash(0);
+    cluster_refuse(0);
+    cluster_wait_ms(1000);
+
+    cluster_disks_restore(0, 1);
+    cluster_wait_ms(RECOVERY_MS);
+    cr_assert_eq(cluster_count(1, COUNTER_sessions_adopted), 0);
+    cluster_crash(1);
+    cluster_wait_ms(RECOVERY_MS);
+    expect_fleet(0);
+}
+
+Test(file_survivors, a_replica_on_a_node_that_is_still_starting_does_not_count_as_a_survivor)
+{
+    restart_beside_a_starting_node(true);
+}
+
+Test(file_survivors, nor_does_it_if_the_file_is_older_than_that_replica)
+{
+    restart_beside_a_starting_node(false);
+}
