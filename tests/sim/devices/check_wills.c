@@ -10,8 +10,9 @@
 
 enum {
     MARGIN_MS = 300,
-    ADOPTION_MS = 8000,   /* from a node's loss to the start of the grace period, at most */
-    PUBLISHING_MS = 1000, /* from when it is due until it survives its node */
+    ADOPTION_MS = 8000,       /* from a node's loss to the start of the grace period, at most */
+    PUBLISHING_MS = 1000,     /* from when it is due until it survives its node */
+    ABSENCE_REPORT_MS = 2000, /* from the end of a partition until a node acts on it */
     CLOCK_ERROR_PERCENT = 6,
     NOTICED_MS = 1000, /* the shortest keepalive; no client gives up on a shorter freeze */
     BACKLOG_MS = 1000 * (100 + CLOCK_ERROR_PERCENT) / 100, /* a node reads it after a freeze */
@@ -167,6 +168,11 @@ void check_wills_ended(struct fleet *fleet, struct device *device, enum ending e
         will->frozen_ns = node->paused_until_ns;
     /* With a quorum, a node that closes a connection because of a failure grants the period too. */
     if (!will->is_protected && fleet->world->min_members > 1 && ending == ENDING_BY_NODE)
+        will->frozen_ns = now_ns;
+    /* So does one that makes a client reconnect when a partition has ended. */
+    uint64_t revived_ns = fleet->incidents.revived_ns[will->node];
+    if (!will->is_protected && ending == ENDING_BY_NODE && revived_ns != 0 &&
+        now_ns < revived_ns + ABSENCE_REPORT_MS * MS_NS)
         will->frozen_ns = now_ns;
     if (!will->was_open) { /* the session may have been opened, or a takeover left half done */
         device->raced_ns[PATH_STATUS] = now_ns;
