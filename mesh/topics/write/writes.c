@@ -137,8 +137,12 @@ static void forward_set(struct topics *topics, struct pending_write *operation, 
                                 .body = body};
     operation->until_ms = set->until_ms;
     operation->is_identified = dedup_is_identified(set) && topics_have_receipts(topics);
-    if (pending_writes_forward(topics, operation, target, &outgoing, set->path))
+    if (pending_writes_forward(topics, operation, target, &outgoing, set->path)) {
+        /* A link may lose the write or its reply. A library then needs time for its retry. */
+        if (operation->is_identified && set->key.bytes == 0)
+            timer_wheel_set(context->deadlines, &operation->deadline, operation->begin_by_ns);
         return;
+    }
     bool is_kept = operation->bytes != NULL ||
                    pending_writes_store_message(topics, operation, &topic_set_schema, set, body);
     if (!is_kept || !pending_writes_park_unsent(topics, operation, target))

@@ -502,3 +502,29 @@ Test(dedup, receipts_are_persisted_once_and_in_several_blocks)
         mesh_destroy(&other);
     }
 }
+
+/* A client's default timeout is 10 s, and must leave it time to retry. */
+static void lose_with_link(uint32_t from, uint32_t to)
+{
+    struct topic_set set = attempt(TOPIC_SET_MESSAGE, 1);
+    cluster_hold(from, to, CHANNEL_FORWARD);
+    cluster_forget(clients[X]);
+    uint64_t number = writers_send(clients[X], set, "m");
+    cluster_break_forward(from, to);
+    cluster_drop_held();
+    cluster_mend_forward(from, to);
+    cluster_wait_ms(6 * SECOND);
+    cr_assert_eq(writers_result(clients[X], number).code, ERROR_OUTCOME_UNKNOWN);
+    cr_assert_eq(write_at(X, retry(set), "m").code, ERROR_OK);
+    expect_messages("m");
+}
+
+Test(dedup, a_write_that_a_link_has_lost_ends_in_time_for_its_retry)
+{
+    lose_with_link(X, S);
+}
+
+Test(dedup, so_does_one_whose_reply_was_lost)
+{
+    lose_with_link(S, X);
+}
