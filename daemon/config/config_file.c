@@ -56,7 +56,8 @@ static bool config_file_is_by_role(enum config_type type)
 static bool format_value(const cJSON *value, enum config_type type, char text[CONFIG_VALUE_BYTES])
 {
     bool takes_number = type == CONFIG_NUMBER || type == CONFIG_NUMBER64 || type == CONFIG_REAL ||
-                        type == CONFIG_SIZE || type == CONFIG_SIZE64;
+                        type == CONFIG_SIZE || type == CONFIG_SIZE64 ||
+                        (type == CONFIG_DURATION && value->valuedouble == 0); /* it needs no unit */
     if (cJSON_IsString(value) && !config_file_is_by_role(type)) {
         int wanted = snprintf(text, CONFIG_VALUE_BYTES, "%s", value->valuestring);
         return wanted < CONFIG_VALUE_BYTES;

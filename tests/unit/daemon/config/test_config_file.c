@@ -44,6 +44,12 @@ Test(config_file, comments_sections_and_dots_are_taken)
     cr_assert_eq(config.origins[CONFIG_PORT], CONFIG_FILE);
 }
 
+Test(config_file, a_duration_of_0_needs_no_unit_and_no_quotes)
+{
+    cr_assert(parse("{\"sessions.hint_window\": 0}"), "%s", error.text);
+    cr_assert_eq(config.mesh.hint_window_ms, 0);
+}
+
 Test(config_file, unknown_keys_are_refused_with_line_and_column)
 {
     refused("{\n  \"prot\": 1\n}", "weft.json:2:3: unknown key 'prot'; did you mean 'port'?");
