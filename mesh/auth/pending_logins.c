@@ -129,9 +129,7 @@ static bool has_share(const struct pending_logins *logins, uint64_t address)
 
 static uint64_t address_of_claim(const struct claim *claim)
 {
-    struct span client = {0};
-    (void)properties_find(&claim->session->properties, subject_key_text(KEY_CLIENT_IP), &client);
-    return pending_logins_address_key(client);
+    return pending_logins_address_key(properties_fixed(&claim->session->properties, KEY_CLIENT_IP));
 }
 
 static uint32_t flow_of_claim(const struct claim *claim)

@@ -41,8 +41,7 @@ static struct span loggable_principal(const struct auth *auth, const struct clai
 void verdict_log_failure(struct auth *auth, const struct claim *claim, enum mesh_notice_code code,
                          struct span reason, const uint64_t values[4])
 {
-    struct span address = {0};
-    (void)properties_find(&claim->session->properties, subject_key_text(KEY_CLIENT_IP), &address);
+    struct span address = properties_fixed(&claim->session->properties, KEY_CLIENT_IP);
     if (claim->is_opening && claim->credentials.bytes == 0 && claim->principal.bytes == 0 &&
         client_events_skip_probe(claim->session, claim->offered))
         return;

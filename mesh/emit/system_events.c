@@ -11,13 +11,6 @@ enum {
     EVENT_BYTES_MAX = 4096, /* a name and a principal take 1,536 bytes each if all are escaped */
 };
 
-static struct span property_of(const struct session *session, enum key key)
-{
-    struct span value = {0};
-    (void)properties_find(&session->properties, subject_key_text(key), &value);
-    return value;
-}
-
 /* Returns the host of HOST:PORT or [HOST]:PORT. */
 static struct span host_of(struct span address)
 {
@@ -107,9 +100,10 @@ static void put_event(struct writer *writer, const struct session *session, uint
 {
     enum { VERSION_MQISDP = 3 }; /* MQTT 3.1 has another protocol name in CONNECT */
     uint8_t version = session->terms->mqtt_version;
-    put_text(writer, "{\"clientid\":", property_of(session, KEY_NAME));
-    put_text(writer, ",\"username\":", property_of(session, KEY_PRINCIPAL));
-    put_text(writer, ",\"ipaddress\":", host_of(property_of(session, KEY_CLIENT_IP)));
+    put_text(writer, "{\"clientid\":", properties_fixed(&session->properties, KEY_NAME));
+    put_text(writer, ",\"username\":", properties_fixed(&session->properties, KEY_PRINCIPAL));
+    put_text(writer,
+             ",\"ipaddress\":", host_of(properties_fixed(&session->properties, KEY_CLIENT_IP)));
     put_text(writer, ",\"proto_name\":", span_text(version == VERSION_MQISDP ? "MQIsdp" : "MQTT"));
     put_number(writer, ",\"proto_ver\":", version);
     put_number(writer, ",\"connected_at\":", session->connected_event_ms);
@@ -167,7 +161,7 @@ void system_events_update(struct emitter *emitter, struct session *session)
     writer_span(&writer, span_text(EMIT_SYSTEM_PREFIX));
     put_level(&writer, span_text(context->config->name));
     writer_span(&writer, span_text("/clients/"));
-    put_level(&writer, property_of(session, KEY_NAME));
+    put_level(&writer, properties_fixed(&session->properties, KEY_NAME));
     writer_span(&writer, span_text(is_connected ? "/connected" : "/disconnected"));
     struct span path = span_of(bytes, sizeof bytes - writer.left);
     /* An older member would deliver it to anybody with read_topic. */

@@ -11,13 +11,6 @@
 /* Entries that one session may add per minute: this many with a path, and as many without. */
 enum { ENTRIES_MAX = 8 };
 
-static struct span property_of(const struct session *session, enum key key)
-{
-    const struct subject *subject = session->properties.subject;
-    const struct subject_entry *entry = subject == NULL ? NULL : subject_fixed(subject, key);
-    return entry == NULL ? span_of(NULL, 0) : subject_value(subject, entry);
-}
-
 /* Until then, $Principal is what the client has sent, which could be a misplaced password. */
 static bool is_authenticated(const struct session *session)
 {
@@ -32,12 +25,12 @@ void client_events_identify(const struct sessions *sessions, const struct sessio
     if (session == NULL)
         return;
     row->session = session->id;
-    row->principal = property_of(session, KEY_PRINCIPAL);
+    row->principal = properties_fixed(&session->properties, KEY_PRINCIPAL);
     if (!is_authenticated(session) && row->principal.bytes > 0)
         row->principal = span_text("?");
-    row->name = property_of(session, KEY_NAME);
-    row->address = property_of(session, KEY_CLIENT_IP);
-    row->transport = property_of(session, KEY_TRANSPORT);
+    row->name = properties_fixed(&session->properties, KEY_NAME);
+    row->address = properties_fixed(&session->properties, KEY_CLIENT_IP);
+    row->transport = properties_fixed(&session->properties, KEY_TRANSPORT);
 }
 
 static void log_client(const struct sessions *sessions, const struct trace_row *client,
@@ -173,7 +166,7 @@ static bool is_abnormal(unsigned reason)
 static bool is_finished_command(const struct session *session, unsigned reason)
 {
     return reason == CLOSE_REASON_CLOSED_BY_CLIENT && session->terms == NULL &&
-           span_equal(property_of(session, KEY_CLIENT_TYPE), span_text("cli"));
+           span_equal(properties_fixed(&session->properties, KEY_CLIENT_TYPE), span_text("cli"));
 }
 
 void client_events_disconnected(struct sessions *sessions, struct session *session, unsigned reason,

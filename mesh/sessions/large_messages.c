@@ -14,11 +14,10 @@ uint32_t large_messages_capacity(const struct mesh_config *config)
 static void log_message(struct sessions *sessions, const struct session *session, const char *why)
 {
     struct context *context = sessions->context;
-    struct span address = {0};
     count(context, COUNTER_messages_too_large);
     if (!log_limiter_admit(&sessions->congested, ~session->id.serial, context->now_ns))
         return;
-    (void)properties_find(&session->properties, subject_key_text(KEY_CLIENT_IP), &address);
+    struct span address = properties_fixed(&session->properties, KEY_CLIENT_IP);
     const uint64_t values[4] = {session->id.instance, session->id.serial};
     const struct span texts[3] = {session_table_principal(session), address, span_text(why)};
     client_events_log(sessions, session, NOTICE_MESSAGE_TOO_LARGE, values, texts);

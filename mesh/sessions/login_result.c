@@ -116,12 +116,11 @@ static enum error apply_properties(struct sessions *sessions, struct session *se
 {
     struct memory *memory = &sessions->context->memory;
     struct property_set previous;
-    struct span principal = {0};
     bool is_open = session->phase == SESSION_PHASE_OPEN;
     properties_compare(&session->properties, changes, &previous);
     if (previous.count == 0)
         return ERROR_OK;
-    (void)properties_find(&session->properties, subject_key_text(KEY_PRINCIPAL), &principal);
+    struct span principal = properties_fixed(&session->properties, KEY_PRINCIPAL);
     bool is_same = span_equal(principal, login_result_principal(login));
     if (is_open)
         session_table_principals_remove(sessions, session); /* indexed by its old principal */

@@ -81,6 +81,14 @@ void properties_set_encode(const struct property_set *set, struct writer *writer
 /* Looks up a key; returns false if it is absent. O(1) for a fixed key, else O(properties). */
 bool properties_find(const struct properties *properties, struct span key, struct span *value);
 
+/* Returns the value of a fixed key; it is empty if the key is absent. O(1). */
+static inline struct span properties_fixed(const struct properties *properties, enum key key)
+{
+    const struct subject *subject = properties->subject;
+    const struct subject_entry *entry = subject == NULL ? NULL : subject_fixed(subject, key);
+    return entry == NULL ? span_of(NULL, 0) : subject_value(subject, entry);
+}
+
 /* Parses "a,b,*F,*U"; empty selects all properties. Returns ERROR_INVALID_ARGUMENT for more than
  * PROPERTY_KEYS_MAX keys. The spans point into the text. */
 enum error properties_keys_parse(struct property_keys *keys, struct span text);

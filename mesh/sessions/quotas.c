@@ -31,20 +31,13 @@ void quotas_clear(struct quotas *quotas)
     hashmap_clear(&quotas->by_key);
 }
 
-static struct span property_of(const struct session *session, enum key key)
-{
-    struct span value = {0};
-    (void)properties_find(&session->properties, subject_key_text(key), &value);
-    return value;
-}
-
 /* Returns the first quota whose role the session has, or else that of the role *, or NULL. */
 static const struct mesh_quota *find_quota(const struct quotas *quotas,
                                            const struct session *session)
 {
     const struct mesh_config *config = quotas->context->config;
     const struct mesh_quota *of_all = NULL;
-    struct span roles = property_of(session, KEY_ROLES);
+    struct span roles = properties_fixed(&session->properties, KEY_ROLES);
     for (uint32_t i = 0; i < config->quotas_count; i++) {
         const struct mesh_quota *quota = &config->quotas[i];
         if (strcmp(quota->role, "*") == 0)
@@ -80,11 +73,12 @@ static struct hashmap_key compute_key(const struct quotas *quotas, const struct 
     if (quota != NULL) {
         salt = hashmap_digest(salt, span_text(quota->role)).low;
         struct claim_search search = {.name = span_text(quota->claim), .salt = salt + 1};
-        (void)claims_read(NULL, property_of(session, KEY_CLAIMS), match_claim, &search);
+        (void)claims_read(NULL, properties_fixed(&session->properties, KEY_CLAIMS), match_claim,
+                          &search);
         if (search.is_found)
             return search.key;
     }
-    return hashmap_digest(salt, property_of(session, KEY_PRINCIPAL));
+    return hashmap_digest(salt, properties_fixed(&session->properties, KEY_PRINCIPAL));
 }
 
 static struct quota_account *find_account(const struct quotas *quotas, struct hashmap_key key)
@@ -217,8 +211,8 @@ void quotas_report_refusal(struct quotas *quotas, const struct session *session,
     if (!quotas_may_log(quotas, session, why))
         return;
     const uint64_t values[4] = {session->id.instance, session->id.serial};
-    const struct span texts[3] = {property_of(session, KEY_PRINCIPAL),
-                                  property_of(session, KEY_CLIENT_IP), why};
+    const struct span texts[3] = {properties_fixed(&session->properties, KEY_PRINCIPAL),
+                                  properties_fixed(&session->properties, KEY_CLIENT_IP), why};
     client_events_log(CONTAINER_OF(quotas, struct sessions, quotas), session, NOTICE_LIMIT_REACHED,
                       values, texts);
 }

@@ -122,20 +122,19 @@ static void log_over_limit(const struct sessions *sessions, struct session *sess
                            const struct session_rate *rate, bool is_of_bytes)
 {
     struct context *context = sessions->context;
-    struct span principal = {0}, address = {0};
     struct strbuf why;
     if (session->is_over_rate)
         return;
     session->is_over_rate = true;
     count(context, COUNTER_sessions_over_limit);
-    (void)properties_find(&session->properties, subject_key_text(KEY_PRINCIPAL), &principal);
-    (void)properties_find(&session->properties, subject_key_text(KEY_CLIENT_IP), &address);
+    struct span address = properties_fixed(&session->properties, KEY_CLIENT_IP);
     format_limit(&why, rate, is_of_bytes);
     if (rate != &session->rate)
         strbuf_add(&why, " by all sessions of its tenant (quotas)");
-    client_events_log(sessions, session, NOTICE_OVER_LIMIT,
-                      (uint64_t[4]){session->id.instance, session->id.serial},
-                      (struct span[3]){principal, address, strbuf_span(&why)});
+    client_events_log(
+        sessions, session, NOTICE_OVER_LIMIT,
+        (uint64_t[4]){session->id.instance, session->id.serial},
+        (struct span[3]){session_table_principal(session), address, strbuf_span(&why)});
 }
 
 bool rate_limits_is_paced(const struct session *session, const struct message *message)

@@ -28,19 +28,13 @@ bool session_capacity_has_transit(const struct sessions *sessions)
            context->memory.used[MEMORY_PROPERTIES] < context->config->property_memory_max / 4 * 5;
 }
 
-static struct span find_property(const struct session *session, const char *key)
-{
-    struct span value = {0};
-    (void)properties_find(&session->properties, span_text(key), &value);
-    return value;
-}
-
 /* Where every client has every permission, the application that has filled the node would also take
  * the operators' slots. Half of them are therefore left to weftctl, and other anonymous clients get
  * none. Neither does a named session, which would keep its slot while it is offline. */
 static bool may_take_operator_slot(struct sessions *sessions, struct session *login)
 {
-    bool is_weftctl = span_equal(find_property(login, "$ClientType"), span_text("cli"));
+    bool is_weftctl =
+        span_equal(properties_fixed(&login->properties, KEY_CLIENT_TYPE), span_text("cli"));
     if (login->terms != NULL || (!is_weftctl && session_table_principal(login).bytes == 0) ||
         sessions->operators >= (is_weftctl ? SPARE_OPERATOR_SLOTS : SPARE_OPERATOR_SLOTS / 2))
         return false;
@@ -74,8 +68,9 @@ bool session_capacity_admit(struct sessions *sessions, struct session *login)
         sessions->operators++;
         return true;
     }
-    const char *errmsg = session_capacity_report(sessions, login, session_table_principal(login),
-                                                 find_property(login, "$ClientIP"));
+    const char *errmsg =
+        session_capacity_report(sessions, login, session_table_principal(login),
+                                properties_fixed(&login->properties, KEY_CLIENT_IP));
     sessions_reject(sessions, login, ERROR_LIMIT_REACHED, span_text(errmsg));
     return false;
 }

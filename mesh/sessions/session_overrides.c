@@ -255,9 +255,8 @@ static enum error impose(struct sessions *sessions, const struct overrides *list
 {
     struct property_set changes = {.count = 0};
     struct roles roles;
-    struct span before = {0};
     char text[ROLES_TEXT_BYTES_MAX];
-    (void)properties_find(into, subject_key_text(KEY_ROLES), &before);
+    struct span before = properties_fixed(into, KEY_ROLES);
     bool fits = roles_parse(&roles, before) == ERROR_OK && impose_roles(list, &roles);
     for (size_t i = 0; i < list->count && fits; i++) {
         const struct override *item = &list->items[i];

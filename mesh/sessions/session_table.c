@@ -366,9 +366,7 @@ static struct principals_chain *chain_of(struct sessions *sessions, struct span 
 
 struct span session_table_principal(const struct session *session)
 {
-    struct span principal = {0};
-    (void)properties_find(&session->properties, subject_key_text(KEY_PRINCIPAL), &principal);
-    return principal;
+    return properties_fixed(&session->properties, KEY_PRINCIPAL);
 }
 
 void session_table_principals_add(struct sessions *sessions, struct session *session)

@@ -46,9 +46,7 @@ void session_terms_goodbye(const struct sessions *sessions, struct session *sess
 
 struct span session_terms_name(const struct session *session)
 {
-    struct span name = {0};
-    (void)properties_find(&session->properties, subject_key_text(KEY_NAME), &name);
-    return name;
+    return properties_fixed(&session->properties, KEY_NAME);
 }
 
 bool session_terms_is_certified(const struct session *session)
