@@ -317,7 +317,7 @@ struct task {
 };
 
 struct reply {
-    struct ctl *ctl;
+    struct stream stream; /* the state of the session */
     struct weft_client *client;
     enum weft_value_type type;
     bool is_echo;
@@ -329,10 +329,7 @@ struct reply {
     struct call *first, **last;
     uint64_t waiting;
     uint64_t answered;
-    bool is_ready, is_closed;
     uint64_t stopping_until_ms; /* while the node has not confirmed the handler's end */
-    enum weft_error error;      /* why it ends */
-    char errmsg[REASON_BYTES];
 };
 
 static const struct output_column reply_columns[] = {
@@ -351,7 +348,7 @@ static void write_line(struct reply *reply, struct weft_text path, struct weft_s
     values_add_text(line, "path", path);
     cJSON_AddStringToObject(line, "sender", weft_session_id_format(sender, id));
     cJSON_AddStringToObject(line, "outcome", weft_error_name(outcome));
-    (void)output_stream(&reply->ctl->output, line, &view);
+    (void)output_stream(&reply->stream.ctl->output, line, &view);
     cJSON_Delete(line);
     reply->answered++;
 }
@@ -508,7 +505,7 @@ static void accept_call(struct reply *reply, const struct weft_incoming *incomin
         reject_request(reply, incoming, text);
         return;
     }
-    uint64_t count = reply->ctl->count;
+    uint64_t count = reply->stream.ctl->count;
     if (count > 0 && reply->answered + count_running(reply) + reply->waiting >= count) {
         reject_request(reply, incoming, "this handler has reached its request count");
         return;
@@ -613,42 +610,8 @@ static void reply_on_registered(struct weft_client *client, enum weft_error erro
                                 struct weft_text text, void *user)
 {
     struct reply *reply = user;
-    char id[WEFT_SESSION_ID_BYTES];
-    if (error != WEFT_OK) {
-        reply->error = error;
-        (void)snprintf(reply->errmsg, sizeof reply->errmsg, "%.*s", (int)text.bytes, text.data);
-        return;
-    }
-    reply->is_ready = true;
-    fprintf(stderr, "weftctl: ready %s\n", weft_session_id_format(weft_session(client), id));
-}
-
-static void on_opened(struct weft_client *client, const struct weft_opened *opened, void *user)
-{
-    const struct reply *reply = user;
-    (void)client;
-    (void)opened;
-    reply->ctl->is_reconnecting = false;
-}
-
-static void on_lost(struct weft_client *client, struct weft_text errmsg, void *user)
-{
-    const struct reply *reply = user;
-    (void)client;
-    if (reply->is_ready)
-        ctl_note_lost(reply->ctl, errmsg);
-}
-
-static void on_closed(struct weft_client *client, const struct weft_closed *closed, void *user)
-{
-    struct reply *reply = user;
-    bool had_session = weft_session(client).instance != 0;
-    reply->is_closed = true;
-    reply->error = closed->error;
-    (void)snprintf(reply->errmsg, sizeof reply->errmsg, "%s%s%.*s",
-                   had_session ? weft_close_reason_name(closed->reason) : "",
-                   had_session && closed->text.bytes > 0 ? ": " : "", (int)closed->text.bytes,
-                   closed->text.data);
+    reply->stream.acknowledged = 0; /* each registration prints the session's ID */
+    ctl_stream_acknowledge(&reply->stream, client, error, text, 0, 0);
 }
 
 static void on_stopped(struct weft_client *client, enum weft_error error, struct weft_text text,
@@ -665,16 +628,16 @@ static void on_stopped(struct weft_client *client, enum weft_error error, struct
  * is lost or a second signal arrives. */
 static void drain_requests(struct reply *reply)
 {
-    bool is_direct = ctl_flag(reply->ctl, FLAG_DIRECT) != NULL;
-    enum { CONFIRM_MS = 1000 };                /* a hung node must not hold up the exit */
-    bool serves_more = reply->ctl->count == 0; /* requests in transit could exceed --count */
+    bool is_direct = ctl_flag(reply->stream.ctl, FLAG_DIRECT) != NULL;
+    enum { CONFIRM_MS = 1000 };                       /* a hung node must not hold up the exit */
+    bool serves_more = reply->stream.ctl->count == 0; /* requests in transit could exceed --count */
     if (serves_more &&
         weft_stop_handler(reply->client, is_direct ? WEFT_HANDLER_DIRECT : WEFT_HANDLER_REQUEST,
-                          reply->ctl->words[0], on_stopped) == WEFT_OK)
+                          reply->stream.ctl->words[0], on_stopped) == WEFT_OK)
         reply->stopping_until_ms = ctl_now_ms() + CONFIRM_MS;
     else if (count_running(reply) > 0)
         (void)(is_direct ? weft_unhandle_direct : weft_unhandle)(reply->client,
-                                                                 reply->ctl->words[0]);
+                                                                 reply->stream.ctl->words[0]);
     while ((count_running(reply) > 0 || ctl_now_ms() < reply->stopping_until_ms) &&
            weft_is_open(reply->client) && !ctl_has_second_signal()) {
         wait_for_work(reply);
@@ -686,16 +649,16 @@ static void drain_requests(struct reply *reply)
 /* Serves until something ends it. */
 static int serve_requests(struct reply *reply)
 {
-    const struct ctl *ctl = reply->ctl;
+    const struct ctl *ctl = reply->stream.ctl;
     uint64_t end_ms = ctl_end_ms(ctl), ready_ms = ctl_now_ms() + ctl->timeout_ms;
     while (!ctl_is_stopped() && ctl_now_ms() < end_ms) {
         (void)weft_progress(reply->client);
         progress_commands(reply);
-        if (reply->is_closed || reply->error != WEFT_OK)
-            return output_error_weft(reply->error, values_text(reply->errmsg), 0, 0);
+        if (reply->stream.is_closed || reply->stream.error != WEFT_OK)
+            return output_error_weft(reply->stream.error, values_text(reply->stream.errmsg), 0, 0);
         if (ctl->count > 0 && reply->answered >= ctl->count)
             break;
-        if (!reply->is_ready && ctl_now_ms() >= ready_ms)
+        if (!reply->stream.is_ready && ctl_now_ms() >= ready_ms)
             return ctl_report_no_session(ctl, reply->client);
         wait_for_work(reply);
     }
@@ -705,7 +668,7 @@ static int serve_requests(struct reply *reply)
 
 static int read_answer(struct reply *reply)
 {
-    const struct ctl *ctl = reply->ctl;
+    const struct ctl *ctl = reply->stream.ctl;
     const char *name = ctl_flag(ctl, FLAG_TYPE);
     reply->type = WEFT_STRING;
     reply->is_echo = ctl_flag(ctl, FLAG_ECHO) != NULL;
@@ -738,21 +701,17 @@ static int read_answer(struct reply *reply)
 static int open_and_serve(struct reply *reply)
 {
     struct weft_options options;
-    ctl_options(reply->ctl, &options);
-    options.opened = on_opened;
-    options.lost = on_lost;
-    options.closed = on_closed;
-    options.user = reply;
-    reply->client = ctl_new_client(reply->ctl, &options);
+    ctl_stream_options(&reply->stream, &options);
+    reply->client = ctl_new_client(reply->stream.ctl, &options);
     if (reply->client == NULL)
-        return ctl_report_no_client(reply->ctl);
+        return ctl_report_no_client(reply->stream.ctl);
     const struct weft_handler_options how = {
-        .is_direct = ctl_flag(reply->ctl, FLAG_DIRECT) != NULL,
-        .keys = ctl_flag(reply->ctl, FLAG_KEYS),
+        .is_direct = ctl_flag(reply->stream.ctl, FLAG_DIRECT) != NULL,
+        .keys = ctl_flag(reply->stream.ctl, FLAG_KEYS),
     };
-    bool is_shared = ctl_flag(reply->ctl, FLAG_SHARE) != NULL;
+    bool is_shared = ctl_flag(reply->stream.ctl, FLAG_SHARE) != NULL;
     enum weft_error error = (is_shared ? weft_handle_shared : weft_handle_with)(
-        reply->client, reply->ctl->words[0], &how, on_request, reply_on_registered, reply);
+        reply->client, reply->stream.ctl->words[0], &how, on_request, reply_on_registered, reply);
     int code = error == WEFT_OK
                    ? serve_requests(reply)
                    : output_error_weft(
@@ -777,7 +736,7 @@ int cmd_handler_reply(struct ctl *ctl)
     struct reply *reply = calloc(1, sizeof *reply);
     if (reply == NULL)
         return output_error_report("INTERNAL", "out of memory");
-    reply->ctl = ctl;
+    reply->stream = (struct stream){.ctl = ctl, .wanted = 1};
     reply->last = &reply->first;
     int code = read_answer(reply);
     if (code == EXIT_COMPLETE) {
