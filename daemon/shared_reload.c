@@ -271,25 +271,13 @@ void shared_reload_find_overridden(struct span documents, const struct shared_fi
 
 /* -- documents -- */
 
-static bool shared_block_copy(struct shared_block *copy, struct span documents)
+static bool copy_documents(struct shared_file *copy, struct span documents)
 {
-    *copy = (struct shared_block){.block = malloc(documents.bytes + 1), .bytes = documents.bytes};
+    *copy = (struct shared_file){.block = malloc(documents.bytes + 1), .bytes = documents.bytes};
     if (copy->block != NULL && documents.bytes > 0)
         memcpy(copy->block, documents.data, documents.bytes);
+    copy->documents = span_of(copy->block, copy->bytes);
     return copy->block != NULL;
-}
-
-static void shared_block_clear(struct shared_block *documents)
-{
-    if (documents->block != NULL)
-        explicit_bzero(documents->block, documents->bytes);
-    free(documents->block);
-    *documents = (struct shared_block){.block = NULL};
-}
-
-static struct span shared_block_span(const struct shared_block *documents)
-{
-    return span_of(documents->block, documents->bytes);
 }
 
 /* -- start -- */
@@ -320,7 +308,7 @@ static bool load_documents(struct shared_settings *shared, const struct config *
                         "shared.file: %.200s can't be used: %.300s; move it away, and the node "
                         "fetches the shared configuration from the other nodes",
                         config->shared_file, inner.text);
-    if (is_valid && !shared_block_copy(&shared->current, file.documents))
+    if (is_valid && !copy_documents(&shared->current, file.documents))
         is_valid = config_fail(error, "shared.file: no memory");
     shared_file_clear(&file);
     return is_valid;
@@ -359,7 +347,7 @@ bool shared_reload_read(struct shared_settings *shared, struct config *config,
     if (keyring != NULL && !keyring_set_shared_clients(keyring, shared->acl))
         return config_fail(error, "shared.file: no memory");
     config->mesh.is_shared = true;
-    config->mesh.shared_documents = shared_block_span(&shared->current);
+    config->mesh.shared_documents = shared->current.documents;
     copy_acl_to_config(shared, config);
     return true;
 }
@@ -371,7 +359,7 @@ bool shared_reload_open(struct shared_settings *shared, const struct config *con
         return true;
     if (!shared_file_writer_open(&shared->writer, poller, config->shared_file))
         return false;
-    shared->writer.newest = shared_block_span(&shared->current);
+    shared->writer.newest = shared->current.documents;
     return true;
 }
 
@@ -379,8 +367,8 @@ bool shared_reload_clear(struct shared_settings *shared)
 {
     bool has_ended = shared_file_writer_clear(&shared->writer);
     shared_reload_destroy_acl(&shared->memory, &shared->acl);
-    shared_block_clear(&shared->current);
-    shared_block_clear(&shared->refused);
+    shared_file_clear(&shared->current);
+    shared_file_clear(&shared->refused);
     return has_ended;
 }
 
@@ -388,7 +376,7 @@ bool shared_reload_clear(struct shared_settings *shared)
 
 struct span shared_reload_documents(const struct shared_settings *shared)
 {
-    return shared_block_span(&shared->current);
+    return shared->current.documents;
 }
 
 void shared_reload_replace_acl(struct shared_settings *shared, struct config *config,
@@ -421,8 +409,7 @@ bool shared_reload_rebuild_acl(struct shared_settings *shared, const struct shar
     *acl = NULL;
     if (!shared->is_on)
         return true;
-    *acl = shared_reload_build_acl(&shared->memory, shared_block_span(&shared->current), files,
-                                   &fault);
+    *acl = shared_reload_build_acl(&shared->memory, shared->current.documents, files, &fault);
     if (*acl != NULL && format_unknown_warning(&fault.message, unknown))
         config_warn(config, "%s", unknown);
     return *acl != NULL ||
@@ -524,22 +511,22 @@ static void log_doubtful_lines(struct loop *loop, const struct shared_acl *acl,
 
 /* Validates and applies the documents, and takes ownership of them. The core then rechecks all
  * sessions against the new ACL. Sessions with revoked keys end after that. */
-static bool apply_documents(struct loop *loop, uint64_t number, struct shared_block *documents,
+static bool apply_documents(struct loop *loop, uint64_t number, struct shared_file *documents,
                             const struct shared_author *author, struct shared_error *fault)
 {
     struct shared_settings *shared = &loop->shared;
     struct shared_fresh fresh = {.acl = NULL};
-    if (!shared_fresh_make(loop, &fresh, shared_block_span(documents), author, fault)) {
+    if (!shared_fresh_make(loop, &fresh, documents->documents, author, fault)) {
         shared_reload_destroy_acl(&shared->memory, &fresh.acl);
         keyring_destroy(&fresh.keyring);
         return false;
     }
     log_doubtful_lines(loop, fresh.acl, &fault->message);
-    shared_block_clear(&shared->current);
+    shared_file_clear(&shared->current);
     shared->current = *documents;
-    *documents = (struct shared_block){.block = NULL};
+    *documents = (struct shared_file){.block = NULL};
     shared_reload_replace_acl(shared, loop->config, fresh.acl);
-    jwt_verifier_set_shared(&loop->jwt, loop->config, shared_block_span(&shared->current));
+    jwt_verifier_set_shared(&loop->jwt, loop->config, shared->current.documents);
     reload_update_revoked(loop);
     core_input_shared(&loop->core, MESH_SHARED_VALIDATED, number, (struct span){0}, 0);
     gateway_set_tokens(&loop->gateway, &loop->gateway.tokens); /* users may have changed */
@@ -550,13 +537,13 @@ static bool apply_documents(struct loop *loop, uint64_t number, struct shared_bl
 void shared_reload_on_output(struct loop *loop, const struct mesh_output *output)
 {
     struct shared_settings *shared = &loop->shared;
-    struct shared_block documents;
+    struct shared_file documents;
     struct shared_error fault;
     const uint64_t number = output->number; /* the next input invalidates the output */
     const bool is_push = output->is_push;
     const struct shared_author author = {output->principal, output->connection};
     (void)fail_at_line(&fault, 0, SHARED_NO_MEMORY);
-    bool is_copied = shared_block_copy(&documents, output->documents);
+    bool is_copied = copy_documents(&documents, output->documents);
     bool is_applied =
         is_copied && apply_documents(loop, number, &documents, is_push ? &author : NULL, &fault);
     if (!is_applied)
@@ -565,14 +552,14 @@ void shared_reload_on_output(struct loop *loop, const struct mesh_output *output
             core_input_batch_copy(&loop->batch, span_of(fault.message.text, fault.message.bytes)),
             fault.line);
     if (!is_applied && (is_push || !is_copied)) {
-        shared_block_clear(&documents);
+        shared_file_clear(&documents);
         return;
     }
-    shared_block_clear(&shared->refused);
+    shared_file_clear(&shared->refused);
     shared->refused = documents;
     shared->refused_number = number;
     shared_file_writer_submit(&shared->writer, &loop->core, &loop->batch, number,
-                              shared_block_span(is_applied ? &shared->current : &shared->refused));
+                              is_applied ? shared->current.documents : shared->refused.documents);
 }
 
 void shared_reload_list_overridden(const struct loop *loop, const struct shared_files *now,
@@ -580,7 +567,7 @@ void shared_reload_list_overridden(const struct loop *loop, const struct shared_
 {
     const struct shared_files before = {
         .config = loop->config, .users = &loop->users, .keyring = loop->keyring};
-    shared_reload_find_overridden(shared_block_span(&loop->shared.current), &before, now, list);
+    shared_reload_find_overridden(loop->shared.current.documents, &before, now, list);
 }
 
 void shared_reload_retry(struct loop *loop)

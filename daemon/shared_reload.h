@@ -42,19 +42,13 @@ void shared_reload_find_overridden(struct span documents, const struct shared_fi
 struct loop;
 struct mesh_output;
 
-/* A copy of groups of struct shared_document. */
-struct shared_block {
-    uint8_t *block; /* NULL: none */
-    size_t bytes;
-};
-
 struct shared_settings {
     bool is_on; /* shared.file is set */
     struct memory memory;
-    struct shared_block current; /* the applied documents */
-    struct shared_block refused; /* newer ones that conflict with this node's files */
-    uint64_t refused_number;     /* of their MESH_SHARED */
-    struct shared_acl *acl;      /* current; NULL: only local files apply */
+    struct shared_file current; /* the applied documents */
+    struct shared_file refused; /* newer ones that conflict with this node's files */
+    uint64_t refused_number;    /* of their MESH_SHARED */
+    struct shared_acl *acl;     /* current; NULL: only local files apply */
     struct shared_writer writer;
 };
 
