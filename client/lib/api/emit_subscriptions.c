@@ -23,6 +23,7 @@
 #include "client/lib/client.h"
 #include "client/lib/core/arguments.h"
 #include "client/lib/core/last_error.h"
+#include "common/array.h"
 #include "proto/hash.h"
 #include "proto/selector.h"
 
@@ -85,14 +86,8 @@ static struct emit_subscription *add_entry(struct emit_subscriptions *all, struc
     uint64_t tag = tag_of(group, selector);
     if (all->count == SUBSCRIPTIONS_MAX || find_tagged(all, tag) != NULL)
         return NULL;
-    if (all->count == all->capacity) {
-        uint32_t capacity = all->capacity == 0 ? 1 : 2 * all->capacity;
-        struct emit_subscription *entries = realloc(all->entries, capacity * sizeof *entries);
-        if (entries == NULL)
-            return NULL;
-        all->entries = entries;
-        all->capacity = capacity;
-    }
+    if (!ARRAY_RESERVE(all->entries, &all->capacity, all->count + 1))
+        return NULL;
     char *memory = calloc(1, selector.bytes + group.bytes + 2);
     if (memory == NULL || !map_tag(all, tag, all->count)) {
         free(memory);

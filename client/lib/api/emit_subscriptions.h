@@ -31,7 +31,8 @@ struct emit_subscription {
 
 struct emit_subscriptions {
     struct emit_subscription *entries;
-    uint32_t count, capacity;
+    uint32_t count;
+    size_t capacity;
     struct path_map tags; /* each value is an index into entries, from 1 */
     uint32_t patterns;    /* entries with wildcards, outside groups */
     uint32_t unclaimed;   /* entries whose `claim` is 0, unless they are ending */
