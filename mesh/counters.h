@@ -102,6 +102,7 @@
     X(authentications_refused, "Logins refused without a decision, for example at a limit.")       \
     X(authentications_refused_address, "Logins refused by auth.failures_per_address.")             \
     X(authentications_abandoned, "Logins that the client abandoned before the decision.")          \
+    X(known_logins_forgotten, "Known logins that a full table forgot to admit another one.")       \
     X(authenticators_asked, "Logins sent to an authentication handler.")                           \
     X(authenticators_silent, "Logins that an authentication handler did not answer in time.")      \
     X(authenticators_lost, "Logins whose authentication handler was lost before it answered.")     \
@@ -200,6 +201,8 @@
     X(topics_file_unsaved_seconds,                                                                 \
       "Age of the oldest unsaved change while topics.file fails or lags by 10 s; otherwise 0.")    \
     X(topics_file_copies, "Damaged, changed or outdated files set aside next to topics.file.")     \
+    X(restored_shard, "The I of --shard I/N, in the first run after a restore.")                   \
+    X(restored_shards, "The N of --shard I/N, in the first run after a restore; otherwise 0.")     \
     X(history_eviction_age_seconds,                                                                \
       "Seconds since messages were last evicted at memory.history; 0 if none were.")               \
     X(topics_expired, "Values that this node removed because their TTL ran out.")                  \

@@ -259,7 +259,8 @@ static void login_admit(struct auth *auth, struct login *login, struct login_res
     if (claim.is_opening && claim.session->terms != NULL)
         claim.session->terms->was_login_slow =
             auth->env.context->now_ns - login->began_ns >= LOGIN_SLOW_MS * MS_NS;
-    known_logins_add(&auth->known, &claim);
+    if (known_logins_add(&auth->known, &claim))
+        count(auth->env.context, COUNTER_known_logins_forgotten);
     verdict_admit(auth, &claim, result);
     login_end(auth, login);
 }

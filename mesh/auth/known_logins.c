@@ -5,15 +5,14 @@
 #include "mesh/sessions/sessions.h"
 
 enum {
-    ENTRIES_MAX = 65536, /* the default of sessions.max; a full map starts over */
+    ENTRIES_MAX = 65536, /* the default of sessions.max */
     HALF_BITS = 16,
     DIGESTS = 1 << 15,
 };
 
 static struct hashmap_key key_of(const struct hashmap *known, const struct claim *claim)
 {
-    struct span address = {0};
-    (void)properties_find(&claim->session->properties, subject_key_text(KEY_CLIENT_IP), &address);
+    struct span address = properties_fixed(&claim->session->properties, KEY_CLIENT_IP);
     return (struct hashmap_key){.high = pending_logins_address_key(address),
                                 .low = hashmap_key_of_bytes(known, claim->principal).low};
 }
@@ -26,11 +25,15 @@ static uint32_t digest_of(const struct hashmap *known, const struct claim *claim
     return 1 + digest % DIGESTS;
 }
 
-void known_logins_add(struct hashmap *known, const struct claim *claim)
+bool known_logins_add(struct hashmap *known, const struct claim *claim)
 {
-    if (known->count == ENTRIES_MAX)
-        hashmap_clear(known);
-    (void)hashmap_put(known, key_of(known, claim), digest_of(known, claim) << HALF_BITS);
+    const struct hashmap_key key = key_of(known, claim);
+    bool evicts = known->count == ENTRIES_MAX && hashmap_get(known, key) == HASHMAP_NONE;
+    /* The hash is salted, so the entry that follows the new one's place is a random choice. */
+    for (uint32_t at = hashmap_hash(known, key); evicts && known->count == ENTRIES_MAX; at++)
+        (void)hashmap_remove(known, known->cells[at % known->capacity].key);
+    (void)hashmap_put(known, key, digest_of(known, claim) << HALF_BITS);
+    return evicts;
 }
 
 bool known_logins_match(struct hashmap *known, const struct claim *claim)

@@ -12,8 +12,9 @@
 #include "mesh/auth/pending_logins.h"
 #include "mesh/base/hashmap.h"
 
-/* Records a login that was allowed. Without memory, it stays unknown. */
-void known_logins_add(struct hashmap *known, const struct claim *claim);
+/* Records a login that was allowed. Without memory, it stays unknown. Returns whether a full
+ * table has forgotten another login for it. */
+bool known_logins_add(struct hashmap *known, const struct claim *claim);
 
 /* Returns whether the login is a known one, and otherwise records it as a guess. */
 bool known_logins_match(struct hashmap *known, const struct claim *claim);
