@@ -91,7 +91,7 @@ struct log_collected {
     uint64_t term;       /* highest term that the sender knows; 0: it does not serve clients yet */
     uint8_t reads;       /* as in struct log_collect */
     uint64_t horizon_ms; /* these logs have all receipts of the cluster younger than this */
-    uint64_t wall_ms;    /* the sender's wall clock, if it has histories */
+    uint64_t wall_ms;    /* the sender's wall clock, if it has histories or files */
     bool has_crashed;    /* the sender does not serve clients yet, and its file is from a crash */
     bool is_provisional; /* the sender may yet meet a cluster that has outlived its files */
 };

@@ -21,6 +21,7 @@
 #include "mesh/durable/replicator.h"
 #include "mesh/durable/routing_lease.h"
 #include "mesh/durable/session_backup.h"
+#include "mesh/durable/session_file.h"
 #include "mesh/durable/shard_file.h"
 #include "mesh/durable/survivors.h"
 #include "mesh/durable/tombstone_file.h"
@@ -762,6 +763,7 @@ bool durable_open(struct durable *durable, bool is_file_outdated)
             if (named->session == NULL && named->replica.source == NULL)
                 named_destroy(durable, named);
         }
+        session_file_correct_downtime(durable);
         durable->stage = DURABLE_SERVING;
         durable->restored_ns = durable_now_ns(durable);
         review_peers(durable);

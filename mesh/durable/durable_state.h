@@ -467,8 +467,9 @@ struct durable {
         struct op_reader readers[DURABLE_CHANNELS];
         struct list shards[DURABLE_CHANNELS]; /* see shard_file.h */
         struct tombstone_log tombstones[TOMBSTONE_KINDS];
-        uint64_t age_ms; /* of the last block that was restored */
-        uint32_t holes;  /* the damaged places before that block */
+        uint64_t age_ms;  /* of the last block that was restored */
+        uint64_t read_ms; /* the wall clock when it was read */
+        uint32_t holes;   /* the damaged places before that block */
         bool is_restoring, has_sessions;
         bool is_emptied;     /* by a drain */
         bool is_continuing;  /* the last block of changes was full */

@@ -21,6 +21,8 @@
 /* An idle node records that it is running, because expiry timers stand still while it is not. */
 #define CLOCK_NS (60000 * MS_NS)
 
+enum { CLOCK_TOLERANCE_MS = 5000 }; /* above the delay of a member's reading of its clock */
+
 _Static_assert(DURABLE_BLOCK_HEAD_BYTES + MESH_PERSIST_PART_BYTES + DURABLE_OP_BYTES_MAX <=
                    MESH_PERSIST_BYTES_MAX,
                "a block has space for one more chunk");
@@ -249,6 +251,7 @@ bool session_file_restore(struct durable *durable, struct span block)
     uint64_t delay_ms = context->wall_ms > head.wall_ms ? context->wall_ms - head.wall_ms : 0;
     bool is_tentative = false;
     durable->file.age_ms = delay_ms;
+    durable->file.read_ms = context->wall_ms;
     while (op_stream_read(reader, &head.ops, context->now_ns, delay_ms, &op)) {
         is_tentative = is_tentative || op.type == DURABLE_TENTATIVE;
         restore_op(durable, reader, &op, is_tentative);
@@ -273,4 +276,45 @@ void session_file_restored(struct durable *durable)
         named_set_orphan(durable, named, true, 0);
         mark_expiry_request_sweep(durable); /* any change in the file may have added a mark */
     }
+}
+
+/* Returns by how much the wall clock was ahead of all members' when the file was read. A lead above
+ * the file's age was there when it was written too, so it has not distorted that age. */
+static uint64_t clock_lead_ms(const struct durable *durable)
+{
+    uint64_t epoch_ms = durable->env.context->members_epoch_ms;
+    uint64_t members_ms = epoch_ms + durable->run_since_ns / MS_NS;
+    if (epoch_ms == 0 || durable->file.read_ms < members_ms + CLOCK_TOLERANCE_MS)
+        return 0;
+    uint64_t lead_ms = durable->file.read_ms - members_ms;
+    if (lead_ms > durable->file.age_ms + CLOCK_TOLERANCE_MS)
+        return 0;
+    return lead_ms < durable->file.age_ms ? lead_ms : durable->file.age_ms;
+}
+
+void session_file_correct_downtime(struct durable *durable)
+{
+    uint64_t lead_ms = clock_lead_ms(durable);
+    struct hashmap corrected; /* inboxes share their messages */
+    struct named *named;
+    hashmap_init_trusted(&corrected, &durable->env.context->memory, MEMORY_TABLES, 0);
+    durable->file.age_ms -= lead_ms;
+    for (uint32_t slot = 0; lead_ms > 0 && (named = slots_next(&durable->named, &slot)) != NULL;) {
+        const struct inbox *inbox = &named->replica.inbox;
+        if (named->session != NULL || named->replica.source != NULL || inbox->expires_ns == 0)
+            continue;
+        for (uint64_t position = inbox->first; position < inbox->next; position++) {
+            const struct inbox_entry *entry = inbox_at(inbox, position);
+            struct emit_message *message = entry == NULL ? NULL : entry->message;
+            const struct hashmap_key key = hashmap_key_of_number((uintptr_t)message);
+            if (message == NULL || hashmap_get(&corrected, key) != HASHMAP_NONE)
+                continue;
+            if (!hashmap_put(&corrected, key, 0))
+                require_memory_failed();
+            emit_message_reduce_age(message, durable->run_since_ns, lead_ms);
+        }
+        named->saved = (struct state_cursor){0}; /* the file has the wrong ages by now */
+        named_mark_unsaved(durable, named);
+    }
+    hashmap_clear(&corrected);
 }

@@ -16,4 +16,8 @@ bool session_file_restore(struct durable *durable, struct span block);
 /* Ends the restoration, if there was one: its sessions become orphans. */
 void session_file_restored(struct durable *durable);
 
+/* Takes back the downtime that a wall clock added by being ahead of all members' at the start.
+ * Otherwise, queued messages would expire early. Call it once, before any session is adopted. */
+void session_file_correct_downtime(struct durable *durable);
+
 #endif

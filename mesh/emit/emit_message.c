@@ -101,11 +101,25 @@ void emit_message_release(struct shared_pool *pool, struct emit_message *message
         emit_message_pool_release(pool, message);
 }
 
+/* The deadline of a message that is already overdue could precede the start of the monotonic clock.
+ * It is therefore one more than the seconds by which it is overdue, far below any clock reading. */
+enum { OVERDUE_S_MAX = 10000000 };
+
 uint64_t emit_message_expiry_ns(uint64_t now_ns, uint64_t ttl_ms, uint64_t age_ms)
 {
     if (ttl_ms == 0)
         return 0;
-    return age_ms >= ttl_ms ? 1 : now_ns + (ttl_ms - age_ms) * MS_NS;
+    if (age_ms < ttl_ms)
+        return now_ns + (ttl_ms - age_ms) * MS_NS;
+    return age_ms - ttl_ms < OVERDUE_S_MAX * 1000ULL ? 1 + (age_ms - ttl_ms) / 1000 : OVERDUE_S_MAX;
+}
+
+void emit_message_reduce_age(struct emit_message *message, uint64_t dated_ns, uint64_t by_ms)
+{
+    if (message->expires_ns > OVERDUE_S_MAX)
+        message->expires_ns += by_ms * MS_NS;
+    else if (message->expires_ns != 0 && message->expires_ns != OVERDUE_S_MAX)
+        message->expires_ns = emit_message_expiry_ns(dated_ns, by_ms, message->expires_ns * 1000);
 }
 
 uint64_t emit_message_age_ms(const struct emit_message *message, uint64_t now_ns)

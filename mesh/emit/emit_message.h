@@ -41,6 +41,9 @@ void emit_message_release(struct shared_pool *pool, struct emit_message *message
 /* Returns the deadline of a message of that age; 0 if it has no TTL. */
 uint64_t emit_message_expiry_ns(uint64_t now_ns, uint64_t ttl_ms, uint64_t age_ms);
 
+/* Corrects a deadline that was computed at dated_ns from an age that was too high by by_ms > 0. */
+void emit_message_reduce_age(struct emit_message *message, uint64_t dated_ns, uint64_t by_ms);
+
 /* Returns how much of the TTL has passed, at most all of it. */
 uint64_t emit_message_age_ms(const struct emit_message *message, uint64_t now_ns);
 

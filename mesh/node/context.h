@@ -22,7 +22,9 @@ struct context {
     uint64_t mesh_hash; /* envelope_mesh_name_hash of the cluster */
     uint64_t now_ns;    /* time of the current input; monotonic */
     uint64_t wall_ms;   /* Unix time; affects message ages at a join, and TTLs in the topics file */
-    uint64_t late_ns;   /* maximum delay of the current frame by a stall; see peer_clock.h */
+    /* The Unix time at which now_ns was 0, by the member with the latest wall clock; 0: unknown. */
+    uint64_t members_epoch_ms;
+    uint64_t late_ns; /* maximum delay of the current frame by a stall; see peer_clock.h */
     struct memory memory;
     struct arena scratch; /* cleared by mesh.c when the pull ends */
     struct random random;

@@ -499,7 +499,7 @@ enum error sequencer_takeover_collect_received(struct topics *topics, uint64_t p
                                      .has_crashed = !topics->sequencers.is_open &&
                                                     topics->context->config->has_crashed,
                                      .reads = TOPIC_ENTRY_TYPES - 1};
-    if (topics->histories.count > 0)
+    if (topics->histories.count > 0 || topics->context->config->persists_topics)
         response.wall_ms = topics->context->wall_ms;
     if (count > 0)
         replica_set_heads_send_collected(&topics->log, peer, message->correlation, &response, heads,
@@ -523,6 +523,15 @@ static void follow_head(struct topics *topics, uint64_t peer, struct log_head he
         replica_witnessed(&log_writer->replica, &topics->log, peer, head.have);
     else
         replica_follow_dead(&log_writer->replica, &topics->log, peer, head.have);
+}
+
+static void note_wall_clock(struct topics *topics, uint64_t wall_ms)
+{
+    struct context *context = topics->context;
+    if (wall_ms != 0 && wall_ms + topics->sequencers.ahead_ms < context->wall_ms)
+        topics->sequencers.ahead_ms = context->wall_ms - wall_ms;
+    if (wall_ms > context->members_epoch_ms + context->now_ns / MS_NS)
+        context->members_epoch_ms = wall_ms - context->now_ns / MS_NS;
 }
 
 enum error sequencer_takeover_collected_received(struct topics *topics, uint64_t peer,
@@ -563,9 +572,7 @@ enum error sequencer_takeover_collected_received(struct topics *topics, uint64_t
     topics->sequencers.has_crashed_peer |= fields.has_crashed;
     if (fields.horizon_ms > topics->sequencers.horizon_ms)
         topics->sequencers.horizon_ms = fields.horizon_ms;
-    if (fields.wall_ms != 0 &&
-        fields.wall_ms + topics->sequencers.ahead_ms < topics->context->wall_ms)
-        topics->sequencers.ahead_ms = topics->context->wall_ms - fields.wall_ms;
+    note_wall_clock(topics, fields.wall_ms);
     while (replica_set_heads_next(&body, &head, &error))
         follow_head(topics, peer, head);
     return ERROR_OK;

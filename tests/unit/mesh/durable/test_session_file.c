@@ -67,7 +67,8 @@ static void restore(uint32_t node)
     struct cluster_node *restored = &cluster_nodes[node];
     const struct mesh_input tick = {.type = MESH_TICK,
                                     .now_ns = cluster_now_ns,
-                                    .wall_ms = cluster_wall_ms + cluster_now_ns / MS_NS};
+                                    .wall_ms = cluster_wall_ms + cluster_now_ns / MS_NS +
+                                               (uint64_t)restored->wall_offset_ms};
     restored->config.random_seed[1]++;
     restored->mesh = mesh_new(&restored->config);
     cr_assert_not_null(restored->mesh);
@@ -233,6 +234,59 @@ Test(session_file, restores_each_session_once_when_all_nodes_restart)
     cluster_wait_ms(8000);
     cr_assert_eq(devices_total(COUNTER_sessions_offline), 1);
     EXPECT_VALUES(devices_resume(2, DURABLE()), "1");
+}
+
+/* Node 1 hosts two sessions that share three messages. All nodes are down for a minute, and one has
+ * a wrong clock afterwards, or all along. Wherever it is, only the true downtime may count. */
+static void restart_with_wrong_clock(uint32_t wrong, int64_t offset_ms, bool was_wrong)
+{
+    const struct device terms[] = {DURABLE(), DURABLE(.name = "fan")};
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++)
+        cluster_nodes[node].config.expect = CLUSTER_NODES;
+    cluster_nodes[wrong].wall_offset_ms = was_wrong ? offset_ms : 0;
+    devices_start(3);
+    for (size_t i = 0; i < 2; i++) {
+        uint32_t device = devices_open(1, terms[i]);
+        SUBSCRIBE(device, "jobs/+", .delivery = 1);
+        cluster_disconnect(device);
+    }
+    uint32_t publisher = emitters_open(0);
+    EMIT(publisher, "jobs/a", "overdue", .delivery = 1, .ttl_ms = 50000);
+    EMIT(publisher, "jobs/a", "brief", .delivery = 1, .ttl_ms = 85000);
+    EMIT(publisher, "jobs/a", "lasting", .delivery = 1, .ttl_ms = 200000);
+    cluster_wait_ms(500);
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++)
+        save(node);
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++)
+        cluster_crash(node);
+    cluster_wait_ms(60000);
+    cluster_nodes[wrong].wall_offset_ms = offset_ms;
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++)
+        restore(node);
+    cluster_wait_ms(8000);
+    EXPECT_VALUES(devices_resume(2, terms[0]), "brief lasting");
+    cluster_wait_ms(20000);
+    EXPECT_VALUES(devices_resume(2, terms[1]), "lasting");
+}
+
+Test(session_file, a_host_that_boots_hours_ahead_expires_messages_on_time)
+{
+    restart_with_wrong_clock(1, 7200000, false);
+}
+
+Test(session_file, a_host_that_boots_seconds_ahead_expires_messages_on_time)
+{
+    restart_with_wrong_clock(1, 20000, false);
+}
+
+Test(session_file, a_host_that_is_always_ahead_counts_its_downtime)
+{
+    restart_with_wrong_clock(1, 7200000, true);
+}
+
+Test(session_file, a_member_that_boots_behind_extends_no_ttl_of_another_host)
+{
+    restart_with_wrong_clock(0, -7200000, false);
 }
 
 Test(session_file, no_node_is_ready_before_a_slow_member_has_adopted_its_sessions)
