@@ -111,3 +111,15 @@ Test(cmd_config, the_log_has_who_and_what)
                                "\"principal\":\"eva\",\"node\":\"us-a\",\"comment\":\"new desk\","
                                "\"change\":\"-user ada = +user ada = desk\"}\n");
 }
+
+Test(cmd_config, a_push_that_lacks_a_user_warns)
+{
+    struct play play;
+    run_with(&play, "role a\n", "config push --force --yes FILE");
+    cr_assert_not_null(strstr(play.err, "deletes the user ada and 0 more"), "%s", play.err);
+    run_with(&play, "# version 3-0000000a\nrole ada\nuser bob\n", "config push FILE");
+    cr_assert_not_null(strstr(play.err, "deletes the user ada and 0 more"), "%s", play.err);
+    run_with(&play, "user ada = other\n", "config push --force FILE");
+    cr_assert_null(strstr(play.err, "deletes"), "%s", play.err);
+    cr_assert_eq(straw.config.pushes, 3);
+}
