@@ -3,9 +3,12 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "client/ctl/values.h"
+
 enum {
     UNSAVED_CRITICAL_S = 60,
     EVICTION_RECENT_S = 3600, /* longer than any usual interval between checks */
+    MEMBERS_MAX = 10000,      /* as gossip.members_max */
 };
 
 struct findings {
@@ -68,6 +71,27 @@ static void check_node(struct findings *findings, const struct weft_node_answer 
     }
 }
 
+/* Returns the first shard of a backup that no member has restored, or *count if none is known to be
+ * missing. A member that has restarted since, or has left, may have had any of them. */
+static unsigned long long find_missing_shard(const struct weft_result *counters,
+                                             unsigned long long *count)
+{
+    bool is_restored[MEMBERS_MAX + 1] = {false};
+    struct weft_node_answer answer;
+    unsigned long long shard = 0, shards = 0;
+    for (struct weft_rows nodes = counters->nodes; weft_next_node(&nodes, &answer);
+         *count = shards) {
+        if (!find_counter(answer.rows, "restored_shards", &shards) || shards == 0 ||
+            shards > counters->nodes_asked || (*count != 0 && shards != *count) ||
+            !find_counter(answer.rows, "restored_shard", &shard) || shard >= MEMBERS_MAX)
+            return *count;
+        is_restored[shard] = true;
+    }
+    for (shard = 0; is_restored[shard];)
+        shard++;
+    return shard;
+}
+
 enum storage_health storage_check(const struct weft_result *counters, uint32_t expected, char *text,
                                   size_t text_bytes)
 {
@@ -76,6 +100,12 @@ enum storage_health storage_check(const struct weft_result *counters, uint32_t e
     struct weft_node_answer answer;
     while (weft_next_node(&nodes, &answer))
         check_node(&findings, &answer);
+    unsigned long long shards = 0, missing = find_missing_shard(counters, &shards);
+    if (missing < shards) {
+        char what[96];
+        (void)snprintf(what, sizeof what, "no node has restored shard %llu/%llu", missing, shards);
+        add_finding(&findings, STORAGE_CRITICAL, values_text("sessions are missing"), what);
+    }
     size_t used = strlen(text);
     if (counters->nodes_asked < expected) /* a node can withdraw because of its disk */
         (void)snprintf(text + used, text_bytes - used,

@@ -490,7 +490,11 @@ static bool create_partial(struct target *target)
  * the backup are not reused, and begins a new lineage (mesh/membership/known_peers.h). */
 static enum backup_result record_unclean_stop(struct pass *pass, const struct config *config)
 {
-    static const struct node_state unclean = {.is_clean = false, .peers = "1", .peers_bytes = 1};
+    const struct node_state unclean = {
+        .topics = {.mark = pass->shard.index,
+                   .bytes = pass->session_blocks > 0 ? pass->shard.count : 0},
+        .peers = "1",
+        .peers_bytes = 1};
     char path[DISK_PATH_BYTES];
     uint8_t bytes[STATE_FILE_BYTES_MAX];
     if (!state_file_path(config, path))

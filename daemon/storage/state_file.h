@@ -6,7 +6,8 @@
  * Mark and bytes identify the topics file as a clean stop left it, so that a restored backup or a
  * run of an older release does not pass for a clean stop. The peers are host:port lines and the
  * cluster's lineage (mesh/membership/known_peers.h). The sum is the FNV-1a of all that precedes it.
- * Numbers are little-endian. The file is replaced atomically.
+ * Numbers are little-endian. The file is replaced atomically. A restore writes one without an
+ * identity, whose mark and bytes are the I and N of `--shard I/N`.
  * Memory: fixed size. The struct must not move after state_file_start. */
 #ifndef WEFT_DAEMON_STORAGE_STATE_FILE_H
 #define WEFT_DAEMON_STORAGE_STATE_FILE_H

@@ -4,7 +4,7 @@ import pathlib
 import signal
 
 import _mqtt
-from _backups import back_up_and_restore, files, restore, start_cluster
+from _backups import back_up_and_restore, files, leave_offline, restore, start_cluster, weftd
 from _mesh import check, run_tests, wait_until
 
 
@@ -38,4 +38,22 @@ def a_machine_that_missed_the_restore_does_not_undo_it(mesh):
     check("good" in mesh.ctl(c, "topic", "get", "price")[0], "the backup's value stays")
 
 
-run_tests([five_nodes_restore_onto_three, a_machine_that_missed_the_restore_does_not_undo_it])
+def the_storage_check_names_a_shard_that_was_not_restored(mesh):
+    nodes, path = start_cluster(mesh, "a"), f"{mesh.folder}/backup"
+    leave_offline(nodes[0], "pager", "pages")
+    mesh.ctl(nodes[0], "cluster", "backup", path)
+    for names, shards, code, text in (("bcd", "002", 2, "no node has restored shard 1/3"),
+                                      ("efg", "201", 0, "no storage problems")):
+        for node in nodes:
+            node.kill()
+        for name, shard in zip(names, shards):
+            weftd(*files(mesh, name), "--restore", path, "--shard", f"{shard}/3")
+        nodes = start_cluster(mesh, names)
+        wait_until(lambda nodes=nodes: all(mesh.counters(node)["restored_shards"] == 3
+                                           for node in nodes), "the nodes report their shards")
+        verdict = mesh.ctl(nodes[0], "check", "cluster", "--nodes", "3", "--storage", code=code)[0]
+        check(text in verdict, verdict)
+
+
+run_tests([five_nodes_restore_onto_three, a_machine_that_missed_the_restore_does_not_undo_it,
+           the_storage_check_names_a_shard_that_was_not_restored])
