@@ -270,7 +270,9 @@ static void query_status(struct commands *commands, struct command_result *reply
     struct rows rows = {.schema = &status_row_schema};
     uint8_t expected[EXPECTED_NAMES_BYTES_MAX];
     struct status_row row = {
-        .is_ready = commands->env.status->is_ready && !disk_sync_is_failing(commands->env.context),
+        .is_ready = commands->env.status->is_ready &&
+                    !disk_sync_is_failing(commands->env.context) &&
+                    topics_has_min_members(commands->env.topics),
         .members = commands->env.status->members,
         .sessions = directory_session_count(commands->env.directory),
         .handlers = directory_handler_count(commands->env.directory),

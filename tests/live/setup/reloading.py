@@ -36,6 +36,9 @@ def a_changed_file_is_reloaded(mesh):
         change({"writes.min_members": members})
         wait_until(lambda: "min_members" in write_error() if members == 3 else not write_error(),
                    f"writes follow a minimum of {members}")
+        if members == 3:
+            rows = mesh.json(nodes[0], "cluster", "status")["nodes"]
+            check(not any(row["ready"] for row in rows), f"as /readyz reports: {rows}")
     write({"writes.min_members": 0})
     for node in nodes:
         node.wait_log(" reload-failed ")
