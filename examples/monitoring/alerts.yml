@@ -25,6 +25,7 @@ groups:
         expr: |
           min by (job) (weft_members{state="dead"}) > 0
             and max by (job) (weft_members{state="alive"}) == min by (job) (weft_members{state="alive"})
+            unless count by (job) (weft_ready == 1) > max by (job) (weft_members{state="alive"})
         for: 5m
         labels: { severity: ticket }
         annotations:
@@ -32,10 +33,13 @@ groups:
           todo: "`weftctl node ls --all` names them. Start them again, or run `weftctl node remove NAME` for one that is gone for good. Stop nodes with TERM, so that they leave."
 
       - alert: WeftMeshSplit
-        # A node can withdraw because of its disk, which WeftTopicsNotSaved reports.
+        # A node can withdraw because of its disk, which WeftTopicsNotSaved reports. Equal parts
+        # agree on their number, but more nodes are ready than any of them knows to be alive.
         expr: |
           max by (job) (weft_members{state="alive"}) != min by (job) (
             weft_members{state="alive"} unless on (job, instance) weft_topics_file_unsaved_seconds > 0)
+          or count by (job) (weft_ready == 1) > max by (job) (weft_members{state="alive"})
+            and min by (job) (weft_members{state="dead"}) > 0
         for: 2m
         labels: { severity: page }
         annotations:

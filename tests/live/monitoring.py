@@ -137,6 +137,9 @@ FURTHER = [
     (at_a(inbox_bytes="10x70 99x4 10x6"), []),  # a burst that subscribers catch up with
     (at_a(tokens_deferred_total="0+1x80"), []),  # tokens with unknown key ids
     (at_a(jwks_fetches_failed_total="0+1x80"), []),  # the cached keys suffice
+    # A split into equal halves.
+    (ALONE | {'weft_ready{job="weft",instance="b"}': "1x80",
+              'weft_members{job="weft",instance="a",state="dead"}': "1x80"}, ["WeftMeshSplit"]),
     # A node that has withdrawn because of its disk is no split.
     (at_a(topics_file_unsaved_seconds="60+15x80")
      | {'weft_members{job="weft",instance="a",state="alive"}': "1x80"}, ["WeftTopicsNotSaved"]),
