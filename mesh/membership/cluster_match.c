@@ -37,18 +37,24 @@ static bool prevails(uint64_t lineage, uint64_t other)
     return origin_of(lineage) == ORIGIN_RESTORED ? lineage > other : lineage < other;
 }
 
+/* Returns whether most expected nodes serve, and this one knows of no files but restored ones. */
+static bool serves_restored_files(const struct membership *membership)
+{
+    uint32_t expect = membership->context->config->expect;
+    return origin_of(membership->join.peers.lineage) == ORIGIN_BACKUP &&
+           membership->seed_wait.is_ready && expect > 1 &&
+           members_live(&membership->members) > expect / 2;
+}
+
 /* A starting node that remembers no peers may have been moved from another cluster, and must not
  * pass that one's lineage on. */
 void cluster_match_merge(struct membership *membership, const struct gossip_swim *swim)
 {
     struct known_peers *own = &membership->join.peers;
-    uint32_t expect = membership->context->config->expect;
     bool is_newcomer = !membership->seed_wait.is_established && own->count == 0;
     if (swim->is_starting)
         return;
-    if (swim->lineage == own->lineage && origin_of(own->lineage) == ORIGIN_BACKUP &&
-        membership->seed_wait.is_ready && expect > 1 &&
-        members_live(&membership->members) > expect / 2)
+    if (swim->lineage == own->lineage && serves_restored_files(membership))
         own->lineage += ORIGIN_RESTORED - ORIGIN_BACKUP;
     else if (is_newcomer || prevails(swim->lineage, own->lineage))
         own->lineage = swim->lineage;
@@ -58,6 +64,9 @@ void cluster_match_merge(struct membership *membership, const struct gossip_swim
 uint64_t cluster_match_data_lineage(const struct membership *membership)
 {
     const struct known_peers *own = &membership->join.peers;
+    /* Gossip takes a moment to confirm the restore. If it does not, a refused node tries again. */
+    if (serves_restored_files(membership))
+        return own->lineage + (ORIGIN_RESTORED - ORIGIN_BACKUP);
     bool may_have_data = own->had_lineage || membership->seed_wait.is_ready;
     return may_have_data && origin_of(own->lineage) != ORIGIN_BACKUP ? own->lineage : 0;
 }

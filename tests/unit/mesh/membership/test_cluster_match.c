@@ -197,6 +197,25 @@ Test(cluster_match, a_node_that_has_missed_a_restore_joins_only_without_its_file
     }
 }
 
+Test(cluster_match, a_restored_cluster_refuses_old_files_from_the_moment_it_is_ready)
+{
+    for (uint64_t seed = 0; seed < 8; seed++) {
+        found_cluster_with_seeds(seed);
+        power_off(ABSENT, false);
+        restore(FOUNDER);
+        restore(STAYING);
+        start(FOUNDER);
+        start(STAYING);
+        membership_set_ready(world->nodes[FOUNDER].membership);
+        membership_set_ready(world->nodes[STAYING].membership);
+        start(ABSENT);
+        world_run_ms(world, REDIALED_MS);
+        cr_assert_eq(membership_alive(world->nodes[ABSENT].membership), 1, "seed %u",
+                     (unsigned)seed);
+        world_destroy(&world);
+    }
+}
+
 Test(cluster_match, a_minority_of_restored_nodes_merges_and_so_does_a_late_shard)
 {
     for (uint32_t restored = 0; restored < 1 << ADDED; restored++) {
