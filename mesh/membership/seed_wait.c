@@ -38,6 +38,17 @@ void seed_wait_refused(struct membership *membership, const char address[ADDRESS
 {
     struct seed_wait *wait = &membership->seed_wait;
     uint64_t now_ns = membership->context->now_ns;
+    for (uint32_t i = 0; i < SEED_WAIT_REFUSERS_MAX; i++) {
+        struct refusing_seed *seed = &wait->refusers[i];
+        if (seed->address[0] == '\0') {
+            memcpy(seed->address, address, sizeof seed->address);
+            seed->first_ns = now_ns;
+        }
+        if (strcmp(seed->address, address) == 0) {
+            seed->has_repeated = now_ns - seed->first_ns >= REPEATED_MIN_MS * MS_NS;
+            break;
+        }
+    }
     if (members_live(&membership->members) > 1)
         return;
     if (now_ns >= wait->refused_until_ns)
@@ -45,4 +56,22 @@ void seed_wait_refused(struct membership *membership, const char address[ADDRESS
     else if (wait->refused_until_ns - now_ns <= (REPEATED_MAX_MS - REPEATED_MIN_MS) * MS_NS)
         wait->refused_until_ns = UINT64_MAX;
     memcpy(wait->refusing, address, sizeof wait->refusing);
+}
+
+const char *seed_wait_refusing(const struct membership *membership)
+{
+    const struct seed_wait *wait = &membership->seed_wait;
+    uint32_t live = members_live(&membership->members), refusers = 0;
+    if (membership->context->now_ns < wait->refused_until_ns)
+        return wait->refusing;
+    if (live == 1 || live >= membership->context->config->expect)
+        return NULL;
+    for (uint32_t i = 0; i < SEED_WAIT_REFUSERS_MAX; i++) {
+        const struct refusing_seed *seed = &wait->refusers[i];
+        if (seed->has_repeated &&
+            !has_live_member_at(&membership->members, span_text(seed->address)) &&
+            ++refusers == live)
+            return seed->address;
+    }
+    return NULL;
 }

@@ -5,7 +5,9 @@
  * remembered peers are members, or until it is *established*: it has heard from an established
  * member, has waited for as long as a node without any peer does, or is ready.
  *
- * A seed that refuses the node proves that a cluster exists, so no timeout ends that wait.
+ * A seed that refuses the node proves that a cluster exists, so no timeout ends that wait. Nodes
+ * that are refused may also find each other. They go on only if they outnumber the refusing seeds,
+ * or if they are all that `expect` asks for.
  * Memory: fixed size, in struct membership. */
 #ifndef WEFT_MESH_MEMBERSHIP_SEED_WAIT_H
 #define WEFT_MESH_MEMBERSHIP_SEED_WAIT_H
@@ -14,10 +16,17 @@
 
 struct membership;
 
+enum { SEED_WAIT_REFUSERS_MAX = 8 }; /* more than the usual number of seeds */
+
 struct seed_wait {
     char silent[ADDRESS_BYTES_MAX + 1];   /* the last address of a seed that was no member */
     char refusing[ADDRESS_BYTES_MAX + 1]; /* the last one that has refused this node */
     uint64_t refused_until_ns;
+    struct refusing_seed {
+        char address[ADDRESS_BYTES_MAX + 1]; /* empty: unused */
+        uint64_t first_ns;
+        bool has_repeated;
+    } refusers[SEED_WAIT_REFUSERS_MAX];
     bool is_established, is_ready;
     bool has_found_all; /* all seeds and remembered peers have been members at one time */
 };
@@ -27,6 +36,9 @@ void seed_wait_update(struct membership *membership);
 
 /* Records that the seed at this address has refused the node or its key. */
 void seed_wait_refused(struct membership *membership, const char address[ADDRESS_BYTES_MAX + 1]);
+
+/* Returns the address of a seed whose refusal keeps this node unready, or NULL. */
+const char *seed_wait_refusing(const struct membership *membership);
 
 static inline void seed_wait_establish(struct seed_wait *wait)
 {

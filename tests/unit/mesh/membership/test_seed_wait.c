@@ -6,6 +6,32 @@
 
 static const char seed[ADDRESS_BYTES_MAX + 1] = "10.0.0.1:7311";
 
+/* Two members are refused by that many seeds, in that many rounds. */
+static bool is_pair_refused(uint32_t expect, uint32_t seeds, uint32_t rounds)
+{
+    static const char others[][ADDRESS_BYTES_MAX + 1] = {"10.9.0.1:7311", "10.9.0.2:7311"};
+    struct world *world = world_new(2, 1);
+    world->nodes[1].config.expect = expect;
+    world_start_all(world);
+    cr_assert(world_run_until(world, world_agrees, 5000));
+    for (uint32_t round = 0; round < rounds; round++) {
+        for (uint32_t i = 0; i < seeds; i++)
+            seed_wait_refused(world->nodes[1].membership, others[i]);
+        world_run_ms(world, 20000);
+    }
+    bool is_refused = membership_refusing_seed(world->nodes[1].membership) != NULL;
+    world_destroy(&world);
+    return is_refused;
+}
+
+Test(seed_wait, refused_nodes_do_not_end_their_wait_by_joining_each_other)
+{
+    cr_assert(is_pair_refused(3, 2, 2));
+    cr_assert_not(is_pair_refused(3, 2, 1), "the seeds may have stopped during a handshake");
+    cr_assert_not(is_pair_refused(3, 1, 2), "a single seed with a wrong key stops no cluster");
+    cr_assert_not(is_pair_refused(2, 2, 2), "all expected members are here");
+}
+
 Test(seed_wait, a_refusal_lasts_only_if_a_later_attempt_repeats_it)
 {
     struct world *world = world_new(2, 1);
