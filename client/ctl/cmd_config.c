@@ -167,37 +167,6 @@ static int check_base(const char *file, const char *text, const struct config_ba
     return EXIT_COMPLETE;
 }
 
-/* Warns of the users that the text lacks, as after a failed template or a bad merge, and asks for
- * confirmation on a terminal. No later push can bring back their passwords and sessions. */
-static int check_deleted_users(struct ctl *ctl, const char *text)
-{
-    struct config_pulled pulled;
-    struct config_base base;
-    size_t kept = 0, users = 0;
-    int code = config_exchange_pull_current(ctl, false, &pulled);
-    if (code != EXIT_COMPLETE)
-        return code;
-    char *old = config_exchange_copy_highest(&pulled, &base);
-    char *deleted = old == NULL ? NULL : config_text_missing(text, old, &kept);
-    struct shared_line line = {.number = 0}, first = line;
-    for (struct span rest = span_text(deleted == NULL ? "" : deleted);
-         shared_text_next(&rest, &line);) {
-        if (line.kind == SHARED_LINE_USER && line.proof.bytes > 0 && users++ == 0)
-            first = line;
-    }
-    if (users > 0) {
-        output_error_note("NOTE",
-                          "this push deletes the user %.*s and %zu more, with their passwords and "
-                          "durable sessions; it cannot be reverted",
-                          (int)first.name.bytes, first.name.data, users - 1);
-        code = ctl_needs_confirmation(ctl) && !ctl_confirm() ? EXIT_ERROR : EXIT_COMPLETE;
-    }
-    free(deleted);
-    free(old);
-    config_exchange_clear(&pulled);
-    return code;
-}
-
 /* Replaces the current versions unconditionally, including concurrent pushes. */
 static int push_forced(struct ctl *ctl, const struct config_change *wanted)
 {
@@ -234,7 +203,7 @@ int cmd_config_push(struct ctl *ctl)
     if (code == EXIT_COMPLETE)
         code = ctl_connect(ctl);
     if (code == EXIT_COMPLETE)
-        code = check_deleted_users(ctl, text);
+        code = config_exchange_check_deletions(ctl, text);
     struct config_change change = {.text = text, .base = &base, .file = file};
     if (code == EXIT_COMPLETE)
         code =

@@ -313,6 +313,35 @@ static void warn_unknown_roles(const struct ctl *ctl, const char *text)
     }
 }
 
+int config_exchange_check_deletions(struct ctl *ctl, const char *text)
+{
+    struct config_pulled pulled;
+    struct config_base base;
+    size_t kept = 0, users = 0;
+    int code = config_exchange_pull_current(ctl, false, &pulled);
+    if (code != EXIT_COMPLETE)
+        return code;
+    char *old = config_exchange_copy_highest(&pulled, &base);
+    char *deleted = old == NULL ? NULL : config_text_missing(text, old, &kept);
+    struct shared_line line = {.number = 0}, first = line;
+    for (struct span rest = span_text(deleted == NULL ? "" : deleted);
+         shared_text_next(&rest, &line);) {
+        if (line.kind == SHARED_LINE_USER && line.proof.bytes > 0 && users++ == 0)
+            first = line;
+    }
+    if (users > 0) {
+        output_error_note("NOTE",
+                          "this push deletes the user %.*s and %zu more, with their passwords and "
+                          "durable sessions; it cannot be reverted",
+                          (int)first.name.bytes, first.name.data, users - 1);
+        code = ctl_needs_confirmation(ctl) && !ctl_confirm() ? EXIT_ERROR : EXIT_COMPLETE;
+    }
+    free(deleted);
+    free(old);
+    config_exchange_clear(&pulled);
+    return code;
+}
+
 int config_exchange_push_text(struct ctl *ctl, const struct config_change *change, bool may_retry)
 {
     const char *message = ctl_flag(ctl, FLAG_MESSAGE);
