@@ -329,13 +329,11 @@ int config_exchange_check_deletions(struct ctl *ctl, const char *text)
         if (line.kind == SHARED_LINE_USER && line.proof.bytes > 0 && users++ == 0)
             first = line;
     }
-    if (users > 0) {
+    if (users > 0)
         output_error_note("NOTE",
                           "this push deletes the user %.*s and %zu more, with their passwords and "
                           "durable sessions; it cannot be reverted",
                           (int)first.name.bytes, first.name.data, users - 1);
-        code = ctl_needs_confirmation(ctl) && !ctl_confirm() ? EXIT_ERROR : EXIT_COMPLETE;
-    }
     free(deleted);
     free(old);
     config_exchange_clear(&pulled);

@@ -351,7 +351,6 @@ static const struct argp_option config_push_options[] = {
     MESSAGE_OPTION,
     {"force", FLAG_FORCE, NULL, 0, "replace any version, regardless of the one FILE is based on",
      0},
-    {"yes", FLAG_YES, NULL, 0, "do not ask for confirmation", 0},
     {0},
 };
 

@@ -115,7 +115,7 @@ Test(cmd_config, the_log_has_who_and_what)
 Test(cmd_config, a_push_that_lacks_a_user_warns)
 {
     struct play play;
-    run_with(&play, "role a\n", "config push --force --yes FILE");
+    run_with(&play, "role a\n", "config push --force FILE");
     cr_assert_not_null(strstr(play.err, "deletes the user ada and 0 more"), "%s", play.err);
     run_with(&play, "# version 3-0000000a\nrole ada\nuser bob\n", "config push FILE");
     cr_assert_not_null(strstr(play.err, "deletes the user ada and 0 more"), "%s", play.err);
