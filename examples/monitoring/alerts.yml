@@ -23,7 +23,7 @@ groups:
       - alert: WeftMemberDead
         # During a split, each part holds the other one dead: WeftMeshSplit tells of that.
         expr: |
-          min by (job) (weft_members{state="dead"}) > 0
+          max by (job) (weft_members{state="dead"}) > 0
             and max by (job) (weft_members{state="alive"}) == min by (job) (weft_members{state="alive"})
             unless count by (job) (weft_ready == 1) > max by (job) (weft_members{state="alive"})
         for: 5m
@@ -39,7 +39,7 @@ groups:
           max by (job) (weft_members{state="alive"}) != min by (job) (
             weft_members{state="alive"} unless on (job, instance) weft_topics_file_unsaved_seconds > 0)
           or count by (job) (weft_ready == 1) > max by (job) (weft_members{state="alive"})
-            and min by (job) (weft_members{state="dead"}) > 0
+            and max by (job) (weft_members{state="dead"}) > 0
         for: 2m
         labels: { severity: page }
         annotations:
@@ -155,7 +155,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "{{ $labels.instance }} refused a changed configuration, and goes on with the old one"
-          todo: "`reload-failed` in its log names file, line and column. Mend that, then reload again: the node would not start with it."
+          todo: "`reload-failed` in its log names file, line and column, and `certificate-refused` the certificate. Mend that, then reload again: the node would not start with it."
 
       - alert: WeftCertificateEnds
         # certbot renews one of 90 days when 30 are left.

@@ -137,6 +137,8 @@ FURTHER = [
     (at_a(inbox_bytes="10x70 99x4 10x6"), []),  # a burst that subscribers catch up with
     (at_a(tokens_deferred_total="0+1x80"), []),  # tokens with unknown key ids
     (at_a(jwks_fetches_failed_total="0+1x80"), []),  # the cached keys suffice
+    # A node that has joined since a loss does not list the dead member.
+    ({'weft_members{job="weft",instance="b",state="dead"}': "1x80"}, ["WeftMemberDead"]),
     # A split into equal halves.
     (ALONE | {'weft_ready{job="weft",instance="b"}': "1x80",
               'weft_members{job="weft",instance="a",state="dead"}': "1x80"}, ["WeftMeshSplit"]),
