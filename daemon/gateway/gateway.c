@@ -216,6 +216,8 @@ void gateway_report(struct gateway *gateway, struct core_input *core,
     core_input_count(core, COUNTER_web_cut, atomic_exchange(&refusals->evicted, 0));
     mqtt_shared_report(&gateway->mqtt, core);
     report_expiries(gateway, core);
+    core_input_count(core, COUNTER_reloads_failed, gateway->certificates_refused);
+    gateway->certificates_refused = 0;
     gateway->reported_stage = mesh_stage(core->mesh);
     gateway->was_stopping = is_stopping;
     gateway->lacked_members = mesh_lacks_members(core->mesh);
@@ -321,6 +323,7 @@ static void gateway_renew(struct gateway *gateway, struct gateway_certificate *c
         publish_certificate(gateway, certificate, logger, wall_ms);
     if (is_valid || is_published)
         return;
+    gateway->certificates_refused++;
     logger_begin(logger, &line, LOGGER_WARN, "certificate-refused", wall_ms);
     logger_text(&line, "why", error.text);
     logger_end(&line);

@@ -41,6 +41,7 @@ struct gateway {
     struct gateway_certificate certificates[CERTIFICATE_USES];
     enum mesh_stage reported_stage; /* as last reported to the threads */
     bool was_stopping, lacked_members;
+    uint32_t certificates_refused; /* since the last report */
 };
 
 /* Reads tokens and certificates, and looks up the hosts. Returns false if a start would fail. */

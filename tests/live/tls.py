@@ -134,6 +134,7 @@ def a_renewed_certificate_needs_no_restart(mesh):
                 wait_until(lambda lines=lines: a.log().count(" warn certificate-refused ") > lines,
                            "the log says why")
                 check(first.is_shown_by(a), "the old pair stays")
+            wait_until(lambda: mesh.counters(a)["reloads_failed"] >= 2, "both are counted")
             second.copy_to(live)
             a.signal(signal.SIGHUP)
             wait_until(lambda: second.is_shown_by(a), "new connections get the new one")
