@@ -289,7 +289,7 @@ static inline const char *mesh_denial_text(uint64_t denial)
     X(ROLES_KEPT, warn, "roles-kept", "principal sessions",                                        \
       "Sessions still have a role that a reload has taken from their user. `principal` is one "    \
       "of those. Logged after each change of the configuration.",                                  \
-      "they keep it until their next login; weftctl session disconnect forces one")                \
+      "they keep it until their next login; weftctl session roles changes it at once")             \
     /* texts: principal, claim; values: count */                                                   \
     X(CLAIMS_DROPPED, warn, "claims-dropped", "principal claim count name address",                \
       "A login had claim values that cannot match a path segment. `claim` names the first. At "    \
