@@ -454,6 +454,11 @@ static inline const char *mesh_denial_text(uint64_t denial)
       "A group member's session ended with unacknowledged level 2 messages. No other member gets " \
       "them, because its client may have processed them.",                                         \
       "find out whether the client has processed its last messages, and resend those it has not")  \
+    /* texts: principal, path; values: session */                                                  \
+    X(MESSAGES_DENIED, warn, "messages-denied", "principal path session name address",             \
+      "A queued message was discarded because its session has lost read_topic for the path. At "   \
+      "most once per minute for each tenant.",                                                     \
+      "if the change of permissions was a mistake, revert it and resend the messages")             \
     /* values: session, messages */                                                                \
     X(MESSAGES_LEFT_BEHIND, info, "messages-left-behind", "messages session",                      \
       "A session left while this node was routing its messages. A crash now can lose those for "   \

@@ -430,27 +430,50 @@ static enum recipient_wait send_stubs(struct emitter *emitter, struct recipient 
     return RECIPIENT_READY;
 }
 
-/* Settles the entry at the cursor if it must not be sent, and returns whether it did. */
-static bool discard_entry(struct emitter *emitter, struct recipient *recipient,
-                          const struct inbox_entry *entry)
+static void report_denied(struct emitter *emitter, const struct session *session, struct span path)
+{
+    count(emitter->env.context, COUNTER_emit_denied);
+    if (quotas_may_log(&emitter->env.sessions->quotas, session, span_text("read_topic")))
+        client_events_log(emitter->env.sessions, session, NOTICE_MESSAGES_DENIED,
+                          (uint64_t[4]){session->id.instance, session->id.serial},
+                          (struct span[3]){session_table_principal(session), path});
+}
+
+/* Returns whether a denied entry waits because its durable session may read nothing at all, as with
+ * a misspelled role. No other message could be sent instead, and the permission may return. */
+static bool awaits_permission(const struct emitter *emitter, const struct session *session,
+                              const struct inbox_entry *entry)
+{
+    return session->is_durable && entry->group == 0 && !entry->message->is_event &&
+           !permissions_allow_within(sessions_permissions(emitter->env.sessions),
+                                     &session->permissions, PERMISSION_READ_TOPIC, span_text("**"));
+}
+
+enum entry_verdict { ENTRY_SENDABLE, ENTRY_DISCARDED, ENTRY_WAITING };
+
+/* Decides on the entry at the cursor, and settles it if it must never be sent. */
+static enum entry_verdict review_entry(struct emitter *emitter, struct recipient *recipient,
+                                       const struct inbox_entry *entry)
 {
     if (entry->message == NULL)
-        return false;
+        return ENTRY_SENDABLE;
     if (is_expired(emitter, entry))
         count(emitter->env.context, COUNTER_emit_expired);
     else if (recipient_may_read(emitter, recipient, emit_message_path(entry->message),
                                 entry->message->is_event))
-        return false;
+        return ENTRY_SENDABLE;
+    else if (awaits_permission(emitter, recipient->session, entry))
+        return ENTRY_WAITING;
     else if (recipient_may_reassign(entry))
         (void)window_reassign(emitter, entry->message, entry->group, entry->level,
                               recipient->session->id);
     else
-        count(emitter->env.context, COUNTER_emit_denied);
+        report_denied(emitter, recipient->session, emit_message_path(entry->message));
     recipient_note_drop(emitter, recipient,
                         is_expired(emitter, entry) ? DROP_EXPIRED : DROP_NOT_PERMITTED,
                         emit_message_path(entry->message));
     recipient_settle(emitter, recipient, recipient->inbox.cursor);
-    return true;
+    return ENTRY_DISCARDED;
 }
 
 /* Makes the entries that have entered the window wait for the acknowledgements before them (R3). */
@@ -531,7 +554,10 @@ static enum recipient_wait send_waiting(struct emitter *emitter, struct recipien
             enum recipient_wait wait = wait_of(emitter, recipient, entry);
             if (wait != RECIPIENT_READY)
                 return wait;
-            if (discard_entry(emitter, recipient, entry))
+            enum entry_verdict verdict = review_entry(emitter, recipient, entry);
+            if (verdict == ENTRY_WAITING)
+                break;
+            if (verdict == ENTRY_DISCARDED)
                 continue;
             if (!emit_admit_copy(emitter, entry->message))
                 return RECIPIENT_CONGESTED;

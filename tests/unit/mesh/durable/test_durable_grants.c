@@ -50,6 +50,38 @@ Test(revocation, applies_to_the_inbox_and_the_replay_of_a_login_that_awaits_its_
     EXPECT_VALUES(device, "granted");
 }
 
+/* The device returns with the first record, and then gets the second one. */
+static void return_with(const char *mistake, const char *at_once, const char *later)
+{
+    uint32_t device = log_in(1), backend = grantees_backends[0];
+    cr_assert_str_eq(devices_answer(device), "new");
+    SUBSCRIBE(device, "ch/+", .delivery = 1);
+    cluster_disconnect(device);
+    EMIT(backend, "ch/7", "a", .delivery = 1);
+    EMIT(backend, "ch/9", "b", .delivery = 1);
+    grantees_set(0, mistake);
+    device = log_in(1);
+    cr_assert_str_eq(devices_answer(device), "resumed");
+    EMIT(backend, "ch/7", "revoked", .delivery = 1);
+    cluster_wait_ms(100);
+    EXPECT_VALUES(device, at_once);
+    grantees_set(0, "ada 3 channel=7,9");
+    cluster_wait_ms(100);
+    EXPECT_VALUES(device, later);
+}
+
+Test(revocation, of_everything_keeps_the_inbox_until_access_returns)
+{
+    return_with("ada 2", "", "a b");
+    cr_assert_not(cluster_heard(1, NOTICE_MESSAGES_DENIED));
+}
+
+Test(revocation, of_one_path_logs_what_it_discards)
+{
+    return_with("ada 2 channel=9", "b", "");
+    cr_assert(cluster_heard(1, NOTICE_MESSAGES_DENIED));
+}
+
 Test(suspension, leaves_a_durable_member_in_its_group, .fini = cluster_end)
 {
     grantees_begin(2);
