@@ -159,6 +159,18 @@ static bool may_be_isolated(const struct durable *durable, const struct named *n
            named_recipient(durable, named)->ticket > durable->emitter->committed;
 }
 
+/* A node that is cut off silently needs seconds to notice. If it emitted a will meanwhile, the
+ * replica that adopts the session would emit it again. When a will falls due, its session is
+ * therefore changed, so that may_be_isolated waits until the replicas have answered. */
+static void probe_replicas(struct durable *durable, struct named *named, uint64_t due_ns)
+{
+    uint64_t now_ns = durable_now_ns(durable);
+    if (now_ns < due_ns || named->session->terms->will_probed_ns >= due_ns)
+        return;
+    named->session->terms->will_probed_ns = now_ns;
+    named_changed(durable, named, RECIPIENT_CHANGED_RECORD);
+}
+
 bool will_awaits_members(const struct durable *durable, const struct named *named)
 {
     const struct hosted_part *host = &named->host;
@@ -299,6 +311,7 @@ void will_update(struct durable *durable, struct named *named)
     due_ns = due_ns > host->grace_ns ? due_ns : host->grace_ns;
     if (now_ns < host->grace_ns && durable->stage == DURABLE_SERVING && will_awaits_logins(durable))
         name_index_register_grace(durable, named);
+    probe_replicas(durable, named, due_ns);
     if (now_ns < host->grace_ns && host->life == HOST_ENDING && host->taker.instance != 0)
         clear_will(durable, named); /* the client is back in time, with a new session */
     else if (now_ns < due_ns)

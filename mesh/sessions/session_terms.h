@@ -10,7 +10,8 @@ struct session_terms {
     struct session_id previous;
     uint32_t expiry_s; /* as granted */
     uint32_t will_delay_s;
-    uint64_t will_limit_ns; /* pending logins postpone the will no further; 0: none has yet */
+    uint64_t will_limit_ns;  /* pending logins postpone the will no further; 0: none has yet */
+    uint64_t will_probed_ns; /* when the replicas were last asked to answer before the will */
     /* While it is suspended (user_changes.h): its user's last password, and when it ends. */
     uint64_t missing_password, missing_until_ns;
     uint8_t mqtt_version; /* as in HELLO */

@@ -39,10 +39,18 @@ Test(late_wills, an_overdue_will_of_an_ended_session_does_not_overwrite_a_later_
     devices_start(3);
     uint32_t publisher = devices_open(0, DURABLE(.name = "source"));
     cluster_disconnect(devices_open(0, terms));
-    cluster_wait_ms(500);
-    cluster_cut_off(0);
+    cluster_wait_ms(900);
+    cluster_hold(1, 0, CHANNEL_FORWARD);
+    cluster_hold(2, 0, CHANNEL_FORWARD);
+    cluster_wait_ms(200);
+    cluster_hold(0, 1, CHANNEL_FORWARD);
+    cluster_hold(0, 2, CHANNEL_FORWARD);
     EMIT(publisher, "jobs/a", "1", .delivery = 2, .key = 7);
-    cluster_wait_ms(1000);
+    cluster_nodes[1].waits_to[0] = cluster_nodes[2].waits_to[0] = 0;
+    cluster_release(); /* the replica's answer, for which the will has waited */
+    cluster_cut_off(0);
+    cluster_drop_held();
+    cluster_wait_ms(400);
     cr_assert_eq(cluster_count(0, COUNTER_wills_emitted), 1);
     cluster_wait_ms(cluster_nodes[0].config.emit_timeout_ms + 5000);
     cr_assert_eq(cluster_count(0, COUNTER_emit_timeouts), 2);

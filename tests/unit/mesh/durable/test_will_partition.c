@@ -133,3 +133,36 @@ Test(partitioned_wills, are_emitted_if_two_adopters_meet)
         cluster_end();
     }
 }
+
+/* A node is cut off silently just before a postponed will is due, so it has no reason yet to doubt
+ * its network. The replica adopts the session with its will, and only one of them may emit it. */
+Test(partitioned_wills, are_emitted_once_if_their_node_is_cut_off_when_they_are_due)
+{
+    enum { DELAY_S = 20 };
+    for (unsigned i = 0; i < 12; i++) {
+        const struct device terms = {
+            .expiry_s = DEVICES_HOUR_S, .will_delay_s = DELAY_S, .has_will = true};
+        devices_begin();
+        for (uint32_t node = 0; node < CLUSTER_NODES; node++) {
+            cluster_nodes[node].config.will_grace_ms = 15000;
+            cluster_nodes[node].config.min_members = i % 2 * 2;
+        }
+        devices_start(3);
+        uint32_t witness = devices_open(0, DURABLE(.name = "witness"));
+        SUBSCRIBE(witness, "status", .delivery = 1);
+        cluster_disconnect(devices_open(CUT_NODE, terms));
+        cluster_wait_ms(DELAY_S * 1000 - 100 - i / 2 % 3 * 700);
+        for (uint32_t node = 0; node < CUT_NODE; node++) {
+            for (enum channel channel = CHANNEL_GOSSIP; channel <= CHANNEL_FORWARD; channel++) {
+                cluster_hold(node, CUT_NODE, channel);
+                cluster_hold(CUT_NODE, node, channel);
+            }
+        }
+        cluster_wait_ms(i < 6 ? 9000 : 30000);
+        cluster_release_all();
+        cluster_wait_ms(40000);
+        cr_expect_str_eq(devices_values(witness), "offline", "story %u", i);
+        cr_expect_eq(devices_total(COUNTER_wills_emitted), 1, "story %u", i);
+        cluster_end();
+    }
+}
