@@ -130,10 +130,9 @@ void hints_discharge(struct emitter *emitter, struct emit_message *message)
 }
 
 bool hints_store(struct emitter *emitter, struct target *target, struct emit_message *address,
-                 uint64_t serial)
+                 uint64_t serial, enum hints_share share)
 {
-    /* Another node has acknowledged an adopted hint, which may therefore exceed the limit. */
-    uint64_t limit = emitter->env.context->config->hint_memory_max * (serial == 0 ? 1 : 2);
+    uint64_t limit = emitter->env.context->config->hint_memory_max * share / 100;
     uint64_t ticket = emitter->hints.bytes >= limit
                           ? 0
                           : emitter->on_hint_added(emitter->owner, target, address, serial);

@@ -42,9 +42,15 @@ void hints_discharge(struct emitter *emitter, struct emit_message *message);
 
 /* Stores a target as a hint. Its window entry is released when the hint has committed. Returns
  * false, and changes nothing, if memory.hints is full.
- *   serial  the hint's number at the node that made its address; 0: it is new */
+ *   serial  the hint's number at the node that made its address; 0: it is new
+ *   share   how much of memory.hints it may fill */
+enum hints_share {
+    HINTS_SHARE_NEW = 100,      /* in percent */
+    HINTS_SHARE_RETAINED = 125, /* its subscriber would otherwise keep an outdated value */
+    HINTS_SHARE_ADOPTED = 200,  /* another node has acknowledged it */
+};
 bool hints_store(struct emitter *emitter, struct target *target, struct emit_message *address,
-                 uint64_t serial);
+                 uint64_t serial, enum hints_share share);
 
 /* Removes a hint from its queue. */
 void hints_remove(struct emitter *emitter, const struct target *target);

@@ -264,7 +264,35 @@ static void reassign_to_live(struct emitter *emitter, struct route *route)
     }
 }
 
-/* Drops the targets that are in the window, and with HINTS_EXPIRED all. */
+static bool is_retained(const struct target *target)
+{
+    return target->message->is_retained && target->group == 0;
+}
+
+/* Drops the retained hints that a later one of the same path has superseded. O(targets). */
+static void conflate_hints(struct emitter *emitter, struct route *route)
+{
+    struct hashmap paths;
+    struct target *previous, *target = EMIT_ITEM(route->targets.last, target, of_route);
+    hashmap_init_trusted(&paths, &emitter->env.context->memory, MEMORY_TABLES,
+                         emitter->routes.by_session.salt);
+    for (; target != NULL; target = previous) {
+        previous = EMIT_ITEM(target->of_route.previous, target, of_route);
+        if (!is_retained(target))
+            continue;
+        struct hashmap_key path = hashmap_key_of_bytes(&paths, emit_message_path(target->message));
+        if (hashmap_get(&paths, path) != HASHMAP_NONE)
+            free_target(emitter, target);
+        else
+            (void)hashmap_put(&paths, path, 0); /* without memory, the earlier ones stay */
+    }
+    hashmap_clear(&paths);
+    route->overflowed = 0;
+}
+
+/* Drops the targets that are in the window, and with HINTS_EXPIRED all. When memory.hints is full,
+ * retained messages still become hints, and take the place of their paths' earlier ones. Those are
+ * searched for only when the hints have grown by a sixteenth, so the cost is amortized O(1). */
 static void drop_targets(struct emitter *emitter, struct route *route, enum hints_loss loss)
 {
     struct target *next,
@@ -274,11 +302,18 @@ static void drop_targets(struct emitter *emitter, struct route *route, enum hint
         next = next_target(target);
         if (target->entry == NULL && loss != HINTS_EXPIRED)
             continue;
+        if (loss == HINTS_NO_MEMORY && is_retained(target)) {
+            route->overflowed++;
+            if (hints_store(emitter, target, route->address, 0, HINTS_SHARE_RETAINED))
+                continue;
+        }
         if (target->entry != NULL)
             target->entry->dropped++;
-        count(emitter->env.context, COUNTER_emit_unreached);
         end_target(emitter, target);
     }
+    if (route->overflowed > route->hints / 16)
+        conflate_hints(emitter, route);
+    emitter->env.context->counters[COUNTER_emit_unreached] += before - route->targets.count;
     if (route->targets.count < before)
         hints_note_loss(emitter, route->session, loss, before - route->targets.count);
 }
@@ -326,7 +361,8 @@ static void store_hints(struct emitter *emitter, struct route *route,
     if (route->address == NULL || route->address->expires_ns + RENEWAL_NS < route->expires_ns)
         renew_address(emitter, route, at->instance);
     for (; target != NULL; target = next_target(target)) {
-        if (target->entry != NULL && !hints_store(emitter, target, route->address, 0))
+        if (target->entry != NULL &&
+            !hints_store(emitter, target, route->address, 0, HINTS_SHARE_NEW))
             return;
         route->has_group_hints = route->has_group_hints || target->group != 0;
     }
@@ -351,7 +387,7 @@ void session_routes_adopt(struct emitter *emitter, const struct inbox_entry *add
     emitter->window.bytes += sizeof *target;
     route->has_group_hints = route->has_group_hints || target->group != 0;
     touch_route(emitter, route);
-    if (hints_store(emitter, target, address->message, address->tag))
+    if (hints_store(emitter, target, address->message, address->tag, HINTS_SHARE_ADOPTED))
         return;
     hints_note_loss(emitter, session, HINTS_NO_MEMORY, 1);
     free_target(emitter, target);

@@ -287,6 +287,7 @@ struct route {
     uint64_t parked_ns;           /* since when they have had no host; 0: they have one */
     uint32_t idle_ms;             /* for how long sweeps have seen no progress */
     uint32_t hints;               /* among its targets */
+    uint32_t overflowed;          /* retained messages beyond memory.hints since conflate_hints */
     struct emit_message *address; /* for its next hint; NULL: it has had none */
     uint64_t expires_ns;          /* the end of its hint window */
     bool has_group_hints;

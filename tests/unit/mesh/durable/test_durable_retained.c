@@ -1,7 +1,11 @@
 /* test_durable_retained.c - when a node returns from a freeze or a partition, every subscriber ends
  * with the last retained message, and receives none twice or after a later one. */
+#include <stdio.h>
 #include <stdlib.h>
 
+#include "mesh/core.h"
+#include "mesh/emit/last_retained.h"
+#include "mesh/topics/retained_values.h"
 #include "tests/unit/mesh/durable/devices.h"
 
 TestSuite(returns, .fini = cluster_end);
@@ -182,4 +186,80 @@ Test(returns, a_durable_subscription_gets_the_value_of_a_message_beyond_the_hint
     cr_assert(pubsub_is_same(publisher, 7));
     cr_assert_eq(devices_closed(subscriber), 0);
     EXPECT_VALUES(subscriber, "on");
+}
+
+enum { LAMPS = 20, ROUNDS = 52 };
+
+/* Acknowledges what the subscriber has received, and records the last value of each lamp. A value
+ * is the number of its round, times LAMPS, plus that of its lamp. */
+static void read_lamps(uint32_t subscriber, long last[LAMPS], uint64_t *position)
+{
+    const char *values = devices_values(subscriber);
+    char *end;
+    for (const char *at = values; *at != '\0'; at = end) {
+        long number = strtol(at, &end, 10);
+        cr_assert_gt(number, last[number % LAMPS], "%s", values);
+        last[number % LAMPS] = number;
+        emitters_ack(subscriber, (struct emit_ack){.position = ++*position});
+    }
+}
+
+/* The last lamp first changes when the hints are already full. */
+Test(returns, a_durable_subscription_ends_with_the_last_retained_messages_if_hints_are_full)
+{
+    long last[LAMPS] = {0};
+    uint64_t position = 0;
+    char path[32], value[32];
+    devices_begin();
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++) {
+        cluster_nodes[node].config.hint_memory_max = 256 * 1024;
+        cluster_nodes[node].config.copies_number = 0;
+    }
+    devices_start(3);
+    uint32_t publisher = emitters_open(PUBLISHER);
+    uint32_t subscriber = devices_open(ABSENT, DURABLE(.window = 16));
+    SUBSCRIBE(subscriber, "lamp/+", .delivery = 1);
+    cluster_wait_ms(1000);
+    cluster_cut_off(ABSENT);
+    cluster_wait_ms(25000);
+    for (int round = 1; round <= ROUNDS; round++) {
+        for (int lamp = 0; lamp < LAMPS - (round < ROUNDS); lamp++) {
+            (void)snprintf(path, sizeof path, "lamp/%d", lamp);
+            (void)snprintf(value, sizeof value, "%d", round * LAMPS + lamp);
+            EMIT(publisher, path, value, .delivery = 1, .retain = true);
+            devices_await(publisher, KIND_EMITTED);
+            cluster_forget(publisher);
+        }
+    }
+    cr_assert_gt(cluster_count(PUBLISHER, COUNTER_hints_dropped), 0);
+    cr_assert_eq(cluster_count(PUBLISHER, COUNTER_hints_dropped) +
+                     cluster_count(PUBLISHER, COUNTER_hints),
+                 ROUNDS * (LAMPS - 1) + 1);
+    cluster_heal(ABSENT);
+    for (int i = 0; i < 300; i++) {
+        cluster_wait_ms(100);
+        read_lamps(subscriber, last, &position);
+    }
+    for (int lamp = 0; lamp < LAMPS; lamp++)
+        cr_assert_eq(last[lamp], ROUNDS * LAMPS + lamp, "lamp %d: %ld", lamp, last[lamp]);
+}
+
+/* Without a receipt, a node that returns delivers the value to all its subscribers. */
+Test(returns, a_node_remembers_its_last_4096_retained_messages)
+{
+    const struct retained_value value = {.path = span_text("valve/a"), .value = span_text("on")};
+    devices_begin();
+    devices_start(1);
+    struct emitter *emitter = cluster_nodes[0].mesh->services->emitter;
+    uint32_t client = emitters_open(0);
+    SUBSCRIBE(client, "valve/+", .delivery = 0);
+    cluster_clients[client].discards = true;
+    EMIT(client, "valve/a", "on", .retain = true);
+    for (int i = 1; i < 4096; i++)
+        EMIT(client, "valve/b", "on", .retain = true);
+    cr_assert_neq(last_retained_match(emitter, &value).origin, 0);
+    EMIT(client, "valve/b", "on", .retain = true);
+    cr_assert_eq(last_retained_match(emitter, &value).origin, 0);
+    EMIT(client, "valve/a", "on", .retain = true);
+    cr_assert_neq(last_retained_match(emitter, &value).origin, 0);
 }
