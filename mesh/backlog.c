@@ -49,7 +49,7 @@ struct backlog_entry {
 };
 
 struct backlog_source {
-    struct backlog_source *next;
+    struct list_node link;
     struct backlog_list *list; /* NULL while it is being processed */
     struct hashmap_key key;
     uint32_t number;
@@ -286,37 +286,23 @@ static size_t entry_bytes(const struct backlog_entry *entry)
 
 static void queue_append(struct backlog_list *list, struct backlog_source *source)
 {
-    source->next = NULL;
-    source->list = list;
-    if (list->last == NULL)
-        list->first = source;
-    else
-        list->last->next = source;
-    list->last = source;
+    list_append(&list->sources, &source->link);
     list->bytes += source->bytes;
-}
-
-static struct backlog_source *queue_pop(struct backlog_list *list)
-{
-    struct backlog_source *source = list->first;
-    list->first = source->next;
-    if (list->first == NULL)
-        list->last = NULL;
-    list->bytes -= source->bytes;
-    source->list = NULL;
-    return source;
+    source->list = list;
 }
 
 static void queue_remove(struct backlog_list *list, struct backlog_source *source)
 {
-    struct backlog_source *before = NULL, *at = list->first;
-    for (; at != source; at = at->next)
-        before = at;
-    *(before == NULL ? &list->first : &before->next) = source->next;
-    if (list->last == source)
-        list->last = before;
+    list_remove(&list->sources, &source->link);
     list->bytes -= source->bytes;
     source->list = NULL;
+}
+
+static struct backlog_source *queue_pop(struct backlog_list *list)
+{
+    struct backlog_source *source = CONTAINER_OF(list->sources.first, struct backlog_source, link);
+    queue_remove(list, source);
+    return source;
 }
 
 static struct backlog_source *source_find(const struct backlog *backlog, struct hashmap_key key)
@@ -430,7 +416,7 @@ static void flush_source(struct mesh *mesh, struct backlog_source *source)
 
 static void flush_list(struct mesh *mesh, struct backlog_list *list)
 {
-    while (list->first != NULL)
+    while (list->sources.first != NULL)
         flush_source(mesh, queue_pop(list));
 }
 
@@ -449,7 +435,7 @@ static struct backlog_list *list_for(struct mesh *mesh, bool had_time)
     backlog->is_limited = false;
     if (!is_limited)
         return had_time ? &backlog->held : &backlog->waiting;
-    if (backlog->limited.first == NULL)
+    if (backlog->limited.sources.first == NULL)
         backlog->limited_to_ns = mesh->context.now_ns + LIMITED_MS * MS_NS;
     return &backlog->limited;
 }
@@ -481,14 +467,14 @@ static bool process_list(struct mesh *mesh, struct backlog_list *list, uint64_t 
 {
     struct backlog *backlog = &mesh->backlog;
     const struct outbox *outbox = mesh->context.outbox;
-    const struct backlog_source *last = list->last;
+    const struct list_node *last = list->sources.last;
     uint32_t slice = mesh->context.config->work_budget / SLICES;
     bool progressed = false, has_more = true;
-    while (has_more && list->first != NULL && mesh->stage != MESH_TERMINATED) {
+    while (has_more && list->sources.first != NULL && mesh->stage != MESH_TERMINATED) {
         struct backlog_source *source = queue_pop(list);
         uint64_t slice_end = outbox_work(outbox) + slice;
         backlog->work_max = slice_end < work_max ? slice_end : work_max;
-        has_more = !is_once || source != last;
+        has_more = !is_once || &source->link != last;
         progressed = process_source(mesh, source) || progressed;
         has_more = has_more && outbox_work(outbox) < work_max;
     }
@@ -502,12 +488,13 @@ void backlog_process(struct mesh *mesh)
     uint64_t work = outbox_work(mesh->context.outbox);
     uint64_t work_max = backlog->timer_work + mesh->context.config->work_budget;
     /* Sessions that share a quota must take turns, because the first one may use all of it. */
-    while (backlog->limited.first != NULL && mesh->context.now_ns >= backlog->limited_to_ns) {
+    while (backlog->limited.sources.first != NULL &&
+           mesh->context.now_ns >= backlog->limited_to_ns) {
         struct backlog_source *source = queue_pop(&backlog->limited);
         queue_append(source->has_progressed ? &backlog->limited : &backlog->waiting, source);
         source->has_progressed = false;
     }
-    bool shares = backlog->held.first != NULL && work < work_max;
+    bool shares = backlog->held.sources.first != NULL && work < work_max;
     (void)process_list(mesh, &backlog->waiting, shares ? (work + work_max) / 2 : work_max, false);
     backlog->is_ready = process_list(mesh, &backlog->held, work_max, true);
     if (backlog->has_stop && (is_empty(backlog) || mesh->context.now_ns >= backlog->stop_by_ns)) {
@@ -532,11 +519,11 @@ uint64_t backlog_deadline_ns(const struct mesh *mesh)
 {
     const struct backlog *backlog = &mesh->backlog;
     uint64_t now_ns = mesh->context.now_ns;
-    if (backlog->waiting.first != NULL)
+    if (backlog->waiting.sources.first != NULL)
         return now_ns;
-    if (backlog->held.first != NULL)
+    if (backlog->held.sources.first != NULL)
         return backlog->is_ready ? now_ns : (now_ns / MS_NS + 1) * MS_NS;
-    return backlog->limited.first != NULL ? backlog->limited_to_ns : UINT64_MAX;
+    return backlog->limited.sources.first != NULL ? backlog->limited_to_ns : UINT64_MAX;
 }
 
 static bool defer_stop(struct mesh *mesh)
@@ -640,7 +627,7 @@ void backlog_pull_ended(struct mesh *mesh)
 
 static void queue_clear(struct mesh *mesh, struct backlog_list *list)
 {
-    while (list->first != NULL) {
+    while (list->sources.first != NULL) {
         struct backlog_source *source = queue_pop(list);
         while (source->first != NULL)
             retire_entry(&mesh->backlog, source);

@@ -22,6 +22,7 @@
 #ifndef WEFT_MESH_BACKLOG_H
 #define WEFT_MESH_BACKLOG_H
 
+#include "common/list.h"
 #include "mesh/base/hashmap.h"
 #include "mesh/base/records.h"
 #include "mesh/base/slots.h"
@@ -35,7 +36,7 @@ struct backlog_source;
 
 /* Sources are served round-robin. */
 struct backlog_list {
-    struct backlog_source *first, *last;
+    struct list sources;
     size_t bytes;
 };
 

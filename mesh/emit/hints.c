@@ -233,10 +233,7 @@ bool hints_may_log_inbox(struct emitter *emitter, struct session_id session)
 /* The address of a session's hints still names the client when the directory no longer does. */
 static struct span find_client(const struct emitter *emitter, struct session_id session)
 {
-    const struct hashmap_key key = {.high = session.instance, .low = session.serial};
-    uint32_t number = hashmap_get(&emitter->routes.by_session, key);
-    const struct route *route =
-        number == HASHMAP_NONE ? NULL : slots_get(&emitter->routes.slots, number);
+    const struct route *route = emit_route_of(emitter, session);
     struct span client = session_names_find_client(emitter->env.directory, session);
     if (client.bytes == 0 && route != NULL && route->address != NULL)
         client = hints_decode_address(route->address).name.client;

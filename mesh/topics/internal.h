@@ -271,7 +271,7 @@ struct expiry {
 
 /* State of topic_append.c: FIFO of values with undelivered deltas. */
 struct append_queue {
-    struct append_buffer *first, *last;
+    struct list buffers;
     struct deadline deadline;
 };
 

@@ -81,10 +81,7 @@ bool topic_append_add(struct topics *topics, struct topic *topic, struct span pi
 
 static void cancel_delivery(struct append_queue *all, struct append_buffer *buffer)
 {
-    if (buffer->due_ns == 0)
-        return;
-    *(buffer->previous == NULL ? &all->first : &buffer->previous->next) = buffer->next;
-    *(buffer->next == NULL ? &all->last : &buffer->next->previous) = buffer->previous;
+    list_remove(&all->buffers, &buffer->link);
     buffer->due_ns = 0;
 }
 
@@ -94,11 +91,8 @@ static void schedule_delivery(struct topics *topics, struct append_buffer *buffe
     if (buffer->due_ns != 0)
         return;
     buffer->due_ns = topics->context->now_ns + PAUSE_NS;
-    buffer->previous = all->last;
-    buffer->next = NULL;
-    *(all->last == NULL ? &all->first : &all->last->next) = buffer;
-    all->last = buffer;
-    if (all->first == buffer)
+    list_append(&all->buffers, &buffer->link);
+    if (all->buffers.count == 1)
         timer_wheel_set(topics->context->deadlines, &all->deadline, buffer->due_ns);
 }
 
@@ -295,29 +289,29 @@ static void wake_appends(struct deadline *due)
     struct topics *topics = due->owner;
     struct append_queue *all = &topics->appends;
     uint64_t now_ns = topics->context->now_ns;
-    for (int i = 0; i < SLICE_TOPICS && all->first != NULL && all->first->due_ns <= now_ns; i++) {
-        struct append_buffer *buffer = all->first;
+    struct append_buffer *buffer = LIST_ITEM(all->buffers.first, struct append_buffer, link);
+    for (int i = 0; i < SLICE_TOPICS && buffer != NULL && buffer->due_ns <= now_ns; i++) {
         bool is_early = should_coalesce(topics, buffer);
         cancel_delivery(all, buffer);
         if (is_early)
             schedule_delivery(topics, buffer);
         else
             deliver_now(topics, buffer);
+        buffer = LIST_ITEM(all->buffers.first, struct append_buffer, link);
     }
-    if (all->first != NULL)
-        timer_wheel_set(topics->context->deadlines, &all->deadline, all->first->due_ns);
+    if (buffer != NULL)
+        timer_wheel_set(topics->context->deadlines, &all->deadline, buffer->due_ns);
 }
 
 void topic_append_check(const struct topics *topics)
 {
     const struct append_queue *all = &topics->appends;
-    const struct append_buffer *before = NULL;
-    for (const struct append_buffer *at = all->first; at != NULL; before = at, at = at->next) {
-        require(at->due_ns != 0 && at->previous == before);
+    for (struct list_node *node = all->buffers.first; node != NULL; node = node->next) {
+        const struct append_buffer *at = CONTAINER_OF(node, struct append_buffer, link);
+        require(at->due_ns != 0);
         require(topic_tree_has_value(at->topic) && at->topic->append == at);
         require(at->capacity >= at->topic->rest_bytes);
         require(at->delivered_bytes <= topic_tree_value(at->topic).bytes);
     }
-    require(all->last == before);
-    require(all->first == NULL || timer_wheel_is_set(&all->deadline));
+    require(all->buffers.count == 0 || timer_wheel_is_set(&all->deadline));
 }

@@ -21,13 +21,13 @@ struct late_reader {
 
 struct append_buffer {
     struct topic *topic;
-    struct append_buffer *next, *previous; /* in struct append_queue */
-    uint64_t due_ns;                       /* time of the next delivery; 0: not queued */
-    uint32_t capacity;                     /* bytes of the block topic->rest */
-    uint32_t delivered_bytes;              /* length of the delivered prefix */
-    struct topic_version delivered;        /* version of that prefix */
-    uint64_t delivered_ns;                 /* 0: nothing was delivered since the first append */
-    uint32_t readers;                      /* recipients of that delivery */
+    struct list_node link;          /* in struct append_queue */
+    uint64_t due_ns;                /* time of the next delivery; 0: not queued */
+    uint32_t capacity;              /* bytes of the block topic->rest */
+    uint32_t delivered_bytes;       /* length of the delivered prefix */
+    struct topic_version delivered; /* version of that prefix */
+    uint64_t delivered_ns;          /* 0: nothing was delivered since the first append */
+    uint32_t readers;               /* recipients of that delivery */
     struct late_reader *late;
 };
 
