@@ -223,6 +223,8 @@ static enum handover_verdict lose(struct durable *durable, struct named *named,
         window_cancel_unrouted(durable->emitter, recipient, 0);
     if (winner->name.number > host->name.number)
         will_oust_former_host(durable, named);
+    else
+        will_report_to_adopter(durable, named, winner->instance);
     if (host->life == HOST_CONNECTED) {
         handover_replace(durable, named);
         return VERDICT_WAITS;

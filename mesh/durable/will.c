@@ -101,6 +101,7 @@ void will_finished(struct durable *durable, struct named *named)
         return;
     report_to_absent(durable, named);
     named->host.is_will_out = false;
+    named->session->terms->will_number = named->host.name.number;
     clear_will(durable, named);
     named_wake(durable, named);
 }
@@ -118,6 +119,17 @@ void will_oust_former_host(struct durable *durable, struct named *named)
 {
     if (named->host.adopted_from != 0 && !named->host.has_ousted)
         send_oust(durable, named, UINT64_MAX);
+}
+
+void will_report_to_adopter(struct durable *durable, struct named *named, uint64_t instance)
+{
+    struct session_terms *terms = named->session->terms;
+    const struct oust oust = {
+        .key = named->key, .number = terms->will_number, .version = UINT64_MAX};
+    /* With a quorum, a node that is cut off adopts nothing, and its own will may have failed. */
+    if (oust.number != 0 && durable->quorum.replicas == 0)
+        peer_stream_oust(durable, instance, &oust);
+    terms->will_number = 0;
 }
 
 void will_supersede_former_host(struct durable *durable, struct named *named)

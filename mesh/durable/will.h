@@ -40,6 +40,10 @@ void will_reported(struct durable *durable, struct span key);
 /* Records that the will has been answered. */
 void will_finished(struct durable *durable, struct named *named);
 
+/* Makes a node discard the will that this copy has emitted, if any. A replica that was cut off at
+ * that time has adopted the session with its will, and outranks this copy when it returns. */
+void will_report_to_adopter(struct durable *durable, struct named *named, uint64_t instance);
+
 /* Informs the node from which the session was adopted, if it ever returns, that its client is
  * no longer to be considered connected there. */
 void will_oust_former_host(struct durable *durable, struct named *named);

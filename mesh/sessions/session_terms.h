@@ -12,6 +12,7 @@ struct session_terms {
     uint32_t will_delay_s;
     uint64_t will_limit_ns;  /* pending logins postpone the will no further; 0: none has yet */
     uint64_t will_probed_ns; /* when the replicas were last asked to answer before the will */
+    uint64_t will_number;    /* the login whose will this copy has emitted; 0: none */
     /* While it is suspended (user_changes.h): its user's last password, and when it ends. */
     uint64_t missing_password, missing_until_ns;
     uint8_t mqtt_version; /* as in HELLO */

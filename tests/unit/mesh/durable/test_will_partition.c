@@ -166,3 +166,30 @@ Test(partitioned_wills, are_emitted_once_if_their_node_is_cut_off_when_they_are_
         cluster_end();
     }
 }
+
+/* The replica of an adopted session is cut off, and adopts it too, while the first adopter goes on
+ * to emit the will. The second copy has a later epoch, so it is the one that remains. */
+Test(partitioned_wills, are_not_repeated_by_a_replica_that_was_cut_off)
+{
+    for (unsigned i = 0; i < 4; i++) {
+        devices_begin();
+        for (uint32_t node = 0; node < CLUSTER_NODES; node++)
+            cluster_nodes[node].config.will_grace_ms = 15000;
+        devices_start(3);
+        (void)devices_open(2, DURABLE(.has_will = true));
+        cluster_crash(2);
+        devices_await_adoption(1);
+        devices_await_replicas();
+        devices_restart(2, 0);
+        uint32_t adopter = cluster_count(0, COUNTER_sessions_adopted) == 1 ? 0 : 1;
+        uint32_t replica = devices_replicas_at(2) == 1 ? 2 : 1 - adopter;
+        cluster_wait_ms(8000 + i % 2 * 4000);
+        cr_assert_eq(devices_total(COUNTER_wills_emitted), 0);
+        cluster_cut_off(replica);
+        cluster_wait_ms(i < 2 ? 12000 : 30000);
+        cluster_heal(replica);
+        cluster_wait_ms(40000);
+        cr_expect_eq(devices_total(COUNTER_wills_emitted), 1, "story %u", i);
+        cluster_end();
+    }
+}
