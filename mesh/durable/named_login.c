@@ -449,6 +449,13 @@ static bool try_login(struct durable *durable, struct named_login *login)
                         discards(login, named->host.name.number));
         return false;
     }
+    if (!login->has_slot && login->session->terms->has_will &&
+        (durable->env.context->config->quotas_count > 0 ||
+         !session_capacity_has_room(durable->env.sessions)) &&
+        will_yield_to_login(durable, login->session)) {
+        login->has_slot = true;
+        return false;
+    }
     const struct name_holders holders = name_index_find(durable, &login->key, login->id);
     if (!check_capacity(durable, login, &holders))
         return true;

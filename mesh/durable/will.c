@@ -213,6 +213,24 @@ void will_request_postponement(struct durable *durable, const struct name_key *k
     }
 }
 
+bool will_yield_to_login(struct durable *durable, const struct session *login)
+{
+    const struct name_key key = name_index_grace_key(login);
+    for (const struct handler *at =
+             directory_first_name(durable->env.directory, name_key_span(&key));
+         at != NULL; at = handler_index_next_name(at)) {
+        const struct session *session = sessions_find(durable->env.sessions, at->session);
+        struct named *named = session == NULL ? NULL : durable->by_slot[session->slot];
+        if (named != NULL && named->host.life == HOST_ENDING && session->terms->has_will &&
+            !named->host.is_will_out) {
+            clear_will(durable, named);
+            named_wake(durable, named);
+            return true;
+        }
+    }
+    return false;
+}
+
 void will_postpone(struct durable *durable, struct session_id id, uint64_t age_ms)
 {
     struct session *session = sessions_find(durable->env.sessions, id);
@@ -321,7 +339,8 @@ void will_update(struct durable *durable, struct named *named)
                           : host->will_ns;
     allow_for_stall(durable, named, due_ns);
     due_ns = due_ns > host->grace_ns ? due_ns : host->grace_ns;
-    if (now_ns < host->grace_ns && durable->stage == DURABLE_SERVING && will_awaits_logins(durable))
+    if (now_ns < host->grace_ns && durable->stage == DURABLE_SERVING &&
+        (host->life == HOST_ENDING || will_awaits_logins(durable)))
         name_index_register_grace(durable, named);
     probe_replicas(durable, named, due_ns);
     if (now_ns < host->grace_ns && host->life == HOST_ENDING && host->taker.instance != 0)

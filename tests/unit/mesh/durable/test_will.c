@@ -208,3 +208,32 @@ Test(wills, its_lost_write_is_not_repeated_after_a_login_that_could_not_wait_for
     cr_assert_eq(pubsub_fetch(reader, "status", value), 1);
     cr_assert_str_eq(value, "online");
 }
+
+/* The survivor keeps the ended session for its will, and has no room for another one. */
+static void return_under_another_name(void)
+{
+    devices_start(2);
+    uint32_t witness = devices_witness(0);
+    (void)devices_open(1, clean);
+    cluster_crash(1);
+    devices_await_adoption(1);
+    cr_assert_str_eq(devices_answer(devices_hello(0, (struct device){.name = "stranger"})),
+                     "LIMIT_REACHED");
+    (void)devices_open(0, (struct device){.name = "other", .has_will = true, .is_fresh = true});
+    cluster_wait_ms(2 * DEVICES_GRACE_MS);
+    EXPECT_VALUES(witness, "");
+}
+
+Test(wills, do_not_keep_their_own_client_out_of_a_full_node)
+{
+    cluster_nodes[0].config.sessions_max = 2;
+    return_under_another_name();
+}
+
+Test(wills, do_not_keep_their_own_client_out_of_a_quota)
+{
+    static const struct mesh_quota quota = {.role = "*", .claim = "", .limits = {.sessions = 2}};
+    cluster_nodes[0].config.quotas = &quota;
+    cluster_nodes[0].config.quotas_count = 1;
+    return_under_another_name();
+}
