@@ -8,7 +8,7 @@
 struct event_service {
     struct service_env env;
     struct listener *listeners; /* by session slot */
-    uint32_t first_listener;
+    struct list listening;
     struct event_subscriptions *subscriptions; /* of local sessions, to session events */
     struct event_sender *sender;               /* streams of local sessions' events, to all nodes */
 };

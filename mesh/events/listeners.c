@@ -13,10 +13,9 @@
 #include "mesh/service_base/peers.h"
 
 struct listener {
-    bool is_listening;
-    uint32_t next, previous; /* slots; SESSION_NONE: none */
-    uint64_t correlation;    /* LISTEN's */
-    uint64_t sequence;       /* of its last event */
+    struct list_node link; /* in events->listening */
+    uint64_t correlation;  /* LISTEN's */
+    uint64_t sequence;     /* of its last event */
 };
 
 bool listeners_init(struct event_service *events)
@@ -24,7 +23,6 @@ bool listeners_init(struct event_service *events)
     uint32_t capacity = sessions_capacity(events->env.sessions);
     events->listeners = memory_new(&events->env.context->memory, MEMORY_TABLES,
                                    capacity * sizeof *events->listeners);
-    events->first_listener = SESSION_NONE;
     return events->listeners != NULL;
 }
 
@@ -59,9 +57,9 @@ static void send_event(struct event_service *events, uint32_t slot, enum event_m
 
 void listeners_notify(struct event_service *events, enum event_member type, const struct node *node)
 {
-    for (uint32_t slot = events->first_listener; slot != SESSION_NONE;
-         slot = events->listeners[slot].next)
-        send_event(events, slot, type, node);
+    for (struct list_node *at = events->listening.first; at != NULL; at = at->next)
+        send_event(events, (uint32_t)(CONTAINER_OF(at, struct listener, link) - events->listeners),
+                   type, node);
 }
 
 static void send_members(struct event_service *events, uint32_t slot)
@@ -77,29 +75,13 @@ static void send_members(struct event_service *events, uint32_t slot)
 static void add_listener(struct event_service *events, uint32_t slot, uint64_t correlation)
 {
     struct listener *listener = &events->listeners[slot];
-    *listener = (struct listener){
-        .is_listening = true,
-        .next = events->first_listener,
-        .previous = SESSION_NONE,
-        .correlation = correlation,
-    };
-    if (listener->next != SESSION_NONE)
-        events->listeners[listener->next].previous = slot;
-    events->first_listener = slot;
+    *listener = (struct listener){.correlation = correlation};
+    list_prepend(&events->listening, &listener->link);
 }
 
 static void remove_listener(struct event_service *events, const struct session *session)
 {
-    struct listener *listener = &events->listeners[session->slot];
-    if (!listener->is_listening)
-        return;
-    if (listener->next != SESSION_NONE)
-        events->listeners[listener->next].previous = listener->previous;
-    if (listener->previous != SESSION_NONE)
-        events->listeners[listener->previous].next = listener->next;
-    else
-        events->first_listener = listener->next;
-    *listener = (struct listener){0};
+    list_remove(&events->listening, &events->listeners[session->slot].link);
 }
 
 static void deny_listen(struct event_service *events, struct session *session, uint64_t correlation,
@@ -122,7 +104,8 @@ void listeners_permissions_changed(struct event_service *events, struct session 
 {
     const struct listener *listener = &events->listeners[session->slot];
     const struct event_subscription *subscription = event_subscriptions_find(events, session);
-    if (listener->is_listening && !may_listen(events, session, LISTEN_MEMBER)) {
+    if (list_has(&events->listening, &listener->link) &&
+        !may_listen(events, session, LISTEN_MEMBER)) {
         deny_listen(events, session, listener->correlation, authorize_of_listen(LISTEN_MEMBER));
         remove_listener(events, session);
     }
@@ -201,6 +184,6 @@ enum error listeners_from_node(struct event_service *events, uint64_t instance,
 
 uint32_t listeners_count_of(struct event_service *events, const struct session *session)
 {
-    return (uint32_t)events->listeners[session->slot].is_listening +
+    return (uint32_t)list_has(&events->listening, &events->listeners[session->slot].link) +
            (uint32_t)event_subscriptions_has(events, session);
 }
