@@ -200,9 +200,12 @@ static bool has_inbox_space(struct emitter *emitter, struct recipient *recipient
 {
     const struct mesh_config *config = emitter->env.context->config;
     const struct inbox *inbox = &recipient->inbox;
+    const struct quota_account *account = recipient->session->quota.account;
+    uint64_t quota = account->limits.inbox_bytes;
     /* Live messages may keep more than a quarter filled, so then one value at a time passes. */
-    bool is_short =
-        inbox->count < config->inbox_messages / 4 && inbox->bytes < config->inbox_bytes / 4;
+    bool is_short = inbox->count < config->inbox_messages / 4 &&
+                    inbox->bytes < config->inbox_bytes / 4 &&
+                    (quota == 0 || account->used[QUOTA_INBOX_BYTES] < quota / 4);
     return (is_short || inbox->replays_waiting == 0) &&
            inbox_limits_has_space(emitter, recipient, bytes);
 }

@@ -1,6 +1,6 @@
 /* replay.h - sends the current values to a new subscription. A replay is paced and never dropped:
- * it fills at most a quarter of the session's queue or inbox. It skips the paths whose live values
- * the session has received since it subscribed, so an old value never follows a newer message.
+ * it fills at most a quarter of the session's queue, inbox or quota. It skips the paths whose live
+ * values the session has received since it subscribed, so an old value never follows a newer one.
  * Memory: a cursor per replaying session, and a hash of each such path; MEMORY_TABLES. */
 #ifndef WEFT_MESH_EMIT_REPLAY_H
 #define WEFT_MESH_EMIT_REPLAY_H

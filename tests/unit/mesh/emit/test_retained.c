@@ -465,3 +465,28 @@ Test(retained, a_sequencer_that_has_only_heard_a_suspicion_catches_up_after_its_
     EXPECT(publisher, "ok ok ok");
     cr_assert_str_eq(stored(), "after");
 }
+
+Test(retained, a_replay_leaves_most_of_a_quota_to_live_messages)
+{
+    static const struct mesh_quota quota = {
+        .role = "*", .claim = "", .limits = {.inbox_bytes = 4096}};
+    char name[32];
+    cluster_end();
+    cluster_begin();
+    cluster_nodes[0].config.quotas = &quota;
+    cluster_nodes[0].config.quotas_count = 1;
+    cluster_start(0);
+    publisher = emitters_open(0);
+    cluster_clients[publisher].discards = true;
+    for (int i = 0; i < 100; i++) {
+        (void)snprintf(name, sizeof name, "fleet/%d", i);
+        EMIT(publisher, name, "here", .delivery = 1, .retain = true);
+    }
+    reader = emitters_open_as(0, (struct client_hello){.window = 1});
+    SUBSCRIBE(reader, "fleet/+", .delivery = 1);
+    cluster_wait_ms(100);
+    for (int i = 0; i < 10; i++)
+        EMIT(publisher, "fleet/live", "1", .delivery = 1);
+    cluster_wait_ms(100);
+    cr_assert_eq(cluster_count(0, COUNTER_emit_dropped_inbox), 0);
+}
