@@ -11,14 +11,6 @@
 #include "mesh/topics/topic_observer.h"
 #include "mesh/topics/topics.h"
 
-/* FIFO of pending writes that wait for the same event, linked by slot. */
-struct operations_queue {
-    uint32_t first, last;
-};
-
-#define OPERATION_NONE UINT32_MAX
-#define OPERATIONS_QUEUE_EMPTY ((struct operations_queue){OPERATION_NONE, OPERATION_NONE})
-
 /* A node's topic quota; 0: not announced. */
 struct topic_limits {
     uint64_t bytes, count;
@@ -93,7 +85,7 @@ struct log_writer {
     uint64_t persist_until;       /* last position of the batch that is being persisted */
     struct list receipts;         /* of the writes in its log, by position */
     struct receipt *next_receipt; /* as next_chunk */
-    struct operations_queue waiting; /* operations that wait for its log */
+    struct list waiting;          /* operations that wait for its log */
     /* Without views, a successor may have continued its paths without this range of its log. */
     uint64_t doubted_after, doubted_until;
     /* When it last brought a new value of another sequencer, since the last collection. */

@@ -27,7 +27,6 @@ struct log_writer *log_writers_get(struct topics *topics, uint64_t instance)
         return NULL;
     }
     log_writer->instance = instance;
-    log_writer->waiting = OPERATIONS_QUEUE_EMPTY;
     log_writer->died_ns = topics->context->now_ns; /* changes if it joins now */
     return log_writer;
 }
@@ -111,7 +110,7 @@ void log_writers_prune(struct topics *topics)
         return;
     while ((log_writer = log_writers_next(topics, &number)) != NULL) {
         if (is_expired(topics, log_writer) && log_writer->count == 0 &&
-            log_writer->receipts.count == 0 && log_writer->waiting.first == OPERATION_NONE &&
+            log_writer->receipts.count == 0 && log_writer->waiting.count == 0 &&
             log_writer->replica.state == REPLICA_UNFOLLOWED)
             log_writer_destroy(topics, log_writer);
     }

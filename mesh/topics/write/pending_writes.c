@@ -28,9 +28,7 @@ struct operations {
     struct pending_write *slots;
     uint32_t used; /* slots from here on were never touched */
     uint32_t count;
-    uint32_t first_free;
-    struct operations_queue parked_ones, unsynced;
-    uint32_t parked;
+    struct list free, parked, unsynced;
     size_t parked_bytes;
     uint32_t walking;
     uint64_t number;
@@ -44,8 +42,6 @@ bool pending_writes_init(struct topics *topics)
     topics->operations = all;
     if (all == NULL)
         return false;
-    all->first_free = OPERATION_NONE;
-    all->parked_ones = all->unsynced = OPERATIONS_QUEUE_EMPTY;
     all->slots = memory_new(memory, MEMORY_TABLES, OPERATIONS_MAX * sizeof all->slots[0]);
     return all->slots != NULL;
 }
@@ -72,10 +68,9 @@ void pending_writes_clear(struct topics *topics)
     topics->operations = NULL;
 }
 
-struct pending_write *pending_writes_at(const struct topics *topics, uint32_t slot)
+static struct pending_write *write_at(struct list_node *node)
 {
-    require(slot < topics->operations->used);
-    return &topics->operations->slots[slot];
+    return LIST_ITEM(node, struct pending_write, link);
 }
 
 static uint32_t count_writes(const void *unused, const struct session *session)
@@ -94,29 +89,26 @@ struct pending_write *pending_writes_take(struct topics *topics, struct session 
                                           uint64_t correlation)
 {
     struct operations *all = topics->operations;
-    uint32_t slot = all->first_free;
+    struct pending_write *operation = write_at(all->free.first);
     const struct quota_share share = {QUOTA_TABLE_WRITES, all->count, OPERATIONS_MAX, count_writes,
                                       NULL};
     if (session != NULL && (session->operations == OPERATIONS_OF_ONE_MAX ||
                             !quotas_take_share(topics->context, session, &share, 1)))
         return NULL;
-    if (slot != OPERATION_NONE)
-        all->first_free = all->slots[slot].next;
+    if (operation != NULL)
+        list_remove(&all->free, &operation->link);
     else if (all->used < OPERATIONS_MAX)
-        slot = all->used++;
+        operation = &all->slots[all->used++];
     else
         return NULL;
-    struct pending_write *operation = &all->slots[slot];
     all->count++;
     if (session != NULL)
         session->operations++;
     *operation = (struct pending_write){
         .state = OPERATION_ACTIVE,
-        .slot = slot,
+        .slot = (uint32_t)(operation - all->slots),
         .session = session == NULL ? SESSION_NONE : session->slot,
         .correlation = correlation,
-        .next = OPERATION_NONE,
-        .previous = OPERATION_NONE,
         .deadline = deadline_make(topics->on_write_timer, topics),
     };
     (void)pending_writes_renumber(topics, operation);
@@ -154,34 +146,10 @@ struct pending_write *pending_writes_take_removal(struct topics *topics, struct 
     return operation;
 }
 
-static void queue_append(struct topics *topics, struct pending_write *operation,
-                         struct operations_queue *queue)
-{
-    operation->previous = queue->last;
-    operation->next = OPERATION_NONE;
-    *(queue->last == OPERATION_NONE ? &queue->first
-                                    : &pending_writes_at(topics, queue->last)->next) =
-        operation->slot;
-    queue->last = operation->slot;
-}
-
-static void queue_remove(struct topics *topics, struct pending_write *operation,
-                         struct operations_queue *queue)
-{
-    *(operation->previous == OPERATION_NONE
-          ? &queue->first
-          : &pending_writes_at(topics, operation->previous)->next) = operation->next;
-    *(operation->next == OPERATION_NONE ? &queue->last
-                                        : &pending_writes_at(topics, operation->next)->previous) =
-        operation->previous;
-    operation->next = operation->previous = OPERATION_NONE;
-}
-
 static void unpark(struct topics *topics, struct pending_write *operation)
 {
     struct operations *all = topics->operations;
-    queue_remove(topics, operation, &all->parked_ones);
-    all->parked--;
+    list_remove(&all->parked, &operation->link);
     all->parked_bytes -= operation->bytes_count;
 }
 
@@ -229,11 +197,11 @@ void pending_writes_activate(struct topics *topics, struct pending_write *operat
     if (operation->state == OPERATION_PARKED)
         unpark(topics, operation);
     if (operation->state == OPERATION_AWAITS_DISK)
-        queue_remove(topics, operation, &topics->operations->unsynced);
+        list_remove(&topics->operations->unsynced, &operation->link);
     if (operation->state == OPERATION_AWAITS_PEER)
         log_writer = &topics->own;
     if (log_writer != NULL)
-        queue_remove(topics, operation, &log_writer->waiting);
+        list_remove(&log_writer->waiting, &operation->link);
     timer_wheel_cancel(topics->context->deadlines, &operation->deadline);
     operation->state = OPERATION_ACTIVE;
 }
@@ -252,8 +220,7 @@ void pending_writes_release(struct topics *topics, struct pending_write *operati
     }
     operation->state = OPERATION_FREE;
     operation->number = 0;
-    operation->next = all->first_free;
-    all->first_free = operation->slot;
+    list_prepend(&all->free, &operation->link);
     all->count--;
 }
 
@@ -359,30 +326,27 @@ static void set_timeout(struct topics *topics, struct pending_write *operation, 
 void pending_writes_finish(struct topics *topics, struct pending_write *operation)
 {
     struct context *context = topics->context;
-    struct operations_queue *unsynced = &topics->operations->unsynced;
+    struct list *unsynced = &topics->operations->unsynced;
     if (operation->result.code == ERROR_OK && operation->batch == 0)
         operation->batch = disk_sync_request(context, MESH_FILE_TOPICS);
     bool is_synced = disk_sync_is_done(context, MESH_FILE_TOPICS, operation->batch);
     /* A success does not overtake earlier ones, which may be for the same path. */
-    if (operation->result.code != ERROR_OK || (is_synced && unsynced->first == OPERATION_NONE)) {
+    if (operation->result.code != ERROR_OK || (is_synced && unsynced->count == 0)) {
         send_result(topics, operation);
         return;
     }
     pending_writes_activate(topics, operation);
     operation->state = OPERATION_AWAITS_DISK;
-    queue_append(topics, operation, unsynced);
+    list_append(unsynced, &operation->link);
     set_timeout(topics, operation, SET_REPLY_MS * MS_NS);
 }
 
 void pending_writes_finish_synced(struct topics *topics)
 {
-    const struct operations_queue *unsynced = &topics->operations->unsynced;
-    while (unsynced->first != OPERATION_NONE) {
-        struct pending_write *operation = pending_writes_at(topics, unsynced->first);
-        if (!disk_sync_is_done(topics->context, MESH_FILE_TOPICS, operation->batch))
-            return;
+    struct pending_write *operation;
+    while ((operation = write_at(topics->operations->unsynced.first)) != NULL &&
+           disk_sync_is_done(topics->context, MESH_FILE_TOPICS, operation->batch))
         send_result(topics, operation);
-    }
 }
 
 static bool store_forwarded(struct topics *topics, struct pending_write *operation,
@@ -422,7 +386,7 @@ void pending_writes_await_log(struct topics *topics, struct pending_write *opera
                               struct log_writer *log_writer)
 {
     operation->state = OPERATION_AWAITS_LOG;
-    queue_append(topics, operation, &log_writer->waiting);
+    list_append(&log_writer->waiting, &operation->link);
     set_timeout(topics, operation, SET_REPLY_MS * MS_NS);
 }
 
@@ -430,15 +394,13 @@ void pending_writes_await_peer(struct topics *topics, struct pending_write *oper
 {
     operation->batch = disk_sync_request(topics->context, MESH_FILE_TOPICS); /* in parallel */
     operation->state = OPERATION_AWAITS_PEER;
-    queue_append(topics, operation, &topics->own.waiting);
+    list_append(&topics->own.waiting, &operation->link);
     set_timeout(topics, operation, SET_REPLY_MS * MS_NS);
 }
 
 struct pending_write *pending_writes_next_confirmed(struct topics *topics, uint64_t position)
 {
-    uint32_t first = topics->own.waiting.first;
-    struct pending_write *operation =
-        first == OPERATION_NONE ? NULL : pending_writes_at(topics, first);
+    struct pending_write *operation = write_at(topics->own.waiting.first);
     return operation != NULL && operation->position <= position ? operation : NULL;
 }
 
@@ -457,10 +419,8 @@ bool pending_writes_await_others(struct topics *topics, struct pending_write *op
 struct pending_write *pending_writes_next_applied(struct topics *topics,
                                                   struct log_writer *log_writer)
 {
-    if (log_writer->waiting.first == OPERATION_NONE)
-        return NULL;
-    struct pending_write *operation = pending_writes_at(topics, log_writer->waiting.first);
-    if (operation->position > log_writer->replica.have)
+    struct pending_write *operation = write_at(log_writer->waiting.first);
+    if (operation == NULL || operation->position > log_writer->replica.have)
         return NULL; /* the queue is in position order */
     pending_writes_activate(topics, operation);
     return operation;
@@ -489,11 +449,11 @@ bool pending_writes_store_message(struct topics *topics, struct pending_write *o
 bool pending_writes_park(struct topics *topics, struct pending_write *operation)
 {
     struct operations *all = topics->operations;
-    if (all->parked >= PARKED_MAX || operation->bytes_count > PARKED_BYTES_MAX - all->parked_bytes)
+    if (all->parked.count >= PARKED_MAX ||
+        operation->bytes_count > PARKED_BYTES_MAX - all->parked_bytes)
         return false;
     operation->state = OPERATION_PARKED;
-    queue_append(topics, operation, &all->parked_ones);
-    all->parked++;
+    list_append(&all->parked, &operation->link);
     all->parked_bytes += operation->bytes_count;
     return true;
 }
@@ -542,40 +502,31 @@ bool pending_writes_park_unsent(struct topics *topics, struct pending_write *ope
 
 void pending_writes_put_in_order(struct topics *topics, struct pending_write *operation)
 {
-    struct operations_queue *queue = &topics->operations->parked_ones;
-    uint32_t later = operation->previous, before;
-    if (later == OPERATION_NONE || pending_writes_at(topics, later)->number < operation->number)
-        return;
-    queue_remove(topics, operation, queue);
-    while ((before = pending_writes_at(topics, later)->previous) != OPERATION_NONE &&
-           pending_writes_at(topics, before)->number > operation->number)
-        later = before;
-    operation->next = later;
-    operation->previous = before;
-    pending_writes_at(topics, later)->previous = operation->slot;
-    *(before == OPERATION_NONE ? &queue->first : &pending_writes_at(topics, before)->next) =
-        operation->slot;
+    struct list *parked = &topics->operations->parked;
+    struct list_node *before = operation->link.previous;
+    while (before != NULL && write_at(before)->number > operation->number)
+        before = before->previous;
+    list_remove(parked, &operation->link);
+    list_insert_after(parked, before, &operation->link);
 }
 
 struct pending_write *pending_writes_first_parked(struct topics *topics)
 {
-    uint32_t first = topics->operations->parked_ones.first;
-    if (first == OPERATION_NONE)
-        return NULL;
-    struct pending_write *operation = pending_writes_at(topics, first);
-    pending_writes_activate(topics, operation);
+    struct pending_write *operation = write_at(topics->operations->parked.first);
+    if (operation != NULL)
+        pending_writes_activate(topics, operation);
     return operation;
 }
 
 uint32_t pending_writes_parked_count(const struct topics *topics)
 {
-    return topics->operations->parked;
+    return topics->operations->parked.count;
 }
 
 bool pending_writes_has_many_parked(const struct topics *topics)
 {
     const struct operations *all = topics->operations;
-    return all->parked >= PARKED_MAX / 2 || all->parked_bytes >= PARKED_BYTES_MAX / 2;
+    return all->parked.count >= PARKED_MAX / 2 || all->parked_bytes >= PARKED_BYTES_MAX / 2;
 }
 
 uint32_t pending_writes_count(const struct topics *topics)
@@ -667,7 +618,7 @@ void pending_writes_check(const struct topics *topics)
         require(operation->state == OPERATION_FREE || operation->session == SESSION_NONE ||
                 sessions_at(topics->sessions, operation->session)->operations > 0);
     }
-    require(count == all->count && parked == all->parked && bytes == all->parked_bytes);
+    require(count == all->count && parked == all->parked.count && bytes == all->parked_bytes);
     require(collecting == 0 || topics->views.is_enabled || sequencer_map_is_collecting(topics));
     require(walking == all->walking);
 }

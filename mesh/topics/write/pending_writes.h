@@ -57,7 +57,7 @@ struct pending_write {
     uint64_t begin_by_ns;
     struct topic_result result;
     struct deadline deadline;
-    uint32_t next, previous; /* in the list of free, parked or waiting ones */
+    struct list_node link; /* in the list of free, parked or waiting ones */
     /* PARKED: fields and body. REMOVE: the selector, and the cursor at offset PATH_BYTES_MAX. */
     uint8_t *bytes;
     size_t bytes_count;
@@ -191,8 +191,6 @@ struct pending_write *pending_writes_first_parked(struct topics *topics);
 /* Continues a REMOVE later through writes_on_timer, about one per tick. Returns false at a
  * limit. */
 bool pending_writes_yield(struct topics *topics, struct pending_write *operation);
-
-struct pending_write *pending_writes_at(const struct topics *topics, uint32_t slot);
 
 uint32_t pending_writes_count(const struct topics *topics);
 

@@ -125,7 +125,7 @@ Test(sequencer_takeover, a_write_whose_only_copy_crashed_with_its_sequencer_is_n
     expect_value_at(S, "ab");
     cluster_hold(X, S, CHANNEL_FORWARD);
     cluster_mend_forward(S, X);
-    cr_assert_neq(log_writers_find(topics_at(X), old_instance)->waiting.first, OPERATION_NONE,
+    cr_assert_neq(log_writers_find(topics_at(X), old_instance)->waiting.count, 0,
                   "the result has arrived, and the write waits for its entry");
     cluster_crash(S);
     cluster_nodes[X].waits_to[S] = 0;
