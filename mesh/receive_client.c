@@ -2,6 +2,7 @@
 #include "mesh/auth/auth.h"
 #include "mesh/auth/auth_handlers.h"
 #include "mesh/commands/commands.h"
+#include "mesh/durable/peer_sync.h"
 #include "mesh/event_pump.h"
 #include "mesh/events/listeners.h"
 #include "mesh/failover/failover.h"
@@ -565,7 +566,9 @@ void receive_client_held(struct mesh *mesh, const struct mesh_input *input, size
         if (session == NULL)
             return;
         session->resends_calls = false; /* so calls that were paused for a move must run here */
-        emitter_session_hung_up(mesh->services->emitter, session);
+        emitter_session_hung_up(mesh->services->emitter, session,
+                                session->terms != NULL &&
+                                    peer_sync_follows_stall(mesh->services->durable));
         return;
     }
     reader_init(&frame, receive_rest(input, read));
@@ -574,8 +577,10 @@ void receive_client_held(struct mesh *mesh, const struct mesh_input *input, size
     if (session != NULL)
         keepalive_touch(mesh->sessions, session);
     while (session != NULL && message_next(&frame, &message, &error)) {
-        if (message.kind == KIND_GOODBYE)
+        if (message.kind == KIND_GOODBYE) {
             session->resends_calls = false;
+            emitter_goodbye_queued(mesh->services->emitter, session);
+        }
         if (message.kind == KIND_CREDIT)
             session = process_message(mesh, session, input->connection, &message);
     }

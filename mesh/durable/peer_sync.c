@@ -81,6 +81,12 @@ bool peer_sync_is_current(const struct durable *durable, const struct durable_pe
            directory_has_log(durable->env.directory, peer->instance, peer->sync.head);
 }
 
+bool peer_sync_follows_stall(const struct durable *durable)
+{
+    return durable->sync.resumed_ns != 0 &&
+           durable_now_ns(durable) < durable->sync.resumed_ns + STALL_BACKLOG_MS * MS_NS;
+}
+
 void peer_sync_probe_members(struct durable *durable)
 {
     struct durable_peer *peer;

@@ -24,6 +24,9 @@ void peer_sync_answered(struct durable *durable, struct durable_peer *peer,
 /* Returns whether the directory has what the member had when it answered the last probe. */
 bool peer_sync_is_current(const struct durable *durable, const struct durable_peer *peer);
 
+/* Returns whether this node is reading what has waited in the kernel while it was stalled. */
+bool peer_sync_follows_stall(const struct durable *durable);
+
 /* Advances the phase. O(members). */
 void peer_sync_update(struct durable *durable);
 

@@ -440,7 +440,7 @@ void emitter_session_changed(struct emitter *emitter, struct session *session, u
     struct recipient *recipient = recipient_find(emitter, session);
     if (recipient == NULL || (changes & of_connection) == 0)
         return;
-    recipient->has_hung_up = false;
+    recipient->hangup = HANGUP_NONE;
     if ((changes & SESSION_CHANGED_LOSSY) != 0)
         inbox_rewind(&recipient->inbox);
     if (sessions_state(session) == SESSION_DISCONNECTED)
@@ -459,11 +459,20 @@ void emitter_permissions_changed(struct emitter *emitter, struct session *sessio
     resume_delivery(emitter, recipient);
 }
 
-void emitter_session_hung_up(struct emitter *emitter, const struct session *session)
+void emitter_session_hung_up(struct emitter *emitter, const struct session *session,
+                             bool follows_stall)
 {
     struct recipient *recipient = recipient_find(emitter, session);
     if (recipient != NULL)
-        recipient->has_hung_up = true;
+        recipient->hangup =
+            follows_stall && recipient->hangup == HANGUP_NONE ? HANGUP_ABANDONED : HANGUP_LOST;
+}
+
+void emitter_goodbye_queued(struct emitter *emitter, const struct session *session)
+{
+    struct recipient *recipient = recipient_find(emitter, session);
+    if (recipient != NULL)
+        recipient->hangup = HANGUP_GOODBYE;
 }
 
 void emitter_session_ended(struct emitter *emitter, struct session *session)

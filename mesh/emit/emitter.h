@@ -56,8 +56,14 @@ void emitter_session_changed(struct emitter *emitter, struct session *session, u
 void emitter_permissions_changed(struct emitter *emitter, struct session *session);
 
 /* Stops sending a session's inbox while the loss of its connection waits behind held input. A
- * group's level 2 message would otherwise count as sent, and no other member would get it. */
-void emitter_session_hung_up(struct emitter *emitter, const struct session *session);
+ * group's level 2 message would otherwise count as sent, and no other member would get it.
+ *
+ * With follows_stall, the client has probably given up on this node, and may have stored newer
+ * values through another one. The retained messages in that input are therefore refused, unless it
+ * ends with GOODBYE, after which a client does not send them again. */
+void emitter_session_hung_up(struct emitter *emitter, const struct session *session,
+                             bool follows_stall);
+void emitter_goodbye_queued(struct emitter *emitter, const struct session *session);
 
 /* Frees all state of a session. Its groups' messages go to other members. */
 void emitter_session_ended(struct emitter *emitter, struct session *session);

@@ -383,6 +383,9 @@ static enum error publish(struct emitter *emitter, struct session *session,
     if (recipient != NULL && recipient->fence != ERROR_OK && is_fenced(emitter, recipient, emit))
         return refuse(text, (enum error)recipient->fence,
                       "an earlier message has failed; nothing was delivered");
+    if (emit->retain && recipient != NULL && recipient->hangup == HANGUP_ABANDONED)
+        return refuse(text, ERROR_NOT_READY,
+                      "the connection ended while this node was stalled; nothing was delivered");
     enum error code = check_message(emitter, session, emit, message->body, text);
     if (code == ERROR_OK && emit->retain)
         code = check_storage(emitter, session, emit, message->body, text);

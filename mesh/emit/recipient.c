@@ -583,7 +583,7 @@ bool recipient_can_send(const struct emitter *emitter, const struct recipient *r
 {
     return sessions_state(recipient->session) == SESSION_ACTIVE &&
            !recipient_is_frozen(recipient) && !recipient->holds_welcome &&
-           !recipient->has_hung_up && !recipient_is_paused(emitter, recipient);
+           recipient->hangup < HANGUP_LOST && !recipient_is_paused(emitter, recipient);
 }
 
 static enum recipient_wait serve_recipient(struct emitter *emitter, struct recipient *recipient)
@@ -800,7 +800,8 @@ void recipient_share_backlog(struct emitter *emitter, struct recipient *recipien
 void recipient_restart(struct emitter *emitter, struct recipient *recipient)
 {
     recipient->connection++;
-    recipient->is_being_replaced = recipient->has_hung_up = false;
+    recipient->is_being_replaced = false;
+    recipient->hangup = HANGUP_NONE;
     recipient->unanswered = 0;
     recipient->fence = ERROR_OK;
     recipient->has_stranded = false;

@@ -123,6 +123,9 @@ enum recipient_handover {
     HANDOVER_RELEASED, /* it stays listed only for members that do not know the new host yet */
 };
 
+/* What ends a connection's input that is still queued; see emitter_session_hung_up. */
+enum recipient_hangup { HANGUP_NONE, HANGUP_GOODBYE, HANGUP_LOST, HANGUP_ABANDONED };
+
 enum { RECIPIENT_WINDOW_DEFAULT = 1024 };
 
 /* All state of one local session. */
@@ -137,7 +140,7 @@ struct recipient {
     uint32_t subscriptions_bytes;
     bool may_be_outdated; /* it was adopted, and another copy may have further subscriptions */
     bool has_had_group;   /* at level 1 or 2 */
-    bool has_hung_up;     /* its connection is lost, but input from it is still queued */
+    uint8_t hangup;       /* enum recipient_hangup */
     uint32_t subscribes;  /* counts its SUBSCRIBEs */
     uint32_t kept_bytes;  /* this much of its encoded subscriptions is as its replicas have it */
     struct inbox inbox;

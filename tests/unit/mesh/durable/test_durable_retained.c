@@ -263,3 +263,38 @@ Test(returns, a_node_remembers_its_last_4096_retained_messages)
     EMIT(client, "valve/a", "on", .retain = true);
     cr_assert_neq(last_retained_match(emitter, &value).origin, 0);
 }
+
+/* A publisher gives up on its frozen node, and stores a newer value through another one. Its name
+ * has changed, so only the end of its connection shows the node that the message is outdated. A
+ * publisher that has closed its session or stayed connected still relies on its message. */
+Test(returns, a_message_that_was_abandoned_at_a_frozen_node_replaces_no_newer_value)
+{
+    enum { ABANDONS, CLOSES, STAYS, ENDINGS };
+    static const uint64_t freezes_ms[] = {2000, 4500, 20000};
+    for (unsigned i = 0; i < 3 * ENDINGS * EMIT_LEVELS; i++) {
+        const unsigned ending = i % ENDINGS;
+        const uint8_t level = (uint8_t)(i / ENDINGS % EMIT_LEVELS);
+        char value[64];
+        devices_begin();
+        devices_start(3);
+        uint32_t witness = devices_witness(NEARBY);
+        uint32_t device = devices_open(ABSENT, (struct device){.name = "first"});
+        uint32_t successor = devices_open(PUBLISHER, (struct device){.name = "second"});
+        cluster_stop(ABSENT);
+        EMIT(device, "status", "old", .delivery = level, .retain = true, .key = level / 2);
+        if (ending == CLOSES)
+            devices_goodbye(device, (struct client_goodbye){0});
+        if (ending != STAYS)
+            cluster_disconnect(device);
+        if (ending == ABANDONS)
+            EMIT(successor, "status", "new", .delivery = 1, .retain = true);
+        cluster_wait_ms(freezes_ms[i / ENDINGS / EMIT_LEVELS]);
+        cluster_go_on(ABSENT, true);
+        cluster_wait_ms(15000);
+        const char *expected = ending == ABANDONS ? "new" : "old";
+        cr_assert_eq(pubsub_fetch(emitters_open(NEARBY), "status", value), 1, "story %u", i);
+        cr_expect_str_eq(value, expected, "story %u", i);
+        cr_expect_str_eq(devices_values(witness), expected, "story %u", i);
+        cluster_end();
+    }
+}
