@@ -232,6 +232,7 @@
     X(emit_reassigned, "Emitted messages passed on to another member of their group.")             \
     X(emit_timeouts, "Emitted messages answered with OUTCOME_UNKNOWN at emit.timeout.")            \
     X(emit_retain_failed, "Retained messages that were routed but could not be stored.")           \
+    X(emit_retained_forgotten, "Retained messages that a partition could now repeat as values.")   \
     X(emit_barriers, "Rounds in which this node confirmed its subscriptions with all members.")    \
     X(emit_barrier_timeouts, "Such rounds that ended after a second without every confirmation.")  \
     X(emit_subscriptions_refused, "Subscriptions to emitted messages refused at a limit.")         \

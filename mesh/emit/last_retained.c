@@ -35,8 +35,10 @@ void last_retained_record(struct emitter *emitter, const struct emit_delivery *f
         return;
     uint32_t at = emitter->last_retained.next++ % RING_ENTRIES;
     struct last_retained *entry = &emitter->last_retained.ring[at];
-    if (hashmap_get(by_path, entry->path) == at)
+    if (hashmap_get(by_path, entry->path) == at) {
         hashmap_remove(by_path, entry->path);
+        count(emitter->env.context, COUNTER_emit_retained_forgotten);
+    }
     *entry =
         (struct last_retained){.path = hashmap_key_of_bytes(by_path, fields->path),
                                .digest = hashmap_key_of_bytes(by_path, value).low,

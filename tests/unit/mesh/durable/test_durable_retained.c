@@ -260,6 +260,7 @@ Test(returns, a_node_remembers_its_last_4096_retained_messages)
     cr_assert_neq(last_retained_match(emitter, &value).origin, 0);
     EMIT(client, "valve/b", "on", .retain = true);
     cr_assert_eq(last_retained_match(emitter, &value).origin, 0);
+    cr_assert_eq(cluster_count(0, COUNTER_emit_retained_forgotten), 1);
     EMIT(client, "valve/a", "on", .retain = true);
     cr_assert_neq(last_retained_match(emitter, &value).origin, 0);
 }
