@@ -4,7 +4,8 @@
  * (B2) a list's `bytes` is the size of its sources' entries
  * (B3) while a source waits only for budget, the core's deadline is now
  * (B4) while a message is held, so are all later ones of its source
- * (B5) credit in a queued client frame is applied on arrival, and not again later */
+ * (B5) credit in a queued client frame is applied on arrival, and not again later; so are an MQTT
+ *      client's acknowledgements behind a rate limit, which can hold its frames for minutes */
 #include "mesh/backlog.h"
 
 #include "mesh/base/slots.h"
@@ -45,6 +46,7 @@ struct backlog_entry {
     struct mesh_input input; /* its spans point into `content` */
     size_t read;             /* bytes of the frame already processed; 0: not yet inspected */
     size_t content_bytes;
+    bool has_applied_acks; /* see (B5) */
     uint8_t content[];
 };
 
@@ -526,6 +528,22 @@ uint64_t backlog_deadline_ns(const struct mesh *mesh)
     return backlog->limited.sources.first != NULL ? backlog->limited_to_ns : UINT64_MAX;
 }
 
+/* Applies what must not wait in a client's frame that has just been queued (B5). */
+static void apply_urgent(struct mesh *mesh, struct hashmap_key key, const struct mesh_input *input,
+                         size_t read)
+{
+    const struct backlog_source *source = source_find(&mesh->backlog, key);
+    if (input->channel != CHANNEL_CLIENT || source == NULL)
+        return;
+    source->last->has_applied_acks = source->list == &mesh->backlog.limited;
+    receive_client_held(mesh, input, read, source->last->has_applied_acks);
+}
+
+bool backlog_has_applied_acks(const struct backlog *backlog)
+{
+    return backlog->current != NULL && backlog->current->first->has_applied_acks;
+}
+
 static bool defer_stop(struct mesh *mesh)
 {
     struct backlog *backlog = &mesh->backlog;
@@ -554,8 +572,7 @@ bool backlog_hold(struct mesh *mesh, const struct mesh_input *input)
         outbox_wipe_input(mesh->context.outbox); /* a HELLO may have credentials */
     if (source_add(mesh, key, is_early ? &backlog->held : &backlog->waiting, input, 0,
                    input->bytes.bytes)) {
-        if (input->channel == CHANNEL_CLIENT)
-            receive_client_held(mesh, input, 0);
+        apply_urgent(mesh, key, input, 0);
         return true;
     }
     if (is_queued)
@@ -569,8 +586,7 @@ void backlog_defer_rest(struct mesh *mesh, const struct mesh_input *input, size_
     struct hashmap_key key = backlog_key(BACKLOG_FRAMES, input->channel, input->connection);
     bool is_held = backlog_has_time(mesh, input->channel);
     if (source_add(mesh, key, list_for(mesh, is_held), input, read, input->bytes.bytes)) {
-        if (input->channel == CHANNEL_CLIENT)
-            receive_client_held(mesh, input, read);
+        apply_urgent(mesh, key, input, read);
         return;
     }
     backlog->work_max = UINT64_MAX;

@@ -93,6 +93,9 @@ static inline bool backlog_must_check(const struct session *session, const struc
 bool backlog_defer_message(struct mesh *mesh, const struct mesh_input *input, uint64_t sender,
                            const struct message *message, size_t from, size_t to);
 
+/* Returns whether receive_client_held has applied the acknowledgements of the current frame. */
+bool backlog_has_applied_acks(const struct backlog *backlog);
+
 /* Returns whether the message being processed is one that backlog_defer_message has held. */
 bool backlog_is_processing_deferred(const struct backlog *backlog);
 

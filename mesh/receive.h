@@ -11,8 +11,9 @@ bool receive_input(struct mesh *mesh, const struct mesh_input *input, size_t *re
 
 /* Applies the heartbeat and the credit of a queued client frame, after its first `read` bytes.
  * Otherwise a held message could wait for credit that is queued after it. A queued loss of the
- * connection stops deliveries at once. */
-void receive_client_held(struct mesh *mesh, const struct mesh_input *input, size_t read);
+ * connection stops deliveries at once. With applies_acks, it also applies those of MQTT. */
+void receive_client_held(struct mesh *mesh, const struct mesh_input *input, size_t read,
+                         bool applies_acks);
 
 /* Processes MESH_LINK_FRAME: a frame received on an outgoing gossip link. */
 void receive_peer_link_frame(struct mesh *mesh, const struct mesh_input *input);

@@ -183,6 +183,20 @@ static enum error handle_pubsub(struct mesh *mesh, struct session *session,
     return error;
 }
 
+/* Returns whether the message acknowledges MQTT deliveries, and so depends on no earlier one. */
+static bool may_overtake(const struct session *session, const struct message *message)
+{
+    return message->kind == KIND_ACK && (message->flags & MESSAGE_WANTS_ANSWER) == 0 &&
+           session->transport == MESH_TRANSPORT_MQTT;
+}
+
+static enum error handle_ack(struct mesh *mesh, struct session *session,
+                             const struct message *message)
+{
+    bool is_applied = backlog_has_applied_acks(&mesh->backlog) && may_overtake(session, message);
+    return is_applied ? ERROR_OK : emitter_from_session(mesh->services->emitter, session, message);
+}
+
 static enum error dispatch_message(struct mesh *mesh, struct session *session,
                                    const struct message *message)
 {
@@ -210,7 +224,7 @@ static enum error dispatch_message(struct mesh *mesh, struct session *session,
     case KIND_SET:
         return handle_pubsub(mesh, session, message, message->kind == KIND_EMIT);
     case KIND_ACK:
-        return emitter_from_session(mesh->services->emitter, session, message);
+        return handle_ack(mesh, session, message);
     case KIND_SUBSCRIBE:
     case KIND_UNSUBSCRIBE:
         return handle_pubsub(mesh, session, message, emitter_is_subscription(message));
@@ -555,7 +569,8 @@ bool receive_client_frame(struct mesh *mesh, const struct mesh_input *input, siz
     return process_messages(mesh, input, &frame, read);
 }
 
-void receive_client_held(struct mesh *mesh, const struct mesh_input *input, size_t read)
+void receive_client_held(struct mesh *mesh, const struct mesh_input *input, size_t read,
+                         bool applies_acks)
 {
     struct session *session = find_open_session(mesh, input->connection);
     struct reader frame;
@@ -581,7 +596,7 @@ void receive_client_held(struct mesh *mesh, const struct mesh_input *input, size
             session->resends_calls = false;
             emitter_goodbye_queued(mesh->services->emitter, session);
         }
-        if (message.kind == KIND_CREDIT)
+        if (message.kind == KIND_CREDIT || (applies_acks && may_overtake(session, &message)))
             session = process_message(mesh, session, input->connection, &message);
     }
 }

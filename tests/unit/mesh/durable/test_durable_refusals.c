@@ -246,3 +246,30 @@ Test(refusals, a_publisher_that_may_only_update_a_topic_does_not_remove_it)
     cr_assert_eq(cluster_count(0, COUNTER_emit_retain_failed), 1);
     cr_assert_eq(pubsub_fetch(owner, "a", value), 1);
 }
+
+Test(refusals, a_rate_limit_delays_no_acknowledgement)
+{
+    cluster_nodes[0].config.rate.calls = 2;
+    devices_start(1);
+    uint32_t device = open_mqtt(0, "MQTT 5.0"), backend = emitters_open(0);
+    SUBSCRIBE(device, "jobs/+", .delivery = 2);
+    const struct emit reading = {.path = span_text("reading"), .type = VALUE_STRING, .delivery = 1};
+    for (int i = 0; i < 20; i++) {
+        const struct envelope envelope = {.version = WIRE_VERSION_MAX, .channel = CHANNEL_CLIENT};
+        uint8_t frame[128];
+        struct writer writer;
+        writer_init(&writer, frame, sizeof frame);
+        envelope_encode(&envelope, &writer);
+        message_encode(&emit_schema, &reading, KIND_EMIT, MESSAGE_WANTS_ANSWER, 1, 0, &writer);
+        cluster_say_bytes(device, frame, sizeof frame - writer.left);
+    }
+    devices_emit(backend, 2, "unlock");
+    cluster_wait_ms(10);
+    cluster_forget(device);
+    emitters_ack(device, (struct emit_ack){.position = 1, .is_received = true});
+    cluster_wait_ms(10);
+    EXPECT(device, "stub@1");
+    cluster_wait_ms(12000);
+    cr_assert_eq(cluster_count(0, COUNTER_emit_accepted), 21);
+    cr_assert_eq(cluster_letters(device, KIND_DELIVER), 0, "the ACK is not applied again");
+}
