@@ -1,6 +1,7 @@
 /* receive_client.c - dispatches the messages of clients. */
 #include "mesh/auth/auth.h"
 #include "mesh/auth/auth_handlers.h"
+#include "mesh/commands/command_apply.h"
 #include "mesh/commands/commands.h"
 #include "mesh/durable/peer_sync.h"
 #include "mesh/event_pump.h"
@@ -19,6 +20,7 @@
 #include "mesh/sessions/rate_limits.h"
 #include "mesh/sessions/session_open.h"
 #include "mesh/shared_config/shared_push.h"
+#include "mesh/write_timeouts.h"
 #include "proto/kind.h"
 #include "proto/pack.h"
 
@@ -525,6 +527,38 @@ __attribute__((noinline)) static bool refuse_large(struct mesh *mesh, struct ses
     return true;
 }
 
+/* Refuses a message or a change that a stall may have delayed for as long as a SET may be. By then,
+ * its client has probably repeated it at another node, and it would undo the calls that followed.
+ * A named session's messages instead wait until this node knows whether the session has moved.
+ * Returns true if it has answered. */
+__attribute__((noinline)) static bool refuse_stale(struct mesh *mesh, struct session *session,
+                                                   const struct message *message)
+{
+    static const char why[] = "this node was stalled for over 5 s; nothing was done; try again";
+    struct command command;
+    struct emit emit;
+    bool is_change = message->kind == KIND_COMMAND &&
+                     schema_decode(&command_schema, message->fields, &command) == ERROR_OK &&
+                     command_apply_is_change(command.verb);
+    bool is_kept = message->kind == KIND_EMIT && session->terms == NULL &&
+                   schema_decode(&emit_schema, message->fields, &emit) == ERROR_OK &&
+                   (emit.delivery > 0 || emit.retain);
+    if (!is_change && !is_kept)
+        return false;
+    count(&mesh->context, COUNTER_client_messages_in);
+    count(&mesh->context, is_change ? COUNTER_commands_received : COUNTER_emit_refused);
+    keepalive_acknowledge(mesh->sessions, session, message);
+    begin_call(mesh, session, message);
+    if (is_change)
+        commands_refuse(&mesh->services->commands, session, message->correlation,
+                        ERROR_CLUSTER_ROUTING, why);
+    else
+        sessions_send_error(mesh->sessions, session, message->correlation, ERROR_CLUSTER_ROUTING,
+                            span_text(why));
+    end_call(mesh);
+    return true;
+}
+
 /* Handles messages until the frame, the session or the work budget ends. */
 static bool process_messages(struct mesh *mesh, const struct mesh_input *input,
                              struct reader *frame, size_t *read)
@@ -533,11 +567,13 @@ static bool process_messages(struct mesh *mesh, const struct mesh_input *input,
     struct message message;
     enum error error;
     size_t left = frame->left;
+    bool is_stale = input->late_ns >= SET_BEGIN_MS * MS_NS;
     if (session != NULL)
         rate_limits_advance(&session->rate, context_now_s(&mesh->context));
     for (; session != NULL && message_next(frame, &message, &error); left = frame->left) {
-        if (left - frame->left > CLIENT_MESSAGE_BYTES_MAX &&
-            refuse_large(mesh, session, &message)) {
+        if ((left - frame->left > CLIENT_MESSAGE_BYTES_MAX &&
+             refuse_large(mesh, session, &message)) ||
+            (is_stale && refuse_stale(mesh, session, &message))) {
             session = pump_events(mesh, session, input->connection, &message);
             continue;
         }

@@ -80,6 +80,9 @@ void hosting_end(struct durable *durable, struct named *named, enum close_reason
     if (durable->quorum.replicas > 0 && host->is_discarded && recipient->emitting > 0 &&
         (named_commit_is_blocked(durable) || reason == CLOSE_REASON_REPLACED))
         window_cancel_unrouted(durable->emitter, recipient, 0);
+    /* Nor would anything show that the client has stored newer values through the majority. */
+    if (durable->sync.lacks_members && recipient->emitting > 0 && !host->is_will_out)
+        window_withdraw(durable->emitter, named->id);
     /* Its user was deleted or banned. By the time that an absent node returns with a copy, the name
      * may belong to somebody else, and only a tombstone would show that. */
     host->is_discarded |= reason == CLOSE_REASON_ACCESS_DENIED && named->session->is_durable;

@@ -56,3 +56,45 @@ Test(quorum_freezes, a_host_that_thaws_repeats_nothing_that_its_client_has_recei
     cr_assert_eq(devices_total(COUNTER_sessions_merged), FREEZES + 1);
     EXPECT_VALUES(device, "");
 }
+
+/* The client has given up on its node, and repeated the calls elsewhere, followed by newer ones. */
+Test(quorum_freezes, a_node_that_thaws_executes_no_old_message_or_command_of_an_unnamed_session)
+{
+    uint32_t witness = devices_witness(0), client = emitters_open(HOST);
+    const struct command command = {.verb = COMMAND_DISCONNECT,
+                                    .session = cluster_clients[witness].session,
+                                    .timeout_ms = 30000};
+    cluster_stop(HOST);
+    EMIT(client, "status", "0", .retain = true);
+    EMIT(client, "status", "1", .delivery = 1);
+    EMIT(client, "status", "2", .delivery = 2, .key = 7);
+    cluster_say(client, KIND_COMMAND, 5, &command_schema, &command, (struct span){0});
+    cluster_wait_ms(FREEZE_MS);
+    cluster_go_on(HOST, true);
+    cluster_wait_ms(10000);
+    EXPECT_VALUES(witness, "");
+    cr_assert_eq(cluster_count(HOST, COUNTER_emit_accepted), 0);
+    cr_assert_not_null(cluster_find(client, KIND_RESULT, 5));
+    cr_assert_eq(cluster_count(0, COUNTER_sessions_closed), 0);
+}
+
+/* The write cannot be confirmed, and the minority closes the connection. The client has no session
+ * left there, so nothing shows that it has stored a newer value through the majority. */
+Test(quorum_freezes, a_minority_retries_no_retained_write_of_a_client_that_it_has_disconnected)
+{
+    char value[64];
+    uint32_t device = devices_open(HOST, (struct device){0});
+    cluster_cut_off(HOST);
+    EMIT(device, "status", "old", .delivery = 1, .retain = true);
+    cluster_wait_ms(12000);
+    cr_assert_neq(devices_closed(device), 0);
+    cluster_disconnect(device);
+    cluster_wait_ms(100);
+    device = devices_open(0, (struct device){.name = "other"});
+    EMIT(device, "status", "new", .delivery = 1, .retain = true);
+    devices_await(device, KIND_EMITTED);
+    cluster_heal(HOST);
+    cluster_wait_ms(15000);
+    cr_assert_eq(pubsub_fetch(emitters_open(1), "status", value), 1);
+    cr_assert_str_eq(value, "new");
+}
