@@ -476,6 +476,8 @@ void durable_node_joined(struct durable *durable, uint64_t instance)
     durable->is_tick_due = durable->has_work = true;
     if (peer->lost_ns != 0 || durable->sync.has_sent_clock || durable->orphans.count > 0)
         peer_sync_probe(durable, peer);
+    if (peer->lost_ns != 0 || lost_nodes_find(&durable->env, instance) != NULL)
+        durable->reunion_ns = durable_now_ns(durable);
     if (peer->lost_ns != 0) {
         adoption_scan_replicas(durable, peer);
         if (durable->named.count > 0)

@@ -442,8 +442,8 @@ struct durable {
     struct routing_lease lease;
 
     struct census census;
-    uint64_t
-        reunion_census; /* after it, logins know the copies on all members that have returned */
+    uint64_t reunion_ns;     /* when a member that was considered dead last returned */
+    uint64_t reunion_census; /* after it, logins know the copies on all such members */
     struct {
         struct list waiting; /* sessions, for their census */
         uint64_t iteration;

@@ -180,7 +180,10 @@ bool named_must_release(const struct durable *durable, const struct named *named
     enum { RELEASED_MIN = 64 };
     const struct recipient *recipient = named_recipient(durable, named);
     uint64_t until = recipient->releases_until;
-    return named->host.must_release ||
+    /* The client may have had another session behind a partition, which has ended there. */
+    bool was_apart =
+        named->host.connected_ns != 0 && named->host.connected_ns < durable->reunion_ns;
+    return named->host.must_release || was_apart ||
            (until != 0 && recipient->inbox.first < until - EMIT_POSITIONS_SPAN + RELEASED_MIN);
 }
 

@@ -428,6 +428,42 @@ Test(merge, releases_a_position_that_the_client_may_hold_from_its_substitute)
     EXPECT(device, "stub@1 jobs/a=1/2@1");
 }
 
+/* The substitute expires at the end of the hint window, so no merge tells of its positions. */
+static void return_after_the_substitute_has_expired(uint32_t node)
+{
+    for (uint32_t i = 0; i < CLUSTER_NODES; i++) {
+        cluster_nodes[i].config.copies_number = 0;
+        cluster_nodes[i].config.hint_window_ms = 20000;
+    }
+    devices_start(3);
+    cluster_disconnect(devices_subscriber(1, 2));
+    split();
+    device = devices_open(0, (struct device){.expiry_s = 1});
+    SUBSCRIBE(device, "jobs/+", .delivery = 2);
+    devices_emit(emitters_open(0), 2, "first");
+    cluster_disconnect(device);
+    cluster_wait_ms(60000);
+    cluster_heal(0);
+    cluster_wait_ms(MERGE_MS);
+    cr_assert_eq(devices_total(COUNTER_sessions_merged), 0);
+    device = devices_resume(node, DURABLE());
+    cluster_wait_ms(100);
+    cluster_forget(device);
+    devices_emit(emitters_open(1), 2, "second");
+    cluster_wait_ms(100);
+    EXPECT(device, "stub@1 jobs/a=second/2@1");
+}
+
+Test(merge, releases_a_position_of_a_substitute_that_has_expired)
+{
+    return_after_the_substitute_has_expired(1);
+}
+
+Test(merge, releases_it_on_another_node_too)
+{
+    return_after_the_substitute_has_expired(2);
+}
+
 static size_t largest_record;
 
 static void measure_records(uint32_t from, uint32_t to, const struct message *message)
