@@ -528,10 +528,13 @@ class Inbox:
         if ("term" in fields or "is_unknown" in fields or "count" not in fields or
                 not self._session.takes_emit):
             return False
-        for consumer in [each for entry in self._matching(fields["path"])
+        path, is_selector = fields["path"], fields.get("is_selector", False)
+        # A selector finds its own entry twice, by its text and by its wildcards.
+        for consumer in [each for entry in dict.fromkeys(self._matching(path))
+                         if not is_selector or entry.key.selector == path
                          for each in entry.consumers]:
-            consumer.feed.put(Update(fields["path"], missed=fields["count"], is_emitted=True,
-                                     is_unknown=fields.get("is_selector", False)), 0)
+            consumer.feed.put(Update(path, missed=fields["count"], is_emitted=True,
+                                     is_unknown=is_selector), 0)
         return True
 
     def _deliver(self, channel: Channel, message: Message) -> None:

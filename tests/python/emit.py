@@ -285,6 +285,13 @@ class Receiving(EmitTest):
         self.assertEqual(self.seen,
                          [weft.Update("jobs/+", missed=1, is_unknown=True, is_emitted=True)])
 
+    async def test_missed_for_a_selector_reaches_only_that_subscription_once(self):
+        others = []
+        await self.subscribe("jobs/+", delivery=1)
+        await self.subscribe("**", others.append)
+        self.nodes[0].say(Kind.MISSED, "topic_missed", path="jobs/+", count=1, is_selector=True)
+        self.assertEqual((len(self.seen), others), (1, []))
+
     async def test_retained_messages_that_were_cleared_during_a_failover_are_reported(self):
         await self.subscribe("f/+")
         for name in "kept", "lost", "replayed", "cleared":

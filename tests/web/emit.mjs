@@ -290,6 +290,14 @@ test('a drain that leaves messages behind is reported after the resubscription',
     assert.deepEqual(seen, [{ path: 'jobs/+', missed: 1, isUnknown: true, isEmitted: true }]);
 });
 
+test('MISSED for a selector reaches only that subscription, once', async context => {
+    const { mesh, subscribe, seen } = await start(context);
+    await subscribe('jobs/+', { delivery: 1 });
+    await subscribe('**');
+    mesh.say({ kind: 'MISSED', fields: { path: 'jobs/+', count: 1, is_selector: true } });
+    assert.deepEqual(seen, [{ path: 'jobs/+', missed: 1, isUnknown: true, isEmitted: true }]);
+});
+
 test('retained messages that were cleared during a failover are reported', async context => {
     const { mesh, seen, subscribe, reconnect } = await start(context);
     const retained = (path, more) => deliver('v', { path, is_retained: true, ...more });

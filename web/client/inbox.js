@@ -366,7 +366,10 @@ export class Inbox {
     missed({ fields: { path, count, term, is_unknown: isUnknown, is_selector: isSelector } }) {
         if (term || isUnknown || !count || !this.#session.takesEmit) return false;
         const update = { path, missed: count, ...isSelector && { isUnknown: true } };
-        for (const { then } of this.#matching(path, true).flatMap(entry => entry.consumers))
+        // A selector finds its own entry twice, by its text and by its wildcards.
+        const entries = [...new Set(this.#matching(path, true))]
+            .filter(entry => !isSelector || entry.selector === path);
+        for (const { then } of entries.flatMap(entry => entry.consumers))
             this.#wire.tell(then, undefined, { ...update, isEmitted: true });
         return true;
     }
