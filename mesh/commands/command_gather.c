@@ -396,8 +396,8 @@ static bool may_apply(const struct commands *commands, const struct pending_comm
     else if (pending->phase == COMMAND_PIN ? pending->gaps != 0
                                            : (pending->gaps & RESULT_GAP_SETTLING) != 0)
         command_result_refuse(reply, ERROR_CLUSTER_ROUTING,
-                              "the matches cannot be counted while sessions await adoption or the "
-                              "members change; nothing was changed anywhere");
+                              "the matches cannot be counted while sessions await adoption or "
+                              "failover, or the members change; nothing was changed anywhere");
     else if (pending->matched > pending->expect_max)
         command_result_refuse(reply, ERROR_LIMIT_REACHED,
                               "more sessions match than expected; nothing was changed anywhere");

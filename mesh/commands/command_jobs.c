@@ -321,14 +321,16 @@ static bool run_command(struct commands *commands, struct job_start *start,
     if (is_found && command->verb == COMMAND_DISCONNECT)
         spare_connections(command, &matching);
     bool only_counts = command->dry_run || command->phase == COMMAND_PIN;
-    /* A lost node's sessions are not counted, so a close with expect_max must not be final for
-     * them. */
+    /* A lost node's sessions are not counted. One that matches therefore stops a command with
+     * expect_max in its first round, and a close in the second must not be final for it. */
     struct stranded_command stranded = {.filter = filter,
                                         .revokes = !only_counts && is_revoking(command),
                                         .closes = !only_counts && command->verb == COMMAND_CLOSE &&
                                                   command->phase == COMMAND_AT_ONCE,
                                         .text = command->text};
-    if (is_found && command->phase != COMMAND_PIN)
+    if (command->verb == COMMAND_CHANGE_ROLES)
+        stranded.roles = command->remove_roles;
+    if (is_found)
         failover_match_stranded(commands->failover, &stranded);
     filter_destroy(&filter);
     if (is_found) {

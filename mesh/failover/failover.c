@@ -727,7 +727,7 @@ void failover_match_stranded(struct failover *failover, struct stranded_command 
         struct session_record record = read_best(failover, arrival);
         if (!session_snapshot_matches(failover, &record, command->filter, &command->budget))
             continue;
-        if (command->revokes)
+        if (session_snapshot_is_revoked(&record, command))
             drop_arrival(failover, arrival); /* its client reconnects, and finds no replica */
         else
             command->gaps |= RESULT_GAP_MOVING;

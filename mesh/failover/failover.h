@@ -57,10 +57,11 @@ struct stranded_command {
     const struct filter *filter;
     struct filter_budget budget;
     uint32_t replicas, replicas_max; /* tested so far; beyond a maximum above 0, all match */
-    bool revokes;     /* they must not fail over, because a replica would undo the command */
-    bool closes;      /* they also get a tombstone .. */
-    struct span text; /* .. with this text */
-    uint8_t gaps;     /* the result: bits of enum result_gap */
+    bool revokes;      /* they must not fail over, because a replica would undo the command */
+    struct span roles; /* groups of role; if not empty, only those that have one of them */
+    bool closes;       /* they also get a tombstone .. */
+    struct span text;  /* .. with this text */
+    uint8_t gaps;      /* the result: bits of enum result_gap */
 };
 
 /* Ends the matching sessions of lost nodes, or reports that the command misses them. Fills in the

@@ -356,7 +356,7 @@ static void match_stranded(struct failover *failover, struct session_replica *re
         tombstones_add(&failover->env, replica->session, record.token_hash.data, command->text);
     else if (is_newest)
         command->gaps |= RESULT_GAP_STRANDED;
-    if (command->revokes)
+    if (session_snapshot_is_revoked(&record, command))
         drop_replica(failover->replicas, replica);
 }
 

@@ -9,6 +9,7 @@
 #include "mesh/topics/index/subscription_index.h"
 #include "mesh/topics/read/pushed_subscriptions.h"
 #include "mesh/topics/topics.h"
+#include "proto/command.h"
 #include "proto/path.h"
 #include "proto/selector.h"
 #include "proto/topic.h"
@@ -133,17 +134,36 @@ bool session_snapshot_is_of(const struct session_record *record, struct span tok
            record->key_owner == key_owner;
 }
 
+static struct span find_property(const struct session_record *record, enum key key)
+{
+    struct span groups = record->properties;
+    struct property property;
+    enum error error;
+    while (schema_group_next(&property_schema, &groups, &property, &error)) {
+        if (span_equal(property.key, subject_key_text(key)))
+            return property.value;
+    }
+    return (struct span){0};
+}
+
 bool session_snapshot_is_expired(const struct context *context, const struct session_record *record)
 {
     const struct mesh_config *config = context->config;
-    struct span groups = record->properties;
-    struct property property = {.key = {0}};
-    enum error error;
-    while (schema_group_next(&property_schema, &groups, &property, &error) &&
-           !span_equal(property.key, subject_key_text(KEY_PRINCIPAL)))
-        property.value = (struct span){0};
     return reauth_is_expired(record) || mesh_config_is_revoked(config, record->credential) ||
-           mesh_config_lists(config->banned, config->banned_count, property.value);
+           mesh_config_lists(config->banned, config->banned_count,
+                             find_property(record, KEY_PRINCIPAL));
+}
+
+bool session_snapshot_is_revoked(const struct session_record *record,
+                                 const struct stranded_command *command)
+{
+    struct span rest = command->roles;
+    struct role role;
+    enum error error;
+    bool is_affected = rest.bytes == 0;
+    while (!is_affected && schema_group_next(&role_schema, &rest, &role, &error))
+        is_affected = roles_text_has(find_property(record, KEY_ROLES), role.name);
+    return command->revokes && is_affected;
 }
 
 bool session_snapshot_matches(struct failover *failover, const struct session_record *record,

@@ -26,6 +26,10 @@ bool session_snapshot_is_of(const struct session_record *record, struct span tok
 bool session_snapshot_is_expired(const struct context *context,
                                  const struct session_record *record);
 
+/* Returns whether a failover from this record would undo the command, which matches it. */
+bool session_snapshot_is_revoked(const struct session_record *record,
+                                 const struct stranded_command *command);
+
 /* Returns whether the session matches a filter; also true without budget or memory to decide. */
 bool session_snapshot_matches(struct failover *failover, const struct session_record *record,
                               const struct filter *filter, struct filter_budget *budget);

@@ -573,19 +573,37 @@ Test(session_replicas, wait_for_a_node_that_may_be_dead)
     cr_assert_eq(cluster_count(1, COUNTER_sessions_failed_over), CLIENTS);
 }
 
-Test(session_replicas, are_not_closed_for_good_by_a_command_that_could_not_count_them)
+/* A session that waits for its failover is lost only to a command that would change it. */
+Test(session_replicas, end_only_by_a_command_that_takes_something_from_them)
 {
-    const struct command close = {
-        .verb = COMMAND_CLOSE, .filter = span_text("has desk"), .expect_max = 1};
-    struct client_refused refused;
-    cluster_crash(0);
-    cluster_wait_ms(10000);
-    cr_assert_not(cluster_command(cluster_open(1, NULL, NULL), &close, 1).is_complete);
-    is_lost_at(2, &client);
-    cr_assert_eq(schema_decode(&client_refused_schema,
-                               cluster_find(client.connection, KIND_REFUSED, 0)->fields, &refused),
-                 ERROR_OK);
-    cr_assert_eq(refused.reason, CLOSE_REASON_NONE);
+    enum { CLOSE, REMOVE_HELD, REMOVE_OTHER, CHANGES };
+    for (uint32_t i = 0; i < 2 * CHANGES; i++) {
+        uint32_t change = i / 2, expect_max = i % 2;
+        uint8_t group[64];
+        struct writer writer;
+        writer_init(&writer, group, sizeof group);
+        schema_group_encode(&role_schema,
+                            &(struct role){span_text(change == REMOVE_HELD ? "trader" : "other")},
+                            &writer);
+        const struct command command = {
+            .verb = change == CLOSE ? COMMAND_CLOSE : COMMAND_CHANGE_ROLES,
+            .remove_roles = span_of(group, change == CLOSE ? 0 : sizeof group - writer.left),
+            .filter = span_text("has desk"),
+            .expect_max = expect_max};
+        cluster_end();
+        three();
+        cluster_crash(0);
+        cluster_wait_ms(10000);
+        const struct result result = cluster_command(cluster_open(1, NULL, NULL), &command, 1);
+        cr_assert_not(result.is_complete, "story %u", i);
+        returners_hello(&client, 2);
+        cluster_wait_ms(3000);
+        cr_assert_eq(returners_answer(&client),
+                     expect_max > 0 || change == REMOVE_OTHER ? ERROR_OK : ERROR_NO_SUCH_SESSION,
+                     "story %u", i);
+        if (expect_max > 0)
+            cr_assert_eq(result.code, ERROR_CLUSTER_ROUTING, "story %u", i);
+    }
 }
 
 static void request_matching(uint32_t caller, uint64_t correlation, const char *filter)
