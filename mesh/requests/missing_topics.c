@@ -395,6 +395,21 @@ static void remember_report(struct requests *requests, const struct session *sub
                                       .path_bytes = choice->path.bytes});
 }
 
+void missing_topics_watch(struct requests *requests, const struct session *subscriber,
+                          struct span selector)
+{
+    const struct subscription_entry *subscription =
+        subscribers_find(requests->env.topics, subscriber, selector);
+    const struct topic *topic =
+        subscription == NULL ? NULL : subscribers_first_topic(requests->env.topics, subscription);
+    struct choice choice;
+    if (topic == NULL || topic_owners_of(topic) == NULL ||
+        find_handler(requests, selector, CHOICE_MESH, &choice) != ERROR_OK)
+        return;
+    choice.session = topic_owners_of(topic)->session;
+    remember_report(requests, subscriber, selector, &choice);
+}
+
 /* Sends the notice to the chosen handler or its node. Returns false if it must wait. */
 static bool offer_notice(struct requests *requests, const struct session *subscriber,
                          struct span selector, const struct choice *choice)
@@ -455,10 +470,12 @@ static bool retry_subscription(struct requests *requests, const struct waitlist 
     struct choice choice, other;
     if (subscriber->phase != SESSION_PHASE_OPEN)
         return true;
-    if (!subscribers_lacks_topic(requests->env.topics, subscription)) {
+    if (subscribers_first_topic(requests->env.topics, subscription) != NULL) {
         if (topic_owners_find(requests->env.topics, waitlist->handler) != NULL)
             add_to_report(requests->missing, subscription,
                           (struct report){.handler = waitlist->handler});
+        else
+            missing_topics_watch(requests, subscriber, selector);
         return true;
     }
     if (!may_report(requests, subscriber, selector)) {

@@ -20,6 +20,11 @@ enum { MISSING_MAX = 1024 };
 struct missing_topics *missing_topics_new(struct requests *requests); /* NULL: no memory */
 void missing_topics_destroy(struct missing_topics **missing);
 
+/* Treats a subscription as reported to the handler with whose session its first topic ends, if
+ * there is one, so that it is reported when that handler is lost. */
+void missing_topics_watch(struct requests *requests, const struct session *subscriber,
+                          struct span selector);
+
 /* Notifies a handler of a local session's selector, normalized by selector_parse, as soon as
  * there is one, and the session may read something that the selector can match. */
 void missing_topics_subscribed(struct requests *requests, const struct session *subscriber,

@@ -25,7 +25,9 @@ struct subscription_entry {
     struct subscription_node *node;
     enum snapshot_state snapshot;
     bool is_resubscribed;   /* the client may know topics from an earlier snapshot */
+    bool is_own;            /* the client has sent SUBSCRIBE for it to this node */
     bool has_matched;       /* the snapshot has found a topic */
+    bool has_lasting;       /* and one that does not end with a session */
     uint32_t subscribe_seq; /* of the session's last SUBSCRIBE for this selector */
     uint32_t last;          /* as in struct subscription; 0: only what is published from now on */
     uint64_t subscribed_at; /* subscribers.changes at SUBSCRIBE, or at a repeat while COMPLETE */

@@ -8,6 +8,7 @@
 #include "mesh/topics/delivery/catch_up.h"
 #include "mesh/topics/delivery/delivery.h"
 #include "mesh/topics/index/history.h"
+#include "mesh/topics/index/topic_owners.h"
 #include "mesh/topics/read/permission_recheck.h"
 #include "proto/kind.h"
 
@@ -85,7 +86,7 @@ static bool begin_snapshot(struct topics *topics, struct subscriber *subscriber)
         return false;
     subscriber->in_snapshot = subscription;
     subscription->snapshot = SNAPSHOT_SENDING;
-    subscription->has_matched = false;
+    subscription->has_matched = subscription->has_lasting = false;
     return true;
 }
 
@@ -119,8 +120,9 @@ static bool send_slice(struct topics *topics, struct subscriber *subscriber,
         set_cursor(subscriber, topic_tree_path(topic));
         if (!is_match || (!topic_tree_has_value(topic) && history == NULL))
             continue;
-        subscription->has_matched =
-            subscription->has_matched || history == NULL || history_exists(history);
+        bool exists = history == NULL || history_exists(history);
+        subscription->has_matched |= exists;
+        subscription->has_lasting |= exists && topic_owners_of(topic) == NULL;
         left->topics--;
         if (!subscriber_state_may_read(topics, session, topic_tree_path(topic)))
             continue;
@@ -139,16 +141,18 @@ struct missing_selector {
     struct topics_missing value;
 };
 
-/* Queues a selector that matched no topic for the missing-topic handlers, in the scratch arena.
- * Without memory the notification is lost. */
-static void note_missing(struct topics *topics, const struct session *session, struct span selector)
+/* Queues a selector for the missing-topic handlers, in the scratch arena. Without memory the
+ * notification is lost. */
+static void note_missing(struct topics *topics, const struct session *session, struct span selector,
+                         bool has_topic)
 {
     struct arena *scratch = &topics->context->scratch;
     struct missing_selector *entry = arena_new(scratch, sizeof *entry);
     struct span kept = arena_copy(scratch, selector);
     if (entry == NULL || kept.data == NULL)
         return;
-    entry->value = (struct topics_missing){.session = session->id, .selector = kept};
+    entry->value =
+        (struct topics_missing){.session = session->id, .selector = kept, .has_topic = has_topic};
     entry->next = topics->missing;
     topics->missing = entry;
 }
@@ -169,8 +173,9 @@ static void end_snapshot(struct topics *topics, struct subscriber *subscriber,
     subscription->snapshot = SNAPSHOT_COMPLETE;
     subscriber->waiting = subscription->next_of_session;
     subscription->is_resubscribed = false;
-    if (!subscription->has_matched)
-        note_missing(topics, session, subscription_index_text(subscription));
+    if (!subscription->has_lasting)
+        note_missing(topics, session, subscription_index_text(subscription),
+                     subscription->has_matched);
     snapshot_delivery_stop(topics, subscriber);
 }
 

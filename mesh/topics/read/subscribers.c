@@ -48,8 +48,8 @@ struct subscription_entry *subscribers_find(const struct topics *topics,
     return subscription_index_find(&topics->subscriptions, session->slot, selector);
 }
 
-bool subscribers_lacks_topic(const struct topics *topics,
-                             const struct subscription_entry *subscription)
+const struct topic *subscribers_first_topic(const struct topics *topics,
+                                            const struct subscription_entry *subscription)
 {
     enum { SCANS_MAX = 16 }; /* a path needs two; a `+` may need one for every topic */
     struct span selector = subscription_index_text(subscription);
@@ -59,9 +59,9 @@ bool subscribers_lacks_topic(const struct topics *topics,
             continue;
         const struct history *history = history_at(topic);
         if (history == NULL ? topic_tree_has_value(topic) : history_exists(history))
-            return false;
+            return topic;
     }
-    return true;
+    return NULL;
 }
 
 void subscribers_set_waitlist(struct subscription_entry *subscription, struct list *waitlist)

@@ -24,10 +24,10 @@ void subscribers_send_ended(struct topics *topics, struct session *session, stru
 struct subscription_entry *subscribers_find(const struct topics *topics,
                                             const struct session *session, struct span selector);
 
-/* Returns whether the subscription still matches no topic. The search is short, so the result may
- * be true although a selector with wildcards has a match. */
-bool subscribers_lacks_topic(const struct topics *topics,
-                             const struct subscription_entry *subscription);
+/* Returns the first topic that the subscription matches. The search is short, so the result may be
+ * NULL although a selector with wildcards has a match. */
+const struct topic *subscribers_first_topic(const struct topics *topics,
+                                            const struct subscription_entry *subscription);
 
 /* Moves a subscription to the end of a list in which it waits for a missing-topic handler, or out
  * of it (NULL). A subscription that ends leaves its list. */

@@ -321,3 +321,27 @@ Test(missing_topics, a_frozen_handler_without_a_substitute_keeps_its_path)
     cr_assert_eq(cluster_letters(frozen, KIND_MISSING_TOPIC), 2);
     cr_assert_eq(cluster_letters(above, KIND_MISSING_TOPIC), 0);
 }
+
+/* The subscriber for which the topic was created may be gone by then. */
+Test(missing_topics, a_subscription_that_found_the_topic_is_reported_when_it_ends_with_its_handler)
+{
+    static const char *const selectors[] = {"menu/tea", "menu/+"};
+    const struct topic_set set = {
+        .path = span_text("menu/tea"), .type = VALUE_STRING, .remove_with_session = true};
+    for (uint32_t i = 0; i < 8; i++) {
+        bool is_of_handler = i < 4;
+        cluster_end();
+        cluster_begin();
+        cluster_pair();
+        uint32_t owner = is_of_handler ? handler_at(0, "menu") : cluster_open(0, NULL, NULL);
+        uint32_t next = handler_at(1, "menu");
+        cluster_say(owner, KIND_SET, 6, &topic_set_schema, &set, span_text("v1"));
+        cluster_wait_ms(100);
+        subscribe_lastingly(cluster_open(i % 2, NULL, NULL), selectors[i / 2 % 2]);
+        stay_alive(next, 3000);
+        cr_assert_eq(cluster_letters(next, KIND_MISSING_TOPIC), 0, "story %u", i);
+        cluster_disconnect(owner);
+        stay_alive(next, 5000);
+        cr_assert_eq(cluster_letters(next, KIND_MISSING_TOPIC), is_of_handler, "story %u", i);
+    }
+}
