@@ -339,7 +339,9 @@ static bool apply_item(struct event_service *events, struct event_feed *feed,
     bool is_there = number != EVENT_SNAPSHOT_NONE;
     bool is_over = item->event == EVENT_SESSION_CLOSED || item->event == EVENT_SESSION_LEFT;
     if (is_there && event_snapshot_at(snapshot, number)->list != &feed->sessions) {
-        if (is_over || is_outdated(event_snapshot_at(snapshot, number), item))
+        const struct event_snapshot_session *known = event_snapshot_at(snapshot, number);
+        bool has_arrived = item->event == EVENT_SESSION_LEFT && item->hosts > known->hosts;
+        if ((is_over && !has_arrived) || is_outdated(known, item))
             return true; /* it has moved to another node, and lives there */
         if (!deliver_failover(events, feed, number, item))
             return false;

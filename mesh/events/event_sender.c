@@ -7,6 +7,7 @@
  *     0     yes           opened, or entered if the session has changed
  *     1     yes           disconnected, reconnected, updated
  *     1     no            left, or closed if the session has ended
+ *     0     no            left, if a move to this node may have ended a match at the former one
  *
  * A restarted stream first sends the recently closed sessions, so a listener that missed such an
  * event gets it with its reason. The others ignore it.
@@ -494,14 +495,25 @@ void event_sender_listen(struct event_service *events, uint64_t instance,
     send_slice(events, stream);
 }
 
+/* A move changes only fixed properties, such as $ServerName. */
+static bool may_have_left(const struct event_stream *stream, const struct session *session)
+{
+    if (session->epoch == 0 || stream->state != STREAM_ON)
+        return false;
+    struct span text = filter_print(stream->filter);
+    return memchr(text.data, '$', text.bytes) != NULL;
+}
+
 void event_sender_session_opened(struct event_service *events, const struct session *session)
 {
     struct event_stream *stream = NULL;
     while ((stream = stream_next(events, stream)) != NULL) {
-        if (!matches_now(events, stream, session))
-            continue;
-        bit_set(stream, session->slot, true);
-        send_session_event(events, stream, session, EVENT_SESSION_OPENED);
+        if (matches_now(events, stream, session)) {
+            bit_set(stream, session->slot, true);
+            send_session_event(events, stream, session, EVENT_SESSION_OPENED);
+        } else if (may_have_left(stream, session)) {
+            send_session_event(events, stream, session, EVENT_SESSION_LEFT);
+        }
     }
 }
 
