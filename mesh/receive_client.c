@@ -20,6 +20,7 @@
 #include "mesh/sessions/rate_limits.h"
 #include "mesh/sessions/session_open.h"
 #include "mesh/shared_config/shared_push.h"
+#include "mesh/topics/read/pushed_subscriptions.h"
 #include "mesh/write_timeouts.h"
 #include "proto/kind.h"
 #include "proto/pack.h"
@@ -156,6 +157,8 @@ static enum error handle_control(struct mesh *mesh, struct session *session,
         requests_cancel_from_session(&mesh->services->requests, session, message->correlation);
         return ERROR_OK;
     }
+    if (message->kind == KIND_PONG)
+        pushed_subscriptions_confirm(mesh->topics, session);
     bool is_accepted = message->kind == KIND_CREDIT && mesh->backlog.current != NULL;
     return is_accepted ? ERROR_OK : keepalive_receive(mesh->sessions, session, message);
 }

@@ -176,7 +176,7 @@ struct durable_record {
      * and a key of that length */
     struct span overrides;
     /* the subscriptions that controllers have made or ended, sorted by selector: stamp u64,
-     * state u8 (0 made, 1 ended, 2 ended but made again), length u16, and the selector */
+     * state u8 (enum pushed_state), length u16, and the selector */
     struct span pushed;
     uint32_t held_subscriptions, held_registrations; /* as in struct session_record */
     uint64_t restored_ms;

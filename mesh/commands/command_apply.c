@@ -109,8 +109,10 @@ static enum error unsubscribe_session(struct commands *commands, struct session 
 {
     size_t bytes = emit_subscriptions_measure(commands->emitter, session);
     if (bytes == 0 || topics_is_subscribed(commands->env.topics, session, selector) ||
-        pushed_subscriptions_has(session, selector))
-        return topics_unsubscribe(commands->env.topics, session, selector);
+        pushed_subscriptions_is(session, selector, PUSHED_ACTIVE)) {
+        pushed_subscriptions_end(commands->env.topics, session, selector);
+        return ERROR_OK;
+    }
     void *groups = arena_new(&commands->env.context->scratch, bytes);
     struct subscription subscription;
     struct writer writer;
@@ -124,7 +126,8 @@ static enum error unsubscribe_session(struct commands *commands, struct session 
         if (span_equal(subscription.selector, selector))
             return ERROR_INVALID_ARGUMENT;
     }
-    return topics_unsubscribe(commands->env.topics, session, selector);
+    pushed_subscriptions_end(commands->env.topics, session, selector);
+    return ERROR_OK;
 }
 
 static enum error subscribe_session(struct commands *commands, struct session *session,

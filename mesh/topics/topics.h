@@ -76,10 +76,9 @@ void topics_reconfigured(struct topics *topics);
 enum error topics_restore_subscription(struct topics *topics, struct session *session,
                                        struct span selector);
 
-/* Add or remove a subscription of an open session on behalf of a command; the selector comes from
- * selector_parse. ERROR_LIMIT_REACHED changes nothing. Removing an absent one is ERROR_OK. */
+/* Adds a subscription of an open session on behalf of a command; the selector comes from
+ * selector_parse. ERROR_LIMIT_REACHED changes nothing. */
 enum error topics_subscribe(struct topics *topics, struct session *session, struct span selector);
-enum error topics_unsubscribe(struct topics *topics, struct session *session, struct span selector);
 
 /* Returns whether an open session subscribes to exactly that selector. O(1). */
 bool topics_is_subscribed(const struct topics *topics, const struct session *session,

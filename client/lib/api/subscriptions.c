@@ -437,7 +437,8 @@ enum weft_error weft_unsubscribe(struct weft_client *client, const char *selecto
     if (entry == NULL)
         return last_error_set(client, WEFT_INVALID_ARGUMENT, "there is no subscription to '%.100s'",
                               selector);
-    const struct subscription fields = {.selector = normal, .keeps_pushed = true};
+    const struct subscription fields = {
+        .selector = normal, .keeps_pushed = true, .replay = TOPIC_REPLAY_IF_NEW};
     if (client_is_in_session(client) &&
         !send_subscription(client, KIND_UNSUBSCRIBE, &fields, (struct span){0}, 0))
         return WEFT_LIMIT_REACHED;

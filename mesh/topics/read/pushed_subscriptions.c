@@ -7,6 +7,7 @@
 #include "mesh/topics/internal.h"
 #include "mesh/topics/read/snapshot_delivery.h"
 #include "mesh/topics/read/subscribers.h"
+#include "proto/kind.h"
 #include "proto/selector.h"
 
 enum {
@@ -63,16 +64,18 @@ static bool find_row(const struct session *session, struct span selector, struct
     return false;
 }
 
-bool pushed_subscriptions_has(const struct session *session, struct span selector)
+bool pushed_subscriptions_is(const struct session *session, struct span selector,
+                             enum pushed_state state)
 {
     struct row row;
-    return find_row(session, selector, &row) && row.state == PUSHED_ACTIVE;
+    return find_row(session, selector, &row) && row.state == state;
 }
 
 bool pushed_subscriptions_has_ended(const struct session *session, struct span selector)
 {
     struct row row;
-    return find_row(session, selector, &row) && row.state == PUSHED_ENDED;
+    return find_row(session, selector, &row) &&
+           (row.state == PUSHED_ENDED || row.state == PUSHED_ENDING);
 }
 
 bool pushed_subscriptions_next(struct span *rest, struct span *selector)
@@ -122,9 +125,14 @@ static size_t trim_removals(uint8_t *list, size_t bytes)
  * receives UNSUBSCRIBED, and the next login tries again. */
 static void apply_row(struct topics *topics, struct session *session, const struct row *row)
 {
-    if (row->state == PUSHED_ENDED) {
-        if (subscribers_remove(topics, session, row->selector))
+    if (row->state == PUSHED_ENDED || row->state == PUSHED_ENDING) {
+        /* A named session's queue ends with its connection, so its next login sends this. */
+        bool asks =
+            row->state == PUSHED_ENDING && (session->terms == NULL || !session->is_connection_lost);
+        if (subscribers_remove(topics, session, row->selector) || asks)
             subscribers_send_ended(topics, session, row->selector);
+        if (asks)
+            sessions_send(topics->sessions, session, &(struct outgoing){.kind = KIND_PING});
         return;
     }
     if (row->state != PUSHED_ACTIVE || session->is_connection_lost ||
@@ -176,22 +184,69 @@ void pushed_subscriptions_merge(struct topics *topics, struct session *session, 
         merge_rows(topics, session, packed, true);
 }
 
-void pushed_subscriptions_note(struct topics *topics, struct session *session, struct span selector,
-                               enum pushed_state state)
+/* Replaces the selector's row. A stamp of 0 is for what is no decision of a client or controller,
+ * and therefore must not prevail over one in another copy. */
+static void put_row(struct topics *topics, struct session *session, struct row row, bool applies)
 {
     uint8_t bytes[HEAD_BYTES + PATH_BYTES_MAX];
-    struct row known, row = {selector, shared_clock_ms(topics->context), (uint8_t)state};
+    struct row known;
     struct writer writer;
-    if (find_row(session, selector, &known) && known.stamp >= row.stamp)
+    if (find_row(session, row.selector, &known) && known.stamp >= row.stamp)
         row.stamp = known.stamp + 1;
     writer_init(&writer, bytes, sizeof bytes);
     write_row(&writer, &row);
-    merge_rows(topics, session, span_of(bytes, sizeof bytes - writer.left), false);
+    merge_rows(topics, session, span_of(bytes, sizeof bytes - writer.left), applies);
+}
+
+void pushed_subscriptions_note(struct topics *topics, struct session *session, struct span selector,
+                               enum pushed_state state)
+{
+    const struct row row = {selector, shared_clock_ms(topics->context), (uint8_t)state};
+    put_row(topics, session, row, false);
+}
+
+void pushed_subscriptions_end(struct topics *topics, struct session *session, struct span selector)
+{
+    struct row known, row = {selector, shared_clock_ms(topics->context), PUSHED_ENDED};
+    if (find_row(session, selector, &known) &&
+        (known.state == PUSHED_ACTIVE || known.state == PUSHED_ENDING))
+        row.state = PUSHED_ENDING;
+    else if (session->terms == NULL && subscribers_find(topics, session, selector) == NULL)
+        return;
+    put_row(topics, session, row, true);
+}
+
+void pushed_subscriptions_confirm(struct topics *topics, struct session *session)
+{
+    struct row row;
+    for (struct span rest = session->pushed; read_row(&rest, &row);) {
+        if (row.state != PUSHED_ENDING)
+            continue;
+        put_row(topics, session, (struct row){row.selector, 0, PUSHED_ENDED}, false);
+        rest = session->pushed; /* the list has been replaced */
+    }
+}
+
+void pushed_subscriptions_suspend(struct topics *topics, struct session *session)
+{
+    const struct subscription_entry *at = subscriber_state_of(topics, session->slot)->first;
+    for (uint32_t left = REMOVALS_MAX; at != NULL && left > 0; at = at->next_of_session) {
+        const struct row row = {subscription_index_text(at), 0, PUSHED_SUSPENDED};
+        struct row known;
+        if (permissions_allow_subscription(sessions_permissions(topics->sessions),
+                                           &session->permissions, row.selector))
+            continue;
+        left--;
+        if (!find_row(session, row.selector, &known) || known.state == PUSHED_SUPERSEDED)
+            put_row(topics, session, row, false);
+    }
 }
 
 void pushed_subscriptions_restore(struct topics *topics, struct session *session)
 {
-    struct row row = {.state = PUSHED_ACTIVE};
-    for (struct span rest = session->pushed; pushed_subscriptions_next(&rest, &row.selector);)
-        apply_row(topics, session, &row);
+    struct row row;
+    for (struct span rest = session->pushed; read_row(&rest, &row);) {
+        if (row.state != PUSHED_ENDED)
+            apply_row(topics, session, &row);
+    }
 }

@@ -8,6 +8,10 @@
  * An unnamed session has a list too. Its client can miss that a controller has ended one of its own
  * subscriptions, and would then restore it. And when a client ends its own subscription, the list
  * shows whether a controller still wants that selector.
+ *
+ * A client that misses the end of a controller's subscription would find its topics absent at the
+ * next node, and report them as removed. UNSUBSCRIBED therefore comes with a PING, and is repeated
+ * after each move until a PONG has arrived.
  * Memory: one block of MEMORY_SUBSCRIPTIONS, in the format of `pushed` in proto/durable.h. */
 #ifndef WEFT_MESH_TOPICS_READ_PUSHED_SUBSCRIPTIONS_H
 #define WEFT_MESH_TOPICS_READ_PUSHED_SUBSCRIPTIONS_H
@@ -18,6 +22,8 @@ enum pushed_state {
     PUSHED_ACTIVE,
     PUSHED_ENDED,
     PUSHED_SUPERSEDED, /* it was subscribed again, so an older copy's PUSHED_ENDED must not apply */
+    PUSHED_ENDING,     /* like PUSHED_ENDED, but the client may not have received UNSUBSCRIBED */
+    PUSHED_SUSPENDED,  /* a durable session's own subscription, which has lost its permission */
 };
 
 /* Returns whether the list has room for the selector, or has it already. */
@@ -27,8 +33,19 @@ bool pushed_subscriptions_admit(const struct session *session, struct span selec
 void pushed_subscriptions_note(struct topics *topics, struct session *session, struct span selector,
                                enum pushed_state state);
 
-/* Returns whether a controller has made that subscription, and it has not ended. */
-bool pushed_subscriptions_has(const struct session *session, struct span selector);
+/* Ends a subscription, if there is one, on behalf of a controller, and notifies the client. */
+void pushed_subscriptions_end(struct topics *topics, struct session *session, struct span selector);
+
+/* Handles PONG, which shows that the client has received the earlier UNSUBSCRIBEDs. */
+void pushed_subscriptions_confirm(struct topics *topics, struct session *session);
+
+/* Lists the subscriptions that the session's permissions no longer allow. A durable session may
+ * restore only these without the permission, because its record has no others of its own. */
+void pushed_subscriptions_suspend(struct topics *topics, struct session *session);
+
+/* Returns whether the selector is listed in that state. */
+bool pushed_subscriptions_is(const struct session *session, struct span selector,
+                             enum pushed_state state);
 
 /* Returns whether that subscription was ended, and nobody has asked for it since. */
 bool pushed_subscriptions_has_ended(const struct session *session, struct span selector);
@@ -36,8 +53,8 @@ bool pushed_subscriptions_has_ended(const struct session *session, struct span s
 /* Iterates over the active ones, from *rest = session->pushed until it returns false. */
 bool pushed_subscriptions_next(struct span *rest, struct span *selector);
 
-/* Adds the active ones that the session lacks, as after a login. Limits do not apply, and
- * read_topic is checked for each topic that is delivered. */
+/* Adds the active ones that the session lacks, and repeats unconfirmed ends, as after a login.
+ * Limits do not apply, and read_topic is checked for each topic that is delivered. */
 void pushed_subscriptions_restore(struct topics *topics, struct session *session);
 
 /* Takes over the later changes from the record of another copy, and applies them to the session's

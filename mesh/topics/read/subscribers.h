@@ -12,7 +12,7 @@ void subscribers_clear(struct topics *topics);
 const char *subscribers_admit(const struct topics *topics, const struct session *session,
                               struct span selector);
 
-/* See topics_subscribe and topics_unsubscribe. subscribers_remove returns whether it found one. */
+/* See topics_subscribe. subscribers_remove returns whether it found one. */
 enum error subscribers_add(struct topics *topics, struct session *session, struct span selector,
                            uint32_t last);
 bool subscribers_remove(struct topics *topics, struct session *session, struct span selector);

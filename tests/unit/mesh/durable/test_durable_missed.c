@@ -75,6 +75,8 @@ Test(missed, a_subscription_is_restored_while_its_permission_is_suspended)
     devices_start(3);
     uint32_t publisher = emitters_open(0), device = devices_open(2, DURABLE());
     SUBSCRIBE(device, "jobs/a", .delivery = 1);
+    cr_assert_eq(pubsub_subscribe(device, "jobs/b"), ERROR_OK);
+    permit(device, "read_topic:other");
     permit(emitters_open(1), "read_topic:other");
     device = devices_resume(1, DURABLE());
     cluster_wait_ms(100);
@@ -91,6 +93,40 @@ Test(missed, a_subscription_is_restored_while_its_permission_is_suspended)
     EMIT(publisher, "jobs/a", "2", .delivery = 0);
     cluster_wait_ms(100);
     EXPECT(device, "jobs/b:=1 jobs/a-1 jobs/a=2");
+}
+
+static const char *restore(uint32_t client, const char *selector)
+{
+    const struct subscription fields = {.selector = span_text(selector), .restores = true};
+    cluster_wait_ms(100);
+    cluster_forget(client);
+    cluster_say(client, KIND_SUBSCRIBE, 1, &subscription_schema, &fields, (struct span){0});
+    cluster_wait_ms(100);
+    return emitters_received(client);
+}
+
+Test(missed, only_a_subscription_that_the_session_has_is_restored_without_its_permission)
+{
+    devices_begin();
+    devices_start(3);
+    uint32_t device = devices_open(2, DURABLE());
+    cr_assert_eq(pubsub_subscribe(device, "kept"), ERROR_OK);
+    cr_assert_eq(pubsub_subscribe(device, "ended"), ERROR_OK);
+    for (uint32_t node = 0; node < 3; node++)
+        permit(emitters_open(node), "read_topic:other");
+    cr_assert_eq(pubsub_unsubscribe(device, "ended"), ERROR_OK);
+    for (uint32_t move = 0; move < 3; move++) { /* the same node, another one, and a crash */
+        cr_assert_str_eq(restore(device, "kept"), "done", "move %u", move);
+        if (move == 2) {
+            devices_await_replicas();
+            cluster_crash(1);
+            devices_await_adoption(1);
+        }
+        device = devices_resume(2 - move, DURABLE());
+        cr_assert_str_eq(restore(device, "new"), "ACCESS_DENIED", "move %u", move);
+        cr_assert_str_eq(restore(device, "ended"), "ACCESS_DENIED", "move %u", move);
+    }
+    cr_assert_str_eq(restore(device, "kept"), "done");
 }
 
 Test(missed, is_reported_for_each_loss)

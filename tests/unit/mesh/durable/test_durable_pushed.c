@@ -46,6 +46,12 @@ static uint32_t resume(uint32_t node)
     return device;
 }
 
+static void answer_ping(void)
+{
+    cr_assert_eq(cluster_letters(device, KIND_PING), 1);
+    cluster_say(device, KIND_PONG, 0, NULL, NULL, (struct span){0});
+}
+
 static struct session *session_at(uint32_t node)
 {
     return sessions_find(cluster_nodes[node].mesh->sessions, id);
@@ -72,7 +78,34 @@ Test(durable_pushed, can_be_made_and_ended_offline)
     cluster_disconnect(device);
     command(controller, COMMAND_UNSUBSCRIBE, "a");
     command(controller, COMMAND_SUBSCRIBE, "b");
-    EXPECT(resume(1), "b:=2");
+    EXPECT(resume(1), "gone b:=2");
+}
+
+/* The client would otherwise take the absence of the topics for their removal. */
+Test(durable_pushed, their_end_is_reported_until_the_client_has_confirmed_it)
+{
+    enum { CONNECTED, OFFLINE, UNNOTICED, STATES };
+    enum { SAME_NODE, OTHER_NODE, CRASH, MOVES };
+    for (uint32_t i = 0; i < STATES * MOVES; i++) {
+        uint32_t state = i % STATES, move = i / STATES;
+        cluster_end();
+        devices_begin();
+        begin();
+        if (state == OFFLINE)
+            cluster_disconnect(device);
+        command(controller, COMMAND_UNSUBSCRIBE, "a");
+        if (state == CONNECTED)
+            answer_ping();
+        cluster_wait_ms(500);
+        if (move == CRASH) {
+            cluster_crash(0);
+            devices_await_adoption(1);
+        }
+        const char *news = emitters_received(resume(move == SAME_NODE ? 0 : 1));
+        cr_assert_str_eq(news, state == CONNECTED ? "" : "gone", "story %u", i);
+        cluster_say(device, KIND_PONG, 0, NULL, NULL, (struct span){0});
+        EXPECT(resume(2), "");
+    }
 }
 
 Test(durable_pushed, are_listed_while_the_session_is_offline)
@@ -138,6 +171,24 @@ Test(durable_pushed, outlast_it_in_an_unnamed_session_too)
     expect_only_the_pushed_one_to_continue();
 }
 
+/* After a move, libweft repeats every UNSUBSCRIBE that its former node had not acknowledged. */
+Test(durable_pushed, are_not_restarted_by_a_repeated_unsubscription)
+{
+    const struct subscription fields = {
+        .selector = span_text("a"), .keeps_pushed = true, .replay = TOPIC_REPLAY_IF_NEW};
+    begin();
+    cr_assert_eq(pubsub_subscribe(device, "a"), ERROR_OK);
+    cluster_wait_ms(100);
+    cluster_forget(device);
+    for (int i = 0; i < 3; i++) {
+        cluster_say(device, KIND_UNSUBSCRIBE, 1, &subscription_schema, &fields, (struct span){0});
+        cluster_wait_ms(100);
+    }
+    (void)pubsub_set(controller, "a", "3");
+    cluster_wait_ms(100);
+    EXPECT(device, "done a:=1 done done a:=3");
+}
+
 Test(durable_pushed, end_with_the_session)
 {
     begin();
@@ -168,6 +219,7 @@ Test(durable_pushed, changes_behind_a_partition_reach_the_connected_copy)
     command(controller, COMMAND_SUBSCRIBE, "b");
     cluster_heal(0);
     cluster_wait_ms(15000);
+    cluster_say(device, KIND_PONG, 0, NULL, NULL, (struct span){0});
     EXPECT(resume(1), "b:=2");
 }
 
@@ -203,5 +255,5 @@ Test(durable_pushed, a_damaged_list_yields_valid_selectors_in_order)
         cr_assert_gt(span_compare(selector, previous), 0);
         cr_assert_eq(selector_parse(selector, &normal), ERROR_OK);
     }
-    cr_assert(pushed_subscriptions_has(session_at(0), span_text("c/**")));
+    cr_assert(pushed_subscriptions_is(session_at(0), span_text("c/**"), PUSHED_ACTIVE));
 }

@@ -583,6 +583,40 @@ Test(failover, is_told_to_listeners)
     cr_assert_eq(heard_events[1].node, 'a');
 }
 
+Test(failover, takes_a_session_out_of_a_filter_on_its_node)
+{
+    uint32_t listener = heard_events_listen(2, "desk is 'fx' and $ServerName is 'a'", "desk");
+    cluster_wait_ms(500);
+    cr_assert_eq(heard_events_take(listener), 1);
+    returners_move(&client, 1);
+    cluster_wait_ms(500);
+    cr_assert_eq(heard_events_take(listener), 2);
+    cr_assert_eq(heard_events[0].event, EVENT_SESSION_FAILED_OVER);
+    cr_assert_eq(heard_events[1].event, EVENT_SESSION_LEFT);
+    returners_move(&client, 2);
+    cluster_wait_ms(500);
+    cluster_crash(0);
+    cluster_wait_ms(3000);
+    cr_assert_eq(heard_events_take(listener), 0);
+}
+
+Test(failover, reports_the_end_of_a_pushed_subscription_that_the_client_has_missed)
+{
+    struct command command = {
+        .verb = COMMAND_SUBSCRIBE, .session = client.session, .selector = span_text("a")};
+    cr_assert_eq(cluster_command(controller, &command, 1).code, ERROR_OK);
+    cluster_disconnect(client.connection);
+    command.verb = COMMAND_UNSUBSCRIBE;
+    cr_assert_eq(cluster_command(controller, &command, 2).code, ERROR_OK);
+    returners_move(&client, 1);
+    cluster_wait_ms(500);
+    cr_assert_eq(cluster_letters(client.connection, KIND_UNSUBSCRIBED), 1);
+    cluster_say(client.connection, KIND_PONG, 0, NULL, NULL, (struct span){0});
+    returners_move(&client, 0);
+    cluster_wait_ms(500);
+    cr_assert_eq(cluster_letters(client.connection, KIND_UNSUBSCRIBED), 0);
+}
+
 /* A listener that has failed over too asks like this for the sessions that it knew. */
 Test(failover, a_session_that_closes_after_it_is_not_unreachable_again)
 {
