@@ -125,6 +125,8 @@ class Session:
         self._move: asyncio.Task[None] | None = None
         self._quorum_search: asyncio.TimerHandle | None = None  # ends _move, if that is one
         self._next_quorum_search = 0.0
+        self._changing: dict[Channel, int] = {}  # how many changes each node has to answer
+        self._order, self._waiting = asyncio.Lock(), 0  # of those that wait for a draining node
         self._renewal: asyncio.Task[None] | None = None
 
     def _new_channel(self) -> Channel:
@@ -203,6 +205,34 @@ class Session:
             raise
         finally:
             channel.calls.pop(number, None)
+
+    async def change(self, kind: int, fields: bytes, body: bytes, timeout: float) -> Message:
+        """Like call(), for writes and commands by ID, which must keep their order."""
+        if self.former is not None or self._waiting:
+            await self._wait_for_former()
+        here = self.here
+        self._changing[here] = self._changing.get(here, 0) + 1
+        try:
+            return await self.call(kind, fields, body, timeout)
+        finally:
+            self._changing[here] -= 1
+            if not self._changing[here]:
+                del self._changing[here]
+
+    async def _wait_for_former(self) -> None:
+        """While a node drains, changes wait until it has answered those before, so that they reach
+        the mesh in their order."""
+        self._waiting += 1
+        try:
+            async with self._order:
+                while self.former is not None and self._changing.get(self.former):
+                    calls = [call[0] for call in self.former.calls.values()]
+                    if calls:
+                        await asyncio.wait(calls, return_when=asyncio.FIRST_COMPLETED)
+                    else:  # the last one has its answer, and did not read it yet
+                        await asyncio.sleep(0)
+        finally:
+            self._waiting -= 1
 
     async def login(self, principal: str, credentials: Secret | None, timeout: float) -> None:
         """Gives the session another user. New sessions get that user, too."""

@@ -117,8 +117,6 @@ class Topics:
         self._has_moved = False  # from a node that drains, and the new one has not sent all yet
         self._is_comparing = False  # a new node sends all topics again
         self._fetching = asyncio.Lock()
-        self._changing: dict[Channel, int] = {}  # SETs and REMOVEs that each node has to answer
-        self._order, self._waiting = asyncio.Lock(), 0  # of those that wait for a draining node
         self._retries = Retries(self._session) if self._session.options.retry else None
         self._inbox = Inbox(self._session, self._fetch_rows)
         self._texts: dict[Channel, Texts] = {}  # each node has its own bases
@@ -251,34 +249,7 @@ class Topics:
         limit = seconds(timeout) or session.options.timeout
         if self._retries is not None and (kind != Kind.EMIT or fields["delivery"]):
             return await self._retries.call(kind, fields, body, limit)
-        encoded = fields_of(fields, SCHEMAS[kind])
-        if session.former is not None or self._waiting:
-            await self._wait_for_former()
-        here = session.here
-        self._changing[here] = self._changing.get(here, 0) + 1
-        try:
-            answer = await session.call(kind, encoded, body, limit)
-        finally:
-            self._changing[here] -= 1
-            if not self._changing[here]:
-                del self._changing[here]
-        return result_of(answer)
-
-    async def _wait_for_former(self) -> None:
-        """While a node drains, changes wait until it has answered those before, so that they reach
-        the mesh in their order."""
-        session = self._session
-        self._waiting += 1
-        try:
-            async with self._order:
-                while session.former is not None and self._changing.get(session.former):
-                    calls = [call[0] for call in session.former.calls.values()]
-                    if calls:
-                        await asyncio.wait(calls, return_when=asyncio.FIRST_COMPLETED)
-                    else:  # the last one has its answer, and did not read it yet
-                        await asyncio.sleep(0)
-        finally:
-            self._waiting -= 1
+        return result_of(await session.change(kind, fields_of(fields, SCHEMAS[kind]), body, limit))
 
     async def fetch(self, selector: str, *, limit: int = 0, after: str = "",
                     without_values: bool = False, timeout: Duration = 0) -> list[TopicRow]:

@@ -42,7 +42,7 @@ export function checkSignal(signal) {
 export class Calls {
     /** @type {Map<number, Call>} */ #calls = new Map();
     /** @type {ReturnType<typeof setInterval> | undefined} */ #timer;
-    /** Earlier changes of topics, at the former node. @type {Promise<void> | null} */
+    /** Earlier writes and commands by ID, at the former node. @type {Promise<void> | null} */
     #changes = null;
     #last = 1; // HELLO's
     #say;
@@ -67,7 +67,8 @@ export class Calls {
      *  @param {Uint8Array} [body] @param {CallOptions} [options] @returns {Promise<Answer>} */
     async call(kind, fields, body, options = {}) {
         const { isRepeatable = false, isResent = false, part, signal, begun, done } = options;
-        const isChange = kind === 'SET' || kind === 'REMOVE' || kind === 'EMIT';
+        const isChange = kind === 'SET' || kind === 'REMOVE' || kind === 'EMIT'
+            || (kind === 'COMMAND' && !!fields.session);
         const isRequest = kind === 'REQUEST';
         const timeout = milliseconds(options.timeout ?? TIMEOUT_MS, 'timeout');
         // A node tells when a request is too late. For other calls only this client knows.
@@ -131,7 +132,7 @@ export class Calls {
 
     /** The session goes to another node. Returns the messages that it gets: of calls that no node
      *  has begun, or that may be repeated. If the connection is over, all other calls end; else
-     *  they are answered over it, and later changes of topics wait for earlier ones.
+     *  they are answered over it, and later changes wait for earlier ones.
      *  @param {Connection} connection @param {boolean} isOver */
     leave(connection, isOver) {
         const kept = [], changes = [];

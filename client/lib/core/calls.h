@@ -14,6 +14,7 @@
 struct call {
     enum slot_kind slot_kind;
     uint8_t kind;
+    bool is_by_id; /* a command for one session, which a migration keeps in order with the writes */
     const struct schema *schema;
     const void *fields;
     struct span body;

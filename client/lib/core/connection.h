@@ -42,8 +42,8 @@ void connection_ping(struct weft_client *client);
 /* Queues a GRANT if enough has been received since the last one. */
 void connection_grant(struct weft_client *client, struct connection *connection);
 
-/* Returns the buffer for a SET or REMOVE, which a migration may hold back to keep writes in
- * order. */
+/* Returns the buffer for a write or a command by ID, which a migration may hold back to keep them
+ * in order. */
 struct send_buffer *connection_write_buffer(struct weft_client *client);
 
 /* Counts a completed write of the former connection. The last one releases the held writes. */

@@ -23,6 +23,8 @@ static void end_query(struct slot *slot, struct weft_result *result)
     weft_result_fn *callback = slot->of.result;
     void *user = slot->user;
     result->took_us = (reactor_now_ns() - slot->started_ns) / 1000;
+    if (slot->route == SLOT_FORMER && slot->is_by_id)
+        connection_on_former_write_done(client);
     slot_table_release(&client->slots, slot);
     if (!client->is_destroyed)
         callback(client, result, user);
@@ -81,10 +83,13 @@ enum weft_error query_send(struct weft_client *client, struct call *call, weft_r
     struct slot *slot = NULL;
     call->slot_kind = SLOT_COMMAND;
     call->on_reply = on_reply;
-    enum weft_error error = calls_send(client, call, &slot);
+    enum weft_error error =
+        call->is_by_id ? calls_send_in(client, connection_write_buffer(client), call, &slot)
+                       : calls_send(client, call, &slot);
     if (error != WEFT_OK)
         return error;
     slot->of.result = callback;
+    slot->is_by_id = call->is_by_id;
     if (number != NULL)
         *number = slot_table_number(slot);
     return WEFT_OK;
@@ -128,6 +133,7 @@ enum weft_error query_send_command(struct weft_client *client, struct command *c
         return error;
     struct call call = {
         .kind = KIND_COMMAND,
+        .is_by_id = !session_id_is_none(command->session),
         .schema = &command_schema,
         .fields = command,
         .body = body,

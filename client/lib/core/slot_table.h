@@ -45,6 +45,7 @@ struct slot {
     struct weft_client *client;
     enum slot_kind kind;
     enum slot_route route;
+    bool is_by_id; /* COMMAND: as in struct call */
     uint32_t index;
     uint32_t generation;
     uint64_t number;

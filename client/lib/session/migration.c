@@ -2,7 +2,8 @@
  *
  * (V1) Each slot records its connection, which replies and CANCEL use.
  * (V2) A callback may destroy the client, which frees struct migration: check both after each.
- * (V3) Writes stay in order: those for the new node wait until the former one has answered all.
+ * (V3) Writes and commands by ID stay in order: those for the new node wait until the former one
+ *      has answered all.
  *
  * A topic that the former node has not updated since MOVE has no recorded version, so its snapshot
  * is delivered again, marked as such. */
@@ -388,7 +389,8 @@ static void mark_former_slots(struct weft_client *client)
             slot_table_release(&client->slots, slot);
         } else if (slot->route == SLOT_CURRENT) {
             slot->route = SLOT_FORMER;
-            client->migration->pending_writes += slot->kind == SLOT_TOPIC;
+            client->migration->pending_writes +=
+                slot->kind == SLOT_TOPIC || (slot->kind == SLOT_COMMAND && slot->is_by_id);
         }
     }
 }

@@ -5,6 +5,7 @@
 #include "tests/unit/client/node.h"
 
 #include "client/lib/client.h"
+#include "client/weft_control.h"
 #include "client/weft_requests.h"
 #include "proto/error.h"
 
@@ -325,6 +326,30 @@ Test(migration, sets_topics_in_order)
     cr_assert_eq(pair.told.set_outcomes[0], WEFT_SESSION_CLOSED);
     cr_assert_eq(pair.told.set_outcomes[1], WEFT_OK);
     cr_assert_eq(pair.second.topics.count, 1);
+    pair_stop(&pair);
+}
+
+static void on_result(struct weft_client *client, const struct weft_result *result, void *user)
+{
+    struct told *told = user;
+    (void)client;
+    told->set_outcomes[told->sets++] = result->error;
+}
+
+Test(migration, changes_a_session_in_order)
+{
+    const struct weft_session_id id = {1, 2};
+    struct pair pair;
+    pair_start(&pair);
+    cr_assert_eq(weft_set_conflated(pair.client, id, true, 0, on_result, &pair.told), WEFT_OK);
+    say_move(&pair.first);
+    node_until(&pair.second, pair.context, pair.told.opened == 2); /* the first one reads nothing */
+    cr_assert_eq(weft_set_conflated(pair.client, id, false, 0, on_result, &pair.told), WEFT_OK);
+    ask(&pair, "new");
+    node_until(&pair.second, pair.context, pair.told.responses == 1);
+    cr_assert_eq(pair.told.sets, 0, "it waits for the first one");
+    both_until(&pair, pair.told.sets == 2);
+    cr_assert_eq(pair.told.set_outcomes[1], WEFT_OK);
     pair_stop(&pair);
 }
 
