@@ -185,7 +185,7 @@ void services_node_gone(struct services *services, uint64_t instance, uint64_t i
     listeners_notify(&services->events, event_type, node);
     emitter_node_gone(services->emitter, node);
     commands_node_lost(&services->commands, node, "was lost before it answered");
-    request_recovery_node(&services->requests, node); /* frees the node's slot */
+    request_recovery_link(&services->requests, node, true); /* frees the node's slot */
     auth_handlers_node_gone(&services->auth, instance);
     session_replicator_members_changed(&services->failover);
 }
@@ -197,7 +197,7 @@ void services_link_lost(struct services *services, uint64_t instance)
         return;
     emitter_link_lost(services->emitter);
     commands_node_lost(&services->commands, node, "lost its connection before it answered");
-    request_recovery_link(&services->requests, node);
+    request_recovery_link(&services->requests, node, false);
     auth_handlers_link_lost(&services->auth, instance);
     event_sender_link_lost(&services->events, instance);
     session_replicator_link_lost(&services->failover, instance);

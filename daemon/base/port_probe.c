@@ -23,10 +23,7 @@ static void port_probe_end(struct port_probe *port_probe, struct port_probe_slot
 
 void port_probe_clear(struct port_probe *port_probe)
 {
-    for (unsigned i = 0; i < PORT_PROBE_SLOTS && port_probe->open > 0; i++) {
-        if (port_probe->probes[i].fd >= 0)
-            port_probe_end(port_probe, &port_probe->probes[i]);
-    }
+    port_probe_expire(port_probe, UINT64_MAX);
 }
 
 /* Begins to connect. Returns the descriptor with errno 0 or EINPROGRESS, or -1. */

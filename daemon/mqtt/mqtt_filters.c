@@ -2,6 +2,7 @@
  * mismatch, a binary search skips all selectors that would fail at the same segment. */
 #include "daemon/mqtt/mqtt_filters.h"
 
+#include "common/array.h"
 #include "daemon/mqtt/mqtt_topic.h"
 #include "proto/selector.h"
 
@@ -57,19 +58,6 @@ static void remove_entry(struct mqtt_filters *filters, uint32_t at)
             (size_t)(filters->count - at) * POINTER_BYTES);
 }
 
-static bool reserve_entry(struct mqtt_filters *filters)
-{
-    if (filters->count < filters->capacity)
-        return true;
-    uint32_t capacity = 2 * filters->capacity + 1;
-    void *entries = realloc((void *)filters->entries, (size_t)capacity * POINTER_BYTES);
-    if (entries == NULL)
-        return false;
-    filters->entries = (struct mqtt_filters_entry **)entries;
-    filters->capacity = capacity;
-    return true;
-}
-
 void mqtt_filters_clear(struct mqtt_filters *filters)
 {
     for (uint32_t i = 0; i < filters->count; i++)
@@ -87,8 +75,10 @@ bool mqtt_filters_set(struct mqtt_filters *filters, struct span selector, uint64
         remove_entry(filters, at);
     if (tag == 0)
         return true;
-    struct mqtt_filters_entry *entry =
-        reserve_entry(filters) ? malloc(sizeof(*entry) + selector.bytes) : NULL;
+    struct mqtt_filters_entry *entry = array_reserve((void *)&filters->entries, POINTER_BYTES,
+                                                     &filters->capacity, filters->count + 1)
+                                           ? malloc(sizeof(*entry) + selector.bytes)
+                                           : NULL;
     if (entry == NULL)
         return false;
     *entry = (struct mqtt_filters_entry){.tag = tag, .call = call, .bytes = selector.bytes};

@@ -15,7 +15,8 @@ enum {
 
 struct mqtt_filters {
     struct mqtt_filters_entry **entries; /* those without wildcards first */
-    uint32_t count, capacity, literals;
+    size_t capacity;
+    uint32_t count, literals;
 };
 
 void mqtt_filters_clear(struct mqtt_filters *filters);

@@ -474,14 +474,7 @@ static bool has_other_handler(struct auth *auth, const struct auth_request *requ
 
 bool auth_handlers_is_available(struct auth *auth, struct span name)
 {
-    const struct choice_search search = {
-        .kind = HANDLER_AUTHENTICATION,
-        .path = name,
-        .scope = CHOICE_MESH,
-        .needs_connected = true,
-    };
-    struct choice choice;
-    return handler_select_find(auth->requests, &search, &choice) == ERROR_OK;
+    return handler_select_has_connected(auth->requests, HANDLER_AUTHENTICATION, name);
 }
 
 void auth_handlers_connection_lost(struct auth *auth, const struct session *session)

@@ -24,25 +24,14 @@ static struct directory_entry entry_of(const struct durable_record *record,
                                         session_names_stub_path(STUB_UNHOSTED, record->key, path)};
 }
 
-static struct span find_property(struct span groups, enum key key)
-{
-    struct property property;
-    enum error error;
-    while (schema_group_next(&property_schema, &groups, &property, &error)) {
-        if (span_equal(property.key, subject_key_text(key)))
-            return property.value;
-    }
-    return (struct span){0};
-}
-
 bool unhosted_list(struct durable *durable, struct named *named)
 {
     const struct durable_record record = record_of(named);
     const struct durable_name name = {.number = record.number, .is_durable = true};
     uint8_t path[SESSION_NAMES_STUB_BYTES], value[OWNERSHIP_VALUE_BYTES_MAX];
     struct directory_entry entry = entry_of(&record, path);
-    entry.value = session_names_encode(name, find_property(record.properties, KEY_PRINCIPAL),
-                                       find_property(record.properties, KEY_NAME), value);
+    entry.value = session_names_encode(name, subject_find_encoded(record.properties, KEY_PRINCIPAL),
+                                       subject_find_encoded(record.properties, KEY_NAME), value);
     named->replica.listed_ns = durable_now_ns(durable);
     return directory_put(durable->env.directory, &entry) == ERROR_OK &&
            emit_subscriptions_list_unhosted(durable->emitter, named->id, record.subscriptions,

@@ -296,10 +296,5 @@ void event_subscriptions_check(const struct event_service *events)
 
 bool event_subscriptions_has(struct event_service *events, const struct session *session)
 {
-    struct event_subscription *subscription = NULL;
-    while ((subscription = subscription_next(events, subscription)) != NULL) {
-        if (subscription->session == session->slot && !subscription->is_over)
-            return true;
-    }
-    return false;
+    return event_subscriptions_find(events, session) != NULL;
 }

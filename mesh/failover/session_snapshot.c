@@ -134,24 +134,12 @@ bool session_snapshot_is_of(const struct session_record *record, struct span tok
            record->key_owner == key_owner;
 }
 
-static struct span find_property(const struct session_record *record, enum key key)
-{
-    struct span groups = record->properties;
-    struct property property;
-    enum error error;
-    while (schema_group_next(&property_schema, &groups, &property, &error)) {
-        if (span_equal(property.key, subject_key_text(key)))
-            return property.value;
-    }
-    return (struct span){0};
-}
-
 bool session_snapshot_is_expired(const struct context *context, const struct session_record *record)
 {
     const struct mesh_config *config = context->config;
     return reauth_is_expired(record) || mesh_config_is_revoked(config, record->credential) ||
            mesh_config_lists(config->banned, config->banned_count,
-                             find_property(record, KEY_PRINCIPAL));
+                             subject_find_encoded(record->properties, KEY_PRINCIPAL));
 }
 
 bool session_snapshot_is_revoked(const struct session_record *record,
@@ -162,7 +150,8 @@ bool session_snapshot_is_revoked(const struct session_record *record,
     enum error error;
     bool is_affected = rest.bytes == 0;
     while (!is_affected && schema_group_next(&role_schema, &rest, &role, &error))
-        is_affected = roles_text_has(find_property(record, KEY_ROLES), role.name);
+        is_affected =
+            roles_text_has(subject_find_encoded(record->properties, KEY_ROLES), role.name);
     return command->revokes && is_affected;
 }
 

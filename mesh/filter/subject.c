@@ -25,6 +25,17 @@ struct span subject_key_text(enum key key)
     return span_text(texts[key]);
 }
 
+struct span subject_find_encoded(struct span groups, enum key key)
+{
+    struct property property;
+    enum error error;
+    while (schema_group_next(&property_schema, &groups, &property, &error)) {
+        if (span_equal(property.key, subject_key_text(key)))
+            return property.value;
+    }
+    return (struct span){0};
+}
+
 /* Mixes eight bytes at a time. The hash is unkeyed, so clients can predict it. */
 uint32_t subject_hash(struct span bytes)
 {

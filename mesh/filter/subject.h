@@ -45,6 +45,9 @@ enum key subject_key_of(struct span text);
 /* Returns the text of a key; key < KEYS. */
 struct span subject_key_text(enum key key);
 
+/* Returns the value of a fixed key in groups of struct property; empty if they lack it. */
+struct span subject_find_encoded(struct span groups, enum key key);
+
 enum {
     SUBJECT_ENTRIES_MAX = PROPERTIES_MAX + KEYS,
     SUBJECT_TABLE_MIN = 8, /* in bytes, so that the entries after it are aligned */

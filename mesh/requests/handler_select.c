@@ -234,14 +234,10 @@ enum error handler_select_find(struct requests *requests, const struct choice_se
     return ERROR_OK;
 }
 
-bool handler_select_has_other(struct requests *requests, struct span path)
+bool handler_select_has_connected(struct requests *requests, enum handler_kind kind,
+                                  struct span path)
 {
-    const struct choice_search search = {
-        .kind = HANDLER_REQUEST,
-        .path = path,
-        .scope = CHOICE_MESH,
-        .needs_connected = true,
-    };
+    const struct choice_search search = {.kind = kind, .path = path, .needs_connected = true};
     struct choice choice;
     return handler_select_find(requests, &search, &choice) == ERROR_OK;
 }
@@ -262,5 +258,7 @@ enum error handler_select_request(struct requests *requests, struct span path,
         return error;
     const struct session *session = sessions_find(requests->env.sessions, choice->session);
     bool is_away = session != NULL && session->is_connection_lost;
-    return is_away && handler_select_has_other(requests, path) ? ERROR_NO_HANDLER : ERROR_OK;
+    return is_away && handler_select_has_connected(requests, HANDLER_REQUEST, path)
+               ? ERROR_NO_HANDLER
+               : ERROR_OK;
 }

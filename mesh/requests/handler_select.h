@@ -41,7 +41,8 @@ enum error handler_select_find(struct requests *requests, const struct choice_se
                                struct choice *choice);
 
 /* Returns whether a connected session serves that path, so that a disconnected one need not. */
-bool handler_select_has_other(struct requests *requests, struct span path);
+bool handler_select_has_connected(struct requests *requests, enum handler_kind kind,
+                                  struct span path);
 
 /* Selects a handler for a request, excluding the nodes in inflight->moved_from. With CHOICE_LOCAL,
  * also returns ERROR_NO_HANDLER if the best local handler is disconnected and a remote one is

@@ -160,7 +160,8 @@ static bool has_other_handler(struct absence *absence, const struct inflight *in
         return false;
     if (inflight->local_handler != absence->local_handler) {
         absence->local_handler = inflight->local_handler;
-        absence->has_other = handler_select_has_other(requests, local_handlers_path(local_handler));
+        absence->has_other = handler_select_has_connected(requests, HANDLER_REQUEST,
+                                                          local_handlers_path(local_handler));
     }
     return absence->has_other;
 }
@@ -280,21 +281,6 @@ static void format_node_error(struct strbuf *text, const struct node *node, cons
     strbuf_add(text, suffix);
 }
 
-void request_recovery_link(struct requests *requests, struct node *node)
-{
-    struct send_queue *queue = peers_queue(requests->env.peers, node);
-    struct reclaimed *reclaimed =
-        queue == NULL ? NULL : dispatch_reclaim_link(requests->env.context, queue);
-    struct strbuf text;
-    format_node_error(&text, node, " lost its connection before the handler answered");
-    detach_reclaimed(requests, reclaimed);
-    struct inflight *retries =
-        fail_sent_requests(requests, INFLIGHT_AT_NODE, node->slot, strbuf_span(&text));
-    scatter_node_lost(requests, node);
-    retry_all(requests, retries);
-    reroute_all(requests, reclaimed);
-}
-
 /* Fails the requests of callers on a node declared dead. The last frame to it carries the outcomes,
  * in case it is alive after all and waits for them. */
 static void fail_node_requests(struct requests *requests, const struct node *node)
@@ -308,20 +294,24 @@ static void fail_node_requests(struct requests *requests, const struct node *nod
     }
 }
 
-void request_recovery_node(struct requests *requests, struct node *node)
+void request_recovery_link(struct requests *requests, struct node *node, bool is_node_lost)
 {
     struct send_queue *queue = peers_queue(requests->env.peers, node);
     struct reclaimed *reclaimed =
         queue == NULL ? NULL : dispatch_reclaim_link(requests->env.context, queue);
     struct strbuf text;
-    format_node_error(&text, node, " was lost before the handler answered");
+    format_node_error(&text, node,
+                      is_node_lost ? " was lost before the handler answered"
+                                   : " lost its connection before the handler answered");
     detach_reclaimed(requests, reclaimed);
     struct inflight *retries =
         fail_sent_requests(requests, INFLIGHT_AT_NODE, node->slot, strbuf_span(&text));
     scatter_node_lost(requests, node);
-    scatter_local_node_lost(requests, node->instance);
-    fail_node_requests(requests, node);
-    peers_gone(requests->env.peers, node->instance);
+    if (is_node_lost) {
+        scatter_local_node_lost(requests, node->instance);
+        fail_node_requests(requests, node);
+        peers_gone(requests->env.peers, node->instance);
+    }
     retry_all(requests, retries);
     reroute_all(requests, reclaimed);
 }

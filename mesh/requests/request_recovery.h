@@ -20,11 +20,9 @@ void request_recovery_connection(struct requests *requests, struct session *sess
  * withdrawn meanwhile are replaced by CANCELs. */
 void request_recovery_returned(struct requests *requests, struct session *session);
 
-/* Handles a link loss: requests sent on it may be lost. Those from the node's callers continue. */
-void request_recovery_link(struct requests *requests, struct node *node);
-
-/* Handles the loss of a node, and frees its slot in the peer table. */
-void request_recovery_node(struct requests *requests, struct node *node);
+/* Handles a link loss: requests sent on it may be lost. Those from the node's callers continue,
+ * unless the node itself is lost, which also frees its slot in the peer table. */
+void request_recovery_link(struct requests *requests, struct node *node, bool is_node_lost);
 
 /* Routes the waiting requests whose moving handler has returned or gone, oldest first. */
 void request_recovery_moves(struct requests *requests);

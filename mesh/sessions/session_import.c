@@ -44,14 +44,10 @@ void session_import_welcome(struct sessions *sessions, struct session *session,
 {
     require(session->phase == SESSION_PHASE_ARRIVING);
     struct client_welcome welcome = {.session = id};
-    struct span properties = record->properties; /* the session gets them only after WELCOME */
-    struct property property;
-    enum error error;
-    while (schema_group_next(&property_schema, &properties, &property, &error)) {
-        if (subject_key_of(property.key) == KEY_PRINCIPAL &&
-            property.value.bytes <= PRINCIPAL_BYTES_MAX)
-            welcome.principal = property.value;
-    }
+    /* The session gets its properties only after WELCOME. */
+    struct span principal = subject_find_encoded(record->properties, KEY_PRINCIPAL);
+    if (principal.bytes <= PRINCIPAL_BYTES_MAX)
+        welcome.principal = principal;
     session->epoch = epoch;
     session->reconnect_ms = record->reconnect_ms;
     sessions_send_welcome(sessions, session, &welcome);

@@ -291,54 +291,43 @@ enum weft_error weft_set_conflated_matching(struct weft_client *client,
 
 /* ---- topics ---- */
 
-static enum weft_error select_by_id(struct weft_client *client, uint8_t verb,
-                                    struct weft_session_id session, const char *selector,
-                                    const struct query_args *args)
+/* Sends SUBSCRIBE or UNSUBSCRIBE. `error` is that of the target. */
+static enum weft_error send_selector(struct weft_client *client, struct command *command,
+                                     const char *selector, enum weft_error error,
+                                     const struct query_args *args)
 {
-    struct command command = {.verb = verb};
-    enum weft_error error = put_id(client, &command, session);
-    if (!arguments_normalize_path(selector, &command.selector))
-        error = last_error_path(client, selector);
-    else
-        hints_selector(client, command.selector);
-    return send_command(client, &command, (struct span){0}, error, args);
-}
-
-static enum weft_error select_matching(struct weft_client *client, uint8_t verb,
-                                       const struct weft_matching *matching, const char *selector,
-                                       const struct query_args *args)
-{
-    struct command command = {.verb = verb};
-    enum weft_error error = put_matching(client, &command, matching);
-    if (!arguments_normalize_path(selector, &command.selector))
-        error = last_error_path(client, selector);
-    else
-        hints_selector(client, command.selector);
-    return send_command(client, &command, (struct span){0}, error, args);
+    if (!arguments_normalize_path(selector, &command->selector))
+        return last_error_path(client, selector);
+    hints_selector(client, command->selector);
+    return send_command(client, command, (struct span){0}, error, args);
 }
 
 enum weft_error weft_subscribe_session(struct weft_client *client, struct weft_session_id session,
                                        const char *selector, uint32_t timeout_ms,
                                        weft_result_fn *callback, void *user)
 {
+    struct command command = {.verb = COMMAND_SUBSCRIBE};
     struct query_args args = {timeout_ms, callback, user};
-    return select_by_id(client, COMMAND_SUBSCRIBE, session, selector, &args);
+    return send_selector(client, &command, selector, put_id(client, &command, session), &args);
 }
 
 enum weft_error weft_unsubscribe_session(struct weft_client *client, struct weft_session_id session,
                                          const char *selector, uint32_t timeout_ms,
                                          weft_result_fn *callback, void *user)
 {
+    struct command command = {.verb = COMMAND_UNSUBSCRIBE};
     struct query_args args = {timeout_ms, callback, user};
-    return select_by_id(client, COMMAND_UNSUBSCRIBE, session, selector, &args);
+    return send_selector(client, &command, selector, put_id(client, &command, session), &args);
 }
 
 enum weft_error weft_subscribe_matching(struct weft_client *client,
                                         const struct weft_matching *matching, const char *selector,
                                         uint32_t timeout_ms, weft_result_fn *callback, void *user)
 {
+    struct command command = {.verb = COMMAND_SUBSCRIBE};
     struct query_args args = {timeout_ms, callback, user};
-    return select_matching(client, COMMAND_SUBSCRIBE, matching, selector, &args);
+    return send_selector(client, &command, selector, put_matching(client, &command, matching),
+                         &args);
 }
 
 enum weft_error weft_unsubscribe_matching(struct weft_client *client,
@@ -346,8 +335,10 @@ enum weft_error weft_unsubscribe_matching(struct weft_client *client,
                                           const char *selector, uint32_t timeout_ms,
                                           weft_result_fn *callback, void *user)
 {
+    struct command command = {.verb = COMMAND_UNSUBSCRIBE};
     struct query_args args = {timeout_ms, callback, user};
-    return select_matching(client, COMMAND_UNSUBSCRIBE, matching, selector, &args);
+    return send_selector(client, &command, selector, put_matching(client, &command, matching),
+                         &args);
 }
 
 enum weft_error weft_close_session(struct weft_client *client, struct weft_session_id session,

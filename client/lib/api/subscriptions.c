@@ -18,6 +18,7 @@
 #include "client/lib/core/calls.h"
 #include "client/lib/core/last_error.h"
 #include "client/lib/core/slot_table.h"
+#include "common/array.h"
 #include "proto/path.h"
 #include "proto/selector.h"
 
@@ -164,17 +165,9 @@ static bool is_pattern(struct span selector)
 static struct subscription_entry *add_entry(struct subscriptions *subscriptions,
                                             struct span selector)
 {
-    if (subscriptions->count == SUBSCRIPTIONS_MAX)
+    if (subscriptions->count == SUBSCRIPTIONS_MAX ||
+        !ARRAY_RESERVE(subscriptions->entries, &subscriptions->capacity, subscriptions->count + 1))
         return NULL;
-    if (subscriptions->count == subscriptions->capacity) {
-        uint32_t capacity = subscriptions->capacity == 0 ? 8 : 2 * subscriptions->capacity;
-        struct subscription_entry *entries =
-            realloc(subscriptions->entries, capacity * sizeof *entries);
-        if (entries == NULL)
-            return NULL;
-        subscriptions->entries = entries;
-        subscriptions->capacity = capacity;
-    }
     struct subscription_entry *entry = &subscriptions->entries[subscriptions->count];
     *entry = (struct subscription_entry){
         .selector = strndup((const char *)selector.data, selector.bytes),

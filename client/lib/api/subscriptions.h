@@ -40,7 +40,8 @@ struct subscription_entry {
 
 struct subscriptions {
     struct subscription_entry *entries;
-    uint32_t count, capacity;
+    uint32_t count;
+    size_t capacity;
     struct path_map selectors; /* each value is an index into entries, from 1 */
     uint32_t patterns;         /* entries with wildcards */
     uint64_t last_number;

@@ -20,6 +20,7 @@
 #include "client/lib/net/transport.h"
 #include "client/lib/session/session.h"
 #include "client/lib/session/teardown.h"
+#include "common/array.h"
 #include "proto/path.h"
 
 struct merge_held {
@@ -56,15 +57,8 @@ static struct merge_version *merge_get(struct merge *merge, struct span path)
     struct merge_version *found = merge_find(merge, path);
     if (found != NULL)
         return found;
-    if (merge->versions == NULL || merge->count == merge->capacity) {
-        uint32_t capacity = merge->capacity == 0 ? 16 : 2 * merge->capacity;
-        struct merge_version *versions =
-            realloc(merge->versions, capacity * sizeof merge->versions[0]);
-        if (versions == NULL)
-            return NULL;
-        merge->versions = versions;
-        merge->capacity = capacity;
-    }
+    if (!ARRAY_RESERVE(merge->versions, &merge->capacity, merge->count + 1))
+        return NULL;
     merge->versions[merge->count++] = (struct merge_version){.delivered = {.n = 0}};
     (void)path_map_put(&merge->topics, path, merge->count);
     return merge_find(merge, path);

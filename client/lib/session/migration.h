@@ -47,7 +47,8 @@ struct merge {
     struct path_map topics; /* each value is an index into versions, from 1 */
     struct path_map late;   /* the late messages delivered; each key is a version and a path */
     struct merge_version *versions;
-    uint32_t count, capacity;
+    uint32_t count;
+    size_t capacity;
     uint32_t lagging; /* topics in which the former node is behind */
     struct merge_held *first, *last;
     size_t held_bytes;
