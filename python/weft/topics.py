@@ -117,6 +117,7 @@ class Topics:
         self._has_moved = False  # from a node that drains, and the new one has not sent all yet
         self._is_comparing = False  # a new node sends all topics again
         self._fetching = asyncio.Lock()
+        self._outdated: set[str] = set()  # selectors that have ended, except at the former node
         self._retries = Retries(self._session) if self._session.options.retry else None
         self._inbox = Inbox(self._session, self._fetch_rows)
         self._texts: dict[Channel, Texts] = {}  # each node has its own bases
@@ -478,6 +479,8 @@ class Topics:
         if not sharing:
             del self._subscriptions[selector]
             self._patterns.discard(selector)
+        if self._session.former is not None:
+            self._outdated.add(selector)
         subscription.feed.stop()
         subscription.end_probe()
         self._routes.clear()
@@ -521,6 +524,10 @@ class Topics:
         size += len(body if "base_term" in fields else sent)
         if "is_emitted" not in fields:
             self._inbox.update(update, size)
+        if (self._outdated and channel is self._session.former and
+                not self._subscribers(update.path) and
+                any(is_match(selector, update.path) for selector in self._outdated)):
+            return
         if update.is_late:
             for subscription in self._subscribers(update.path):
                 subscription.take_late(update, size)
@@ -588,6 +595,8 @@ class Topics:
             return
         selector = fields.get("selector", "")
         self._pushed.forget(selector)
+        if self._session.former is not None:
+            self._outdated.add(selector)
         sharing = list(self._subscriptions.get(selector, ()))
         if not all(each.standing.is_answered for each in sharing):
             return  # it was said again meanwhile, and goes on
@@ -619,6 +628,7 @@ class Topics:
         other one has told."""
         if self._session.former is None:
             self._end_merging()
+            self._outdated.clear()
         if channel is not self._session.here:
             self._texts.pop(channel, None)
         if any(each.removed for each in (*self._all(), self._pushed)):

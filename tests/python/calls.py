@@ -508,6 +508,18 @@ class Moves(ClientTest):
         b.say(Kind.RESULT, "result", number=b.heard[-1].correlation, code=Code.OK)
         await asyncio.gather(first, waits)
 
+    async def test_a_subscription_that_ends_during_a_drain_gets_nothing_from_the_former_node(self):
+        a, b, _ = self.nodes
+        own = []
+        stop = await self.client.subscribe("stopped", own.append)
+        await self.drain()
+        await stop()
+        b.say(Kind.UNSUBSCRIBED, "unsubscribed", selector="ended/+", reason=weft.Ended.REQUESTED)
+        for path in "stopped", "ended/1", "kept":
+            a.update(path, 1, path)
+        await until(lambda: self.seen)
+        self.assertEqual((self.seen, own), (["kept"], []))
+
     async def test_pushed_updates_of_both_nodes_arrive_once_and_in_order(self):
         def publish(node, n):
             self.nodes[node].links[-1].hear(wire.ENVELOPE + wire.message(Kind.UPDATE, wire.encode(
