@@ -171,7 +171,8 @@ test('what a draining node has not answered in the end is unknown', async () => 
 test('a command by ID waits for those that the draining node has', async () => {
     const mesh = new FakeMesh(), client = await mesh.connect(), a = mesh.socket;
     const result = { kind: 'RESULT', fields: { code: 0 } };
-    const first = client.control.setConflated(client.id, true), earlier = await mesh.heard('COMMAND');
+    const first = client.control.setConflated(client.id, true);
+    const earlier = await mesh.heard('COMMAND');
     mesh.welcome = { ...mesh.welcome, epoch: 1, node: 'b' };
     mesh.say({ kind: 'MOVE' });
     await until(() => client.node === 'b', 'the other node');
