@@ -149,17 +149,19 @@ class Channel:
         elif message.correlation in self.streams:
             self.streams[message.correlation](message)
 
-    def end_call(self, number: int, code: Code, text: str) -> None:
+    def end_call(self, number: int, code: Code, text: str, flags: int = 0) -> None:
         """Ends a call without the node."""
-        self.answer(Message(Kind.ERROR, 0, number,
+        self.answer(Message(Kind.ERROR, flags, number,
                             wire.encode("client_error", {"code": code, "text": text}), b""))
 
     def end_late_calls(self, text: str) -> None:
         """Ends the calls that the node should have ended by now."""
         now = self.loop.time()
-        for number in [number for number, call in self.calls.items() if call[1] < now]:
+        late = [number for number, call in self.calls.items() if call[1] < now]
+        unsent = self.outbox.waiting_calls() if late else set()
+        for number in late:
             self.outbox.end(number)
-            self.end_call(number, Code.TIMEOUT, text)
+            self.end_call(number, Code.TIMEOUT, text, wire.UNSENT if number in unsent else 0)
 
     def end_calls(self, code: Code, text: str, but: Iterable[int] = ()) -> None:
         """Ends all calls, but some."""

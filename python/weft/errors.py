@@ -73,7 +73,7 @@ def error_of(message: Message) -> Error:
     """The error that an ERROR tells of."""
     fields = wire.decode("client_error", message.fields)
     error = Error(fields["code"], fields.get("text", ""), fields.get("line", 0),
-                  fields.get("column", 0))
+                  fields.get("column", 0), is_sent=not message.flags & wire.UNSENT)
     if "retry_after_ms" in fields:
         error.retry_after = fields["retry_after_ms"] / 1000
     return error

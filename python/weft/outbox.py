@@ -71,12 +71,16 @@ class Outbox:
         if self._waiting or self._sent:
             self._ended.add(number)
 
+    def waiting_calls(self) -> set[int]:
+        """Returns the numbers of the calls that no node has received."""
+        return {number_of(message) for message in self._waiting
+                if message[0] not in (Kind.CANCEL, *_ANSWERS)}
+
     def _sift(self) -> None:
         """Drops the ended calls that wait, and what was said about them."""
         if not self._ended:
             return
-        dropped = {number_of(message) for message in self._waiting
-                   if message[0] not in (Kind.CANCEL, *_ANSWERS)} & self._ended
+        dropped = self.waiting_calls() & self._ended
         if dropped:
             self._waiting = [message for message in self._waiting
                              if message[0] in _ANSWERS or number_of(message) not in dropped]

@@ -468,6 +468,17 @@ class Lost(ClientTest):
         await opening
         await client.close()
 
+    async def test_only_a_call_that_was_sent_may_have_run_after_its_timeout(self):
+        self.nodes[0].is_hung = True
+        for is_sent in True, False:
+            with self.assertRaises(TimeoutError) as caught:
+                await self.client.request("path", timeout=0.05)
+            self.assertEqual(caught.exception.may_have_run, is_sent)
+            if is_sent:
+                self.mesh.is_down = True
+                self.nodes[0].links[-1].cut()
+                await until(lambda: not self.client.is_open)
+
     async def test_an_empty_filter_asks_nobody(self):
         with self.assertRaises(weft.Error) as caught:
             await self.client.request_matching("", "path")

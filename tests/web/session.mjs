@@ -2,7 +2,7 @@
 // refusals, credit. Against a node that the test plays.
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { answer, FakeMesh, SESSION, text, turn, until } from './_fake_node.mjs';
+import { answer, FakeMesh, SESSION, sleep, text, turn, until } from './_fake_node.mjs';
 
 test('what is said in one turn leaves in one frame', async () => {
     const mesh = new FakeMesh(), client = await mesh.connect();
@@ -194,6 +194,21 @@ test('a session that is over is followed by a new one', async () => {
         : { kind: 'WELCOME', fields: { ...mesh.welcome, session: other } };
     mesh.cut();
     await until(() => client.id === other, 'the new session');
+    client.close();
+});
+
+test('a request that is not sent by its deadline is never sent', async () => {
+    const mesh = new FakeMesh(), client = await mesh.connect();
+    mesh.isDown = () => true;
+    mesh.cut();
+    const began = Date.now();
+    await assert.rejects(client.request('late', null, { timeout: 500 }),
+        { code: 'TIMEOUT', mayHaveRun: false });
+    assert.ok(Date.now() - began < 1000);
+    mesh.isDown = undefined;
+    await sleep(10000);
+    assert.equal(client.state, 'open');
+    assert.ok(!mesh.messages.some(({ kind }) => kind === 'REQUEST'));
     client.close();
 });
 

@@ -47,12 +47,14 @@ export class Calls {
     #last = 1; // HELLO's
     #say;
     #here;
+    #isOpen;
 
     /** @param {(message: import('./codec.js').Outgoing, connection?: Connection) => Held} say
-     *  @param {() => Connection} here the connection in use */
-    constructor(say, here) {
+     *  @param {() => Connection} here the connection in use @param {() => boolean} isOpen */
+    constructor(say, here, isOpen) {
         this.#say = say;
         this.#here = here;
+        this.#isOpen = isOpen;
     }
 
     get size() {
@@ -71,8 +73,8 @@ export class Calls {
             || (kind === 'COMMAND' && !!fields.session);
         const isRequest = kind === 'REQUEST';
         const timeout = milliseconds(options.timeout ?? TIMEOUT_MS, 'timeout');
-        // A node tells when a request is too late. For other calls only this client knows.
-        const isExact = !isRequest && options.timeout !== undefined;
+        // A node times out a request that it has received. For all else only this client can.
+        const isExact = isRequest ? !this.#isOpen() : options.timeout !== undefined;
         checkSignal(signal);
         while (isChange && this.#changes) await this.#changes;
         if (signal?.aborted) throw cancelled(signal, false);

@@ -77,7 +77,7 @@ export class Client {
     /** @type {Map<string, Set<(event: any) => void>>} */ #heard = new Map();
     /** @type {Session} */ #session;
     #calls = new Calls((message, connection) => this.#session.say(message, connection),
-        () => this.#session.here);
+        () => this.#session.here, () => this.#session.state === 'open');
     /** @type {Merging | null} */ #merging = null;
     /** @type {Retries | undefined} */ #retries;
     #wasOpen = false;
