@@ -371,11 +371,19 @@ static void begin_session(struct weft_client *client, const struct client_welcom
                                client->has_session || welcome->acknowledges);
 }
 
+/* Drops the requests and commands that have timed out. A node would count their time anew. */
+static bool keep_unexpired(void *user, uint8_t kind, uint64_t correlation)
+{
+    return (kind != KIND_REQUEST && kind != KIND_COMMAND) ||
+           call_of(user, kind, correlation) != NULL;
+}
+
 /* Resumes the session: each side sends again what the other has not received. */
 static void resume_session(struct weft_client *client, const struct client_welcome *welcome)
 {
     client->connection.credit.received_seq = welcome->resumed_seq;
     send_buffer_rewind(&client->connection.buffer, welcome->received_seq);
+    send_buffer_filter(&client->connection.buffer, keep_unexpired, client);
 }
 
 /* Stores the node's limits. Call it before queued messages are reframed. */

@@ -303,6 +303,32 @@ Test(client, gets_its_session_back_where_the_node_can_give_it)
     node_stop(&node);
 }
 
+Test(client, does_not_send_an_expired_request_after_a_resume)
+{
+    const struct weft_request_options brief = {.timeout_ms = 1};
+    struct node node = {.can_resume = true};
+    struct told told = {0};
+    char address[64];
+    node_start(&node);
+    (void)snprintf(address, sizeof address, "%s", node.address);
+    struct weft_options options = options_for(address, &told);
+    struct weft_client *client = weft_new(&options);
+    struct weft_context *context = weft_context_of(client);
+    node_until(&node, context, told.opened == 1);
+    node_stop(&node);
+    node_until(&node, context, told.lost >= 1);
+    cr_assert_eq(weft_request(client, "late", NULL, &brief, on_response, &told, NULL), WEFT_OK);
+    node_until(&node, context, told.responses == 1);
+    node_start_at(&node, address);
+    node_until(&node, context, told.opened == 2);
+    cr_assert(told.is_resumed);
+    cr_assert_eq(weft_request(client, "new", NULL, NULL, on_response, &told, NULL), WEFT_OK);
+    node_until(&node, context, told.responses == 2);
+    cr_assert_eq(node.requests, 1);
+    weft_destroy(&client);
+    node_stop(&node);
+}
+
 Test(client, says_again_after_a_resume_what_the_node_has_not_heard)
 {
     struct node node = {.can_resume = true};
