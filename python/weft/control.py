@@ -227,9 +227,10 @@ class Control:
                    ) -> tuple[dict[str, Any], bytes]:
         """Returns the fields and the body of a command's result."""
         timeout = seconds(timeout) or self._session.options.timeout
-        call = self._session.change if "session" in fields else self._session.call
-        answer = await call(Kind.COMMAND, fields_of(
-            {"verb": verb, "timeout_ms": int(timeout * 1000), **fields}, "command"), body, timeout)
+        sent = fields_of({"verb": verb, "timeout_ms": int(timeout * 1000), **fields}, "command")
+        answer = await (self._session.change(Kind.COMMAND, sent, body, timeout)
+                        if "session" in fields
+                        else self._session.call(Kind.COMMAND, sent, body, timeout))
         if answer.kind != Kind.RESULT:
             raise error_of(answer)
         said = wire.decode("result", answer.fields)
