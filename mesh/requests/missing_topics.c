@@ -27,6 +27,7 @@
 #include "mesh/requests/handler_select.h"
 #include "mesh/requests/local_handlers.h"
 #include "mesh/requests/registrations.h"
+#include "mesh/service_base/lost_nodes.h"
 #include "mesh/sessions/client_events.h"
 #include "mesh/topics/index/topic_owners.h"
 #include "mesh/topics/read/subscribers.h"
@@ -64,8 +65,12 @@ struct report {
     uint64_t number;    /* see struct handler */
     size_t path_bytes;  /* the registration's path is this much of each selector */
     uint64_t repeat_ns; /* once the registration is lost: when they may be reported again */
+    uint64_t since_ns;  /* when it began, or was last repeated after a node's return */
     struct list subscriptions;
 };
+
+/* Nodes drop the notices of a member that they consider dead, and learn of its return by then. */
+#define REJOIN_NS (1000 * MS_NS)
 
 /* Shorter than the two seconds for which a handler that moves is registered on both nodes. */
 #define LOSS_CHECK_NS (500 * MS_NS)
@@ -113,8 +118,7 @@ static void free_report(struct missing_topics *missing, struct report *report)
 
 static struct subscription_entry *first_waiting(const struct waitlist *waitlist)
 {
-    struct list_node *first = waitlist->subscriptions.first;
-    return first == NULL ? NULL : CONTAINER_OF(first, struct subscription_entry, in_waitlist);
+    return LIST_ITEM(waitlist->subscriptions.first, struct subscription_entry, in_waitlist);
 }
 
 static struct waitlist *find_waitlist(const struct missing_topics *missing,
@@ -275,10 +279,7 @@ static enum error find_handler(struct requests *requests, struct span selector,
                                enum choice_scope scope, struct choice *choice)
 {
     const struct choice_search search = {
-        .kind = HANDLER_MISSING_TOPIC,
-        .path = selector_prefix(selector),
-        .scope = scope,
-    };
+        .kind = HANDLER_MISSING_TOPIC, .path = selector_prefix(selector), .scope = scope};
     return handler_select_find(requests, &search, choice);
 }
 
@@ -375,6 +376,7 @@ static void add_to_report(struct missing_topics *missing, struct subscription_en
         if ((report = memory_new(&missing->context->memory, MEMORY_TABLES, sizeof *report)) == NULL)
             return;
         *report = key;
+        report->since_ns = missing->context->now_ns;
         list_prepend(&missing->reports, &report->node);
     }
     subscribers_set_waitlist(subscription, &report->subscriptions);
@@ -628,7 +630,7 @@ static void return_coalesced(struct requests *requests, struct recent_selector *
 }
 
 /* Returns whether the subscriptions must be reported again: their registration has ended or its
- * client is disconnected, and a connected handler can take them. */
+ * client is disconnected, and a connected handler can take them; or a partition has ended. */
 static bool check_report(struct requests *requests, struct report *report)
 {
     if (report->number == 0)
@@ -643,7 +645,12 @@ static bool check_report(struct requests *requests, struct report *report)
     if (is_registered && moving_handlers_is_connected(newest)) {
         report->number = newest->number; /* a client that moves keeps its notices */
         report->repeat_ns = 0;
-        return false;
+        uint64_t returned_ns = requests->env.lost_nodes->returned_ns;
+        if (returned_ns == 0 || report->since_ns >= returned_ns + REJOIN_NS ||
+            now_ns < returned_ns + REJOIN_NS)
+            return false;
+        report->since_ns = now_ns;
+        return sessions_find(requests->env.sessions, report->handler) == NULL;
     }
     if (report->repeat_ns == 0) /* an earlier repeat could be coalesced with the lost notice */
         report->repeat_ns = now_ns + MISSING_QUIET_NS;

@@ -345,3 +345,17 @@ Test(missing_topics, a_subscription_that_found_the_topic_is_reported_when_it_end
         cr_assert_eq(cluster_letters(next, KIND_MISSING_TOPIC), is_of_handler, "story %u", i);
     }
 }
+
+Test(missing_topics, a_notice_that_a_partition_has_swallowed_is_repeated_once)
+{
+    cluster_pair();
+    uint32_t handler = handler_at(0, "menu"), subscriber = cluster_open(1, NULL, NULL);
+    cluster_hold(1, 0, CHANNEL_FORWARD);
+    subscribe_lastingly(subscriber, "menu/tea");
+    cluster_cut_off(1);
+    cluster_drop_held();
+    stay_alive(handler, 15000);
+    cluster_heal(1);
+    stay_alive(handler, 20000);
+    cr_assert_eq(cluster_letters(handler, KIND_MISSING_TOPIC), 1);
+}
