@@ -72,7 +72,6 @@ struct report {
 /* Nodes drop the notices of a member that they consider dead, and learn of its return by then. */
 #define REJOIN_NS (1000 * MS_NS)
 
-/* Shorter than the two seconds for which a handler that moves is registered on both nodes. */
 #define LOSS_CHECK_NS (500 * MS_NS)
 
 struct recent_selector {
@@ -342,22 +341,20 @@ static struct send_queue *find_link_queue(struct requests *requests, const struc
     return is_paused || send_queue_share_left(queue, QUEUE_FOR_DEFERRABLE) == 0 ? NULL : queue;
 }
 
-/* Returns the session's newest registration at the path on a live node, or NULL.
- * *has_number: the one with that number is among them. */
+/* Returns the session's registration with that number (0: its newest) at the path, if its node is
+ * live; otherwise NULL. */
 static const struct handler *find_registration(const struct requests *requests,
                                                struct session_id session, struct span text,
-                                               uint64_t number, bool *has_number)
+                                               uint64_t number)
 {
     const struct handler_path *path =
         directory_registered_at(requests->env.directory, HANDLER_MISSING_TOPIC, text);
     const struct handler *newest = NULL;
-    *has_number = false;
     for (uint32_t i = 0; path != NULL && i < path->count; i++) {
         const struct handler *at = path->at[i];
-        if (!session_id_equal(at->session, session) || at->shard->visibility != SHARD_LIVE)
-            continue;
-        *has_number = *has_number || at->number == number;
-        if (newest == NULL || at->number > newest->number)
+        if (session_id_equal(at->session, session) && at->shard->visibility == SHARD_LIVE &&
+            (number == 0 || at->number == number) &&
+            (newest == NULL || at->number > newest->number))
             newest = at;
     }
     return newest;
@@ -388,8 +385,7 @@ static void remember_report(struct requests *requests, const struct session *sub
 {
     struct subscription_entry *subscription =
         subscribers_find(requests->env.topics, subscriber, selector);
-    const struct handler *handler =
-        find_registration(requests, choice->session, choice->path, 0, &(bool){false});
+    const struct handler *handler = find_registration(requests, choice->session, choice->path, 0);
     if (subscription != NULL && handler != NULL)
         add_to_report(requests->missing, subscription,
                       (struct report){.handler = choice->session,
@@ -639,11 +635,11 @@ static bool check_report(struct requests *requests, struct report *report)
     const struct subscription_entry *first =
         CONTAINER_OF(report->subscriptions.first, struct subscription_entry, in_waitlist);
     struct span path = span_of(subscription_index_text(first).data, report->path_bytes);
-    bool is_registered;
-    const struct handler *newest =
-        find_registration(requests, report->handler, path, report->number, &is_registered);
-    if (is_registered && moving_handlers_is_connected(newest)) {
-        report->number = newest->number; /* a client that moves keeps its notices */
+    /* A later registration of the same session does not count. Its client may have lost the former
+     * connection, with the notices that were on their way or queued there. */
+    const struct handler *handler =
+        find_registration(requests, report->handler, path, report->number);
+    if (handler != NULL && moving_handlers_is_connected(handler)) {
         report->repeat_ns = 0;
         uint64_t returned_ns = requests->env.lost_nodes->returned_ns;
         if (returned_ns == 0 || report->since_ns >= returned_ns + REJOIN_NS ||

@@ -359,3 +359,26 @@ Test(missing_topics, a_notice_that_a_partition_has_swallowed_is_repeated_once)
     stay_alive(handler, 20000);
     cr_assert_eq(cluster_letters(handler, KIND_MISSING_TOPIC), 1);
 }
+
+/* The subscriber's node learns of the new registration while it still has the old one. */
+Test(missing_topics, a_notice_is_repeated_if_its_handler_resumes_on_another_node)
+{
+    const struct registration menu = {.kind = HANDLER_MISSING_TOPIC, .path = span_text("menu")};
+    returners_cluster(3, 1);
+    struct returner handler = returners_open(1, "a");
+    uint32_t subscriber = cluster_open(0, NULL, NULL);
+    cluster_say(handler.connection, KIND_REGISTER, 9, &registration_schema, &menu,
+                (struct span){0});
+    cluster_wait_ms(500);
+    cluster_disconnect(handler.connection);
+    cluster_wait_ms(100);
+    subscribe_lastingly(subscriber, "menu/tea");
+    cluster_hold(1, 0, CHANNEL_FORWARD);
+    returners_move(&handler, 2);
+    cluster_say(handler.connection, KIND_REGISTER, 9, &registration_schema, &menu,
+                (struct span){0});
+    stay_alive(handler.connection, 600);
+    cluster_release_all();
+    stay_alive(handler.connection, 5000);
+    cr_assert_eq(cluster_letters(handler.connection, KIND_MISSING_TOPIC), 1);
+}
