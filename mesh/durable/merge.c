@@ -356,28 +356,42 @@ void merge_overrides(struct durable *durable, struct session *session,
     session_named_merge(durable->env.sessions, session, record);
 }
 
-static bool has_entry_at(const struct inbox *inbox, uint64_t at, const struct inbox_entry *entry)
+static struct hashmap_key key_of_job(const struct inbox_entry *entry)
 {
-    const struct inbox_entry *own = inbox_at(inbox, at);
-    return own != NULL && own->message != NULL && own->group == entry->group &&
-           own->message->origin == entry->message->origin &&
-           own->message->seq == entry->message->seq;
+    return (struct hashmap_key){.high = marks_group_origin(entry->message->origin, entry->group),
+                                .low = entry->message->seq};
 }
 
-/* Removes the messages of groups that another copy of the session has had at the same position, and
- * has since passed to another member. This one would otherwise pass them on a second time. */
+/* Collects an inbox's messages of groups. Copies can have the same one at different positions. */
+static void index_jobs(struct emitter *emitter, const struct inbox *inbox, struct hashmap *jobs)
+{
+    hashmap_init_trusted(jobs, &emitter->env.context->memory, MEMORY_TABLES,
+                         emitter->routes.by_session.salt);
+    for (uint64_t at = inbox->first; at < inbox->next; at++) {
+        const struct inbox_entry *entry = inbox_at(inbox, at);
+        if (entry != NULL && entry->message != NULL && entry->group != 0 &&
+            !hashmap_put(jobs, key_of_job(entry), 0))
+            require_memory_failed();
+    }
+}
+
+/* Removes the messages of groups that another copy of the session has had, and has since passed to
+ * another member. This one would otherwise pass them on a second time. */
 static void settle_passed_on(struct emitter *emitter, struct recipient *recipient,
                              const struct inbox *from)
 {
     const struct inbox *inbox = &recipient->inbox;
+    struct hashmap kept;
+    index_jobs(emitter, from, &kept);
     for (uint64_t at = inbox->first; at < inbox->next && at < from->next; at++) {
         const struct inbox_entry *entry = inbox_at(inbox, at);
         if (entry != NULL && !entry->was_sent && recipient_may_reassign(entry) &&
-            inbox_at(from, at) == NULL &&
+            inbox_at(from, at) == NULL && hashmap_get(&kept, key_of_job(entry)) == HASHMAP_NONE &&
             !marks_lack_of(&from->marks, &inbox->marks, entry->message->origin, entry->message->seq,
                            entry->group))
             recipient_settle(emitter, recipient, at);
     }
+    hashmap_clear(&kept);
 }
 
 void merge_replica(struct durable *durable, struct named *into, struct named *replica)
@@ -400,6 +414,8 @@ void merge_replica(struct durable *durable, struct named *into, struct named *re
     if (session_id_equal(into->id, replica->id))
         settle_passed_on(emitter, recipient, from);
     struct marks *marks = &recipient->inbox.marks;
+    struct hashmap jobs;
+    index_jobs(emitter, &recipient->inbox, &jobs);
     bool is_unrelated = !merge_continues(durable, into, replica) &&
                         !marks_have_retry(&from->marks, into->id.serial, 1);
     for (uint64_t at = from->first; at < from->next; at++) {
@@ -414,7 +430,7 @@ void merge_replica(struct durable *durable, struct named *into, struct named *re
         bool was_elsewhere = is_unrelated && !marks_have_retry(marks, group_origin, message->seq);
         if (!marks_lack_of(marks, &from->marks, message->origin, message->seq, entry->group) &&
             (entry->group == 0 || (entry->level == EMIT_EXACTLY_ONCE && !was_elsewhere) ||
-             has_entry_at(&recipient->inbox, at, entry)))
+             hashmap_get(&jobs, key_of_job(entry)) != HASHMAP_NONE))
             continue;
         if (!inbox_limits_admit(emitter, recipient, message))
             emit_note_refusal(emitter, entry->group == 0 ? into->session : NULL, message);
@@ -425,6 +441,7 @@ void merge_replica(struct durable *durable, struct named *into, struct named *re
                                                    .group = entry->group,
                                                    .level = entry->level});
     }
+    hashmap_clear(&jobs);
     marks_merge(marks, &durable->env.context->memory, &from->marks);
     if (is_unrelated)
         marks_add_retry(marks, &durable->env.context->memory, replica->id.serial, 1);

@@ -81,3 +81,40 @@ Test(merged_groups, a_message_that_the_winner_had_refused_survives)
     cr_assert_eq(devices_total(COUNTER_sessions_merged), 1);
     EXPECT_VALUES(device, "job");
 }
+
+/* Both copies have the job, at different positions. The other copy's position 2 is empty, which
+ * must not be taken to mean that it has passed the job on. */
+Test(merged_groups, a_message_that_both_copies_have_at_different_positions_survives)
+{
+    devices_start(2);
+    uint32_t publisher = emitters_open(0), device = devices_open(1, DURABLE(.window = 1));
+    SUBSCRIBE(device, "jobs/+", .group = span_text("workers"), .delivery = 2);
+    SUBSCRIBE(device, "news", .delivery = 1);
+    SUBSCRIBE(device, "extra", .delivery = 1);
+    EMIT(publisher, "news", "1", .delivery = 1);
+    devices_await_replicas();
+    cluster_hold(1, 0, CHANNEL_FORWARD);
+    emitters_request(device, KIND_UNSUBSCRIBE,
+                     (struct subscription){.selector = span_text("extra")});
+    EMIT(publisher, "extra", "2", .delivery = 1);
+    EMIT(publisher, "jobs/a", "job", .delivery = 2, .key = 7);
+    cluster_cut_off(1);
+    cluster_drop_held();
+    cluster_disconnect(device);
+    devices_await_adoption(1);
+    cluster_wait_ms(15000);
+    device = devices_resume(0, DURABLE(.window = 2));
+    EXPECT_VALUES(device, "1 2");
+    emitters_ack(device, (struct emit_ack){.position = 2});
+    cluster_disconnect(device);
+    cluster_wait_ms(100);
+    device = devices_resume(1, DURABLE(.window = 1));
+    EXPECT_VALUES(device, "1");
+
+    cluster_heal(1);
+    cluster_wait_ms(15000);
+    cr_assert_eq(devices_total(COUNTER_sessions_merged), 1);
+    emitters_ack(device, (struct emit_ack){.position = 1});
+    cluster_wait_ms(100);
+    EXPECT_VALUES(device, "job");
+}
