@@ -58,6 +58,7 @@ FIELDS(emit_ack) = {
     FIELD(emit_ack, 3, is_received, BOOL, OPTIONAL, 0),
     FIELD(emit_ack, 4, key, UINT, OPTIONAL, UINT64_MAX),
     FIELD(emit_ack, 5, is_declined, BOOL, OPTIONAL, 0),
+    FIELD(emit_ack, 6, unread_from, UINT, OPTIONAL, UINT64_MAX),
 };
 SCHEMA_COMPILED(emit_ack); /* each acknowledged delivery */
 

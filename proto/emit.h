@@ -78,6 +78,8 @@ struct emit_ack {
     bool is_received;  /* level 2, first stage: the node answers with a stub */
     bool is_declined;  /* no callback has received it, so a group can pass it on at level 2 */
     uint64_t key;      /* 0: none */
+    /* Before a detach: no callback has received a group's message from this position on. */
+    uint64_t unread_from;
 };
 
 extern const struct schema emit_schema;

@@ -222,6 +222,8 @@ static enum error handle_ack(struct emitter *emitter, struct session *session,
     }
     if (ack.position != 0)
         recipient_acknowledge(emitter, recipient, &ack);
+    if (ack.unread_from != 0)
+        recipient_mark_unread(recipient, ack.unread_from);
     struct window_key *key = ack.key == 0 ? NULL : window_find_key(emitter, recipient, ack.key);
     if (key != NULL)
         window_remove_key(emitter, recipient, key);

@@ -634,6 +634,17 @@ void recipient_report_abandoned(struct emitter *emitter, const struct recipient 
                           (struct span[3]){session_table_principal(session)});
 }
 
+void recipient_mark_unread(struct recipient *recipient, uint64_t from)
+{
+    struct inbox *inbox = &recipient->inbox;
+    for (uint64_t at = from > inbox->first ? from : inbox->first; at < inbox->cursor; at++) {
+        struct inbox_entry *entry = inbox_at(inbox, at);
+        if (entry != NULL && is_bound_to_member(entry))
+            entry->was_sent = false;
+    }
+    inbox->unsent = 0; /* it is searched for again */
+}
+
 void recipient_acknowledge(struct emitter *emitter, struct recipient *recipient,
                            const struct emit_ack *ack)
 {

@@ -121,6 +121,10 @@ void recipient_drop_message(struct emitter *emitter, struct recipient *recipient
 void recipient_acknowledge(struct emitter *emitter, struct recipient *recipient,
                            const struct emit_ack *ack);
 
+/* Treats the level 2 messages of groups from that position on as never sent, so that other members
+ * get them when the connection ends. O(window). */
+void recipient_mark_unread(struct recipient *recipient, uint64_t from);
+
 /* Counts and logs the level 2 messages of groups that an ending session has not acknowledged. */
 void recipient_report_abandoned(struct emitter *emitter, const struct recipient *recipient);
 

@@ -27,6 +27,10 @@ class _Receipt:
     is_processed: bool = False
 
 
+def _is_job(fields: dict[str, Any]) -> bool:
+    return "is_group" in fields and fields.get("delivery") == 2
+
+
 def _identity(fields: dict[str, Any]) -> tuple[int, int]:
     return fields.get("origin", 0), fields.get("seq", 0)
 
@@ -56,9 +60,8 @@ class Acks:
             if known.is_processed:
                 self._add(position, True)
             return False
-        is_job = "is_group" in fields and fields.get("delivery") == 2
-        self._receipts[position] = _Receipt(fields, is_job)
-        if is_job:
+        self._receipts[position] = _Receipt(fields, _is_job(fields))
+        if _is_job(fields):
             self._last_job = max(self._last_job, position)
         return True
 
@@ -87,6 +90,14 @@ class Acks:
         if self._last_job:
             self._range = {"position": self._last_job + 1, "more": MORE_MAX, "is_received": True,
                            "is_declined": True}
+
+    def return_unread(self) -> None:
+        """Lets other members have the jobs after the last one that was started, before a detach."""
+        self.flush()
+        if self._last_job:
+            started = (position for position, receipt in self._receipts.items()
+                       if _is_job(receipt.fields) and not receipt.is_unstarted)
+            self._range = {"unread_from": max(started, default=0) + 1}
 
     def flush(self) -> None:
         """Sends what waits."""

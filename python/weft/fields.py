@@ -303,7 +303,8 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
         (2, "more", "uint", False, False, 65535),
         (3, "is_received", "bool", False, False, 0),
         (4, "key", "uint", False, False, 18446744073709551615),
-        (5, "is_declined", "bool", False, False, 0)],
+        (5, "is_declined", "bool", False, False, 0),
+        (6, "unread_from", "uint", False, False, 18446744073709551615)],
     "reauthenticate": [
         (1, "principal", "text", False, False, 256),
         (2, "credentials", "bytes", False, False, 16384),

@@ -470,6 +470,8 @@ class Inbox:
         for acks in self._acks.values():
             if ends_session:
                 acks.decline_rest()
+            else:
+                acks.return_unread()
             acks.flush()
             acks.end()
         for entry in list(self._entries.values()):

@@ -410,6 +410,15 @@ class Durable(EmitTest):
         self.assertEqual([each.is_redelivery for each in self.seen], [True, False, False])
         self.assertEqual((self.values(), await self.acks(a)), (["j2", "j3", "j4"], ["2-4"]))
 
+    async def test_detach_returns_the_level_2_jobs_that_were_not_started(self):
+        a = self.nodes[0]
+        await self.subscribe("jobs/**", lambda _: asyncio.Event().wait(), group="w", delivery=2)
+        for position in 1, 2, 3:
+            job(a, position, is_group=True, tag=JOBS_TAG, delivery=2)
+        await asyncio.sleep(0.01)
+        await self.client.detach()
+        self.assertEqual(await self.fields(a, Kind.ACK, "emit_ack"), [{"unread_from": 2}])
+
     async def test_the_end_of_async_with_detaches_after_the_last_ack(self):
         a = self.nodes[0]
         async with self.client:

@@ -397,6 +397,16 @@ for (const [how, expected] of [['break', [[2], [4]]], ['close', [[2], [4], [5, 6
             more ? [position, more] : [position]), expected);
     });
 
+test('detach returns the level 2 jobs that a loop has not received', async context => {
+    const { mesh, client } = await start(context, { name: 'w', expiry: '1h' });
+    const first = client.subscribe('jobs/**', { emitted: true, group: 'w', delivery: 2 }).next();
+    await mesh.done('SUBSCRIBE');
+    mesh.say(...[1, 2, 3].map(at => job(at, { delivery: 2, is_group: true, tag: JOBS_TAG })));
+    await first;
+    await client.detach();
+    assert.deepEqual((await mesh.all('ACK')).map(({ fields }) => fields), [{ unread_from: 2 }]);
+});
+
 test('the text of JSON is kept', async context => {
     const { mesh, seen, subscribe } = await start(context);
     await subscribe('jobs/1');

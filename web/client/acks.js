@@ -80,6 +80,16 @@ export class Acks {
             { position: this.#lastJob + 1, more: MORE_MAX, is_received: true, is_declined: true });
     }
 
+    /** Lets other members have the jobs after the last one that was started, before a detach. */
+    returnUnread() {
+        this.flush();
+        let started = 0;
+        for (const [position, receipt] of this.#receipts)
+            if (isJob(receipt.fields) && !isUnstarted(receipt))
+                started = Math.max(started, position);
+        if (this.#lastJob > 0) this.#send({ unread_from: started + 1 });
+    }
+
     /** Sends what waits. */
     flush() {
         const range = this.#range;

@@ -382,12 +382,12 @@ export class Client {
     }
 
     close() {
-        this.#inbox.flush(true);
+        this.#inbox.leave(true);
         return this.#session.close();
     }
 
     detach() {
-        this.#inbox.flush(!this.#session.isDurable);
+        this.#inbox.leave(!this.#session.isDurable);
         return this.#session.close(this.#session.isDurable);
     }
 

@@ -196,7 +196,7 @@ export class Inbox {
     /** @param {Entry} entry */
     async #unsubscribe(entry) {
         const { key, selector, group } = entry;
-        this.flush();
+        this.#acks.get(this.#session.here)?.flush();
         this.#dropped.add(key);
         const ended = this.#wire.end('UNSUBSCRIBE', { selector, emitted: true, group });
         this.#delete(entry);
@@ -299,11 +299,11 @@ export class Inbox {
         }
     }
 
-    /** Sends the acknowledgements that wait, which are the last ones if the session ends. */
-    flush(endsSession = false) {
+    /** Sends the last acknowledgements. @param {boolean} endsSession or only its connection */
+    leave(endsSession) {
         const acks = this.#acks.get(this.#session.here);
         if (endsSession) acks?.declineRest();
-        else acks?.flush();
+        else acks?.returnUnread();
     }
 
     /** The client is closed. Nothing more is acknowledged. */

@@ -384,6 +384,7 @@ export const TABLES = {
         '3 is_received bool',
         '4 key uint',
         '5 is_declined bool',
+        '6 unread_from uint',
     ],
     reauthenticate: [
         '1 principal text 256',

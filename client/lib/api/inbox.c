@@ -107,7 +107,7 @@ static void acknowledge(struct weft_client *client, const struct emit_delivery *
     inbox->run_ns = client->context->recent_ns;
 }
 
-void inbox_decline_unread(struct weft_client *client)
+void inbox_decline_unread(struct weft_client *client, bool detaches)
 {
     struct inbox *inbox = &client->inbox;
     if (inbox->last_job == 0)
@@ -116,6 +116,8 @@ void inbox_decline_unread(struct weft_client *client)
                                    .more = UINT16_MAX,
                                    .is_received = true,
                                    .is_declined = true};
+    if (detaches)
+        inbox->run = (struct emit_ack){.unread_from = inbox->last_job + 1};
     inbox->run_route = SLOT_CURRENT;
     inbox_send_ack(client);
 }

@@ -52,7 +52,7 @@ void inbox_release(struct weft_client *client);
 void inbox_send_ack(struct weft_client *client);
 
 /* Returns the level 2 messages that are still in transit to their groups. Call it after the last
- * ACK of a session that ends. */
-void inbox_decline_unread(struct weft_client *client);
+ * ACK. A session that detaches keeps its other messages, and those that no member takes. */
+void inbox_decline_unread(struct weft_client *client, bool detaches);
 
 #endif

@@ -659,8 +659,7 @@ bool session_close_begin(struct weft_client *client)
     struct connection *connection = &client->connection;
     struct session_close *closing = &client->closing;
     client_flush_acks(client);
-    if (!goodbye.detach)
-        inbox_decline_unread(client);
+    inbox_decline_unread(client, goodbye.detach);
     migration_return_unsent(client);
     write_retry_flush(client);
     closing->seen = transport_traffic(&connection->transport);

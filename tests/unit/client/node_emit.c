@@ -94,6 +94,7 @@ static void receive_ack(struct node *node, const struct message *message)
     if (ack.key != 0)
         node->emit.released = ack.key;
     log_if(node, ack.key != 0, "RELEASE;");
+    log_if(node, ack.unread_from != 0, "UNREAD %" PRIu64 ";", ack.unread_from);
     log_if(node, ack.is_declined, "DECLINED %" PRIu64 "+%u;", ack.position, ack.more);
     for (uint64_t i = 0; ack.position != 0 && !ack.is_declined && i <= ack.more; i++)
         log_if(node, true, "%s %" PRIu64 ";", ack.is_received ? "RECEIVED" : "ACK",

@@ -296,3 +296,36 @@ Test(durable_groups, a_node_that_returns_does_not_pass_on_a_backlog_again)
                                                      .is_majority = (i & 4) != 0,
                                                      .node = i >> 3});
 }
+
+/* The worker has started the first of three jobs. Returns the other member, if there is one. */
+static uint32_t detach_with_unread_jobs(bool has_other)
+{
+    const struct client_goodbye detach = {.reason = CLOSE_REASON_CLOSED_BY_CLIENT, .detach = true};
+    devices_start(2);
+    uint32_t publisher = emitters_open(0), other = emitters_open(0);
+    uint32_t worker = devices_open(1, DURABLE());
+    SUBSCRIBE(worker, "jobs/+", .group = span_text("workers"), .delivery = 2);
+    devices_emit(publisher, 2, "1");
+    devices_emit(publisher, 2, "2");
+    devices_emit(publisher, 2, "3");
+    EXPECT_VALUES(worker, "1 2 3");
+    if (has_other)
+        SUBSCRIBE(other, "jobs/+", .group = span_text("workers"), .delivery = 2);
+    emitters_ack(worker, (struct emit_ack){.unread_from = 2});
+    devices_goodbye(worker, detach);
+    cluster_wait_ms(2000);
+    return other;
+}
+
+Test(durable_groups, a_worker_that_detaches_passes_its_unread_jobs_on)
+{
+    uint32_t other = detach_with_unread_jobs(true);
+    EXPECT_VALUES(other, "2 3");
+    EXPECT_VALUES(devices_resume(1, DURABLE()), "1");
+}
+
+Test(durable_groups, the_only_worker_keeps_them)
+{
+    (void)detach_with_unread_jobs(false);
+    EXPECT_VALUES(devices_resume(1, DURABLE()), "1 2 3");
+}

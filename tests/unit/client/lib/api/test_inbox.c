@@ -139,6 +139,20 @@ Test(inbox, level_two_jobs_that_no_callback_receives_are_declined)
     scene_expect(scene.log, "s a 1;");
 }
 
+Test(inbox, a_detach_returns_the_jobs_that_no_callback_has_received)
+{
+    name_session();
+    cr_assert_eq(weft_subscribe_emitted(scene.client, "a",
+                                        &(struct weft_emitted_options){.group = "g", .delivery = 2},
+                                        check_unacknowledged, NULL, NULL),
+                 WEFT_OK);
+    scene_expect(scene.first.emit.log, "HELLO n expiry=60;SUBSCRIBE a group=g delivery=2;");
+    uint64_t tag = scene.first.emit.tag;
+    DELIVER(first, "a", "1", .delivery = 2, .position = 1, .is_group = true, .tag = tag);
+    DELIVER(first, "a", "2", .delivery = 2, .position = 2, .is_group = true, .tag = tag);
+    scene_expect(scene.first.emit.log, "RECEIVED 1;UNREAD 2;DETACH;");
+}
+
 Test(inbox, level_two_is_delivered_once_across_a_failover)
 {
     name_session();
