@@ -400,11 +400,11 @@ void missing_topics_watch(struct requests *requests, const struct session *subsc
         subscribers_find(requests->env.topics, subscriber, selector);
     const struct topic *topic =
         subscription == NULL ? NULL : subscribers_first_topic(requests->env.topics, subscription);
+    const struct topic_owner *owner = topic == NULL ? NULL : topic_owners_of(topic);
     struct choice choice;
-    if (topic == NULL || topic_owners_of(topic) == NULL ||
-        find_handler(requests, selector, CHOICE_MESH, &choice) != ERROR_OK)
+    if (owner == NULL || find_handler(requests, selector, CHOICE_MESH, &choice) != ERROR_OK)
         return;
-    choice.session = topic_owners_of(topic)->session;
+    choice.session = owner->session;
     remember_report(requests, subscriber, selector, &choice);
 }
 
