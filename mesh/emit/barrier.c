@@ -207,10 +207,11 @@ static bool send_report(struct emitter *emitter, const struct emit_peer *peer)
     return link != NULL && send_queue_send(&link->forward, &message) == ERROR_OK;
 }
 
-/* Reports are not acknowledged, so a recent one is repeated whenever it may have been lost. */
+/* After a partition, two nodes learn of each other's return at different times. The later one has
+ * dropped the other's report as that of a dead member, so its own report asks for a repeat. */
 static void repeat_report(struct emitter *emitter, const struct emit_peer *peer)
 {
-    if (peer->report.sent_ns != 0 &&
+    if (peer->report.received_ns == 0 && peer->report.sent_ns != 0 &&
         emit_now_ns(emitter) - peer->report.sent_ns < RETAINED_CATCH_UP_MS * MS_NS)
         (void)send_report(emitter, peer);
 }
@@ -227,10 +228,7 @@ enum error barrier_receive(struct emitter *emitter, struct emit_peer *peer,
     if (fields.was_absent)
         retained_values_note_absence(emitter->env.topics, peer->instance);
     if (fields.was_dead || fields.was_absent) {
-        /* After a partition, two nodes learn of each other's return at different times. The later
-         * one has dropped the other's report as that of a dead member. */
-        if (peer->report.received_ns == 0)
-            repeat_report(emitter, peer);
+        repeat_report(emitter, peer);
         recipient_note_absence(emitter, peer);
         topics_death_reported(emitter->env.topics, peer->instance);
         return ERROR_OK;
@@ -258,7 +256,6 @@ enum error barrier_receive(struct emitter *emitter, struct emit_peer *peer,
 
 void barrier_report_absence(struct emitter *emitter, struct emit_peer *peer)
 {
-    repeat_report(emitter, peer); /* the link has broken since */
     if (peer->report.sent_ns == 0 && send_report(emitter, peer))
         peer->report.sent_ns = emit_now_ns(emitter);
 }

@@ -209,21 +209,3 @@ Test(missed, is_reported_if_the_first_report_comes_from_a_node_that_still_counts
         cluster_end();
     }
 }
-
-Test(missed, is_reported_if_the_link_breaks_again_with_the_report)
-{
-    devices_begin();
-    devices_start(2);
-    uint32_t subscriber = emitters_open(1);
-    SUBSCRIBE(subscriber, "jobs/+", .delivery = 1);
-    cluster_cut_off(1);
-    cluster_wait_ms(15000);
-    cluster_hold(0, 1, CHANNEL_FORWARD);
-    cluster_heal(1);
-    cluster_wait_ms(2000);
-    cluster_drop_held();
-    cluster_break_forward(0, 1);
-    cluster_mend_forward(0, 1);
-    cluster_wait_ms(5000);
-    EXPECT(subscriber, "jobs/+-1");
-}
