@@ -29,6 +29,11 @@ def wait_remembered(mesh, name, *peers):
                f"the state file of {name} lists its peers")
 
 
+def lineage(mesh, name):
+    """Returns the number that follows the peers in the state file, before the checksum."""
+    return re.search(rb"\d*\Z", state(mesh, name)[:-8]).group()
+
+
 def stop(node):
     node.signal(signal.SIGTERM)
     check(node.wait_exit() == 0, f"{node.name} stops cleanly")
@@ -83,6 +88,8 @@ def a_member_rejoins_after_the_others_have_restarted_with_other_seeds(mesh):
     b = mesh.start("b", *disk(mesh, "b"), seeds=[a])
     c = mesh.start("c", *disk(mesh, "c"), seeds=[a])
     mesh.wait_agreed(a, b, c)
+    wait_until(lambda: lineage(mesh, "b") == lineage(mesh, "c") != b"",
+               "gossip has given the new cluster one lineage")
     for node in (c, b, a):
         stop(node)
     b = mesh.start("b", *disk(mesh, "b"), port=b.port("clients"))
