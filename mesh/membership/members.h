@@ -50,7 +50,6 @@ struct peer {
     bool is_relayed;     /* known alive only by indirect probes or its refutation */
     bool is_link_failed; /* and this was logged */
     uint8_t faults;      /* consecutive sweeps that found a fault */
-    uint8_t timeouts;    /* consecutive forward connections that seem to have timed out */
     uint64_t faulty_since_ns;
 };
 

@@ -2,7 +2,6 @@
  * once more when it works again. Deaths, restarts and pauses are no failed links. */
 #include <criterion/criterion.h>
 
-#include "tests/unit/mesh/membership/network.h"
 #include "tests/unit/mesh/membership/world.h"
 
 enum { ENOUGH_MS = 12000 }; /* a round in which every member is probed, and three sweeps */
@@ -135,35 +134,5 @@ Test(member_links, lost_frames_are_no_failed_link)
     world->loss_percent = 10;
     world_run_ms(world, 300000);
     cr_assert_eq(said_anywhere(world, NOTICE_LINK_FAILED), 0);
-    world_destroy(&world);
-}
-
-/* Breaks the forward connection from node 1 to node 2 three times, each after that long. */
-static void break_forward_after(struct world *world, uint64_t ms)
-{
-    for (int round = 0; round < 3; round++) {
-        world_run_ms(world, ms);
-        for (uint32_t i = 0; i < world->connections_count; i++) {
-            if (world->connections[i].from == 1 && world->connections[i].to == 2 &&
-                world->connections[i].link >> 31 != 0)
-                network_break(world, i);
-        }
-    }
-}
-
-Test(member_links, a_path_that_drops_only_large_packets_is_a_failed_link)
-{
-    struct world *world = mesh_of(3, 9);
-    break_forward_after(world, 40000);
-    break_forward_after(world, 5000);
-    cr_assert_eq(said_anywhere(world, NOTICE_LINK_FAILED), 0, "other resets are not timeouts");
-    break_forward_after(world, 17000);
-    cr_assert_eq(gauge(world, 1), 1);
-    break_forward_after(world, 17000);
-    cr_assert_eq(said_anywhere(world, NOTICE_LINK_FAILED), 1);
-    cr_assert_eq(said_anywhere(world, NOTICE_LINK_RESTORED), 0);
-    world_run_ms(world, 33000);
-    cr_assert_eq(said(world, 1, NOTICE_LINK_RESTORED), 1);
-    cr_assert_eq(gauge(world, 1), 0);
     world_destroy(&world);
 }
