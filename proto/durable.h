@@ -134,7 +134,9 @@ struct durable_op {
     struct span gaps;    /* all, or none if unchanged: origin u64, from u64, to u64 */
     bool has_intents;    /* `intents` replace the previous ones */
     /* key u64, origin u64 (0: answered), seq u64, has_served_groups u8. Each may be followed by
-     * 0 u64, 0 u64, the digest of its message u64, may_be_released u8 */
+     * 0 u64, 0 u64, the digest of its message u64, may_be_released u8, and then by three rows for
+     * each chosen member of a group: 0 u64, 0 u64, its group, instance or serial u64, and in the
+     * first its level u8 */
     struct span intents;
     /* TAKE, GONE and OUSTED: */
     uint64_t number;

@@ -22,6 +22,7 @@ FIELDS(emit_target) = {
     FIELD(emit_target, 4, group, UINT, OPTIONAL, UINT64_MAX),
     FIELD(emit_target, 5, is_continued, BOOL, OPTIONAL, 0),
     FIELD(emit_target, 6, is_inherited, BOOL, OPTIONAL, 0),
+    FIELD(emit_target, 7, is_repeat, BOOL, OPTIONAL, 0),
 };
 SCHEMA_COMPILED(emit_target); /* each addressed delivery */
 

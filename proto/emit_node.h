@@ -26,6 +26,7 @@ struct emit_target {
     uint64_t group;    /* id of the group that chose the session; 0: none */
     bool is_continued; /* the previous target with this seq was the same session */
     bool is_inherited; /* from an earlier session with its name, so it needs no subscription */
+    bool is_repeat;    /* the publisher's first attempt chose the same member of the group */
 };
 
 /* KIND_EMIT_ACK: the receiver has the messages above `after`, up to link_seq. Body: groups of

@@ -151,20 +151,46 @@ struct span state_codec_encode_record(const struct durable *durable, const struc
     return write_record(durable, named, 0, &writer);
 }
 
+/* A row without key and origin continues the one before. Releases store those that they do not
+ * know, and skip them. */
+struct intent_row {
+    uint64_t key, origin, value;
+    uint8_t flag;
+};
+
+enum { INTENT_ROWS = 2, CHOICE_ROWS = 3 };
+
+static void write_row(struct writer *writer, struct intent_row row)
+{
+    writer_u64(writer, row.key);
+    writer_u64(writer, row.origin);
+    writer_u64(writer, row.value);
+    writer_u8(writer, row.flag);
+}
+
+static size_t measure_intents(const struct recipient *recipient)
+{
+    size_t rows = 0;
+    for (struct list_node *at = recipient->keys.first; at != NULL; at = at->next)
+        rows += INTENT_ROWS + (size_t)CHOICE_ROWS *
+                                  CONTAINER_OF(at, struct window_key, of_recipient)->choices.count;
+    return rows * DURABLE_INTENT_BYTES;
+}
+
 static struct span write_intents(const struct recipient *recipient, struct writer *writer)
 {
     const struct writer before = *writer;
     for (struct list_node *at = recipient->keys.first; at != NULL; at = at->next) {
         const struct window_key *key = CONTAINER_OF(at, struct window_key, of_recipient);
-        writer_u64(writer, key->key);
-        writer_u64(writer, key->origin);
-        writer_u64(writer, key->seq);
-        writer_u8(writer, key->has_served_groups);
-        /* A row without key and origin, which 0.4.0 stores and skips, continues the one before. */
-        writer_u64(writer, 0);
-        writer_u64(writer, 0);
-        writer_u64(writer, key->digest);
-        writer_u8(writer, key->may_be_released);
+        write_row(writer,
+                  (struct intent_row){key->key, key->origin, key->seq, key->has_served_groups});
+        write_row(writer, (struct intent_row){0, 0, key->digest, key->may_be_released});
+        for (struct list_node *next = key->choices.first; next != NULL; next = next->next) {
+            const struct window_choice *choice = CONTAINER_OF(next, struct window_choice, of_key);
+            write_row(writer, (struct intent_row){0, 0, choice->group, choice->level});
+            write_row(writer, (struct intent_row){.value = choice->member.instance});
+            write_row(writer, (struct intent_row){.value = choice->member.serial});
+        }
     }
     return written(writer, &before);
 }
@@ -314,7 +340,7 @@ void state_codec_write(struct durable *durable, struct named *named, struct op_w
     if (named->session != NULL && since->record != named->record_count)
         bytes += measure_record(durable, named, since->kept_bytes);
     if (named->session != NULL && op.has_intents)
-        bytes += (size_t)named_recipient(durable, named)->keys.count * 2 * DURABLE_INTENT_BYTES;
+        bytes += measure_intents(named_recipient(durable, named));
     if (has_new_gaps(&inbox->marks, since->marks))
         bytes += ((size_t)inbox->marks.gaps->count + 1) * DURABLE_GAP_BYTES;
 
@@ -597,27 +623,47 @@ struct durable_record state_codec_record(const struct durable *durable, const st
     return record;
 }
 
+/* Reads the next row, if it has a key or else if it continues one. */
+static bool read_row(struct reader *reader, bool has_key, struct intent_row *row)
+{
+    struct reader next = *reader;
+    row->key = reader_u64(&next);
+    row->origin = reader_u64(&next);
+    row->value = reader_u64(&next);
+    row->flag = reader_u8(&next);
+    if (next.is_bad || (row->key != 0) != has_key)
+        return false;
+    *reader = next;
+    return true;
+}
+
 void state_codec_restore_intents(struct durable *durable, struct recipient *recipient,
                                  struct span intents, bool is_handover)
 {
-    struct window_key *added = NULL;
+    struct emitter *emitter = durable->emitter;
+    struct intent_row row, instance, serial;
     struct reader reader;
-    for (reader_init(&reader, intents); reader.left > 0;) {
-        uint64_t key = reader_u64(&reader), origin = reader_u64(&reader), seq = reader_u64(&reader);
-        bool flag = reader_u8(&reader) != 0;
-        if (key == 0 && added != NULL) {
-            added->digest = seq;
-            added->may_be_released = added->may_be_released || flag;
-        }
-        added = key == 0 || window_find_key(durable->emitter, recipient, key) != NULL
-                    ? NULL
-                    : window_add_key(durable->emitter, recipient, key);
+    for (reader_init(&reader, intents);
+         read_row(&reader, false, &row) || read_row(&reader, true, &row);) {
+        struct window_key *added =
+            row.key == 0 || window_find_key(emitter, recipient, row.key) != NULL
+                ? NULL
+                : window_add_key(emitter, recipient, row.key);
         if (added == NULL)
             continue;
-        added->origin = origin;
-        added->seq = seq;
-        added->has_served_groups = flag;
-        added->may_be_released = !is_handover;
+        added->origin = row.origin;
+        added->seq = row.value;
+        added->has_served_groups = row.flag != 0;
         added->connection = recipient->connection - 1;
+        bool is_continued = read_row(&reader, false, &row);
+        added->digest = is_continued ? row.value : 0;
+        added->may_be_released = !is_handover || (is_continued && row.flag != 0);
+        while (read_row(&reader, false, &row) && read_row(&reader, false, &instance) &&
+               read_row(&reader, false, &serial))
+            window_add_choice(
+                emitter, added,
+                (struct window_choice){.group = row.value,
+                                       .member = {instance.value, serial.value},
+                                       .level = emit_lower_level(row.flag, EMIT_EXACTLY_ONCE)});
     }
 }

@@ -350,6 +350,19 @@ static void replay_to_newer(struct arrival *arrival, struct recipient *recipient
         replay_duplicate(arrival, recipient, !is_outdated);
 }
 
+/* Returns whether a member has accepted another attempt of a level 2 message's publisher. A message
+ * that another member passes on is no attempt: it can return to one that has had it before. */
+static bool has_group_attempt(const struct arrival *arrival, const struct marks *marks,
+                              const struct emit_target *target)
+{
+    uint64_t origin = arrival->fields->origin, seq = arrival->fields->seq;
+    if (is_retry(arrival) && !target->is_repeat)
+        return false;
+    return marks_have_retry(marks, marks_group_origin(origin, target->group), seq) ||
+           (target->is_repeat && marks_have_passed(marks, origin, seq) &&
+            !marks_have_refusal(marks, origin, seq, target->group));
+}
+
 /* The sender repeats a target at the session's next host if it lacks the acknowledgement. It must
  * get a group's refusal again, or no other member would receive the message. */
 static enum error deliver_once(struct arrival *arrival, struct recipient *recipient,
@@ -370,12 +383,18 @@ static enum error deliver_once(struct arrival *arrival, struct recipient *recipi
         const struct emit_subscription *member = emit_subscription_of(emitter, recipient, group);
         return member == NULL || member->is_suspended ? ERROR_UNHANDLED : ERROR_LIMIT_REACHED;
     }
+    bool is_once = group != 0 && arrival->level == EMIT_EXACTLY_ONCE;
+    if (is_once && has_group_attempt(arrival, marks, target)) {
+        count(emitter->env.context, COUNTER_emit_deduplicated);
+        return ERROR_OK;
+    }
     enum error code =
         is_expired(arrival) ? ERROR_OK : deliver_addressed(arrival, recipient, target);
-    if (code == ERROR_OK && group != 0 && recipient->session->is_durable && is_retry(arrival))
+    if (code == ERROR_OK && group != 0 && is_retry(arrival) &&
+        (recipient->session->is_durable || target->is_repeat))
         marks_add_group_arrival(marks, &emitter->env.context->memory, arrival->fields->origin,
                                 arrival->fields->seq, group);
-    if (code != ERROR_OK && group != 0 && arrival->seq != 0 && recipient->is_tracked)
+    if (code != ERROR_OK && group != 0 && arrival->seq != 0 && (recipient->is_tracked || is_once))
         marks_add_refusal(marks, &emitter->env.context->memory, arrival->origin, arrival->seq,
                           group);
     return code;

@@ -288,15 +288,19 @@ uint32_t marks_retries_since(const struct marks *marks, uint64_t changes)
     return at;
 }
 
-bool marks_lack(const struct marks *marks, uint64_t origin, uint64_t seq)
+bool marks_have_passed(const struct marks *marks, uint64_t origin, uint64_t seq)
 {
     uint32_t at = find_origin(marks, origin);
     if (at == marks->count)
-        return true;
+        return false;
     const struct mark *mark = &marks->all[at];
-    return (seq > mark->seq || (seq > mark->gap_from && seq < mark->gap_to) ||
-            is_in_listed_gap(marks, origin, seq)) &&
-           !marks_have_retry(marks, origin, seq);
+    return seq <= mark->seq && (seq <= mark->gap_from || seq >= mark->gap_to) &&
+           !is_in_listed_gap(marks, origin, seq);
+}
+
+bool marks_lack(const struct marks *marks, uint64_t origin, uint64_t seq)
+{
+    return !marks_have_passed(marks, origin, seq) && !marks_have_retry(marks, origin, seq);
 }
 
 /* Each arrival is a retry, with the number of earlier ones in the top bits of its seq. */

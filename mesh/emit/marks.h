@@ -95,6 +95,9 @@ void marks_add_group_arrival(struct marks *marks, struct memory *memory, uint64_
 bool marks_lack_of(const struct marks *marks, const struct marks *other, uint64_t origin,
                    uint64_t seq, uint64_t group);
 
+/* Returns whether a message has come in order, provided that its origin has sent it here. */
+bool marks_have_passed(const struct marks *marks, uint64_t origin, uint64_t seq);
+
 /* Returns whether a message has come neither in order nor as a retry. */
 bool marks_lack(const struct marks *marks, uint64_t origin, uint64_t seq);
 

@@ -252,11 +252,13 @@ static bool is_awaited(const struct message *message, const struct emit *emit)
 }
 
 /* Records the intent to emit a message. It is routed once the session's replicas have that, so that
- * a retry through another node has the same identity. */
+ * a retry through another node has the same identity, and the same members of groups. */
 static void record_intent(struct emitter *emitter, struct recipient *recipient,
                           struct window_key *key, struct window_entry *entry)
 {
-    /* A second choice would fall on other members, so it is made only if the first may be lost. */
+    if (key->origin == 0 && recipient->session->is_durable)
+        routing_choose_members(emitter, entry, key);
+    /* An attempt that stayed behind may choose other members, so it is repeated only if lost. */
     key->has_served_groups = key->has_served_groups && emit_peer_of(emitter, key->origin) != NULL;
     entry->skips_groups = key->has_served_groups;
     key->entry = entry;

@@ -206,30 +206,64 @@ static void select_peer(struct emitter *emitter, struct emit_peer *peer)
     emitter->selected = peer;
 }
 
-static void address_member(struct emitter *emitter, struct window_entry *entry,
-                           struct interest_group *group)
+/* Returns the next member of a group, if any, that can take the entry; otherwise no session. */
+static struct window_choice choose_member(struct emitter *emitter, const struct window_entry *entry,
+                                          struct interest_group *group)
 {
-    bool is_reassigned = entry->group != 0;
     /* A member that has just refused another message is tried only if this one would be lost. */
     bool spares_refusing = entry->is_after_overflow || entry->position != 0;
     const struct member_query query = {
         .sender = entry->sender,
-        .omits_sender = is_reassigned,
+        .omits_sender = entry->group != 0,
         .rank_min = spares_refusing ? MEMBER_ORPHANED : MEMBER_REFUSING,
     };
     const struct interest *member = group == NULL ? NULL : groups_choose(emitter, group, &query);
-    if (member != NULL) {
+    if (member == NULL)
+        return (struct window_choice){0};
+    return (struct window_choice){.group = group->id,
+                                  .member = member->session,
+                                  .level = emit_lower_level(entry->level, member->level)};
+}
+
+void routing_choose_members(struct emitter *emitter, const struct window_entry *entry,
+                            struct window_key *key)
+{
+    const struct selector_node *node =
+        emitter->index.groups.count == 0
+            ? NULL
+            : interest_index_match(&emitter->index, emit_message_path(entry->message));
+    for (; node != NULL; node = node->trie.next) {
+        struct list_node *at = node->audience == NULL ? NULL : node->audience->groups.first;
+        for (; at != NULL; at = at->next) {
+            const struct window_choice choice =
+                choose_member(emitter, entry, interest_group_of(at));
+            if (!session_id_is_none(choice.member))
+                window_add_choice(emitter, key, choice);
+        }
+    }
+}
+
+static void address_member(struct emitter *emitter, struct window_entry *entry,
+                           struct interest_group *group)
+{
+    const struct window_choice *earlier =
+        group == NULL ? NULL : window_find_choice(emitter, entry, group->id);
+    const struct window_choice choice =
+        earlier != NULL ? *earlier : choose_member(emitter, entry, group);
+    if (!session_id_is_none(choice.member)) {
         if (emitter->on_assigned != NULL)
-            emitter->on_assigned(emitter->observer, member->session, group->id,
-                                 emit_message_value(entry->message));
-        session_routes_add(emitter, entry, member->session, group->id,
-                           emit_lower_level(entry->level, member->level));
+            emitter->on_assigned(emitter->observer, choice.member, choice.group,
+                                 emit_message_value(entry->message), entry->group != 0);
+        session_routes_add(emitter, entry, choice.member, choice.group, choice.level,
+                           earlier != NULL &&
+                               (entry->seq != entry->message->seq ||
+                                entry->message->origin != emitter->env.context->instance));
     } else if (entry->position != 0) {
         entry->dropped++; /* which returns it to its inbox */
     } else if (entry->is_after_overflow) {
         window_drop_for_group(emitter, entry);
         emit_note_refusal(emitter, NULL, entry->message);
-    } else if (is_reassigned) {
+    } else if (entry->group != 0) {
         count(emitter->env.context, COUNTER_emit_unreached);
     }
 }
@@ -248,7 +282,7 @@ static void collect_interest(struct emitter *emitter, struct window_entry *entry
     if (skips(interest, entry->sender))
         return;
     if (level > 0 && (peer != NULL || groups_is_orphaned(emitter, interest)))
-        session_routes_add(emitter, entry, interest->session, 0, level);
+        session_routes_add(emitter, entry, interest->session, 0, level, false);
     else if (peer != NULL)
         address_node(emitter, peer);
 }

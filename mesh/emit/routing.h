@@ -15,6 +15,10 @@ void routing_send_once(struct emitter *emitter, struct arrival *arrival);
  *   dropped  receives the number of full inboxes */
 bool routing_deliver_directly(struct emitter *emitter, struct arrival *arrival, uint32_t *dropped);
 
+/* Chooses a member of each group for a level 2 message in advance, and stores them in its key. */
+void routing_choose_members(struct emitter *emitter, const struct window_entry *entry,
+                            struct window_key *key);
+
 /* Sends a message again, at level 0, to the members that have returned after `since_ns`. */
 void routing_send_to_returned(struct emitter *emitter, const struct emit_message *message,
                               uint64_t since_ns);

@@ -156,7 +156,7 @@ static struct route *get_route(struct emitter *emitter, struct session_id sessio
 }
 
 void session_routes_add(struct emitter *emitter, struct window_entry *entry,
-                        struct session_id session, uint64_t group, uint8_t level)
+                        struct session_id session, uint64_t group, uint8_t level, bool is_repeat)
 {
     struct route *route = get_route(emitter, session);
     if (route == NULL) {
@@ -183,7 +183,8 @@ void session_routes_add(struct emitter *emitter, struct window_entry *entry,
                               .seq = entry->seq,
                               .group = group,
                               .level = level,
-                              .is_continued = is_continued};
+                              .is_continued = is_continued,
+                              .is_repeat = is_repeat};
     append_target(route, target);
     entry->pending++;
     emitter->window.bytes += sizeof *target;
@@ -207,6 +208,7 @@ static void reassign_target(struct emitter *emitter, const struct target *target
         entry->is_after_overflow = target->refusal == ERROR_LIMIT_REACHED;
         return;
     }
+    window_revoke_choice(emitter, entry, target->group);
     if (entry->hops >= HOPS_MAX) {
         window_drop_for_group(emitter, entry);
         emit_note_refusal(emitter, NULL, entry->message);

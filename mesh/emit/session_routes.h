@@ -15,9 +15,10 @@
 void session_routes_init(struct emitter *emitter);
 void session_routes_clear(struct emitter *emitter);
 
-/* Addresses the entry to a session, for a group or (0) for its other subscriptions. */
+/* Addresses the entry to a session, for a group or (0) for its other subscriptions.
+ *   is_repeat  as in struct emit_target */
 void session_routes_add(struct emitter *emitter, struct window_entry *entry,
-                        struct session_id session, uint64_t group, uint8_t level);
+                        struct session_id session, uint64_t group, uint8_t level, bool is_repeat);
 
 /* Puts the targets added since the last call into transfers. Calls `opened` for their peers.
  * Each route takes one from the budget; those beyond it stay touched. */

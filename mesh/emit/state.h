@@ -273,8 +273,8 @@ struct target {
     uint16_t position;
     uint16_t refusal; /* enum error, as in struct emit_exception */
     uint8_t level;
-    bool may_have_arrived;           /* in an earlier transfer, to a node that was lost */
-    bool is_continued, is_inherited; /* as in struct emit_target */
+    bool may_have_arrived; /* in an earlier transfer, to a node that was lost */
+    bool is_continued, is_inherited, is_repeat; /* as in struct emit_target */
 };
 
 /* The pending targets of one session, in order. */
@@ -407,8 +407,8 @@ struct emitter {
 
     /* See mesh_observe_messages; may be NULL. */
     void (*on_refused)(void *observer, struct span principal, struct span value);
-    void (*on_assigned)(void *observer, struct session_id member, uint64_t group,
-                        struct span value);
+    void (*on_assigned)(void *observer, struct session_id member, uint64_t group, struct span value,
+                        bool is_reassigned);
     void *observer;
 
     struct list waiting[RECIPIENT_WAITS]; /* recipients; the list RECIPIENT_IDLE is unused */

@@ -93,7 +93,8 @@ struct emit_target transfers_describe(const struct target *target)
                                 .delivery = target->level,
                                 .group = target->group,
                                 .is_continued = target->is_continued,
-                                .is_inherited = target->is_inherited};
+                                .is_inherited = target->is_inherited,
+                                .is_repeat = target->is_repeat && target->seq != 0};
 }
 
 /* Replaces a message that the peer's release would reject, which would stop the link for good, by

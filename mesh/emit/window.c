@@ -119,8 +119,61 @@ struct window_key *window_add_key(struct emitter *emitter, struct recipient *rec
     return added;
 }
 
+void window_add_choice(struct emitter *emitter, struct window_key *key, struct window_choice choice)
+{
+    struct window_choice *added = emit_message_pool_take(&emitter->store.pool, sizeof *added);
+    *added = choice;
+    list_append(&key->choices, &added->of_key);
+}
+
+/* Removes the choice of one group, or (0) of all. */
+static void remove_choices(struct emitter *emitter, struct window_key *key, uint64_t group)
+{
+    for (struct list_node *next, *at = key->choices.first; at != NULL; at = next) {
+        struct window_choice *choice = CONTAINER_OF(at, struct window_choice, of_key);
+        next = at->next;
+        if (group != 0 && choice->group != group)
+            continue;
+        list_remove(&key->choices, at);
+        emit_message_pool_release(&emitter->store.pool, choice);
+    }
+}
+
+/* Returns the key of a publisher's entry, unless it has since been used for another message. */
+static struct window_key *key_of(const struct emitter *emitter, const struct window_entry *entry)
+{
+    const struct recipient *owner = entry->key == 0 ? NULL : emit_deref(emitter, entry->owner);
+    struct window_key *key = owner == NULL ? NULL : window_find_key(emitter, owner, entry->key);
+    return key != NULL && entry->message != NULL && key->origin == entry->message->origin &&
+                   key->seq == entry->message->seq
+               ? key
+               : NULL;
+}
+
+const struct window_choice *window_find_choice(const struct emitter *emitter,
+                                               const struct window_entry *entry, uint64_t group)
+{
+    const struct window_key *key = key_of(emitter, entry);
+    for (struct list_node *at = key == NULL ? NULL : key->choices.first; at != NULL;
+         at = at->next) {
+        const struct window_choice *choice = CONTAINER_OF(at, struct window_choice, of_key);
+        if (choice->group == group)
+            return choice;
+    }
+    return NULL;
+}
+
+void window_revoke_choice(struct emitter *emitter, const struct window_entry *entry, uint64_t group)
+{
+    if (window_find_choice(emitter, entry, group) == NULL)
+        return;
+    remove_choices(emitter, key_of(emitter, entry), group);
+    emit_note_change(emitter, emit_deref(emitter, entry->owner), RECIPIENT_CHANGED_KEYS);
+}
+
 void window_remove_key(struct emitter *emitter, struct recipient *recipient, struct window_key *key)
 {
+    remove_choices(emitter, key, 0);
     list_remove(&recipient->keys, &key->of_recipient);
     hashmap_remove(&emitter->window.by_key, emit_key_of(recipient, key->key));
     slots_remove(&emitter->window.keys, key->number);
@@ -140,6 +193,7 @@ static void settle_key(struct emitter *emitter, struct recipient *recipient,
     key->dropped = entry->dropped;
     if (entry->code == ERROR_OK) {
         key->origin = 0;
+        remove_choices(emitter, key, 0);
         emit_note_change(emitter, recipient, RECIPIENT_CHANGED_KEYS | RECIPIENT_CHANGED_LAZILY);
     } else if (entry->code == ERROR_OUTCOME_UNKNOWN) {
         /* With enough members, only its retained write is in doubt. */
@@ -319,13 +373,14 @@ void window_leave_behind(struct emitter *emitter, struct recipient *recipient)
         struct window_entry *entry = CONTAINER_OF(at, struct window_entry, of_window);
         if (entry->owner.number != recipient->number || entry->level != EMIT_EXACTLY_ONCE)
             continue;
-        struct window_key *key = window_find_key(emitter, recipient, entry->key);
+        struct window_key *key = key_of(emitter, entry);
+        if (key != NULL) /* the next host would not learn of a reassignment */
+            remove_choices(emitter, key, 0);
         if (entry->position != 0 && inbox_at(&recipient->inbox, entry->position) != NULL)
             inbox_settle(&emitter->store, &recipient->inbox, entry->position);
         if (entry->position != 0)
             detach_reassignment(recipient, entry);
-        else if (key != NULL && key->origin == emitter->env.context->instance &&
-                 key->seq == entry->message->seq)
+        else if (key != NULL && key->origin == emitter->env.context->instance)
             key->has_served_groups = true;
         else
             continue;

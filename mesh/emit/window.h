@@ -12,9 +12,19 @@
 
 enum { WINDOW_KEYS_OF_SESSION_MAX = 65536 }; /* one for each packet identifier of MQTT */
 
+/* The member of a group that a level 2 message is sent to. It is replicated with the key, so that a
+ * retry through another node goes to the same member, which alone knows whether it has arrived. */
+struct window_choice {
+    struct list_node of_key;
+    uint64_t group;
+    struct session_id member;
+    uint8_t level;
+};
+
 /* A publisher's level 2 key, until an ACK releases it. */
 struct window_key {
     struct list_node of_recipient;
+    struct list choices;
     uint64_t key;
     struct window_entry *entry; /* the newest EMIT with the key; NULL: it has ended */
     uint64_t origin, seq;       /* of its message; origin 0: it has succeeded */
@@ -67,6 +77,17 @@ struct window_key *window_add_key(struct emitter *emitter, struct recipient *rec
                                   uint64_t key);
 void window_remove_key(struct emitter *emitter, struct recipient *recipient,
                        struct window_key *key);
+
+void window_add_choice(struct emitter *emitter, struct window_key *key,
+                       struct window_choice choice);
+
+/* Returns the member that the entry's first attempt has chosen, or NULL. */
+const struct window_choice *window_find_choice(const struct emitter *emitter,
+                                               const struct window_entry *entry, uint64_t group);
+
+/* Forgets that member, because the entry goes to another one. */
+void window_revoke_choice(struct emitter *emitter, const struct window_entry *entry,
+                          uint64_t group);
 
 /* Refuses the recipient's unrouted messages whose keys were added after that version, and its level
  * 1 messages behind them. The client resends those too, and they must not overtake its retries. */

@@ -55,7 +55,8 @@ void check_groups_opened(struct fleet *fleet, const struct mesh_notice *notice)
     }
 }
 
-void check_groups_assigned(void *state, struct session_id member, uint64_t group, struct span value)
+void check_groups_assigned(void *state, struct session_id member, uint64_t group, struct span value,
+                           bool is_reassigned)
 {
     const struct fleet *fleet = state;
     struct entry *entry = ledger_find(&fleet->ledger, value);
@@ -63,6 +64,7 @@ void check_groups_assigned(void *state, struct session_id member, uint64_t group
     for (uint32_t slot = SLOT_GROUP; slot < SLOTS && entry != NULL; slot++) {
         if (group != inspect_group(span_text(ledger_group(slot)), ledger_selector(0, slot, text)))
             continue;
+        entry->groups[slot - SLOT_GROUP].was_reassigned |= is_reassigned;
         for (uint32_t i = 0; i < fleet->logins_count; i++)
             if (session_id_equal(fleet->logins[i].session, member))
                 entry->groups[slot - SLOT_GROUP].assignees |= DEVICE_BIT(fleet->logins[i].device);
@@ -113,11 +115,17 @@ void check_groups_received(struct fleet *fleet, const struct device *device, str
     struct receipt *receipt = &entry->groups[delivery->group - SLOT_GROUP];
     uint64_t since_ns = entry->sent_ns;
     struct scope scope = scope_of_delivery(fleet, device, entry);
+    const struct device *publisher = &fleet->devices[entry->device];
     bool has_churn = false;
+    /* A durable publisher's retry goes to the same member, which recognizes it if it is durable. */
+    bool is_tracked = delivery->level == 2 && publisher->is_durable && entry->will == 0 &&
+                      publisher->session == entry->session && !receipt->was_reassigned &&
+                      !receipt->is_stranded;
     for (uint32_t i = 0; i < fleet->count; i++) {
         if ((receipt->assignees & DEVICE_BIT(i)) == 0)
             continue;
         has_churn |= fleet->members[delivery->group - SLOT_GROUP][i].churn_ns >= since_ns;
+        is_tracked &= fleet->devices[i].is_durable;
         scope_add_session(&scope, fleet, &fleet->devices[i]);
         /* A replica of its inbox may have had the message when it was cut off. */
         scope.nodes |= holders_of_session(fleet, &fleet->devices[i], since_ns);
@@ -129,7 +137,7 @@ void check_groups_received(struct fleet *fleet, const struct device *device, str
     enum waiver waiver = scope_split_waiver(fleet, scope);
     if (entry->level == 0)
         waiver = WAIVER_NONE;
-    else if (waiver == WAIVER_NONE && scope.has_lost_node &&
+    else if (waiver == WAIVER_NONE && scope.has_lost_node && !is_tracked &&
              fleet->incidents.loss_ns >= fleet_before(since_ns, UNDETECTED_MS))
         waiver = WAIVER_NODE_LOST; /* the publisher's, or one that was passing the message on */
     else if (waiver == WAIVER_NONE && delivery->level == 1 && entry->path == PATH_SECRET_JOB &&

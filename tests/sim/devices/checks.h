@@ -32,8 +32,8 @@ void check_groups_received(struct fleet *fleet, const struct device *device, str
 
 /* Record whose session a node has opened, and which session it has chosen for a message. */
 void check_groups_opened(struct fleet *fleet, const struct mesh_notice *notice);
-void check_groups_assigned(void *state, struct session_id member, uint64_t group,
-                           struct span value);
+void check_groups_assigned(void *state, struct session_id member, uint64_t group, struct span value,
+                           bool is_reassigned);
 
 /* Notes that a device's connection ends, and perhaps its session. */
 void check_groups_left(struct fleet *fleet, const struct device *device, bool ends_session);

@@ -48,10 +48,11 @@ struct receipt {
     bool is_unlisted; /* the publisher's node had started cut off, and did not know the session */
     bool is_unrouted; /* after a partition began, it knew no matching subscription of the session */
     bool is_stranded; /* of a group: a node has counted it as left behind, and has ended with it */
-    bool is_dropped;  /* a node has counted it as dropped at a full inbox */
-    bool has_collided; /* it came at a position whose release the device still awaited */
-    bool is_replayed;  /* it has received the message as a stored value */
-    bool is_merged;    /* the same after a partition, when that looks like a live delivery */
+    bool was_reassigned; /* of a group: a node has passed it from one member to another */
+    bool is_dropped;     /* a node has counted it as dropped at a full inbox */
+    bool has_collided;   /* it came at a position whose release the device still awaited */
+    bool is_replayed;    /* it has received the message as a stored value */
+    bool is_merged;      /* the same after a partition, when that looks like a live delivery */
     uint8_t slot, level;
     uint8_t device;          /* of the latest delivery */
     uint32_t count;          /* live deliveries */

@@ -329,3 +329,106 @@ Test(durable_groups, the_only_worker_keeps_them)
     (void)detach_with_unread_jobs(false);
     EXPECT_VALUES(devices_resume(1, DURABLE()), "1 2 3");
 }
+
+/* ---- a publisher's node crashes ---- */
+
+#define JOIN_ONCE(client, name) SUBSCRIBE(client, "jobs/+", .group = span_text(name), .delivery = 2)
+
+enum { JOBS = 5 };
+
+static void emit_jobs(uint32_t publisher, uint64_t first, uint64_t last)
+{
+    static const char *const VALUES[JOBS + 1] = {"", "1", "2", "3", "4", "5"};
+    for (uint64_t key = first; key <= last; key++)
+        EMIT(publisher, "jobs/a", VALUES[key], .delivery = 2, .key = key);
+    cluster_wait_ms(100);
+}
+
+/* The publisher is on node 0, and the members are on the node that does not have its replica. */
+static uint32_t members_node;
+
+static uint32_t start_publisher(void)
+{
+    devices_start(3);
+    uint32_t publisher = devices_open(0, DURABLE());
+    members_node = devices_replicas_at(1) == 0 ? 1 : 2;
+    return publisher;
+}
+
+/* None of the jobs is acknowledged, and only those up to `arrived` reach the members. */
+static void emit_and_crash(uint32_t publisher, uint64_t arrived)
+{
+    cluster_hold(members_node, 0, CHANNEL_FORWARD);
+    emit_jobs(publisher, 1, arrived);
+    cluster_hold(0, members_node, CHANNEL_FORWARD);
+    emit_jobs(publisher, arrived + 1, JOBS);
+    cluster_crash(0);
+    cluster_drop_held();
+    cluster_wait_ms(8000);
+}
+
+static void retry_jobs(void)
+{
+    uint32_t publisher = devices_resume(1, DURABLE());
+    emit_jobs(publisher, 1, JOBS);
+    cr_assert_eq(cluster_letters(publisher, KIND_EMITTED), JOBS);
+}
+
+Test(durable_groups, a_retry_repeats_no_job_and_brings_those_that_were_lost)
+{
+    uint32_t publisher = start_publisher();
+    uint32_t first = emitters_open(members_node), second = emitters_open(members_node);
+    JOIN_ONCE(first, "workers");
+    JOIN_ONCE(second, "workers");
+    emit_and_crash(publisher, 3);
+    EXPECT_VALUES(first, "1 3");
+    EXPECT_VALUES(second, "2");
+    retry_jobs();
+    EXPECT_VALUES(first, "5");
+    EXPECT_VALUES(second, "4");
+}
+
+/* The member's own subscription takes the retry first, which must not hide the group's. */
+Test(durable_groups, a_retry_reaches_each_group_and_subscription_of_one_member_once)
+{
+    uint32_t publisher = start_publisher(), member = emitters_open(members_node);
+    JOIN_ONCE(member, "workers");
+    JOIN_ONCE(member, "auditors");
+    SUBSCRIBE(member, "jobs/+", .delivery = 2);
+    emit_and_crash(publisher, 3);
+    EXPECT_VALUES(member, "1 1 1 2 2 2 3 3 3");
+    retry_jobs();
+    EXPECT_VALUES(member, "4 4 4 5 5 5");
+}
+
+/* The mark of the full member has passed the jobs, and the publisher's node never learns why. */
+Test(durable_groups, a_retry_brings_the_jobs_that_a_member_had_refused)
+{
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++)
+        cluster_nodes[node].config.inbox_messages = 3;
+    uint32_t publisher = start_publisher(), full = emitters_open(members_node);
+    JOIN_ONCE(full, "workers");
+    emit_and_crash(publisher, JOBS);
+    EXPECT_VALUES(full, "1 2 3");
+    uint32_t other = emitters_open(members_node);
+    JOIN_ONCE(other, "workers");
+    retry_jobs();
+    EXPECT_VALUES(full, "");
+    EXPECT_VALUES(other, "4 5");
+}
+
+Test(durable_groups, a_first_attempt_that_arrives_after_its_retry_is_dropped)
+{
+    uint32_t publisher = start_publisher(), member = emitters_open(members_node);
+    JOIN_ONCE(member, "workers");
+    cluster_hold(0, members_node, CHANNEL_FORWARD);
+    emit_jobs(publisher, 1, JOBS);
+    cluster_stop(0);
+    cluster_wait_ms(8000);
+    retry_jobs();
+    EXPECT_VALUES(member, "1 2 3 4 5");
+    cluster_go_on(0, true);
+    cluster_release_all();
+    cluster_wait_ms(10000);
+    EXPECT_VALUES(member, "");
+}
