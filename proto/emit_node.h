@@ -49,8 +49,8 @@ struct emit_exception {
  * log_head for the topics logs, if the sender has recently stored retained messages. */
 struct emit_barrier {
     uint64_t head; /* of the sender's directory log */
-    /* In a BARRIER that needs no answer: the sender had declared the receiver dead, and routed
-     * nothing to it meanwhile. */
+    /* In a BARRIER: the sender had declared the receiver dead, and routed nothing to it meanwhile.
+     * Unless the correlation is 0, a BARRIER_DONE with the same fields confirms this report. */
     bool was_absent;
     bool was_dead;   /* the same, even if it had no interest: sessions may have moved without it */
     bool wants_logs; /* BARRIER: the sender is catching up after a partition */

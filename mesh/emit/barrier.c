@@ -2,7 +2,7 @@
  * front of their lists, so the checks between inputs are amortized O(1). */
 #include "mesh/emit/barrier.h"
 
-#include "mesh/emit/recipient.h"
+#include "mesh/emit/absence.h"
 #include "mesh/emit/retained.h"
 #include "mesh/emit/routing_pause.h"
 #include "mesh/service_base/lost_nodes.h"
@@ -197,40 +197,14 @@ static void report_busy(struct emitter *emitter, const struct emit_peer *peer)
         (void)links_send(emitter->env.context->links, peer->instance, &message);
 }
 
-static bool send_report(struct emitter *emitter, const struct emit_peer *peer)
-{
-    const struct emit_barrier fields = {.was_absent = peer->barrier.was_absent,
-                                        .was_dead = peer->barrier.was_dead};
-    const struct outgoing message = {
-        .kind = KIND_BARRIER, .schema = &emit_barrier_schema, .fields = &fields};
-    struct link *link = fields.was_absent || fields.was_dead ? emit_link_of(emitter, peer) : NULL;
-    return link != NULL && send_queue_send(&link->forward, &message) == ERROR_OK;
-}
-
-/* After a partition, two nodes learn of each other's return at different times. The later one has
- * dropped the other's report as that of a dead member, so its own report asks for a repeat. */
-static void repeat_report(struct emitter *emitter, const struct emit_peer *peer)
-{
-    if (peer->report.received_ns == 0 && peer->report.sent_ns != 0 &&
-        emit_now_ns(emitter) - peer->report.sent_ns < RETAINED_CATCH_UP_MS * MS_NS)
-        (void)send_report(emitter, peer);
-}
-
 enum error barrier_receive(struct emitter *emitter, struct emit_peer *peer,
                            const struct message *message)
 {
     struct emit_barrier fields;
     if (schema_decode(&emit_barrier_schema, message->fields, &fields) != ERROR_OK)
         return ERROR_INVALID_MESSAGE;
-    /* A node that refutes a mere suspicion too late never sees its own death in the gossip. */
-    if (fields.was_dead)
-        routing_pause_begin(emitter, emit_now_ns(emitter));
-    if (fields.was_absent)
-        retained_values_note_absence(emitter->env.topics, peer->instance);
     if (fields.was_dead || fields.was_absent) {
-        repeat_report(emitter, peer);
-        recipient_note_absence(emitter, peer);
-        topics_death_reported(emitter->env.topics, peer->instance);
+        absence_receive(emitter, peer, message, &fields);
         return ERROR_OK;
     }
     directory_log_head(emitter->env.directory, peer->instance, fields.head);
@@ -252,12 +226,6 @@ enum error barrier_receive(struct emitter *emitter, struct emit_peer *peer,
     else
         report_busy(emitter, peer);
     return ERROR_OK;
-}
-
-void barrier_report_absence(struct emitter *emitter, struct emit_peer *peer)
-{
-    if (peer->report.sent_ns == 0 && send_report(emitter, peer))
-        peer->report.sent_ns = emit_now_ns(emitter);
 }
 
 void barrier_peer_lost(struct emitter *emitter, struct emit_peer *peer)

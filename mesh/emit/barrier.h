@@ -26,9 +26,6 @@ enum error barrier_receive(struct emitter *emitter, struct emit_peer *peer,
 /* Starts, passes and answers barriers. */
 void barrier_update(struct emitter *emitter);
 
-/* Notifies a member that has returned of its absence, once the link to it is up. */
-void barrier_report_absence(struct emitter *emitter, struct emit_peer *peer);
-
 void barrier_peer_lost(struct emitter *emitter, struct emit_peer *peer);
 
 #endif

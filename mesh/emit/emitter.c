@@ -1,6 +1,7 @@
 /* emitter.c - lifecycle of the module, and dispatch of its inputs. */
 #include "mesh/emit/emitter.h"
 
+#include "mesh/emit/absence.h"
 #include "mesh/emit/barrier.h"
 #include "mesh/emit/broadcasts.h"
 #include "mesh/emit/emit_subscriptions.h"
@@ -383,20 +384,13 @@ void emitter_node_joined(struct emitter *emitter, const struct node *node)
     routing_pause_node_joined(emitter, node->instance);
     lost_hosts_remove(emitter, node->instance);
     set_pacing(emitter, emitter->env.peers->count);
-    peer->barrier.was_absent = directory_has_lost_interest(emitter->env.directory, node->instance);
-    if (peer->barrier.was_absent)
-        emitter->retained.returned_ns = peer->returned_ns = emit_now_ns(emitter);
-    peer->barrier.was_dead =
-        (lost_nodes_may_return(&emitter->env, node->instance) ||
-         lost_nodes_is_removed(&emitter->env, node->instance)) &&
-        features_of_peer(&emitter->env.context->features, node->instance, FEATURE_HINTS);
     /* Near the end of the hint window, it may have stopped keeping messages for the durable
      * subscriptions here. They then need its retained values as others do (last_retained.h). */
     if (lost_nodes_find(&emitter->env, node->instance) != NULL &&
         lost_nodes_left_ms(&emitter->env, node->instance) <
             emitter->env.context->config->hint_window_ms / 2)
         emitter->barrier.whole = 0;
-    barrier_report_absence(emitter, peer);
+    absence_node_joined(emitter, peer);
     emitter->is_congested = true; /* its link may not be up yet */
 }
 
@@ -407,6 +401,7 @@ void emitter_node_gone(struct emitter *emitter, const struct node *node)
     emitter->retained.barrier_at_loss = emitter->barrier.started;
     routing_pause_node_gone(emitter);
     lost_hosts_add(emitter, node->instance);
+    absence_node_gone(emitter, node->instance);
     routing_peer_lost(emitter, peer);
     link_receiver_clear(emitter, peer);
     barrier_peer_lost(emitter, peer);
@@ -419,7 +414,7 @@ void emitter_link_up(struct emitter *emitter, uint64_t instance)
     struct emit_peer *peer = emit_peer_of(emitter, instance);
     if (peer == NULL || peer == emitter->peers)
         return;
-    barrier_report_absence(emitter, peer);
+    absence_report(emitter, peer);
     transfers_rewind(emitter, peer);
 }
 

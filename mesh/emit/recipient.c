@@ -209,6 +209,12 @@ static void report_absence(struct deadline *due)
     emit_wake_in(emitter, EMIT_TIMER_ABSENCE, report_absence, 1);
 }
 
+void recipient_report_absence(struct emitter *emitter)
+{
+    emitter->absence.cursor = 0;
+    emit_wake_in(emitter, EMIT_TIMER_ABSENCE, report_absence, ABSENCE_MS);
+}
+
 void recipient_note_absence(struct emitter *emitter, struct emit_peer *reporter)
 {
     uint32_t reports = 0;
@@ -226,8 +232,7 @@ void recipient_note_absence(struct emitter *emitter, struct emit_peer *reporter)
      * failed link would disconnect the whole fleet. */
     if (2 * reports >= emitter->env.peers->count)
         emitter->absence.recipients = recipients;
-    emitter->absence.cursor = 0;
-    emit_wake_in(emitter, EMIT_TIMER_ABSENCE, report_absence, ABSENCE_MS);
+    recipient_report_absence(emitter);
 }
 
 /* Sends MISSED, and returns false if some remain. It may go a little beyond half of the queue,

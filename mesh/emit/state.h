@@ -39,6 +39,7 @@ enum emit_timer {
     EMIT_TIMER_REPLAY,
     EMIT_TIMER_BROADCASTS,
     EMIT_TIMER_ABSENCE, /* reports possible losses after this node was considered dead */
+    EMIT_TIMER_REPORTS, /* see absence.h */
     EMIT_TIMER_LOAD,    /* reviews the members of groups */
     EMIT_TIMERS
 };
@@ -315,7 +316,9 @@ struct emit_peer {
     uint64_t returned_ns;   /* when it came back from being declared dead; 0: never */
 
     struct {
-        uint64_t sent_ns;     /* when this node first sent its own; 0: not yet */
+        struct emit_barrier fields; /* of this node's own */
+        uint64_t id, received_id;
+        bool is_due;          /* its own is not confirmed yet */
         uint64_t received_ns; /* 0: it has sent none */
         uint64_t recipients;  /* recipients_made at that time */
     } report;                 /* that one node had declared the other dead */
@@ -346,9 +349,8 @@ struct emit_peer {
     struct {
         struct list_node awaited, lagging, requesting;
         bool has_answered;
-        bool was_absent, was_dead; /* the fields of struct emit_barrier in the report to it */
-        bool is_silent;            /* it missed a barrier, and is not awaited until it answers */
-        bool is_busy; /* it has the interest for the running barrier, but a write is pending */
+        bool is_silent; /* it missed a barrier, and is not awaited until it answers */
+        bool is_busy;   /* it has the interest for the running barrier, but a write is pending */
         uint64_t confirmed;      /* the last barrier that it has answered, even if late */
         uint64_t directory_head; /* of its log, as needed here */
         uint64_t topics_head;
@@ -530,6 +532,7 @@ struct emitter {
     struct {
         uint32_t cursor;     /* the next subscription for EMIT_TIMER_ABSENCE */
         uint64_t recipients; /* recipients_made when this node last returned as the absent one */
+        uint32_t silent;     /* lost nodes that may only be cut off */
     } absence;
 };
 

@@ -209,3 +209,58 @@ Test(missed, is_reported_if_the_first_report_comes_from_a_node_that_still_counts
         cluster_end();
     }
 }
+
+Test(missed, is_reported_if_the_link_breaks_again_with_the_report)
+{
+    devices_begin();
+    devices_start(2);
+    uint32_t subscriber = emitters_open(1);
+    SUBSCRIBE(subscriber, "jobs/+", .delivery = 1);
+    cluster_cut_off(1);
+    cluster_wait_ms(15000);
+    cluster_hold(0, 1, CHANNEL_FORWARD);
+    cluster_heal(1);
+    cluster_wait_ms(2000);
+    cluster_drop_held();
+    cluster_break_forward(0, 1);
+    cluster_mend_forward(0, 1);
+    cluster_wait_ms(5000);
+    EXPECT(subscriber, "jobs/+-1");
+}
+
+/* Node 2 is lost while a subscriber stays on node 0, and is then restarted. */
+static size_t count_reports_after_restart(bool was_cut_off)
+{
+    devices_start(3);
+    uint32_t subscriber = emitters_open(0), publisher = emitters_open(2);
+    SUBSCRIBE(subscriber, "jobs/+", .delivery = 1);
+    if (was_cut_off) {
+        cluster_cut_off(2);
+        cluster_wait_ms(15000);
+        EMIT(publisher, "jobs/a", "1", .delivery = 1);
+        cluster_wait_ms(100);
+    }
+    cluster_crash(2);
+    if (was_cut_off)
+        cluster_heal(2);
+    else
+        cluster_refuse(2);
+    cluster_wait_ms(10000);
+    devices_restart(2, 0);
+    cluster_wait_ms(10000);
+    size_t reports = cluster_letters(subscriber, KIND_MISSED);
+    cluster_end();
+    return reports;
+}
+
+Test(missed, is_reported_if_a_node_that_was_cut_off_never_returns)
+{
+    devices_begin();
+    cr_assert_eq(count_reports_after_restart(true), 1);
+    devices_begin();
+    cr_assert_eq(count_reports_after_restart(false), 0, "a refused connection shows a crash");
+    devices_begin();
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++)
+        cluster_nodes[node].config.min_members = 2;
+    cr_assert_eq(count_reports_after_restart(true), 0, "the minority has accepted nothing");
+}

@@ -1,0 +1,103 @@
+/* absence.c - the correlation identifies a report, so that its repeats have no effect. Earlier
+ * releases confirm nothing, and get a report once, with the correlation 0. */
+#include "mesh/emit/absence.h"
+
+#include "mesh/emit/recipient.h"
+#include "mesh/emit/routing_pause.h"
+#include "mesh/service_base/lost_nodes.h"
+#include "mesh/topics/retained_values.h"
+#include "mesh/topics/topics.h"
+
+enum { REVIEW_MS = 250 };
+
+static bool send_barrier(struct emitter *emitter, const struct emit_peer *peer, enum kind kind,
+                         uint64_t correlation, const struct emit_barrier *fields)
+{
+    const struct outgoing message = {.kind = (uint8_t)kind,
+                                     .correlation = correlation,
+                                     .schema = &emit_barrier_schema,
+                                     .fields = fields};
+    struct link *link = emit_link_of(emitter, peer);
+    return link != NULL && send_queue_send(&link->forward, &message) == ERROR_OK;
+}
+
+void absence_report(struct emitter *emitter, struct emit_peer *peer)
+{
+    if (peer->report.is_due &&
+        send_barrier(emitter, peer, KIND_BARRIER, peer->report.id, &peer->report.fields))
+        peer->report.is_due = peer->report.id != 0;
+}
+
+static void review_absences(struct deadline *due)
+{
+    struct emitter *emitter = due->owner;
+    uint32_t earlier = emitter->absence.silent;
+    emitter->absence.silent = lost_nodes_count_unreachable(&emitter->env);
+    /* Fewer than writes.min_members nodes have refused the messages of levels 1 and 2. */
+    if (emitter->absence.silent < earlier && earlier >= emitter->env.context->config->min_members)
+        recipient_report_absence(emitter);
+    bool is_pending = emitter->absence.silent > 0;
+    for (uint32_t slot = 1; slot < emitter->env.peers->used; slot++) {
+        struct emit_peer *peer = &emitter->peers[slot];
+        const struct link *link = peer->instance == 0 ? NULL : emit_link_of(emitter, peer);
+        if (link != NULL && !link->forward.is_blocked) /* repeats must not fill its queue */
+            absence_report(emitter, peer);
+        is_pending = is_pending || (peer->instance != 0 && peer->report.is_due);
+    }
+    if (is_pending)
+        emit_wake_in(emitter, EMIT_TIMER_REPORTS, review_absences, REVIEW_MS);
+}
+
+static bool is_silent(const struct service_env *env, uint64_t instance)
+{
+    return lost_nodes_may_return(env, instance) && !lost_nodes_find(env, instance)->is_vacated;
+}
+
+void absence_node_joined(struct emitter *emitter, struct emit_peer *peer)
+{
+    const struct service_env *env = &emitter->env;
+    struct emit_barrier *fields = &peer->report.fields;
+    bool confirms = features_of_peer(&env->context->features, peer->instance, FEATURE_HINTS);
+    emitter->absence.silent -= emitter->absence.silent > 0 && is_silent(env, peer->instance);
+    fields->was_absent = directory_has_lost_interest(env->directory, peer->instance);
+    fields->was_dead = confirms && (lost_nodes_may_return(env, peer->instance) ||
+                                    lost_nodes_is_removed(env, peer->instance));
+    if (fields->was_absent)
+        emitter->retained.returned_ns = peer->returned_ns = emit_now_ns(emitter);
+    peer->report.id = confirms ? emit_now_ns(emitter) : 0;
+    peer->report.is_due = fields->was_absent || fields->was_dead;
+    absence_report(emitter, peer);
+    if (peer->report.is_due)
+        emit_wake_in(emitter, EMIT_TIMER_REPORTS, review_absences, REVIEW_MS);
+}
+
+void absence_node_gone(struct emitter *emitter, uint64_t instance)
+{
+    if (!is_silent(&emitter->env, instance))
+        return;
+    emitter->absence.silent++;
+    emit_wake_in(emitter, EMIT_TIMER_REPORTS, review_absences, REVIEW_MS);
+}
+
+void absence_receive(struct emitter *emitter, struct emit_peer *peer, const struct message *message,
+                     const struct emit_barrier *fields)
+{
+    uint64_t id = message->correlation;
+    if (message->kind == KIND_BARRIER_DONE) {
+        peer->report.is_due = peer->report.is_due && id != peer->report.id;
+        return;
+    }
+    if (id != 0)
+        (void)send_barrier(emitter, peer, KIND_BARRIER_DONE, id, fields);
+    if (id != 0 && id == peer->report.received_id)
+        return;
+    peer->report.received_id = id;
+    absence_report(emitter, peer); /* it has dropped any report from before it revived this node */
+    /* A node that refutes a mere suspicion too late never sees its own death in the gossip. */
+    if (fields->was_dead)
+        routing_pause_begin(emitter, emit_now_ns(emitter));
+    if (fields->was_absent)
+        retained_values_note_absence(emitter->env.topics, peer->instance);
+    recipient_note_absence(emitter, peer);
+    topics_death_reported(emitter->env.topics, peer->instance);
+}
