@@ -18,6 +18,7 @@
 #include "mesh/topics/delivery/live_delivery.h"
 #include "mesh/topics/index/eras.h"
 #include "mesh/topics/index/log_writers.h"
+#include "mesh/topics/index/sequencer_map.h"
 #include "proto/path.h"
 #include "proto/selector.h"
 
@@ -647,6 +648,9 @@ void catch_up_send(struct topics *topics, struct subscriber *subscriber, struct 
          count--) {
         struct catch_up *record = record_of(subscriber->sending.first);
         left->scans--;
+        /* A minority must not move the client's cursor back, and has nothing new for it. */
+        if (!sequencer_map_has_min_members(topics))
+            record->since_ns = topics->context->now_ns;
         if (is_ahead(topics, record))
             move_record(subscriber, record, RECORD_SENDING); /* round robin */
         else

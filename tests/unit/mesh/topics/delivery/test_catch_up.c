@@ -184,6 +184,32 @@ Test(catch_up, a_client_hears_that_the_mesh_lost_what_it_had)
     hold(false);
 }
 
+Test(catch_up, a_minority_that_is_behind_its_client_waits_for_the_end_of_the_partition)
+{
+    cluster_end();
+    cluster_begin();
+    for (uint32_t i = 0; i < CLUSTER_NODES; i++)
+        cluster_nodes[i].config.min_members = 2;
+    pubsub_open();
+    writer = cluster_open(0, NULL, NULL);
+    reader = cluster_open(0, NULL, NULL);
+    cr_assert_eq(readers_keep(writer, "chat/**", KEPT), ERROR_OK);
+    publish("chat/1", 1, 1);
+    readers_subscribe(reader, "chat/1", 0);
+    cluster_cut_off(1);
+    cluster_wait_ms(15000);
+    publish("chat/1", 2, 3);
+    struct topic_place place = readers_place(reader);
+    reader = cluster_open(1, NULL, NULL);
+    readers_subscribe_again(reader, "chat/1", &place);
+    publish("chat/1", 4, 4);
+    cluster_wait_ms(10000);
+    EXPECT(reader, "");
+    cluster_heal(1);
+    cluster_wait_ms(15000);
+    EXPECT(reader, "(4)");
+}
+
 Test(catch_up, a_path_that_the_mesh_does_not_know_any_more_is_missed_at_once)
 {
     struct topic_place place = {.path = span_text("chat/9"), .term = 3, .instance = 4, .n = 5};
