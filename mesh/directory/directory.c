@@ -670,6 +670,7 @@ struct session_location directory_locate(const struct directory *directory, stru
     const struct session_value value = directory_shard_session(shard, id);
     location.instance = shard->writer;
     location.is_host_down = shard->visibility == SHARD_LOST;
+    location.is_kept = location.is_host_down && host_find(directory, shard->writer)->is_kept;
     location.is_disconnected = value.state == SESSION_DISCONNECTED;
     location.lost_ns = shard->lost_ns;
     location.epoch = value.claim;

@@ -192,6 +192,7 @@ uint64_t directory_find_session(const struct directory *directory, struct sessio
 struct session_location {
     uint64_t instance; /* 0: none */
     bool is_host_down;
+    bool is_kept; /* .. and has durable sessions that are awaited; see directory_keep_lost */
     bool is_disconnected; /* its host waits for its client */
     uint32_t epoch, epoch_highest;
     uint64_t lost_ns; /* is_host_down: since when */

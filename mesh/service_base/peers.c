@@ -67,6 +67,7 @@ bool peers_joined(struct peers *peers, uint64_t instance, struct span name, stru
             return false;
         }
         node->instance = instance;
+        node->joined_ns = peers->context->now_ns;
         peers->count++;
     }
     struct span own_zone = span_text(peers->context->config->zone);

@@ -11,6 +11,7 @@
 
 struct node {
     uint64_t instance;    /* 0: the slot is free */
+    uint64_t joined_ns;   /* when it became a member here */
     uint64_t refused_ns;  /* when its host last refused a connection; 0: never */
     uint64_t returned_ns; /* when it came back after a loss; 0: it has closed its outdated copies */
     uint32_t slot;

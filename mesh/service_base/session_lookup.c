@@ -16,6 +16,32 @@ static bool may_be_unlisted(const struct service_env *env, struct session_id id)
     return lost_nodes_is_silent(env, lost_nodes_find(env, id.instance));
 }
 
+static bool is_recent(const struct service_env *env, uint64_t at_ns)
+{
+    return env->context->now_ns - at_ns < env->context->config->session_reconnect_ms * MS_NS;
+}
+
+/* Returns whether a session that only a crashed node lists can no longer fail over. */
+static bool has_expired(const struct service_env *env, struct session_id id)
+{
+    const struct session_location at = directory_locate(env->directory, id);
+    const struct lost_node *lost = lost_nodes_find(env, at.instance);
+    return at.is_host_down && !at.is_kept && lost != NULL && lost->is_vacated &&
+           !is_recent(env, at.lost_ns);
+}
+
+/* A node that has just started lacks the sessions of nodes that were lost before, which may yet
+ * fail over. Returns the member that it has known longest, or NULL once it has run long enough. */
+static const struct node *find_witness(const struct service_env *env)
+{
+    const struct node *at = peers_next(env->peers, NULL), *witness = NULL;
+    while ((at = peers_next(env->peers, at)) != NULL) {
+        if (witness == NULL || at->joined_ns < witness->joined_ns)
+            witness = at;
+    }
+    return witness != NULL && is_recent(env, witness->joined_ns) ? witness : NULL;
+}
+
 const struct node *session_lookup_node(const struct service_env *env, struct session_id id,
                                        enum error *code)
 {
@@ -26,9 +52,12 @@ const struct node *session_lookup_node(const struct service_env *env, struct ses
     /* An entry of this node is a remnant whose new node is lost, or a session that a drain has
      * closed and that has yet to continue elsewhere. */
     if (is_host_down || owner == self || (owner == 0 && may_be_unlisted(env, id))) {
-        *code = tombstones_has_ended(env, id) ? ERROR_NO_SUCH_SESSION : ERROR_CLUSTER_ROUTING;
+        *code = tombstones_has_ended(env, id) || has_expired(env, id) ? ERROR_NO_SUCH_SESSION
+                                                                      : ERROR_CLUSTER_ROUTING;
         return NULL;
     }
+    if (owner == 0 && peers_find(env->peers, id.instance) == NULL)
+        return find_witness(env);
     if (owner == 0)
         owner = id.instance;
     return owner == self ? NULL : peers_find(env->peers, owner);

@@ -3,7 +3,7 @@
  *
  * (C2) NO_SUCH_SESSION is returned only if the session has a tombstone, or if the directory does
  *      not know the id, and the node in the id is this one, replied "moved", or is gone and not
- *      merely silent (lost_nodes_is_silent) */
+ *      merely silent (lost_nodes_is_silent), or if its node crashed over sessions.reconnect ago */
 #ifndef WEFT_MESH_SERVICE_BASE_SESSION_LOOKUP_H
 #define WEFT_MESH_SERVICE_BASE_SESSION_LOOKUP_H
 

@@ -71,7 +71,10 @@ Test(commands, say_no_such_session_only_after_the_whole_look_up)
     cr_assert_eq(cluster_count(0, COUNTER_commands_forwarded), 1);
     unknown.instance = 42;
     cr_assert_eq(close_of(controller, unknown, 3).code, ERROR_NO_SUCH_SESSION);
-    cr_assert_eq(cluster_count(0, COUNTER_commands_forwarded), 1);
+    cr_assert_eq(cluster_count(0, COUNTER_commands_forwarded), 2, "a new node asks a member");
+    cluster_wait_ms(cluster_nodes[0].config.session_reconnect_ms);
+    cr_assert_eq(close_of(cluster_open(0, NULL, NULL), unknown, 4).code, ERROR_NO_SUCH_SESSION);
+    cr_assert_eq(cluster_count(0, COUNTER_commands_forwarded), 2);
 }
 
 Test(commands, of_a_session_on_itself_are_answered_before_it_goes)

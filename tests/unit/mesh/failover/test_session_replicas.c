@@ -643,3 +643,38 @@ Test(session_replicas, a_handler_that_slips_between_two_nodes_makes_a_request_in
     request_matching(caller, 2, "has desk");
     cr_assert_eq(cluster_outcome(caller, 2), ERROR_OK);
 }
+
+static enum error get_session_at(uint32_t node, struct session_id session)
+{
+    const struct command command = {.verb = COMMAND_GET_PROPERTIES, .session = session};
+    return (enum error)cluster_command(cluster_open(node, NULL, NULL), &command, 1).code;
+}
+
+Test(session_replicas, a_node_that_has_joined_since_a_crash_does_not_deny_the_session)
+{
+    cluster_crash(0);
+    cluster_wait_ms(10000);
+    cluster_nodes[0].config.random_seed[1]++;
+    cluster_nodes[0].config.seeds = 1;
+    cluster_nodes[0].seed = 1;
+    cluster_start(0);
+    cluster_wait_ms(5000);
+    cr_assert_eq(get_session_at(0, client.session), ERROR_CLUSTER_ROUTING);
+    cr_assert_eq(get_session_at(0, (struct session_id){7, 7}), ERROR_NO_SUCH_SESSION);
+    returners_move(&client, 2);
+    cluster_wait_ms(100);
+    cr_assert_eq(get_session_at(0, client.session), ERROR_OK);
+}
+
+/* A listener that has changed nodes learns of the end of such a session only in this way. */
+Test(session_replicas, the_session_of_a_crashed_node_ends_after_the_reconnect_time)
+{
+    uint64_t instance = cluster_nodes[0].mesh->context.instance;
+    cluster_crash(0);
+    cluster_wait_ms(10000);
+    lost_nodes_refused(&cluster_nodes[1].mesh->services->env, instance);
+    cr_assert_eq(get_session_at(1, client.session), ERROR_CLUSTER_ROUTING);
+    cluster_wait_ms(cluster_nodes[1].config.session_reconnect_ms);
+    cr_assert_eq(get_session_at(1, client.session), ERROR_NO_SUCH_SESSION);
+    cr_assert_eq(get_session_at(2, client.session), ERROR_CLUSTER_ROUTING, "it may be cut off");
+}

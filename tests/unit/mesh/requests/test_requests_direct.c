@@ -82,6 +82,7 @@ Test(requests_direct, paths_are_exact_and_handlers_of_the_mesh_are_no_listeners)
 Test(requests_direct, nobodys_id_is_told_after_the_whole_look_up)
 {
     cluster_pair();
+    cluster_wait_ms(cluster_nodes[0].config.session_reconnect_ms); /* a new node asks a member */
     uint32_t there = cluster_open(1, NULL, NULL), caller = cluster_open(0, NULL, NULL);
     struct session_id nobody = {.instance = 0x1234, .serial = 5};
     ask(caller, 1, nobody, "chat");
