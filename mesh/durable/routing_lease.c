@@ -56,10 +56,13 @@ void routing_lease_receive(struct durable *durable, struct durable_peer *peer,
     struct routing_lease *lease = &durable->lease;
     uint32_t grants = 0;
     if (op->type == DURABLE_LEASE) {
+        struct emit_peer *holder = emit_peer_of(durable->emitter, peer->instance);
         if (op->number == census_members(durable) &&
-            !(op->is_fresh && has_unmerged_orphans(durable)))
+            !(op->is_fresh && has_unmerged_orphans(durable)) && holder != NULL) {
+            holder->barrier.leased_until_ns = durable_now_ns(durable) + ROUTING_LEASE_MS * MS_NS;
             peer_stream_send(durable, peer->instance,
                              &(struct durable_op){.type = DURABLE_LEASED, .handle = op->handle});
+        }
         return;
     }
     if (op->handle <= lease->requested_ns || op->handle > durable_now_ns(durable))

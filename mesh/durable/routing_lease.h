@@ -4,7 +4,8 @@
  * The majority confirms subscriptions without a node that it has declared dead. That node takes
  * seconds longer to notice, and would acknowledge messages without keeping them for those
  * subscriptions. It therefore routes levels 1 and 2 only under a lease, which is shorter than any
- * failure detection. writes.min_members nodes with the same members grant it.
+ * failure detection. writes.min_members nodes with the same members grant it. One that accepts
+ * another's verdict on the holder sooner takes part in no barrier until the lease has ended.
  *
  * After a start or an outage, some subscriptions exist only in files and orphans. Members grant the
  * first lease once all theirs have a host, and a barrier then brings the hosts' entries. */

@@ -143,6 +143,10 @@ static deadline_fn retry_barrier;
 
 void barrier_update(struct emitter *emitter)
 {
+    if (emit_now_ns(emitter) < emitter->barrier.held_until_ns) {
+        emit_wake_in(emitter, EMIT_TIMER_BARRIER, retry_barrier, BARRIER_RETRY_MS);
+        return;
+    }
     answer_requests(emitter);
     while (emitter->barrier.passed < emitter->barrier.wanted) {
         if (emitter->barrier.started == emitter->barrier.passed)
@@ -230,6 +234,10 @@ enum error barrier_receive(struct emitter *emitter, struct emit_peer *peer,
 
 void barrier_peer_lost(struct emitter *emitter, struct emit_peer *peer)
 {
+    const struct lost_node *lost = lost_nodes_find(&emitter->env, peer->instance);
+    if (lost != NULL && !lost->is_vacated &&
+        peer->barrier.leased_until_ns > emitter->barrier.held_until_ns)
+        emitter->barrier.held_until_ns = peer->barrier.leased_until_ns;
     emitter->barrier.is_partial = true;
     list_remove(&emitter->barrier.awaited, &peer->barrier.awaited);
     list_remove(&emitter->barrier.lagging, &peer->barrier.lagging);

@@ -354,6 +354,7 @@ struct emit_peer {
         uint64_t confirmed;      /* the last barrier that it has answered, even if late */
         uint64_t directory_head; /* of its log, as needed here */
         uint64_t topics_head;
+        uint64_t leased_until_ns; /* it may route with this node's consent until then */
         uint64_t correlation, head, write_number; /* of its own request */
     } barrier;
 
@@ -488,10 +489,11 @@ struct emitter {
         uint64_t started, passed, wanted; /* numbers of barriers */
         uint64_t head, write_number;      /* of this node when the current one started */
         uint64_t started_ns;
-        bool is_partial;     /* the current one has skipped a member */
-        uint64_t incomplete; /* the last one that did, or timed out */
-        uint64_t complete;   /* the last one that did neither */
-        uint64_t whole;      /* the last complete one, while no node was absent or catching up */
+        bool is_partial;        /* the current one has skipped a member */
+        uint64_t incomplete;    /* the last one that did, or timed out */
+        uint64_t complete;      /* the last one that did neither */
+        uint64_t held_until_ns; /* when the leases of lost nodes end */
+        uint64_t whole;         /* the last complete one, while no node was absent or catching up */
         struct list awaited, lagging, requesting; /* peers */
     } barrier;
 

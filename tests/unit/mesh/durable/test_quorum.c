@@ -362,6 +362,34 @@ Test(quorum, a_returning_host_routes_the_message_whose_retry_is_still_expected)
     EXPECT_VALUES(devices_resume(third, DURABLE()), "1 2 3 4");
 }
 
+/* The partition moves from node 2 to node 1. Node 2 has long suspected node 1, and node 0 accepts
+ * its verdict, although it has just granted node 1 a lease. */
+Test(quorum, no_subscription_is_confirmed_while_an_excluded_node_has_a_lease)
+{
+    for (uint32_t apart_ms = 3000; apart_ms <= 8000; apart_ms += 250) {
+        end();
+        begin();
+        uint32_t device = devices_open(0, DURABLE()), publisher = emitters_open(1);
+        cluster_cut_off(2);
+        for (uint32_t waited_ms = 0; waited_ms < apart_ms; waited_ms += 250) {
+            EMIT(publisher, "ticks", "1", .delivery = 1);
+            cluster_wait_ms(250);
+            cluster_forget(publisher);
+        }
+        cluster_cut_off(1);
+        cluster_heal(2);
+        const struct subscription jobs = {
+            .selector = span_text("jobs/+"), .emitted = true, .delivery = 1};
+        cluster_say(device, KIND_SUBSCRIBE, 99, &subscription_schema, &jobs, (struct span){0});
+        for (int i = 0; i < 300 && cluster_find(device, KIND_DONE, 99) == NULL; i++)
+            cluster_wait_ms(10);
+        cluster_forget(publisher);
+        EMIT(publisher, "jobs/a", "1", .delivery = 1);
+        cluster_wait_ms(100);
+        cr_assert_eq(cluster_letters(publisher, KIND_EMITTED), 0, "after %u ms", apart_ms);
+    }
+}
+
 /* ---- wills ---- */
 
 Test(quorum, a_minority_sends_its_clients_away_in_time)
