@@ -154,11 +154,13 @@ static uint32_t node_at(struct span address)
     return CLUSTER_NODES;
 }
 
-/* Makes a connection's number at the other end, which says what dialled: node, link, channel. */
+/* Makes a connection's number at the other end, which says what dialled: node, link, channel.
+ * A later forward connection has a higher number, as in the daemon, even if its link's is lower. */
 static uint32_t connection_of(uint32_t node, uint32_t link, enum channel channel)
 {
     uint32_t reconnections = channel == CHANNEL_FORWARD ? cluster_nodes[node].reconnections : 0;
-    return (node + 1) << 16 | reconnections << 10 | link << 4 | (uint32_t)channel;
+    uint32_t opening = channel == CHANNEL_FORWARD ? cluster_nodes[node].links[link].opening : 0;
+    return opening << 20 | (node + 1) << 16 | reconnections << 10 | link << 4 | (uint32_t)channel;
 }
 
 uint32_t cluster_forward_connection(uint32_t from, uint32_t to)
@@ -183,6 +185,8 @@ static void link_open(uint32_t from, const struct mesh_output *output)
         return;
     cluster_nodes[from].links[output->link].to[output->channel] = to;
     cluster_nodes[from].links[output->link].is_open[output->channel] = true;
+    if (output->channel == CHANNEL_FORWARD)
+        cluster_nodes[from].links[output->link].opening = ++cluster_nodes[from].openings;
     struct mesh_input up = {
         .type = MESH_LINK_UP,
         .channel = output->channel,
@@ -275,7 +279,7 @@ static void send_frame(uint32_t from, const struct mesh_output *output)
     } else if (output->channel == CHANNEL_CLIENT) {
         unacked_take(&cluster_clients[output->connection], span_of(frame, output->bytes));
     } else {
-        uint32_t to = (output->connection >> 16) - 1;
+        uint32_t to = (output->connection >> 16 & 0xf) - 1;
         input.type = MESH_LINK_FRAME;
         input.link = output->connection >> 4 & 0xfff;
         if (to < CLUSTER_NODES && cluster_nodes[to].mesh != NULL && is_connected(from, to))
@@ -374,7 +378,7 @@ static bool must_wait(const struct cluster_event *event)
     const struct mesh_input *input = &event->input;
     uint32_t from = event->node;
     if (input->type == MESH_FRAME && input->channel != CHANNEL_CLIENT)
-        from = (input->connection >> 16) - 1;
+        from = (input->connection >> 16 & 0xf) - 1;
     else if (input->type == MESH_LINK_FRAME)
         from = cluster_nodes[event->node].links[input->link].to[input->channel];
     return cluster_nodes[event->node].is_standing ||

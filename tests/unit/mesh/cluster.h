@@ -31,8 +31,9 @@ struct cluster_client {
 };
 
 struct cluster_link {
-    bool is_open[4]; /* by channel */
-    uint32_t to[4];  /* node, by channel */
+    uint32_t opening; /* the count of `openings` when its forward channel was opened */
+    bool is_open[4];  /* by channel */
+    uint32_t to[4];   /* node, by channel */
 };
 
 struct cluster_node {
@@ -45,8 +46,9 @@ struct cluster_node {
     char said[800];                /* the texts of the last notice, as one|two|three */
     uint32_t logins_failed, wipes; /* outputs */
     bool is_stopped, is_full;      /* full: client frames are not taken */
-    bool is_cut_off;               /* no frame passes between it and other nodes */
-    bool is_refusing;              /* see cluster_refuse */
+    uint32_t openings;
+    bool is_cut_off;  /* no frame passes between it and other nodes */
+    bool is_refusing; /* see cluster_refuse */
     enum mesh_notice_code stopped_with;
     uint64_t ahead_ns;      /* its clock minus the cluster's; set it before cluster_start */
     int64_t wall_offset_ms; /* the error of its wall clock */
