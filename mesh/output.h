@@ -456,8 +456,8 @@ static inline const char *mesh_denial_text(uint64_t denial)
       "find out whether the client has processed its last messages, and resend those it has not")  \
     /* texts: principal, path; values: session */                                                  \
     X(MESSAGES_DENIED, warn, "messages-denied", "principal path session name address",             \
-      "A queued message was discarded because its session has lost read_topic for the path. At "   \
-      "most once per minute for each tenant.",                                                     \
+      "A message was discarded because its session has lost read_topic for the path, while it "    \
+      "was queued or with a role that the node lacks. At most once per minute for each tenant.",                                                     \
       "if the change of permissions was a mistake, revert it and resend the messages")             \
     /* values: session, messages */                                                                \
     X(MESSAGES_LEFT_BEHIND, info, "messages-left-behind", "messages session",                      \

@@ -175,17 +175,53 @@ static void send_at_most_once(struct arrival *arrival, struct recipient *recipie
     }
 }
 
+/* Returns whether a durable session has probably lost a subscription by accident: it has a role
+ * that this node does not define, and may read nothing of the matching selectors. The role may be
+ * misspelled, renamed since the last login, or missing from this node's configuration alone. A
+ * change of grants is no such accident. */
+static bool misses_role(const struct arrival *arrival, const struct recipient *recipient)
+{
+    const struct permission_set *set = &recipient->session->permissions;
+    if (!set->has_undefined_role || set->uses_grants || !recipient->session->is_durable ||
+        arrival->fields->is_event)
+        return false;
+    for (const struct selector_node *node = arrival->matches; node != NULL;
+         node = node->trie.next) {
+        if (node->local != NULL &&
+            emit_subscription_of(arrival->emitter, recipient, node->local->id) != NULL &&
+            permissions_allow_within(sessions_permissions(arrival->emitter->env.sessions), set,
+                                     PERMISSION_READ_TOPIC, emit_selector_text(node->local)))
+            return false;
+    }
+    return true;
+}
+
+/* Drops a message that the session may not read, unless its inbox is to keep it until the
+ * permission is checked again. It must not take the place of a readable message there. */
+static bool drop_denied(const struct arrival *arrival, struct recipient *recipient, uint8_t level,
+                        bool is_for_group)
+{
+    struct emitter *emitter = arrival->emitter;
+    bool is_accident = level > 0 && !is_for_group && misses_role(arrival, recipient);
+    if ((level > 0 && recipient_is_paused(emitter, recipient)) ||
+        (is_accident && recipient_may_read_nothing(emitter, recipient->session)))
+        return false;
+    if (is_accident)
+        recipient_report_denied(emitter, recipient->session, arrival->fields->path);
+    else
+        count(emitter->env.context, COUNTER_emit_denied);
+    recipient_note_drop(emitter, recipient, DROP_NOT_PERMITTED, arrival->fields->path);
+    return true;
+}
+
 /* Delivers to a session, or to its subscription in a group. */
 static enum error deliver(struct arrival *arrival, struct recipient *recipient, uint8_t level,
                           const struct emit_subscription *member)
 {
     struct emitter *emitter = arrival->emitter;
     if (!recipient_may_read(emitter, recipient, arrival->fields->path, arrival->fields->is_event) &&
-        (level == 0 || !recipient_is_paused(emitter, recipient))) {
-        count(emitter->env.context, COUNTER_emit_denied);
-        recipient_note_drop(emitter, recipient, DROP_NOT_PERMITTED, arrival->fields->path);
+        drop_denied(arrival, recipient, level, member != NULL))
         return ERROR_UNHANDLED;
-    }
     if (member != NULL) {
         if (level > 0 && !recipient->session->is_connection_lost &&
             !large_messages_fits(recipient->session, arrival->value.bytes)) {

@@ -435,7 +435,8 @@ static enum recipient_wait send_stubs(struct emitter *emitter, struct recipient 
     return RECIPIENT_READY;
 }
 
-static void report_denied(struct emitter *emitter, const struct session *session, struct span path)
+void recipient_report_denied(struct emitter *emitter, const struct session *session,
+                             struct span path)
 {
     count(emitter->env.context, COUNTER_emit_denied);
     if (quotas_may_log(&emitter->env.sessions->quotas, session, span_text("read_topic")))
@@ -444,13 +445,9 @@ static void report_denied(struct emitter *emitter, const struct session *session
                           (struct span[3]){session_table_principal(session), path});
 }
 
-/* Returns whether a denied entry waits because its durable session may read nothing at all, as with
- * a misspelled role. No other message could be sent instead, and the permission may return. */
-static bool awaits_permission(const struct emitter *emitter, const struct session *session,
-                              const struct inbox_entry *entry)
+bool recipient_may_read_nothing(const struct emitter *emitter, const struct session *session)
 {
-    return session->is_durable && entry->group == 0 && !entry->message->is_event &&
-           !permissions_allow_within(sessions_permissions(emitter->env.sessions),
+    return !permissions_allow_within(sessions_permissions(emitter->env.sessions),
                                      &session->permissions, PERMISSION_READ_TOPIC, span_text("**"));
 }
 
@@ -467,13 +464,14 @@ static enum entry_verdict review_entry(struct emitter *emitter, struct recipient
     else if (recipient_may_read(emitter, recipient, emit_message_path(entry->message),
                                 entry->message->is_event))
         return ENTRY_SENDABLE;
-    else if (awaits_permission(emitter, recipient->session, entry))
-        return ENTRY_WAITING;
+    else if (recipient->session->is_durable && entry->group == 0 && !entry->message->is_event &&
+             recipient_may_read_nothing(emitter, recipient->session))
+        return ENTRY_WAITING; /* no other could be sent instead, and the permission may return */
     else if (recipient_may_reassign(entry))
         (void)window_reassign(emitter, entry->message, entry->group, entry->level,
                               recipient->session->id);
     else
-        report_denied(emitter, recipient->session, emit_message_path(entry->message));
+        recipient_report_denied(emitter, recipient->session, emit_message_path(entry->message));
     recipient_note_drop(emitter, recipient,
                         is_expired(emitter, entry) ? DROP_EXPIRED : DROP_NOT_PERMITTED,
                         emit_message_path(entry->message));

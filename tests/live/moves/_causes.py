@@ -92,6 +92,23 @@ async def restart(world, cases):
     await all_reconnect(cases)
 
 
+async def outdated_restart(world, cases):
+    """The nodes start with a configuration that lacks the sessions' role, and are then reloaded."""
+    permissions = world.settings["permissions"]
+    world.backends = []
+    for node in world.nodes:
+        node.process.terminate()
+    await wait_stopped(*world.nodes)
+    world.settings["permissions"] = {"backend": permissions["backend"]}
+    await world.start_nodes()
+    await world.wait_members()
+    await asyncio.sleep(2)
+    world.settings["permissions"] = permissions
+    await world.reload()
+    world.backends = world.nodes
+    await all_reconnect(cases)
+
+
 class Cause(NamedTuple):
     move: Callable
     nodes: int = 3
@@ -99,6 +116,7 @@ class Cause(NamedTuple):
     needs_files: bool = False
     proxies_zmq: bool = False  # otherwise ZeroMQ clients dial the first node, and learn the others
     is_selective: bool = False  # what a session holds decides whether it moves
+    lacks_permissions: bool = False  # for a while, sessions are denied everything
 
 
 CAUSES = {
@@ -110,6 +128,9 @@ CAUSES = {
     "cut": Cause(cut, proxies_zmq=True),
     "restart": Cause(restart, needs_files=True),
 }
+# Only long_matrix.py adds these to CAUSES.
+LONG_CAUSES = {"outdated-restart": Cause(outdated_restart, needs_files=True,
+                                         lacks_permissions=True)}
 
 
 def rate_limits(world):

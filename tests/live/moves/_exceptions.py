@@ -9,8 +9,9 @@ from _plan import CAUSES, KINDS
 
 PAGE = "docs/concepts/moves.md"
 HEADER = "| Lost | Sessions | Causes | Reported by |"
-# The manual does not distinguish one drain from several.
-CAUSE_WORDS = {"drain": {"drain", "overlapping-drains"}}
+# The manual does not distinguish one drain from several, nor the kinds of restart.
+CAUSE_WORDS = {"drain": {"drain", "overlapping-drains"},
+               "restart": {"restart", "outdated-restart"} & set(CAUSES)}
 
 
 class Row(NamedTuple):

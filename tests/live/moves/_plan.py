@@ -27,7 +27,11 @@ assert len(FACTORS) == 3 + len(SETTINGS) + len(HOLDINGS), "the names are distinc
 
 
 def is_valid(row):
-    """MQTT has no unnamed sessions, and lacks most holdings."""
+    """MQTT has no unnamed sessions, and lacks most holdings. Without permissions, a session rightly
+    loses its ephemeral topics, and a ZeroMQ client, which no load balancer holds back, the rest."""
+    if "cause" in row and CAUSES[row["cause"]].lacks_permissions and (
+            row.get("ephemeral") or row.get("client", "").endswith("-zmq")):
+        return False
     if "client" not in row:
         return True
     library = CLIENTS[row["client"]][0]

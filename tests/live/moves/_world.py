@@ -8,6 +8,7 @@ import inspect
 import json
 import os
 import pathlib
+import signal
 import sys
 import time
 
@@ -120,11 +121,21 @@ class World:
     def live(self):
         return [node for node in self.nodes if node.process.poll() is None]
 
-    def spawn(self, index):
-        host, name = self.host(index), f"n{index}"
+    def write_config(self, name):
         files = {"topics.file": self.path(f"{name}.topics")} if self.has_files else {}
         config = pathlib.Path(self.path(f"{name}.json"))
         config.write_text(json.dumps({**self.settings, **files}))
+        return config
+
+    async def reload(self):
+        for node in self.nodes:
+            self.write_config(node.node_name)
+            node.signal(signal.SIGHUP)
+            await eventually(lambda: " reloaded " in node.log(), f"{node.name} reloads")
+
+    def spawn(self, index):
+        host, name = self.host(index), f"n{index}"
+        config = self.write_config(name)
         node = self.mesh.spawn(
             name, "--config", str(config), "--host", host, "--web", "--mqtt", *SMALL,
             *_mqtt.settings(f"web.host={host}", f"mqtt.host={host}"), port=PORTS["zmq"],
