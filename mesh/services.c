@@ -92,6 +92,7 @@ struct services *services_new(struct context *context, struct sessions *sessions
         commands->durable = services->durable = durable_new(&services->env, services->emitter);
     returning_clients_init(&auth->returning, &services->env, services->durable);
     hashmap_init(&auth->known, &context->memory, MEMORY_TABLES, auth->returning.by_key.salt);
+    hashmap_init(&auth->denied, &context->memory, MEMORY_TABLES, auth->returning.by_key.salt);
     if (services->durable == NULL || requests->local_handlers == NULL ||
         requests->route_cache == NULL || services->env.filters == NULL || commands->dedup == NULL ||
         requests->table == NULL || auth->logins == NULL || auth->pending == NULL ||
@@ -119,6 +120,7 @@ void services_destroy(struct services **services)
     lost_handlers_clear(&self->auth.lost);
     returning_clients_clear(&self->auth.returning);
     hashmap_clear(&self->auth.known);
+    hashmap_clear(&self->auth.denied);
     missing_topics_destroy(&self->requests.missing);
     moving_handlers_clear(&self->requests.moving);
     handler_health_clear(&self->requests.health);

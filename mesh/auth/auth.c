@@ -166,6 +166,13 @@ static void login_postpone(struct auth *auth, struct login *login)
     verdict_send_error(auth, &claim, &error);
 }
 
+static void record_denial(struct auth *auth, const struct claim *claim)
+{
+    known_logins_remove(&auth->known, claim);
+    if (known_logins_add_denial(&auth->denied, claim))
+        count(auth->env.context, COUNTER_known_logins_forgotten);
+}
+
 /* Replies to a login that has failed, after the dummy hash if it owes one. The failure has been
  * reported already: otherwise a client could guess a handler's passwords without being counted, by
  * leaving whenever no quick reply comes. */
@@ -180,7 +187,7 @@ static void login_fail(struct auth *auth, struct login *login, enum login_failur
     } else if (failure == LOGIN_POSTPONED) {
         login_postpone(auth, login);
     } else if (failure == LOGIN_DENIED) {
-        known_logins_remove(&auth->known, &claim);
+        record_denial(auth, &claim);
         login_end(auth, login);
         verdict_deny(auth, &claim);
     } else {
@@ -428,6 +435,9 @@ static void begin_login(struct auth *auth, const struct claim *claim, bool is_li
     const struct auth_chain *chain = sessions_chain(auth->env.sessions);
     const struct auth_chain_input proof = proof_of(claim);
     enum auth_chain_verdict verdict = auth_chain_evaluate(chain, &proof, &at);
+    bool must_wait =
+        verdict != AUTH_CHAIN_ALLOWED && !claim->renewal.is_uncounted &&
+        known_logins_must_wait(&auth->denied, claim, is_limited, context_now_s(auth->env.context));
     if (verdict == AUTH_CHAIN_ALLOWED && chain->rules[at].step == AUTH_STEP_CURVE) {
         verdict_admit_by_key(auth, claim, claim->owner_roles);
     } else if (verdict == AUTH_CHAIN_ALLOWED && chain->rules[at].step == AUTH_STEP_CERTIFICATE) {
@@ -435,10 +445,14 @@ static void begin_login(struct auth *auth, const struct claim *claim, bool is_li
     } else if (verdict == AUTH_CHAIN_ALLOWED) {
         verdict_admit_unverified(auth, claim);
     } else if (verdict == AUTH_CHAIN_DENIED) {
-        verdict_report_denial(auth, claim, at, verdict_denial_by_chain(auth, &proof));
+        /* This needs no check, so it is not refused. If it counted all the same, banned devices
+         * would run up a debt that blocks their address long after they have stopped. */
+        struct claim denied = *claim;
+        denied.renewal.is_uncounted |= must_wait;
+        verdict_report_denial(auth, &denied, at, verdict_denial_by_chain(auth, &proof));
+        record_denial(auth, claim);
         verdict_deny(auth, claim);
-    } else if (is_limited && !claim->renewal.is_uncounted &&
-               !known_logins_match(&auth->known, claim)) {
+    } else if (must_wait && !known_logins_match(&auth->known, claim)) {
         returning_clients_record(&auth->returning, claim->session, RETURNING_DENIED);
         count(auth->env.context, COUNTER_authentications_refused_address);
         verdict_refuse(auth, claim, ERROR_LIMIT_REACHED,

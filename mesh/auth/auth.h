@@ -28,8 +28,8 @@ struct auth {
     struct auth_requests *pending;
     struct lost_handlers lost;
     struct returning_clients returning;
-    struct hashmap known;        /* see known_logins.h */
-    uint64_t password_logged_ns; /* when PASSWORD_UNCHECKED was last logged; 0: never */
+    struct hashmap known, denied; /* see known_logins.h */
+    uint64_t password_logged_ns;  /* when PASSWORD_UNCHECKED was last logged; 0: never */
 };
 
 /* Handles the daemon's one reply to MESH_CHECK_PASSWORD. For a valid password:

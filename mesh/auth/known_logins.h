@@ -5,7 +5,11 @@
  * A guesser at that address must not get its guesses compared for free. The second distinct wrong
  * one therefore makes the node forget the principal, until its next successful login. The first is
  * tolerated, because devices may share a principal and some of them have its former password.
- * Memory: up to 3 MiB of MEMORY_TABLES. Only 15 bits of a keyed digest of credentials are kept. */
+ *
+ * A node knows no login after a restart, nor those of clients that fail over to it. The outdated
+ * devices must therefore not take each failure that their address regains: once it has been
+ * blocked, logins that repeat a denied one pause, while all others are checked.
+ * Memory: up to 6 MiB of MEMORY_TABLES. Only 15 bits of a keyed digest of credentials are kept. */
 #ifndef WEFT_MESH_AUTH_KNOWN_LOGINS_H
 #define WEFT_MESH_AUTH_KNOWN_LOGINS_H
 
@@ -21,5 +25,13 @@ bool known_logins_match(struct hashmap *known, const struct claim *claim);
 
 /* Forgets a known login that has been denied. */
 void known_logins_remove(struct hashmap *known, const struct claim *claim);
+
+/* Records a login that was denied. Returns the same as known_logins_add. */
+bool known_logins_add_denial(struct hashmap *denied, const struct claim *claim);
+
+/* Returns whether a login must be refused unless it is known: its address is blocked, or has just
+ * been and the login repeats a denied one. */
+bool known_logins_must_wait(struct hashmap *denied, const struct claim *claim, bool is_blocked,
+                            uint32_t now_s);
 
 #endif

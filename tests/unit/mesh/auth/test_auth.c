@@ -271,6 +271,35 @@ Test(auth, a_known_login_passes_a_blocked_address_but_helps_no_guesser)
     cluster_excess = MESH_LIMIT_NONE;
 }
 
+Test(auth, repeated_denials_leave_what_an_address_regains_to_other_logins)
+{
+    const struct decision allow = {.code = DECISION_ALLOW}, deny = {.code = DECISION_DENY};
+    visitors_city(1, "anonymous,handler:corp");
+    uint32_t handler = visitors_handler(0, "corp");
+    for (int i = 0; i < 2; i++)
+        cr_assert_eq(try_login(handler, "ada", "former", deny), ERROR_ACCESS_DENIED);
+    cluster_excess = MESH_LIMIT_FAILURES;
+    cr_assert_eq(try_login(handler, "ada", "former", deny), ERROR_LIMIT_REACHED);
+    cluster_excess = MESH_LIMIT_NONE;
+    cr_assert_eq(try_login(handler, "ada", "former", deny), ERROR_LIMIT_REACHED);
+    cr_assert_eq(cluster_nodes[0].logins_failed, 2);
+    cr_assert_eq(try_login(handler, "bob", "y", allow), ERROR_OK, "a neighbor");
+    cr_assert_eq(try_login(handler, "ada", "x", allow), ERROR_OK, "the corrected password");
+    cluster_wait_ms(21000);
+    cr_assert_eq(try_login(handler, "ada", "former", allow), ERROR_OK, "it is valid again");
+}
+
+Test(auth, denials_that_need_no_check_do_not_prolong_the_block_of_an_address)
+{
+    visitors_city(1, "users");
+    cr_assert_eq(visitors_answer(visitors_hello(0, "", "")), ERROR_ACCESS_DENIED);
+    cluster_excess = MESH_LIMIT_FAILURES;
+    cr_assert_eq(visitors_answer(visitors_hello(0, "", "")), ERROR_ACCESS_DENIED);
+    cluster_excess = MESH_LIMIT_NONE;
+    cr_assert_eq(visitors_answer(visitors_hello(0, "", "")), ERROR_ACCESS_DENIED);
+    cr_assert_eq(cluster_nodes[0].logins_failed, 1);
+}
+
 Test(auth, waiting_strangers_are_limited_by_address_and_their_properties)
 {
     static uint8_t groups[LOGIN_OFFERED_BYTES_MAX + 200];
