@@ -282,9 +282,9 @@ static inline const char *mesh_denial_text(uint64_t denial)
       "the topic itself")                                                                          \
     /* texts: principal; values: sessions; after each reload */                                    \
     X(USERS_MISSING, warn, "users-missing", "principal sessions",                                  \
-      "Durable sessions are suspended, because their users have disappeared from the users "       \
-      "file. `principal` is one of those. Logged after each change of the configuration.",         \
-      "if that was an accident, restore the lines and reload within auth.users_grace")             \
+      "Durable sessions are suspended, because the users file or a push has lost their users. "       \
+      "`principal` is one of those. Logged after each change of the configuration.",         \
+      "if that was an accident, restore the file or revert the push within auth.users_grace")             \
     /* as USERS_MISSING */                                                                         \
     X(ROLES_KEPT, warn, "roles-kept", "principal sessions",                                        \
       "Sessions still have a role that a reload has taken from their user. `principal` is one "    \

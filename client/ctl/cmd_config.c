@@ -653,8 +653,8 @@ int cmd_config_import(struct ctl *ctl)
 }
 
 /* config revert: works from the change log, which has a push's removed and added lines with `=` for
- * a password and only the prefix of a key. It therefore cannot restore passwords or keys, and
- * reports that. */
+ * a password and only the prefix of a key. It therefore cannot restore keys or replaced passwords,
+ * and reports that. The node fills in the password of a deleted user. */
 
 enum { EDITS_MAX = SHARED_LINES_BYTES_MAX / 8, ERRMSG_BYTES = 256 }; /* `+role x` and its end */
 
@@ -746,8 +746,8 @@ static bool is_known(struct edits *edits, const struct edit *edit, const struct 
     const struct shared_line *old = &edit->old;
     if (old->kind == SHARED_LINE_KEY && now == NULL)
         return fail(edits, "the log does not store complete keys; push it again", old);
-    if (old->kind == SHARED_LINE_USER && old->proof.bytes > 0 &&
-        (now == NULL || now->proof.bytes == 0 || is_same(old, &edit->new)))
+    if (old->kind == SHARED_LINE_USER && old->proof.bytes > 0 && now != NULL &&
+        (now->proof.bytes == 0 || is_same(old, &edit->new)))
         return fail(edits, "the log does not store passwords; set a new one with weftctl passwd",
                     old);
     return true;
@@ -805,9 +805,11 @@ static char *undo_push(const char *text, struct edits *edits)
     while (is_valid && next_line(&rest, &line))
         is_valid = undo_line(out, edits, &line);
     for (size_t i = 0; is_valid && i < edits->count; i++) {
-        const struct edit *edit = &edits->list[i];
+        struct edit *edit = &edits->list[i];
         if (edit->is_undone)
             continue;
+        if (edit->old.kind == SHARED_LINE_USER && edit->old.proof.bytes > 0)
+            edit->old.proof = span_text(SHARED_TEXT_DELETED);
         if (edit->new.kind != SHARED_LINE_NOTHING)
             is_valid = fail(edits, "this line has changed since", &edit->new);
         else if ((is_valid = is_known(edits, edit, NULL)))

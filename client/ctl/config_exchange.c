@@ -331,8 +331,8 @@ int config_exchange_check_deletions(struct ctl *ctl, const char *text)
     }
     if (users > 0)
         output_error_note("NOTE",
-                          "this push deletes the user %.*s and %zu more, with their passwords and "
-                          "durable sessions; it cannot be reverted",
+                          "this push deletes the user %.*s and %zu more; if that is a mistake, "
+                          "undo it with `weftctl config revert`",
                           (int)first.name.bytes, first.name.data, users - 1);
     free(deleted);
     free(old);

@@ -25,8 +25,8 @@ void config_exchange_clear(struct config_pulled *pulled);
  * what a change of that text replaces. Returns NULL if out of memory. */
 char *config_exchange_copy_highest(const struct config_pulled *pulled, struct config_base *base);
 
-/* Warns of the users that the text lacks, as after a bad merge, because no later push can bring
- * back their passwords and sessions. Returns the exit code of the pull that this needs. */
+/* Warns of the users that the text lacks, as after a bad merge, because their sessions wait only
+ * for auth.users_grace. Returns the exit code of the pull that this needs. */
 int config_exchange_check_deletions(struct ctl *ctl, const char *text);
 
 /* A text to push. */

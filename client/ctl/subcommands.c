@@ -788,8 +788,9 @@ static const struct subcommand subcommands[] = {
      "revert one push of the shared configuration",
      "  weftctl config log\n"
      "  weftctl config revert 17-9c41aa02 -m 'too early'\n\n"
-     "Later pushes are kept. Exit 1: a line has changed since, or the push removed a password or a "
-     "key: the log does not store them. Other exit codes are those of `config push`.\n",
+     "Later pushes are kept. Exit 1: a line has changed since, or the push removed a key or "
+     "replaced a password: the log does not store them. Other exit codes are those of `config "
+     "push`.\n",
      config_set_options, cmd_config_revert},
     {"config", "import", NULL, 0, 0, SUBCOMMAND_ACTION,
      "create the shared configuration from a node's local files",

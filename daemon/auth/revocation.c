@@ -61,11 +61,11 @@ static void list_users(struct revocation *revocation, const struct revocation *o
     qsort(list, present, sizeof *list, compare);
     for (size_t i = 0; i < old->users_count; i++) {
         struct mesh_user user = old->users[i];
-        if (user.is_shared || (user.is_missing && old->users_count > REVOCATION_KEPT_MAX) ||
+        if (user.password == 0 || (user.is_missing && old->users_count > REVOCATION_KEPT_MAX) ||
             bsearch(&user, list, present, sizeof user, compare) != NULL)
             continue;
         user.is_missing = true;
-        user.roles = ""; /* they were in the former file */
+        user.roles = ""; /* they were in the former file or document */
         list[revocation->users_count++] = user;
     }
     if (revocation->users_count > present)

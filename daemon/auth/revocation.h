@@ -4,8 +4,8 @@
  * the users or keys, the fingerprints that disappeared are passed to the core, which ends those
  * sessions. A list of revoked credentials, rather than of valid ones, lets a session move to a node
  * whose own files never had its user. Each user also has a fingerprint of its name alone, by which
- * the core distinguishes a deletion from a new password. A user who only disappears from the file
- * is not deleted, but stays in the list of users as missing: see mesh/sessions/user_changes.h.
+ * the core distinguishes a deletion from a new password. A user whose line only disappears is not
+ * deleted, but stays in the list of users as missing: see mesh/sessions/user_changes.h.
  * Memory: 8 bytes for each accepted and each revoked credential and 40 per user, on the heap. */
 #ifndef WEFT_DAEMON_AUTH_REVOCATION_H
 #define WEFT_DAEMON_AUTH_REVOCATION_H

@@ -127,8 +127,8 @@ enum config_type {
       "File of users and password hashes for the step `users`. `weftctl passwd` generates its "    \
       "lines, and those of a mosquitto password file are valid too.")                              \
     X(USERS_GRACE, "auth.users_grace", DURATION, mesh.users_grace_ms, 0, 2592000000,               \
-      "How long the durable sessions of a user who has disappeared from `auth.users_file` wait "   \
-      "for the same line to return. 0 ends them at once.")                                         \
+      "How long the durable sessions of a user who has disappeared from `auth.users_file` or the " \
+      "shared configuration wait for the same line to return. 0 ends them at once.")               \
     X(STEP_TIMEOUT, "auth.step_timeout", DURATION, mesh.auth_step_timeout_ms, 10, 30000,           \
       "How long a login waits for an authentication handler.")                                     \
     X(ON_TIMEOUT, "auth.on_timeout", TEXT, on_timeout, 1, 16,                                      \

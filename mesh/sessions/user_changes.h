@@ -3,9 +3,9 @@
  * Both rules compare the session with mesh_config.users, so they also hold for a session that
  * arrives from a node that has missed the change.
  *
- * A users file may be empty or incomplete by accident. A named session whose user is missing from
- * it is therefore *suspended*: it loses its connection and its will, but keeps its subscriptions
- * and messages. After auth.users_grace, it expires like any other session.
+ * A users file or a push may be incomplete by accident. A named session whose user is missing is
+ * therefore *suspended*: it loses its connection and its will, but keeps its subscriptions and
+ * messages. After auth.users_grace, it expires like any other session.
  *
  *     valid --missing from the file--> suspended --another password--> barred
  *       ^------- the same password --------'

@@ -4,12 +4,14 @@
  * (SD2) they are sorted, the highest version first */
 #include "mesh/shared_config/shared_documents.h"
 
+#include "mesh/shared_config/shared_index.h"
 #include "mesh/shared_config/shared_versions.h"
 
 void shared_documents_clear(struct shared_documents *documents)
 {
     for (uint32_t i = 0; i < documents->count; i++)
         shared_documents_free(documents->memory, &documents->held[i]);
+    shared_documents_free(documents->memory, &documents->before_deletion);
     documents->count = 0;
 }
 
@@ -109,13 +111,34 @@ static bool is_among(struct shared_held *const after[SHARED_CURRENT_MAX],
     return false;
 }
 
+static bool deletes_user(struct memory *memory, struct span old, struct span text)
+{
+    struct shared_line line = {0}, found;
+    struct shared_index index;
+    bool deletes = false;
+    shared_index_init(&index, memory, text);
+    for (bool has_index = shared_index_fill(&index);
+         has_index && !deletes && shared_text_next(&old, &line);)
+        deletes = line.kind == SHARED_LINE_USER && line.proof.bytes > 0 &&
+                  !shared_index_find(&index, line.kind, line.name, &found);
+    shared_index_clear(&index);
+    return deletes;
+}
+
 void shared_documents_take(struct shared_documents *documents, struct shared_held *held)
 {
     struct shared_held *after[SHARED_CURRENT_MAX] = {NULL};
     shared_documents_with(documents, held, after);
     for (uint32_t i = 0; i < documents->count; i++) {
-        if (!is_among(after, documents->held[i]))
-            shared_documents_free(documents->memory, &documents->held[i]);
+        struct shared_held *old = documents->held[i];
+        if (is_among(after, old))
+            continue;
+        if (deletes_user(documents->memory, old->document.text, held->document.text)) {
+            shared_documents_free(documents->memory, &documents->before_deletion);
+            documents->before_deletion = old;
+        } else {
+            shared_documents_free(documents->memory, &old);
+        }
     }
     if (!is_among(after, held))
         shared_documents_free(documents->memory, &held);

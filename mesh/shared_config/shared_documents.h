@@ -20,6 +20,9 @@ struct shared_documents {
     struct memory *memory;
     uint32_t count;
     struct shared_held *held[SHARED_CURRENT_MAX]; /* the highest version first */
+    /* The latest replaced document that had a user whom its successor lacks, or NULL. It holds the
+     * passwords that a revert needs, and is neither stored nor sent to other nodes. */
+    struct shared_held *before_deletion;
 };
 
 void shared_documents_clear(struct shared_documents *documents);

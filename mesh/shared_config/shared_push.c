@@ -315,6 +315,7 @@ static void handle_push(struct shared_config *config, struct session *session, u
     struct shared_change change = {0};
     struct shared_error text_error;
     struct span replaced[SHARED_CURRENT_MAX] = {{0}}, filled;
+    const struct shared_held *former = config->documents.before_deletion;
     if (config->is_validating || shared_config_awaits_merge(config)) {
         refuse(config, session, correlation, ERROR_UNSATISFIED_CONSTRAINT,
                span_text("another push came first and is being validated; pull, merge, push"));
@@ -332,7 +333,8 @@ static void handle_push(struct shared_config *config, struct session *session, u
         replaced[i] = draft.replaced[i]->document.text;
     if (!shared_text_validate(&context->memory, text, &text_error) ||
         !validate_for_members(config, text, &text_error) ||
-        !shared_text_hashes_fill(&context->memory, text, replaced, draft.replaced_count, &filled,
+        !shared_text_hashes_fill(&context->memory, text, replaced, draft.replaced_count,
+                                 former == NULL ? (struct span){0} : former->document.text, &filled,
                                  &text_error)) {
         refuse_text(config, session, correlation, strbuf_span(&text_error.message),
                     text_error.line);

@@ -213,6 +213,12 @@ static bool validate_roles(const struct shared_line *line, struct shared_error *
     return true;
 }
 
+/* Returns whether the word stands for a hash that the node fills in. */
+static bool is_placeholder(struct span word)
+{
+    return span_equal(word, span_text("=")) || span_equal(word, span_text(SHARED_TEXT_DELETED));
+}
+
 static bool validate_user(const struct shared_line *line, struct shared_error *error)
 {
     static const char begin[] = "$argon2id$";
@@ -222,7 +228,7 @@ static bool validate_user(const struct shared_line *line, struct shared_error *e
                          "expected user NAME [HASH [ROLE,..]], with a name of 1 to 256 bytes");
     bool is_hash = hash.bytes > sizeof begin && hash.bytes <= HASH_BYTES_MAX &&
                    memcmp(hash.data, begin, sizeof begin - 1) == 0;
-    if (hash.bytes > 0 && !is_hash && !span_equal(hash, span_text("=")))
+    if (hash.bytes > 0 && !is_hash && !is_placeholder(hash))
         return set_error(error, "the word after the name is neither an Argon2id hash, as `weftctl "
                                 "passwd` writes it, nor `=`, which keeps the password");
     return validate_roles(line, error);
@@ -376,8 +382,6 @@ bool shared_text_validate(struct memory *memory, struct span text, struct shared
     return is_valid;
 }
 
-static const struct span kept = {(const uint8_t *)"=", 1};
-
 /* Copies text up to a position, and advances *from past it. */
 static void copy_up_to(const uint8_t **from, const uint8_t *to, uint8_t **out)
 {
@@ -408,54 +412,54 @@ struct span shared_text_hashes_hide(struct span text, uint8_t *hidden)
 
 /* -- filling in -- */
 
-/* Finds the one hash that a principal has in the replaced texts. */
-static bool hash_find(const struct shared_index *replaced, size_t count, struct span name,
-                      struct span *hash, struct shared_error *error)
+/* Finds the one hash for a user's placeholder. `indices` has `count` replaced texts, and then the
+ * one before the latest deletion. */
+static bool hash_find(const struct shared_index *indices, size_t count,
+                      const struct shared_line *user, struct span *hash, struct shared_error *error)
 {
+    bool is_deleted = span_equal(user->proof, span_text(SHARED_TEXT_DELETED));
     *hash = (struct span){0};
-    for (size_t i = 0; i < count; i++) {
+    for (size_t i = is_deleted ? count : 0; i < count + is_deleted; i++) {
         struct shared_line line;
-        if (!shared_index_find(&replaced[i], SHARED_LINE_USER, name, &line) ||
+        if (!shared_index_find(&indices[i], SHARED_LINE_USER, user->name, &line) ||
             line.proof.bytes == 0)
             continue;
-        if (hash->bytes > 0 && !span_equal(*hash, line.proof)) {
-            strbuf_start(&error->message, "the documents that this one replaces have two passwords "
-                                          "for the user; set a new one with `weftctl passwd`");
-            return false;
-        }
+        if (hash->bytes > 0 && !span_equal(*hash, line.proof))
+            return set_error(error, "the documents that this one replaces have two passwords "
+                                    "for the user; set a new one with `weftctl passwd`");
         *hash = line.proof;
     }
-    if (hash->bytes > 0)
-        return true;
-    strbuf_start(&error->message,
-                 "`=` keeps a password, but the document that this one replaces has "
-                 "none for the user; set one with `weftctl passwd`");
-    return false;
+    if (hash->bytes == 0 && is_deleted)
+        return set_error(error, "this node has only the passwords of the latest deletion since it "
+                                "started; try another node, or set one with `weftctl passwd`");
+    return hash->bytes > 0 ||
+           set_error(error, "`=` keeps a password, but the document that this one replaces has "
+                            "none for the user; set one with `weftctl passwd`");
 }
 
 /* Writes the text with its hashes to `out`, or only measures it if that is NULL. Returns its
  * length, or 0 with *error if a hash is not found. */
-static size_t fill(struct span text, const struct shared_index *replaced, size_t count,
-                   uint8_t *out, struct shared_error *error)
+static size_t fill(struct span text, const struct shared_index *indices, size_t count, uint8_t *out,
+                   struct shared_error *error)
 {
     struct span rest = text, hash;
     struct shared_line line = {0};
     const uint8_t *from = text.data;
     size_t bytes = text.bytes;
     while (shared_text_next(&rest, &line)) {
-        if (line.kind != SHARED_LINE_USER || !span_equal(line.proof, kept))
+        if (line.kind != SHARED_LINE_USER || !is_placeholder(line.proof))
             continue;
-        if (!hash_find(replaced, count, line.name, &hash, error)) {
+        if (!hash_find(indices, count, &line, &hash, error)) {
             error->line = line.number;
             return 0;
         }
-        bytes += hash.bytes - 1;
+        bytes += hash.bytes - line.proof.bytes;
         if (out == NULL)
             continue;
         copy_up_to(&from, line.proof.data, &out);
         memcpy(out, hash.data, hash.bytes);
         out += hash.bytes;
-        from++;
+        from += line.proof.bytes;
     }
     if (out != NULL && text.bytes > 0)
         copy_up_to(&from, text.data + text.bytes, &out);
@@ -463,15 +467,16 @@ static size_t fill(struct span text, const struct shared_index *replaced, size_t
 }
 
 bool shared_text_hashes_fill(struct memory *memory, struct span text, const struct span *replaced,
-                             size_t replaced_count, struct span *filled, struct shared_error *error)
+                             size_t replaced_count, struct span before_deletion,
+                             struct span *filled, struct shared_error *error)
 {
-    struct shared_index indices[SHARED_CURRENT_MAX] = {0};
+    struct shared_index indices[SHARED_CURRENT_MAX + 1] = {0};
     uint8_t *out = NULL;
     bool has_memory = true;
     require(replaced_count <= SHARED_CURRENT_MAX);
     *error = (struct shared_error){0};
-    for (size_t i = 0; i < replaced_count; i++) {
-        shared_index_init(&indices[i], memory, replaced[i]);
+    for (size_t i = 0; i <= replaced_count; i++) {
+        shared_index_init(&indices[i], memory, i < replaced_count ? replaced[i] : before_deletion);
         has_memory = shared_index_fill(&indices[i]) && has_memory;
     }
     size_t bytes = has_memory ? fill(text, indices, replaced_count, NULL, error) : 0;
@@ -483,7 +488,7 @@ bool shared_text_hashes_fill(struct memory *memory, struct span text, const stru
         (void)fill(text, indices, replaced_count, out, error);
     if (!has_memory)
         strbuf_start(&error->message, "no memory for the document (memory.queues)");
-    for (size_t i = 0; i < replaced_count; i++)
+    for (size_t i = 0; i <= replaced_count; i++)
         shared_index_clear(&indices[i]);
     *filled = span_of(out, out == NULL ? 0 : bytes);
     return out != NULL;

@@ -16,6 +16,10 @@
 #include "mesh/base/strbuf.h"
 #include "proto/shared.h"
 
+/* In a pushed text, this word stands for the hash that a user had until a push deleted it. A plain
+ * `=` does not, or pushing an outdated file would silently bring deleted users back. */
+#define SHARED_TEXT_DELETED "=deleted"
+
 enum shared_line_kind {
     SHARED_LINE_NOTHING, /* empty, or a comment */
     SHARED_LINE_ROLE,
@@ -82,12 +86,13 @@ struct span shared_text_keep_known(struct span text, char *known, struct shared_
 /* Copies the text to `hidden` (text.bytes long) for clients, with `=` for each password hash. */
 struct span shared_text_hashes_hide(struct span text, uint8_t *hidden);
 
-/* Replaces each `=` of a pushed text by the principal's hash in the replaced texts. The caller
- * frees *filled, which is NUL-terminated: filled->bytes + 1 of MEMORY_QUEUES. Returns false with
- * *error, and nothing to free, if the hash is missing or ambiguous, or without memory. */
+/* Replaces each `=` of a pushed text by the principal's hash in the replaced texts, and each
+ * SHARED_TEXT_DELETED by that in `before_deletion`. The caller frees *filled, which is
+ * NUL-terminated: filled->bytes + 1 of MEMORY_QUEUES. Returns false with *error, and nothing to
+ * free, if the hash is missing or ambiguous, or without memory. */
 bool shared_text_hashes_fill(struct memory *memory, struct span text, const struct span *replaced,
-                             size_t replaced_count, struct span *filled,
-                             struct shared_error *error);
+                             size_t replaced_count, struct span before_deletion,
+                             struct span *filled, struct shared_error *error);
 
 /* Characters of a key in a diff: enough to tell two apart, too few to use. */
 enum { SHARED_TEXT_KEY_SHOWN = 5 };

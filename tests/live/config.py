@@ -237,8 +237,10 @@ def a_push_is_taken_back(mesh):
     check("\nrole desk view_mesh\nuser ada = desk\n" in ctl(a, "config", "pull")[0], "as before")
     revert(user)
     check("user ada" not in ctl(a, "config", "pull")[0], "ada was new, and is gone")
-    last = versions(a)[0]
-    check("passwords" in revert(last, 1), "no log keeps them")
+    revert(versions(b)[0])
+    check("user ada = desk" in ctl(b, "config", "pull")[0], "the node has kept her password")
+    replaced = push("-", "user " + hashed("ada", "--role", "desk"))
+    check("passwords" in ctl(a, "config", "revert", replaced, code=1)[1], "no log keeps them")
     check("config log" in revert("99-12345678", 1), "an unknown one")
 
 

@@ -87,6 +87,20 @@ def one_node_with_an_empty_file_passes_its_sessions_on(mesh):
         check(resume(b, name, **login("meter")).message().payload == b"meanwhile", name)
 
 
+def a_push_that_has_lost_the_user_is_reverted(mesh):
+    mesh.wait_ready(node := start(mesh, "a", ""))
+    push(mesh, node, f"user {METER.strip()}")
+    device = connect(node, "device", **login("meter", persistent=True))
+    device.subscribe("plant/tariff")
+    push(mesh, node)
+    device.expect_closed(0x87)
+    check(not is_admitted(node, "meter"), "the user has no access")
+    connect(node, "office").publish("plant/tariff", b"meanwhile")
+    version = mesh.ctl(node, "config", "pull")[0].partition("# version ")[2].split()[0]
+    mesh.ctl(node, "config", "revert", version)
+    check(resume(node, "device", **login("meter")).message().payload == b"meanwhile", "its queue")
+
+
 def other_members_get_the_messages_of_its_groups(mesh):
     a, b = pair(mesh, METER)
     worker = connect(a, "worker", acknowledges=False, **login("meter", persistent=True))
@@ -160,6 +174,7 @@ def another_step_does_not_get_the_session(mesh):
 run_tests([
     *map(survives, (stay, crash, drain, restart)),
     one_node_with_an_empty_file_passes_its_sessions_on,
+    a_push_that_has_lost_the_user_is_reverted,
     other_members_get_the_messages_of_its_groups,
     another_step_does_not_get_the_session,
     a_file_that_ends_within_a_hash_is_refused,
@@ -171,7 +186,8 @@ run_tests([
     ends_with("another_password", empty_files,
               lambda mesh, a, b: reload(mesh, f"meter {hash_of('other')} staff\n", a, b)),
     ends_with("a_ban", empty_files, lambda mesh, a, b: push(mesh, b, "user meter")),
-    ends_with("a_deletion_in_the_shared_configuration",
+    ends_with("the_grace_period_after_a_deletion_in_the_shared_configuration",
               lambda mesh, a, b: push(mesh, a, f"user {METER.strip()}"),
-              lambda mesh, a, b: reload(mesh, "", a, b), lambda mesh, a, b: push(mesh, a, "")),
+              lambda mesh, a, b: reload(mesh, "", a, b), lambda mesh, a, b: push(mesh, a, ""),
+              settings=["auth.users_grace=1s"]),
 ])

@@ -64,7 +64,7 @@ static const struct mesh_user *ada(void)
     return mesh_config_find_user(&config, mesh_config_user_fingerprint(span_text("ada")));
 }
 
-Test(revocation, only_the_shared_configuration_deletes_a_user)
+Test(revocation, a_user_without_a_line_is_missing_unless_it_was_banned)
 {
     const uint64_t name = mesh_config_user_fingerprint(span_text("ada"));
     update("one", NULL);
@@ -75,6 +75,10 @@ Test(revocation, only_the_shared_configuration_deletes_a_user)
     }
     update(NULL, "one");
     cr_assert_not(ada()->is_missing);
+    update(NULL, NULL);
+    cr_assert(ada()->is_missing && is_revoked("ada", "one"));
+    cr_assert_not(mesh_config_is_revoked(&config, name));
+    update(NULL, "");
     update(NULL, NULL);
     cr_assert(ada() == NULL && mesh_config_is_revoked(&config, name));
 }

@@ -122,9 +122,27 @@ Test(shared_hashes, hidden_ones_come_back_with_the_same_text)
     const struct span replaced = span_text(text);
     struct shared_error fault;
     expect(shown, wanted);
-    cr_assert(shared_text_hashes_fill(&texts_memory, shown, &replaced, 1, &filled, &fault));
+    cr_assert(shared_text_hashes_fill(&texts_memory, shown, &replaced, 1, (struct span){0}, &filled,
+                                      &fault));
     expect(filled, text);
     cr_assert_eq(filled.data[filled.bytes], '\0');
+    memory_free(&texts_memory, MEMORY_QUEUES, (void *)(uintptr_t)filled.data, filled.bytes + 1);
+    texts_check_memory();
+}
+
+Test(shared_hashes, of_deleted_users_return_only_on_request)
+{
+    const struct span replaced = span_text("user ada " HASH_A);
+    const struct span former = span_text("user ada " HASH_B "\nuser bob " HASH_B);
+    struct shared_error fault;
+    struct span filled;
+    cr_assert_not(shared_text_hashes_fill(&texts_memory, span_text("user bob ="), &replaced, 1,
+                                          former, &filled, &fault));
+    cr_assert_not(shared_text_hashes_fill(&texts_memory, span_text("user eva =deleted"), &replaced,
+                                          1, former, &filled, &fault));
+    cr_assert(shared_text_hashes_fill(&texts_memory, span_text("user bob =deleted x\nuser ada ="),
+                                      &replaced, 1, former, &filled, &fault));
+    expect(filled, "user bob " HASH_B " x\nuser ada " HASH_A);
     memory_free(&texts_memory, MEMORY_QUEUES, (void *)(uintptr_t)filled.data, filled.bytes + 1);
     texts_check_memory();
 }
@@ -136,13 +154,13 @@ Test(shared_hashes, none_or_two_are_refused)
     struct shared_error fault;
     struct span filled;
     cr_assert_not(shared_text_hashes_fill(&texts_memory, span_text("user bob =\nuser ada ="),
-                                          replaced, 2, &filled, &fault));
+                                          replaced, 2, (struct span){0}, &filled, &fault));
     cr_assert_eq(fault.line, 2);
     cr_assert_not(shared_text_hashes_fill(&texts_memory, span_text("user eva ="), replaced, 2,
-                                          &filled, &fault));
+                                          (struct span){0}, &filled, &fault));
     cr_assert_eq(fault.line, 1);
-    cr_assert(shared_text_hashes_fill(&texts_memory, span_text("user bob ="), replaced, 2, &filled,
-                                      &fault));
+    cr_assert(shared_text_hashes_fill(&texts_memory, span_text("user bob ="), replaced, 2,
+                                      (struct span){0}, &filled, &fault));
     expect(filled, "user bob " HASH_A);
     memory_free(&texts_memory, MEMORY_QUEUES, (void *)(uintptr_t)filled.data, filled.bytes + 1);
     texts_check_memory();
