@@ -282,9 +282,9 @@ static inline const char *mesh_denial_text(uint64_t denial)
       "the topic itself")                                                                          \
     /* texts: principal; values: sessions; after each reload */                                    \
     X(USERS_MISSING, warn, "users-missing", "principal sessions",                                  \
-      "Durable sessions are suspended, because the users file or a push has lost their users. "       \
-      "`principal` is one of those. Logged after each change of the configuration.",         \
-      "if that was an accident, restore the file or revert the push within auth.users_grace")             \
+      "Durable sessions are suspended, because the users file or a push has lost their users. "    \
+      "`principal` is one of those. Logged after each change of the configuration.",               \
+      "if that was an accident, restore the file or revert the push within auth.users_grace")      \
     /* as USERS_MISSING */                                                                         \
     X(ROLES_KEPT, warn, "roles-kept", "principal sessions",                                        \
       "Sessions still have a role that a reload has taken from their user. `principal` is one "    \
@@ -457,7 +457,7 @@ static inline const char *mesh_denial_text(uint64_t denial)
     /* texts: principal, path; values: session */                                                  \
     X(MESSAGES_DENIED, warn, "messages-denied", "principal path session name address",             \
       "A message was discarded because its session has lost read_topic for the path, while it "    \
-      "was queued or with a role that the node lacks. At most once per minute for each tenant.",                                                     \
+      "was queued or with a role that the node lacks. At most once per minute for each tenant.",   \
       "if the change of permissions was a mistake, revert it and resend the messages")             \
     /* values: session, messages */                                                                \
     X(MESSAGES_LEFT_BEHIND, info, "messages-left-behind", "messages session",                      \
