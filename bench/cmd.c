@@ -274,8 +274,7 @@ static bool begin_client(struct cmd *cmd)
 /* Ends the client first, because a forked process must not copy its context. */
 static void end_both(struct cmd *cmd)
 {
-    if (cmd->client != NULL)
-        weft_destroy(&cmd->client);
+    weft_destroy(&cmd->client);
     if (cmd->group != NULL) {
         conn_group_end(cmd->group);
         conn_group_destroy(&cmd->group);

@@ -143,6 +143,14 @@ static void on_lost(struct weft_client *client, struct weft_text errmsg, void *u
     mark_closed(session);
 }
 
+/* Returns the property bench_half: `a` for the first half of all sessions, `b` for the second.
+ * Servers are assigned round-robin, so every node has half of each. */
+static const char *conn_worker_half(const struct bench_settings *settings, uint32_t number)
+{
+    uint64_t sessions = settings->number > 0 ? settings->number : settings->clients;
+    return number < sessions / 2 ? "a" : "b";
+}
+
 static void on_closed(struct weft_client *client, const struct weft_closed *closed, void *user)
 {
     struct session *session = user;
@@ -159,12 +167,6 @@ static void on_closed(struct weft_client *client, const struct weft_closed *clos
         session->worker->in_flight--;
     }
     mark_closed(session);
-}
-
-const char *conn_worker_half(const struct bench_settings *settings, uint32_t number)
-{
-    uint64_t sessions = settings->number > 0 ? settings->number : settings->clients;
-    return number < sessions / 2 ? "a" : "b";
 }
 
 /* ---- opening ---- */
@@ -330,8 +332,7 @@ int conn_worker_run(const void *job, uint32_t number, int commands, int reports)
         return BENCH_NOT_RUN;
     int code = prepare_worker(worker, job, number) ? hold_sessions(worker, commands, reports)
                                                    : BENCH_NOT_RUN;
-    if (worker->context != NULL)
-        weft_context_destroy(&worker->context);
+    weft_context_destroy(&worker->context);
     free(worker->sessions);
     free(worker);
     return code;

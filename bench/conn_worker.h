@@ -57,10 +57,6 @@ static inline uint32_t conn_worker_sessions_max(const struct bench_settings *set
     return settings->transport == TRANSPORT_ZMQ ? CONN_SESSIONS_MAX : CONN_WEBSOCKETS_MAX;
 }
 
-/* Returns the property bench_half: `a` for the first half of all sessions, `b` for the second.
- * Servers are assigned round-robin, so every node has half of each. */
-const char *conn_worker_half(const struct bench_settings *settings, uint32_t number);
-
 /* Runs such a process (procs.h). Opens the sessions, holds them until the other end of
  * `commands` is closed, ends them, and reports.
  *   job  a struct conn_job */

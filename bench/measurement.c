@@ -47,7 +47,7 @@ static bool pump_until(struct measurement *measurement, enum worker_stage stage)
     return true;
 }
 
-static void read_meter(struct measurement *measurement)
+void measurement_read_meter(struct measurement *measurement)
 {
     pid_t clients[BENCH_PROCS_MAX];
     for (uint32_t i = 0; i < measurement->settings->procs; i++)
@@ -61,7 +61,7 @@ static bool warm_up(struct measurement *measurement)
 {
     const struct bench_settings *settings = measurement->settings;
     if (settings->warmup_ns == 0)
-        read_meter(measurement);
+        measurement_read_meter(measurement);
     const struct worker_start command = {machine_now_ns() + (settings->protocol == PROTOCOL_NATS
                                                                  ? NATS_HEAD_START_NS
                                                                  : HEAD_START_NS)};
@@ -74,7 +74,7 @@ static bool warm_up(struct measurement *measurement)
             return false;
     }
     if (settings->warmup_ns > 0)
-        read_meter(measurement);
+        measurement_read_meter(measurement);
     return true;
 }
 
@@ -87,7 +87,7 @@ static void collect_names(struct measurement *measurement)
                        BENCH_NAME_BYTES);
 }
 
-bool measurement_run(struct measurement *measurement, const struct spawn *spawn)
+bool measurement_begin(struct measurement *measurement, const struct spawn *spawn)
 {
     const struct bench_settings *settings = measurement->settings;
     pid_t nodes[BENCH_NODES_MAX] = {0};
@@ -97,12 +97,18 @@ bool measurement_run(struct measurement *measurement, const struct spawn *spawn)
         return false;
     collect_names(measurement);
     meter_begin(&measurement->meter, settings, nodes, measurement->nodes);
-    return warm_up(measurement) && pump_until(measurement, WORKER_DONE);
+    return true;
+}
+
+bool measurement_run(struct measurement *measurement, const struct spawn *spawn)
+{
+    return measurement_begin(measurement, spawn) && warm_up(measurement) &&
+           pump_until(measurement, WORKER_DONE);
 }
 
 void measurement_end(struct measurement *measurement, bool has_run)
 {
     if (has_run)
-        read_meter(measurement);
+        measurement_read_meter(measurement);
     meter_end(&measurement->meter);
 }

@@ -23,6 +23,10 @@ struct measurement {
  * false if a worker has failed or a signal has ended the run. */
 bool measurement_run(struct measurement *measurement, const struct spawn *spawn);
 
+/* The first step of that, which waits for the workers and begins the meter, and one reading. */
+bool measurement_begin(struct measurement *measurement, const struct spawn *spawn);
+void measurement_read_meter(struct measurement *measurement);
+
 /* Takes the last reading if the run succeeded, and releases the meter. Call it after
  * measurement_run, while the workers still exist. */
 void measurement_end(struct measurement *measurement, bool has_run);

@@ -312,8 +312,7 @@ void meter_keepalive(struct meter *meter)
 
 void meter_end(struct meter *meter)
 {
-    if (meter->client != NULL)
-        weft_destroy(&meter->client);
+    weft_destroy(&meter->client);
     free(meter->before);
     meter->before = NULL;
 }

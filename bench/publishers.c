@@ -110,7 +110,9 @@ static void on_set(struct weft_client *client, const struct weft_topic_result *r
 
 /* ---- setting up ---- */
 
-uint32_t publishers_server(const struct bench_settings *settings, uint32_t number)
+/* Returns the server for a publisher's session. With --route local or remote it is the first
+ * one. */
+static uint32_t publishers_server(const struct bench_settings *settings, uint32_t number)
 {
     return settings->route == ROUTE_MIXED ? number % settings->servers_count : 0;
 }
@@ -221,8 +223,7 @@ void publishers_stop(struct publishers *publishers)
 void publishers_clear(struct publishers *publishers)
 {
     for (uint32_t i = 0; publishers->all != NULL && i < publishers->settings->publishers; i++)
-        if (publishers->all[i].client != NULL)
-            weft_destroy(&publishers->all[i].client);
+        weft_destroy(&publishers->all[i].client);
     while (publishers->free_pending != NULL) {
         struct pending_update *pending = publishers->free_pending;
         publishers->free_pending = pending->next_free;

@@ -30,10 +30,6 @@ struct publishers {
 void publishers_path(const struct bench_settings *settings, uint32_t topic,
                      char path[PUBLISHERS_PATH_BYTES]);
 
-/* Returns the server for a publisher's session. With --route local or remote it is the first
- * one. */
-uint32_t publishers_server(const struct bench_settings *settings, uint32_t number);
-
 /* Stores the names of the publishers' nodes, by server. */
 void publishers_name_nodes(const struct publishers *publishers,
                            char names[BENCH_NODES_MAX][BENCH_NAME_BYTES]);

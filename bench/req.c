@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #include "bench/machine.h"
-#include "bench/procs.h"
+#include "bench/measurement.h"
 #include "bench/report.h"
 #include "bench/req_report.h"
 #include "bench/req_worker.h"
@@ -28,6 +28,7 @@ struct req {
     const struct bench_settings *settings;
     struct worker_job job;
     struct procs *procs;
+    struct measurement measurement;
     uint64_t measure_ns, end_ns, shown_ns;
     bool is_on_terminal;
     struct tally shown; /* of the progress line */
@@ -39,33 +40,7 @@ static const struct worker_report *report_of(const struct req *req, uint32_t num
     return procs_head(req->procs, number);
 }
 
-/* Whether the first `count` processes have come so far. */
-static bool have_reached(const struct req *req, uint32_t count, enum worker_stage stage)
-{
-    for (uint32_t i = 0; i < count; i++)
-        if (report_of(req, i)->stage < stage)
-            return false;
-    return true;
-}
-
 /* ---- before ---- */
-
-static bool wait_ready(struct req *req)
-{
-    while (!have_reached(req, req->settings->procs, WORKER_READY)) {
-        if (!procs_pump(req->procs, POLL_MS) || stop_is_requested())
-            return false;
-    }
-    return true;
-}
-
-static void take_names(struct req *req)
-{
-    for (uint32_t i = 0; i < req->settings->procs; i++)
-        for (uint32_t j = 0; j < req->settings->servers_count; j++)
-            if (report_of(req, i)->nodes[j][0] != '\0')
-                memcpy(req->report.nodes[j], report_of(req, i)->nodes[j], BENCH_NAME_BYTES);
-}
 
 static bool start_workers(struct req *req)
 {
@@ -101,7 +76,10 @@ static void show_progress(struct req *req)
 
 static bool are_done(const struct req *req)
 {
-    return have_reached(req, req_worker_calling(req->settings->procs), WORKER_DONE);
+    for (uint32_t i = 0; i < req_worker_calling(req->settings->procs); i++)
+        if (report_of(req, i)->stage < WORKER_DONE)
+            return false;
+    return true;
 }
 
 /* Reads the processes' reports until then, or until all callers are done. Returns false if one
@@ -116,24 +94,19 @@ static bool pump_until(struct req *req, uint64_t until_ns)
         if (!procs_pump(req->procs, left_ms < POLL_MS ? (int)left_ms : POLL_MS) ||
             stop_is_requested())
             return false;
-        meter_keepalive(&req->report.meter);
+        meter_keepalive(&req->measurement.meter);
         show_progress(req);
     }
 }
 
-static void read_meters(struct req *req, const pid_t *clients)
-{
-    meter_read(&req->report.meter, clients, req->settings->procs);
-}
-
 /* Returns false if a process has failed. */
-static bool run_measurement(struct req *req, const pid_t *clients)
+static bool run_measurement(struct req *req)
 {
     if (pump_until(req, req->measure_ns)) {
         if (req->settings->warmup_ns > 0)
-            read_meters(req, clients);
+            measurement_read_meter(&req->measurement);
         if (pump_until(req, req->end_ns))
-            read_meters(req, clients);
+            measurement_read_meter(&req->measurement);
     }
     while (!are_done(req) && !stop_is_requested() && procs_pump(req->procs, POLL_MS))
         show_progress(req);
@@ -184,19 +157,15 @@ static void add_up(struct req *req)
 
 static bool run(struct req *req, const struct spawn *spawn)
 {
-    pid_t clients[BENCH_PROCS_MAX], nodes[BENCH_NODES_MAX] = {0};
-    for (uint32_t i = 0; i < spawn->count; i++)
-        nodes[i] = spawn->nodes[i].pid;
-    for (uint32_t i = 0; i < req->settings->procs; i++)
-        clients[i] = procs_pid(req->procs, i);
-    if (!wait_ready(req))
+    req->measurement = (struct measurement){.settings = req->settings, .procs = req->procs};
+    if (!measurement_begin(&req->measurement, spawn))
         return false;
-    take_names(req);
-    meter_begin(&req->report.meter, req->settings, nodes, req->report.nodes);
     if (req->settings->warmup_ns == 0) /* a short run could end before a later reading */
-        read_meters(req, clients);
-    bool is_whole = start_workers(req) && run_measurement(req, clients);
-    meter_end(&req->report.meter);
+        measurement_read_meter(&req->measurement);
+    bool is_whole = start_workers(req) && run_measurement(req);
+    meter_end(&req->measurement.meter);
+    req->report.meter = req->measurement.meter;
+    memcpy(req->report.nodes, req->measurement.nodes, sizeof req->report.nodes);
     return is_whole;
 }
 

@@ -354,8 +354,7 @@ void requesters_stop(struct requesters *requesters)
 void requesters_clear(struct requesters *requesters)
 {
     for (uint32_t i = 0; requesters->all != NULL && i < requesters->count; i++)
-        if (requesters->all[i].client != NULL)
-            weft_destroy(&requesters->all[i].client);
+        weft_destroy(&requesters->all[i].client);
     while (requesters->free_pending != NULL) {
         struct pending *pending = requesters->free_pending;
         requesters->free_pending = pending->next_free;

@@ -134,8 +134,7 @@ void responders_name_nodes(const struct responders *responders,
 void responders_clear(struct responders *responders)
 {
     for (uint32_t i = 0; i < responders->count; i++) {
-        if (responders->all[i].client != NULL)
-            weft_destroy(&responders->all[i].client);
+        weft_destroy(&responders->all[i].client);
         free(responders->all[i].callers);
     }
     free(responders->all);

@@ -192,8 +192,7 @@ void subscribers_update_lowest(struct subscribers *subscribers)
 void subscribers_clear(struct subscribers *subscribers)
 {
     for (uint32_t i = 0; subscribers->all != NULL && i < subscribers->count; i++)
-        if (subscribers->all[i].client != NULL)
-            weft_destroy(&subscribers->all[i].client);
+        weft_destroy(&subscribers->all[i].client);
     free(subscribers->all);
     free(subscribers->last);
 }

@@ -100,7 +100,6 @@ bool worker_finish(struct worker *worker)
 
 void worker_clear(struct worker *worker)
 {
-    if (worker->context != NULL)
-        weft_context_destroy(&worker->context);
+    weft_context_destroy(&worker->context);
     free(worker->marks);
 }

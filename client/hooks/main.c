@@ -178,8 +178,7 @@ static int run_hooks(struct settings *settings)
     struct http_client *http = client == NULL ? NULL : http_client_new(&http_options);
     struct hooks *hooks = http == NULL ? NULL : hooks_new(settings, client, http);
     int code = hooks == NULL ? EXIT_USAGE : serve_hooks(client, http, hooks);
-    if (client != NULL)
-        weft_destroy(&client);
+    weft_destroy(&client);
     hooks_destroy(&hooks);
     http_client_destroy(&http);
     return code;
