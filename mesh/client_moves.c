@@ -70,8 +70,7 @@ static struct span list_receivers(struct mesh *mesh)
 static void schedule_poll(struct mesh *mesh)
 {
     if (mesh->moves.count > 0 && !timer_wheel_is_set(&mesh->moves.deadline))
-        timer_wheel_set(mesh->context.deadlines, &mesh->moves.deadline,
-                        mesh->context.now_ns + POLL_MS * MS_NS);
+        context_set_timer(&mesh->context, &mesh->moves.deadline, POLL_MS * MS_NS);
 }
 
 static void begin_move(struct mesh *mesh, struct session *session, struct span receivers)

@@ -246,13 +246,31 @@ static void close_sessions(struct mesh *mesh, uint32_t visits, bool has_backlog)
     event_pump_dispatch(mesh);
 }
 
+static bool is_confirmed(struct mesh *mesh)
+{
+    return departure_confirm_log(mesh->services->durable) && mesh->context.disk.held.count == 0 &&
+           durable_is_flushed(mesh->services->durable);
+}
+
+/* Leaves the mesh when the timer expires: peers know that this node sequences no topic. */
+static void lifecycle_stop_due(struct mesh *mesh)
+{
+    struct context *context = &mesh->context;
+    if (context->now_ns < mesh->drain.ends_ns && !is_confirmed(mesh)) {
+        context_set_timer(context, &mesh->drain.deadline, FLUSH_POLL_NS);
+        return;
+    }
+    mesh->drain.at_risk = departure_finish(mesh->services->durable);
+    durable_leave(mesh->services->durable);
+    membership_stop(mesh->membership);
+}
+
 static void stop_services(struct mesh *mesh)
 {
     durable_stop(mesh->services->durable);
     mesh->drain.ends_ns = mesh->context.now_ns + FLUSH_NS;
     if (topics_retire(mesh->topics))
-        timer_wheel_set(mesh->context.deadlines, &mesh->drain.deadline,
-                        mesh->context.now_ns + SET_RETIRE_MS * MS_NS);
+        context_set_timer(&mesh->context, &mesh->drain.deadline, SET_RETIRE_MS * MS_NS);
     else
         lifecycle_stop_due(mesh);
 }
@@ -284,6 +302,36 @@ void lifecycle_stop_prepare(struct mesh *mesh)
         begin_closing(mesh);
 }
 
+static bool is_connected(const struct session *session)
+{
+    return session->phase == SESSION_PHASE_OPEN && !session->is_connection_lost;
+}
+
+/* Ends the drain, if there is one, and counts and logs its outcome. Called when the node stops. */
+static void lifecycle_drain_end(struct mesh *mesh)
+{
+    struct drain *drain = &mesh->drain;
+    struct session *session = NULL;
+    uint64_t aborted = 0;
+    bool is_on = drain->stage == DRAIN_ON;
+    timer_wheel_cancel(mesh->context.deadlines, &drain->deadline);
+    drain->stage = DRAIN_OFF;
+    if (!is_on)
+        return;
+    while ((session = sessions_next_unparked(mesh->sessions, session)) != NULL) {
+        if (is_connected(session))
+            aborted += services_in_flight(mesh->services, session);
+    }
+    mesh->context.counters[COUNTER_drain_cut] += aborted;
+    const struct mesh_notice notice = {
+        .code = NOTICE_DRAINED,
+        .values = {drain->moved, drain->finished, aborted,
+                   (mesh->context.now_ns - drain->began_ns) / MS_NS,
+                   mesh->context.counters[COUNTER_sessions_migrated] - drain->migrated}};
+    outbox_action(mesh->context.outbox,
+                  &(struct mesh_output){.type = MESH_NOTICE, .notice = notice});
+}
+
 void lifecycle_stop_begin(struct mesh *mesh)
 {
     if (mesh->stage == MESH_STOPPING)
@@ -291,24 +339,6 @@ void lifecycle_stop_begin(struct mesh *mesh)
     lifecycle_drain_end(mesh);
     mesh->stage = MESH_STOPPING;
     begin_closing(mesh);
-}
-
-static bool is_confirmed(struct mesh *mesh)
-{
-    return departure_confirm_log(mesh->services->durable) && mesh->context.disk.held.count == 0 &&
-           durable_is_flushed(mesh->services->durable);
-}
-
-void lifecycle_stop_due(struct mesh *mesh)
-{
-    struct context *context = &mesh->context;
-    if (context->now_ns < mesh->drain.ends_ns && !is_confirmed(mesh)) {
-        timer_wheel_set(context->deadlines, &mesh->drain.deadline, context->now_ns + FLUSH_POLL_NS);
-        return;
-    }
-    mesh->drain.at_risk = departure_finish(mesh->services->durable);
-    durable_leave(mesh->services->durable);
-    membership_stop(mesh->membership);
 }
 
 static void emit_stopped(struct mesh *mesh, enum mesh_notice_code code, const struct span texts[2])
@@ -371,7 +401,7 @@ enum {
 static void schedule_drain(struct mesh *mesh, uint64_t wait_ns)
 {
     struct context *context = &mesh->context;
-    timer_wheel_set(context->deadlines, &mesh->drain.deadline, context->now_ns + wait_ns);
+    context_set_timer(context, &mesh->drain.deadline, wait_ns);
 }
 
 /* Starts moving sessions to other nodes, if there are any. */
@@ -598,11 +628,6 @@ static void request_due_moves(struct mesh *mesh)
     }
 }
 
-static bool is_connected(const struct session *session)
-{
-    return session->phase == SESSION_PHASE_OPEN && !session->is_connection_lost;
-}
-
 /* Returns the next staying member in turn, or 0. A member of an earlier release would refuse the
  * client of a session that has moved without it, so there are no offers beside one. */
 static uint64_t next_receiver(struct mesh *mesh)
@@ -657,7 +682,8 @@ static bool is_drained(struct mesh *mesh)
            session_replicator_waiting(&mesh->services->failover) == 0;
 }
 
-void lifecycle_drain_due(struct mesh *mesh)
+/* Handles the timer during a drain. */
+static void lifecycle_drain_due(struct mesh *mesh)
 {
     struct drain *drain = &mesh->drain;
     if (drain->stage == DRAIN_DELAYED) {
@@ -680,30 +706,6 @@ void lifecycle_drain_due(struct mesh *mesh)
         lifecycle_stop_begin(mesh);
     else
         schedule_drain(mesh, DRAIN_POLL_NS);
-}
-
-void lifecycle_drain_end(struct mesh *mesh)
-{
-    struct drain *drain = &mesh->drain;
-    struct session *session = NULL;
-    uint64_t aborted = 0;
-    bool is_on = drain->stage == DRAIN_ON;
-    timer_wheel_cancel(mesh->context.deadlines, &drain->deadline);
-    drain->stage = DRAIN_OFF;
-    if (!is_on)
-        return;
-    while ((session = sessions_next_unparked(mesh->sessions, session)) != NULL) {
-        if (is_connected(session))
-            aborted += services_in_flight(mesh->services, session);
-    }
-    mesh->context.counters[COUNTER_drain_cut] += aborted;
-    const struct mesh_notice notice = {
-        .code = NOTICE_DRAINED,
-        .values = {drain->moved, drain->finished, aborted,
-                   (mesh->context.now_ns - drain->began_ns) / MS_NS,
-                   mesh->context.counters[COUNTER_sessions_migrated] - drain->migrated}};
-    outbox_action(mesh->context.outbox,
-                  &(struct mesh_output){.type = MESH_NOTICE, .notice = notice});
 }
 
 void lifecycle_due(struct deadline *due)

@@ -39,9 +39,6 @@ void lifecycle_stop_prepare(struct mesh *mesh);
 /* Closes all sessions, in slices, and then leaves the mesh. */
 void lifecycle_stop_begin(struct mesh *mesh);
 
-/* Leaves the mesh when the timer expires: peers know that this node sequences no topic. */
-void lifecycle_stop_due(struct mesh *mesh);
-
 /* Stops the core once the leave is acknowledged, or the mesh has refused this node. */
 void lifecycle_stop_update(struct mesh *mesh);
 
@@ -84,18 +81,12 @@ struct drain {
 /* Starts draining. The node stops at once if no other member is alive, or no limit is set. */
 void lifecycle_drain_begin(struct mesh *mesh);
 
-/* Handles the timer during a drain. */
-void lifecycle_drain_due(struct mesh *mesh);
-
 /* Advances a connected session whose move has begun, in a drain or a rebalancing round. */
 void lifecycle_advance_move(struct mesh *mesh, struct session *session);
 
 /* Retains a session that another node has claimed while its client still uses this node. Returns
  * false if it must be closed. */
 bool lifecycle_drain_retain(struct mesh *mesh, struct session *session);
-
-/* Ends the drain, if there is one, and counts and logs its outcome. Called when the node stops. */
-void lifecycle_drain_end(struct mesh *mesh);
 
 /* Handles the timer of the drain, and of the shutdown that follows it. */
 void lifecycle_due(struct deadline *due);

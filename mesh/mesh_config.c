@@ -127,15 +127,11 @@ bool mesh_config_validate_roles(const char *text)
 
 bool mesh_config_has_step(const struct mesh_config *config, const char *step)
 {
-    size_t bytes = strlen(step);
-    const char *at = config->auth_chain;
-    while (strncmp(at, step, bytes) != 0 || (at[bytes] != ',' && at[bytes] != '\0')) {
-        at = strchr(at, ',');
-        if (at == NULL)
-            return false;
-        at++;
+    for (struct span rest = span_text(config->auth_chain); rest.bytes > 0;) {
+        if (span_equal(span_split(&rest, ','), span_text(step)))
+            return true;
     }
-    return true;
+    return false;
 }
 
 /* Returns false, and the culprit, if one of the texts is no key of a user property. */

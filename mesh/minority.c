@@ -48,8 +48,7 @@ static void sweep_sessions(struct deadline *due)
             session_grants_refusal(mesh->sessions, session) != NULL)
             disconnect_client(mesh, session);
     }
-    timer_wheel_set(context->deadlines, due,
-                    context->now_ns + (minority->slot < used ? 1 : SWEEP_MS) * MS_NS);
+    context_set_timer(context, due, (minority->slot < used ? 1 : SWEEP_MS) * MS_NS);
     if (minority->slot < used)
         return;
     const uint64_t values[4] = {minority->disconnected, context->config->min_members};
@@ -69,7 +68,7 @@ void minority_update(struct mesh *mesh)
     mesh->minority = (struct minority){.timer = deadline_make(sweep_sessions, mesh)};
     session_grants_set_minority(mesh->sessions, false);
     if (lacks_members)
-        timer_wheel_set(mesh->context.deadlines, timer, mesh->context.now_ns + PATIENCE_MS * MS_NS);
+        context_set_timer(&mesh->context, timer, PATIENCE_MS * MS_NS);
 }
 
 /* Counts the other members that serve, and that are not known to have a failing disk. */

@@ -71,7 +71,7 @@ static void sweep_sessions(struct deadline *due)
         end_if_revoked(mesh, session);
     }
     if (reload->left > 0) {
-        timer_wheel_set(mesh->context.deadlines, due, mesh->context.now_ns + MS_NS);
+        context_set_timer(&mesh->context, due, MS_NS);
         return;
     }
     tally_log(mesh, &reload->suspended, NOTICE_USERS_MISSING);

@@ -53,11 +53,10 @@ void report_addresses(struct mesh *mesh)
     if (!mesh->has_new_addresses)
         return;
     size_t bytes = measure_addresses(mesh), own_bytes = 0;
-    void *groups = arena_new(&mesh->context.scratch, bytes);
+    struct writer writer;
+    void *groups = arena_new_writer(&mesh->context.scratch, bytes, &writer);
     if (groups == NULL)
         return; /* most old addresses are still valid; the next HELLO retries */
-    struct writer writer;
-    writer_init(&writer, groups, bytes);
     const struct member *member = NULL;
     while ((member = membership_next(mesh->membership, member)) != NULL) {
         struct node_address address = address_of(member);
@@ -74,8 +73,7 @@ void report_addresses(struct mesh *mesh)
 
 static void schedule_announcement(struct mesh *mesh)
 {
-    timer_wheel_set(mesh->context.deadlines, &mesh->announcement.deadline,
-                    mesh->context.now_ns + ANNOUNCE_STEP_MS * MS_NS);
+    context_set_timer(&mesh->context, &mesh->announcement.deadline, ANNOUNCE_STEP_MS * MS_NS);
 }
 
 static void announce_addresses(struct deadline *due)
@@ -339,10 +337,9 @@ static struct span encode_member_rows(struct mesh *mesh)
         bytes += 4 + schema_measure(&member_row_schema, &row);
         count++;
     }
-    void *rows = arena_new(&mesh->context.scratch, bytes);
+    void *rows = arena_new_writer(&mesh->context.scratch, bytes, &writer);
     if (rows == NULL)
         return (struct span){0};
-    writer_init(&writer, rows, bytes);
     member = NULL;
     while (written < count && (member = membership_next(mesh->membership, member)) != NULL) {
         struct member_row row = row_of(mesh, member);

@@ -83,7 +83,7 @@ static void add_node(cJSON *entry, const struct weft_node_answer *answer,
     }
 }
 
-static bool write_result(struct ctl *ctl, const struct weft_result *result, bool is_dry)
+static int write_result(struct ctl *ctl, const struct weft_result *result, bool is_dry)
 {
     const char *const *last = is_dry ? excesses : moves;
     const struct output_column columns[] = {
@@ -109,9 +109,8 @@ static bool write_result(struct ctl *ctl, const struct weft_result *result, bool
                    result->nodes_asked);
     const struct output_view view = {
         .list = "nodes", .columns = columns, .columns_count = 5, .footer = footer};
-    bool is_written = output_write(&ctl->output, document, &view);
-    cJSON_Delete(document);
-    return is_written;
+    int code = output_finish(&ctl->output, document, &view);
+    return code == EXIT_COMPLETE ? coverage_check(result) : code;
 }
 
 /* Polls until the round has ended. The round may move weftctl's own session, so failed polls are
@@ -151,11 +150,9 @@ int cmd_rebalance_run(struct ctl *ctl)
         result = await_round(ctl, result);
     if (result->error != WEFT_OK)
         return output_error_result(result);
-    if (!write_result(ctl, result, is_dry))
-        return output_error_report("INTERNAL", "out of memory");
-    code = coverage_check(result);
+    code = write_result(ctl, result, is_dry);
     uint64_t state = summarize(result).state;
-    if (action != WEFT_REBALANCE_START || state == REBALANCE_BALANCED)
+    if (code == EXIT_ERROR || action != WEFT_REBALANCE_START || state == REBALANCE_BALANCED)
         return code;
     output_error_note("UNSATISFIED_CONSTRAINT", "the cluster stays unbalanced: %s",
                       state == REBALANCE_STALLED

@@ -42,7 +42,7 @@ static int check_dry_run(const struct ctl *ctl, const struct weft_result *result
     return coverage_check(result) == EXIT_COMPLETE ? code : EXIT_PARTIAL;
 }
 
-static bool write_result(struct ctl *ctl, const struct weft_result *result, const char *name)
+static int write_result(struct ctl *ctl, const struct weft_result *result, const char *name)
 {
     static const struct output_column columns[] = {
         {"node", "NODE", NULL, OUTPUT_TEXT, false},
@@ -60,9 +60,8 @@ static bool write_result(struct ctl *ctl, const struct weft_result *result, cons
                    result->nodes_asked);
     const struct output_view view = {
         .list = "nodes", .columns = columns, .columns_count = 3, .footer = footer};
-    bool is_written = output_write(&ctl->output, document, &view);
-    cJSON_Delete(document);
-    return is_written;
+    int code = output_finish(&ctl->output, document, &view);
+    return code == EXIT_COMPLETE ? coverage_check(result) : code;
 }
 
 int cmd_remove_run(struct ctl *ctl)
@@ -87,23 +86,19 @@ int cmd_remove_run(struct ctl *ctl)
     const struct weft_result *result = wait_command(ctl->client, &command, ctl->timeout_ms);
     if (result->error != WEFT_OK)
         return output_error_result(result);
-    return write_result(ctl, result, name) ? coverage_check(result)
-                                           : output_error_report("INTERNAL", "out of memory");
+    return write_result(ctl, result, name);
 }
 
 /* Adds comma-separated names to a list in which each is followed by a comma, without duplicates. */
 static void add_names(char *list, size_t list_bytes, struct span names)
 {
     while (names.bytes > 0) {
-        const uint8_t *comma = memchr(names.data, ',', names.bytes);
-        size_t bytes = comma == NULL ? names.bytes : (size_t)(comma - names.data);
+        struct span name = span_split(&names, ',');
         size_t used = strlen(list);
         char item[EXPECTED_NAMES_BYTES_MAX + 3];
-        (void)snprintf(item, sizeof item, " %.*s,", (int)bytes, (const char *)names.data);
+        (void)snprintf(item, sizeof item, " %.*s,", (int)name.bytes, (const char *)name.data);
         if (strstr(list, item) == NULL && used + strlen(item) < list_bytes)
             memcpy(list + used, item, strlen(item) + 1);
-        bytes += comma != NULL;
-        names = span_of(names.data + bytes, names.bytes - bytes);
     }
 }
 

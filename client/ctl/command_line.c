@@ -320,6 +320,68 @@ static const struct argp_option *find_option(const struct argp_option *options, 
     return NULL;
 }
 
+enum {
+    WORD_BYTES_MAX = 15,     /* longer words are no mistyped subcommands */
+    SUGGESTIONS_MAX = 20,    /* no noun has more */
+    SUGGESTIONS_BYTES = 512, /* for their names */
+};
+
+/* First words of other tools, or second ones without their first. */
+static const struct {
+    const char *word, *noun, *name;
+} foreign[] = {
+    {"pub", "topic", "publish"}, {"publish", "topic", "publish"}, {"put", "topic", "set"},
+    {"sub", "topic", "sub"},     {"subscribe", "topic", "sub"},   {"watch", "topic", "sub"},
+    {"request", "req", NULL},    {"call", "req", NULL},           {"send", "req", NULL},
+    {"serve", "reply", NULL},    {"respond", "reply", NULL},      {"status", "cluster", "status"},
+    {"members", "node", "ls"},   {"clients", "session", "ls"},    {"password", "passwd", NULL},
+    {"keygen", "key", "new"},    {"emit", "topic", "emit"},
+};
+
+/* Second words, and what they are called here, in the order to try. */
+static const struct {
+    const char *word, *name;
+} renamed[] = {
+    {"list", "ls"},        {"show", "get"},          {"read", "get"},     {"info", "get"},
+    {"info", "status"},    {"show", "ls"},           {"delete", "rm"},    {"del", "rm"},
+    {"delete", "close"},   {"remove", "rm"},         {"remove", "close"}, {"rm", "close"},
+    {"kill", "close"},     {"pub", "publish"},       {"put", "set"},      {"update", "set"},
+    {"create", "set"},     {"create", "new"},        {"watch", "sub"},    {"subscribe", "sub"},
+    {"sub", "subscribe"},  {"unsub", "unsubscribe"}, {"generate", "new"}, {"explain", "why"},
+    {"counters", "stats"}, {"edit", "replace"},      {"redact", "erase"},
+};
+
+/* Returns the edit distance from a to b, counting adjacent transpositions as one edit. */
+static size_t edit_distance(const char *a, const char *b)
+{
+    size_t rows[3][WORD_BYTES_MAX + 1] = {{0}}, letters = strlen(a), columns = strlen(b);
+    if (letters > WORD_BYTES_MAX || columns > WORD_BYTES_MAX)
+        return WORD_BYTES_MAX;
+    for (size_t j = 0; j <= columns; j++)
+        rows[0][j] = j;
+    for (size_t i = 1; i <= letters; i++) {
+        size_t *row = rows[i % 3], *above = rows[(i + 2) % 3], *second = rows[(i + 1) % 3];
+        row[0] = i;
+        for (size_t j = 1; j <= columns; j++) {
+            bool is_swapped = i > 1 && j > 1 && a[i - 1] == b[j - 2] && a[i - 2] == b[j - 1];
+            size_t shorter = (above[j] < row[j - 1] ? above[j] : row[j - 1]) + 1;
+            row[j] = above[j - 1] + (a[i - 1] != b[j - 1]);
+            if (shorter < row[j])
+                row[j] = shorter;
+            if (is_swapped && second[j - 2] + 1 < row[j])
+                row[j] = second[j - 2] + 1;
+        }
+    }
+    return rows[letters % 3][columns];
+}
+
+/* Returns whether the word may be a typo of `name`: one edit, or two in a long word. */
+static bool command_line_is_typo(const char *word, const char *name)
+{
+    return name != NULL && strlen(name) > 2 &&
+           edit_distance(word, name) <= (strlen(name) > 5 ? 2 : 1);
+}
+
 /* Returns the long option that is probably meant by a word such as `--roles`, or NULL. */
 static const char *suggest_option(const struct argp_option *options, const char *word, size_t bytes)
 {
@@ -541,37 +603,6 @@ void command_line_help_noun(const char *noun, FILE *file)
 
 /* ---- suggestions ---- */
 
-enum {
-    WORD_BYTES_MAX = 15,     /* longer words are no mistyped subcommands */
-    SUGGESTIONS_MAX = 20,    /* no noun has more */
-    SUGGESTIONS_BYTES = 512, /* for their names */
-};
-
-/* First words of other tools, or second ones without their first. */
-static const struct {
-    const char *word, *noun, *name;
-} foreign[] = {
-    {"pub", "topic", "publish"}, {"publish", "topic", "publish"}, {"put", "topic", "set"},
-    {"sub", "topic", "sub"},     {"subscribe", "topic", "sub"},   {"watch", "topic", "sub"},
-    {"request", "req", NULL},    {"call", "req", NULL},           {"send", "req", NULL},
-    {"serve", "reply", NULL},    {"respond", "reply", NULL},      {"status", "cluster", "status"},
-    {"members", "node", "ls"},   {"clients", "session", "ls"},    {"password", "passwd", NULL},
-    {"keygen", "key", "new"},    {"emit", "topic", "emit"},
-};
-
-/* Second words, and what they are called here, in the order to try. */
-static const struct {
-    const char *word, *name;
-} renamed[] = {
-    {"list", "ls"},        {"show", "get"},          {"read", "get"},     {"info", "get"},
-    {"info", "status"},    {"show", "ls"},           {"delete", "rm"},    {"del", "rm"},
-    {"delete", "close"},   {"remove", "rm"},         {"remove", "close"}, {"rm", "close"},
-    {"kill", "close"},     {"pub", "publish"},       {"put", "set"},      {"update", "set"},
-    {"create", "set"},     {"create", "new"},        {"watch", "sub"},    {"subscribe", "sub"},
-    {"sub", "subscribe"},  {"unsub", "unsubscribe"}, {"generate", "new"}, {"explain", "why"},
-    {"counters", "stats"}, {"edit", "replace"},      {"redact", "erase"},
-};
-
 /* Candidate subcommands. */
 struct suggestions {
     const struct subcommand *subcommands[SUGGESTIONS_MAX];
@@ -590,36 +621,6 @@ static bool add_suggestions(struct suggestions *suggestions, const char *noun, c
             suggestions->subcommands[suggestions->count++] = &subcommands[i];
     }
     return suggestions->count > before;
-}
-
-/* Returns the edit distance from a to b, counting adjacent transpositions as one edit. */
-static size_t edit_distance(const char *a, const char *b)
-{
-    size_t rows[3][WORD_BYTES_MAX + 1] = {{0}}, letters = strlen(a), columns = strlen(b);
-    if (letters > WORD_BYTES_MAX || columns > WORD_BYTES_MAX)
-        return WORD_BYTES_MAX;
-    for (size_t j = 0; j <= columns; j++)
-        rows[0][j] = j;
-    for (size_t i = 1; i <= letters; i++) {
-        size_t *row = rows[i % 3], *above = rows[(i + 2) % 3], *second = rows[(i + 1) % 3];
-        row[0] = i;
-        for (size_t j = 1; j <= columns; j++) {
-            bool is_swapped = i > 1 && j > 1 && a[i - 1] == b[j - 2] && a[i - 2] == b[j - 1];
-            size_t shorter = (above[j] < row[j - 1] ? above[j] : row[j - 1]) + 1;
-            row[j] = above[j - 1] + (a[i - 1] != b[j - 1]);
-            if (shorter < row[j])
-                row[j] = shorter;
-            if (is_swapped && second[j - 2] + 1 < row[j])
-                row[j] = second[j - 2] + 1;
-        }
-    }
-    return rows[letters % 3][columns];
-}
-
-bool command_line_is_typo(const char *word, const char *name)
-{
-    return name != NULL && strlen(name) > 2 &&
-           edit_distance(word, name) <= (strlen(name) > 5 ? 2 : 1);
 }
 
 /* Returns the first word of a subcommand that is meant by `word`, or NULL. */

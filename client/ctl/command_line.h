@@ -19,9 +19,6 @@ void command_line_help(const struct subcommand *subcommand, FILE *file);
 /* Lists the subcommands with that first word. */
 void command_line_help_noun(const char *noun, FILE *file);
 
-/* Returns whether the word may be a typo of `name`: one edit, or two in a long word. */
-bool command_line_is_typo(const char *word, const char *name);
-
 /* Reports an unknown subcommand and suggests similar ones. Returns EXIT_USAGE. */
 int command_line_suggest(char **words, size_t count);
 

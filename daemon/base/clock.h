@@ -21,4 +21,9 @@ uint64_t clock_wall_ms(void);
 /* Formats a wall time as 2026-11-22T08:40:01.002Z. */
 void clock_format(uint64_t wall_ms, char text[CLOCK_TEXT_BYTES]);
 
+static inline uint64_t clock_earlier(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
 #endif

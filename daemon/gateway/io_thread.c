@@ -117,11 +117,6 @@ static void on_mail(struct stream_watch *watch)
 
 /* ---- iterations ---- */
 
-static uint64_t earlier(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 /* Does what was deferred, and posts the iteration's messages. Returns when the next iteration is
  * due. */
 static uint64_t end_iteration(struct io_thread *thread)
@@ -131,7 +126,7 @@ static uint64_t end_iteration(struct io_thread *thread)
     uint64_t wake_ns = UINT64_MAX;
     for (unsigned i = 0; i < thread->listeners_count; i++) {
         listener_on_timer(&thread->listeners[i]);
-        wake_ns = earlier(wake_ns, thread->listeners[i].retry_ns);
+        wake_ns = clock_earlier(wake_ns, thread->listeners[i].retry_ns);
     }
     mqtt_frontend_run(&thread->mqtt);
     acceptor_run(&thread->acceptor);
@@ -142,11 +137,11 @@ static uint64_t end_iteration(struct io_thread *thread)
     stream_loop_flush(&io->loop);
     native_end_iteration(&thread->native);
     core_link_post(io);
-    wake_ns = earlier(wake_ns, stream_loop_wake_ns(&io->loop));
-    wake_ns = earlier(wake_ns, mqtt_frontend_wake_ns(&thread->mqtt));
-    wake_ns = earlier(wake_ns, acceptor_wake_ns(&thread->acceptor));
-    wake_ns = earlier(wake_ns, api_sessions_wake_ns(&thread->http.sessions));
-    return earlier(wake_ns, native_wake_ns(&thread->native));
+    wake_ns = clock_earlier(wake_ns, stream_loop_wake_ns(&io->loop));
+    wake_ns = clock_earlier(wake_ns, mqtt_frontend_wake_ns(&thread->mqtt));
+    wake_ns = clock_earlier(wake_ns, acceptor_wake_ns(&thread->acceptor));
+    wake_ns = clock_earlier(wake_ns, api_sessions_wake_ns(&thread->http.sessions));
+    return clock_earlier(wake_ns, native_wake_ns(&thread->native));
 }
 
 static void close_listeners(struct io_thread *thread)

@@ -117,11 +117,11 @@ static struct span properties_of(struct auth *auth, const struct claim *claim)
     static const struct property_keys fixed = {.has_all_fixed = true};
     const struct properties *properties = &claim->session->properties;
     size_t bytes = properties_measure(properties, &fixed);
-    uint8_t *all = arena_new(&auth->env.context->scratch, bytes + claim->offered.bytes);
     struct writer writer;
+    uint8_t *all =
+        arena_new_writer(&auth->env.context->scratch, bytes + claim->offered.bytes, &writer);
     if (all == NULL)
         return (struct span){0};
-    writer_init(&writer, all, bytes + claim->offered.bytes);
     properties_encode(properties, &fixed, &writer);
     writer_span(&writer, claim->offered);
     require(!writer.is_bad && writer.left == 0);

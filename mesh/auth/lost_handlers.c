@@ -41,7 +41,7 @@ static void announce_handler(struct lost_handlers *lost, struct lost_handler *ha
     handler->value[0] = (uint8_t)source;
     entry.value = span_of(handler->value, handler->value_bytes);
     (void)directory_put(lost->env->directory, &entry); /* without memory, only this node knows */
-    timer_wheel_set(context->deadlines, &handler->expiry, context->now_ns + for_ns);
+    context_set_timer(context, &handler->expiry, for_ns);
 }
 
 static bool names_principal(struct span registered)

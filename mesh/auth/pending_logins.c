@@ -228,17 +228,12 @@ void pending_logins_release(struct pending_logins *logins, struct login *login)
 struct login *pending_logins_of_session(struct pending_logins *logins,
                                         const struct session *session)
 {
-    return session->login == 0 ? NULL : pending_logins_at(logins, session->login - 1);
+    return session->login == 0 ? NULL : records_at(logins->records, session->login - 1);
 }
 
 struct login *pending_logins_of_number(struct pending_logins *logins, uint64_t number)
 {
     return records_find(logins->records, number);
-}
-
-struct login *pending_logins_at(struct pending_logins *logins, uint32_t slot)
-{
-    return records_at(logins->records, slot);
 }
 
 struct login *pending_logins_next(struct pending_logins *logins, const struct login *after)

@@ -110,7 +110,6 @@ struct login *pending_logins_of_session(struct pending_logins *logins,
 
 /* Finds a login by its records_number. NULL: it has ended, or no longer waits for that reply. */
 struct login *pending_logins_of_number(struct pending_logins *logins, uint64_t number);
-struct login *pending_logins_at(struct pending_logins *logins, uint32_t slot);
 
 /* Iterates over the logins, from NULL to NULL. The current one may be released. */
 struct login *pending_logins_next(struct pending_logins *logins, const struct login *after);

@@ -55,7 +55,7 @@ static void arm_timer(struct returning_clients *returning)
 {
     struct context *context = returning->context;
     if (returning->by_age.count > 0 && !timer_wheel_is_set(&returning->timer))
-        timer_wheel_set(context->deadlines, &returning->timer, context->now_ns + REPEAT_MS * MS_NS);
+        context_set_timer(context, &returning->timer, REPEAT_MS * MS_NS);
 }
 
 static void repeat_requests(struct deadline *due)

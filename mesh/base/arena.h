@@ -5,7 +5,7 @@
 #define WEFT_MESH_BASE_ARENA_H
 
 #include "mesh/base/memory.h"
-#include "proto/span.h"
+#include "proto/writer.h"
 
 enum { ARENA_SHARE = 2 }; /* the arena may use half of MEMORY_QUEUES */
 
@@ -22,6 +22,14 @@ void arena_init(struct arena *arena, struct memory *memory);
 /* Allocates zeroed bytes, at least one. Returns NULL if MEMORY_QUEUES is full or the arena has used
  * its share: responses to one frame must not displace queued messages. */
 void *arena_new(struct arena *arena, size_t bytes);
+
+/* Does the same, and starts a writer on the bytes. */
+static inline void *arena_new_writer(struct arena *arena, size_t bytes, struct writer *writer)
+{
+    void *memory = arena_new(arena, bytes);
+    writer_init(writer, memory, memory == NULL ? 0 : bytes);
+    return memory;
+}
 
 /* Copies the bytes. The result's data is NULL if out of memory, even for an empty span. */
 struct span arena_copy(struct arena *arena, struct span bytes);

@@ -113,13 +113,12 @@ static enum error unsubscribe_session(struct commands *commands, struct session 
         pushed_subscriptions_end(commands->env.topics, session, selector);
         return ERROR_OK;
     }
-    void *groups = arena_new(&commands->env.context->scratch, bytes);
-    struct subscription subscription;
     struct writer writer;
+    void *groups = arena_new_writer(&commands->env.context->scratch, bytes, &writer);
+    struct subscription subscription;
     enum error error;
     if (groups == NULL)
         return ERROR_LIMIT_REACHED;
-    writer_init(&writer, groups, bytes);
     emit_subscriptions_encode(commands->emitter, session, &writer);
     struct span rest = span_of(groups, bytes);
     while (schema_group_next(&subscription_schema, &rest, &subscription, &error)) {
@@ -199,11 +198,10 @@ bool command_apply_previous(struct commands *commands, const struct command_effe
         return true;
     properties_compare(&session->properties, &effect->properties.set, &set);
     size_t bytes = properties_set_measure(&set);
-    void *memory = arena_new(&commands->env.context->scratch, bytes);
+    struct writer writer;
+    void *memory = arena_new_writer(&commands->env.context->scratch, bytes, &writer);
     if (memory == NULL)
         return false;
-    struct writer writer;
-    writer_init(&writer, memory, bytes);
     properties_set_encode(&set, &writer);
     *previous = span_of(memory, bytes);
     return true;

@@ -108,7 +108,7 @@ struct pending_command *command_gather_alloc(struct commands *commands, struct s
     if (command->body.bytes > 0)
         memcpy(pending->fields + command->fields.bytes, command->body.data, command->body.bytes);
     random_bytes(&context->random, pending->id, sizeof pending->id);
-    timer_wheel_set(context->deadlines, &pending->deadline, context->now_ns + timeout_ms * MS_NS);
+    context_set_timer(context, &pending->deadline, timeout_ms * MS_NS);
     return pending;
 }
 

@@ -227,8 +227,7 @@ static void pin_matches(struct commands *commands, const struct job_start *start
     }
     job->is_pinned = true;
     job->result = reply->result;
-    timer_wheel_set(commands->env.context->deadlines, &job->deadline,
-                    commands->env.context->now_ns + PIN_MS * MS_NS);
+    context_set_timer(commands->env.context, &job->deadline, PIN_MS * MS_NS);
 }
 
 static struct command_job *find_pinned(const struct commands *commands,

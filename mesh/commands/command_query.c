@@ -66,11 +66,10 @@ static bool pick_properties(struct commands *commands, const struct session *ses
     *picked = span_of(session->properties.subject, bytes);
     if (!is_writing)
         return true;
-    void *memory = arena_new(&commands->env.context->scratch, bytes);
+    struct writer writer;
+    void *memory = arena_new_writer(&commands->env.context->scratch, bytes, &writer);
     if (memory == NULL)
         return false;
-    struct writer writer;
-    writer_init(&writer, memory, bytes);
     properties_encode(&session->properties, keys, &writer);
     *picked = span_of(memory, bytes);
     return true;
@@ -134,11 +133,11 @@ static void pick_selectors(struct commands *commands, const struct session *sess
         row->selectors_total++;
     }
     size_t emitted_bytes = emit_subscriptions_measure(commands->emitter, session);
-    uint8_t *memory = arena_new(&commands->env.context->scratch, bytes + emitted_bytes);
+    struct writer writer;
+    uint8_t *memory =
+        arena_new_writer(&commands->env.context->scratch, bytes + emitted_bytes, &writer);
     if (memory == NULL)
         return;
-    struct writer writer;
-    writer_init(&writer, memory, bytes + emitted_bytes);
     at = (struct selector_cursor){.pushed = session->pushed};
     for (uint32_t i = 0;
          i < picked && next_selector(commands->env.topics, session, &at, &subscription.selector);
@@ -159,11 +158,10 @@ static void pick_rooms(struct commands *commands, const struct session *session,
     size_t bytes = 0;
     while (presence_entries_of_session(entries, session->id, &cursor, &entry))
         bytes += 4 + schema_measure(&room_row_schema, &(struct room_row){.room = entry.room});
-    void *memory = arena_new(&commands->env.context->scratch, bytes);
+    struct writer writer;
+    void *memory = arena_new_writer(&commands->env.context->scratch, bytes, &writer);
     if (memory == NULL)
         return;
-    struct writer writer;
-    writer_init(&writer, memory, bytes);
     cursor = 0;
     while (presence_entries_of_session(entries, session->id, &cursor, &entry))
         schema_group_encode(&room_row_schema, &(struct room_row){.room = entry.room}, &writer);

@@ -332,13 +332,12 @@ struct span command_trace_redact(struct commands *commands, const struct session
                                  struct span rows)
 {
     size_t bytes = rows.bytes;
-    uint8_t *copy = arena_new(&commands->env.context->scratch, bytes);
     struct writer writer;
+    uint8_t *copy = arena_new_writer(&commands->env.context->scratch, bytes, &writer);
     struct trace_row row;
     enum error error;
     if (copy == NULL)
         return span_of(NULL, 0);
-    writer_init(&writer, copy, bytes);
     while (schema_group_next(&trace_row_schema, &rows, &row, &error)) {
         if (!session_details_may_read(commands, requester, row.path)) {
             row.type = 0;

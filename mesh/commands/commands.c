@@ -24,17 +24,6 @@ enum { TIMEOUT_DEFAULT_MS = 10000 }; /* as for requests: enough for a mesh under
  * 5 s. This still outlasts the 2 s for which a silent replica delays results. */
 enum { STUCK_MS = 3000 };
 
-static struct outgoing result_message(const struct command_result *reply, uint64_t correlation)
-{
-    return (struct outgoing){
-        .kind = KIND_RESULT,
-        .correlation = correlation,
-        .schema = &result_schema,
-        .fields = &reply->result,
-        .body = reply->rows,
-    };
-}
-
 void commands_reply(struct commands *commands, struct session *session, uint64_t correlation,
                     const struct command_result *reply)
 {
@@ -43,7 +32,7 @@ void commands_reply(struct commands *commands, struct session *session, uint64_t
         command_result_refuse(&dropped, ERROR_OUTCOME_UNKNOWN, SESSIONS_REPLY_DROPPED);
         reply = &dropped;
     }
-    struct outgoing message = result_message(reply, correlation);
+    struct outgoing message = command_result_message(&reply->result, reply->rows, correlation);
     sessions_send(commands->env.sessions, session, &message);
 }
 
@@ -284,7 +273,7 @@ void commands_deferred_reply(struct commands *commands, struct command_result *r
 void commands_reply_to_node(struct commands *commands, const struct node *node,
                             uint64_t correlation, const struct command_result *reply)
 {
-    struct outgoing message = result_message(reply, correlation);
+    struct outgoing message = command_result_message(&reply->result, reply->rows, correlation);
     /* If it cannot be sent, the requester's node times the command out. */
     (void)peers_send(commands->env.peers, node, &message);
 }

@@ -571,6 +571,44 @@ static enum error chunk_received(struct directory *directory, uint64_t peer,
                                          peer, message, &snapshot);
 }
 
+static enum error chunk_send(struct log *log, uint64_t peer, uint64_t correlation,
+                             const struct log_pull *pull, const struct directory_shard *shard,
+                             uint64_t head)
+{
+    struct directory_entry cursor;
+    bool has_cursor = pull->cursor.bytes > 0;
+    if (has_cursor && !directory_shard_snapshot_cursor(pull->cursor, pull->writer, &cursor))
+        return ERROR_INVALID_MESSAGE;
+    uint8_t *chunk =
+        log_can_respond(log, peer) ? arena_new(&log->context->scratch, LOG_CHUNK_BYTES) : NULL;
+    if (chunk == NULL)
+        return ERROR_OK; /* the peer retries later or elsewhere */
+    struct log_snapshot snapshot = {
+        .writer = pull->writer, .stream = (uint8_t)log->stream, .head = head};
+    size_t bytes = directory_shard_snapshot_write(shard, has_cursor ? &cursor : NULL, chunk,
+                                                  LOG_CHUNK_BYTES, &snapshot.is_last);
+    log_respond_chunk(log, peer, correlation, &snapshot, span_of(chunk, bytes));
+    return ERROR_OK;
+}
+
+/* Answers a LOG_PULL for any node's log with entries, a chunk or the head. Returns ERROR_OK or
+ * ERROR_INVALID_MESSAGE. */
+static enum error directory_pull_received(const struct directory_index *index,
+                                          const struct replica_set *replicas, uint64_t peer,
+                                          const struct message *message)
+{
+    struct log_pull pull;
+    struct replica *replica;
+    struct log *log = replicas->log;
+    enum pull_verdict verdict = replica_set_pull_received(replicas, peer, message, &pull, &replica);
+    if (verdict != PULL_CHUNK)
+        return verdict == PULL_REFUSED ? ERROR_INVALID_MESSAGE : ERROR_OK;
+    if (replica == NULL)
+        return chunk_send(log, peer, message->correlation, &pull, index->own, log_head(log));
+    const struct host *host = directory_host_of(replica);
+    return chunk_send(log, peer, message->correlation, &pull, host->shard, host->ring.head);
+}
+
 enum error directory_receive(struct directory *directory, uint64_t peer,
                              const struct message *message)
 {
@@ -789,40 +827,4 @@ void directory_check(const struct directory *directory)
     require(sum.sessions == directory->index.live.sessions);
     require(sum.handlers == directory->index.live.handlers);
     require(sum.hash == directory->index.live.hash);
-}
-
-static enum error chunk_send(struct log *log, uint64_t peer, uint64_t correlation,
-                             const struct log_pull *pull, const struct directory_shard *shard,
-                             uint64_t head)
-{
-    struct directory_entry cursor;
-    bool has_cursor = pull->cursor.bytes > 0;
-    if (has_cursor && !directory_shard_snapshot_cursor(pull->cursor, pull->writer, &cursor))
-        return ERROR_INVALID_MESSAGE;
-    uint8_t *chunk =
-        log_can_respond(log, peer) ? arena_new(&log->context->scratch, LOG_CHUNK_BYTES) : NULL;
-    if (chunk == NULL)
-        return ERROR_OK; /* the peer retries later or elsewhere */
-    struct log_snapshot snapshot = {
-        .writer = pull->writer, .stream = (uint8_t)log->stream, .head = head};
-    size_t bytes = directory_shard_snapshot_write(shard, has_cursor ? &cursor : NULL, chunk,
-                                                  LOG_CHUNK_BYTES, &snapshot.is_last);
-    log_respond_chunk(log, peer, correlation, &snapshot, span_of(chunk, bytes));
-    return ERROR_OK;
-}
-
-enum error directory_pull_received(const struct directory_index *index,
-                                   const struct replica_set *replicas, uint64_t peer,
-                                   const struct message *message)
-{
-    struct log_pull pull;
-    struct replica *replica;
-    struct log *log = replicas->log;
-    enum pull_verdict verdict = replica_set_pull_received(replicas, peer, message, &pull, &replica);
-    if (verdict != PULL_CHUNK)
-        return verdict == PULL_REFUSED ? ERROR_INVALID_MESSAGE : ERROR_OK;
-    if (replica == NULL)
-        return chunk_send(log, peer, message->correlation, &pull, index->own, log_head(log));
-    const struct host *host = directory_host_of(replica);
-    return chunk_send(log, peer, message->correlation, &pull, host->shard, host->ring.head);
 }

@@ -246,10 +246,4 @@ uint64_t
 directory_content_hash(const struct directory *directory); /* equal directories, equal hashes */
 void directory_check(const struct directory *directory);
 
-/* Answers a LOG_PULL for any node's log with entries, a chunk or the head. Returns ERROR_OK or
- * ERROR_INVALID_MESSAGE. */
-enum error directory_pull_received(const struct directory_index *index,
-                                   const struct replica_set *replicas, uint64_t peer,
-                                   const struct message *message);
-
 #endif

@@ -32,7 +32,7 @@ static void drop_host(struct deadline *due)
     struct replica_set *replicas = due->owner;
     const struct context *context = replicas->log->context;
     if (host->is_kept)
-        timer_wheel_set(context->deadlines, due, context->now_ns + late_log_ns);
+        context_set_timer(context, due, late_log_ns);
     else
         directory_host_destroy(&host, replicas);
 }

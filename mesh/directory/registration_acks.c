@@ -76,8 +76,7 @@ void registration_acks_request(struct registration_acks *acks, const struct repl
 
 static void schedule_retry(struct registration_acks *acks, const struct log *log)
 {
-    timer_wheel_set(log->context->deadlines, &acks->retry,
-                    log->context->now_ns + REGISTRATION_ACKS_RETRY_MS * MS_NS);
+    context_set_timer(log->context, &acks->retry, REGISTRATION_ACKS_RETRY_MS * MS_NS);
 }
 
 bool registration_acks_add(struct registration_acks *acks, const struct replica_set *replicas,

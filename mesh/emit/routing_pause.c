@@ -82,11 +82,10 @@ bool routing_pause_encode_logs(struct emitter *emitter, struct span *logs)
     enum { ROWS_MAX = 2048 }; /* they must fit the fields of one message */
     size_t rows = (size_t)emitter->env.peers->used + emitter->lost.hosts.count;
     size_t bytes = (rows < ROWS_MAX ? rows : ROWS_MAX) * LOG_ROW_BYTES;
-    uint8_t *buffer = arena_new(&emitter->env.context->scratch, bytes);
     struct writer writer;
+    uint8_t *buffer = arena_new_writer(&emitter->env.context->scratch, bytes, &writer);
     if (buffer == NULL)
         return false;
-    writer_init(&writer, buffer, bytes);
     for (uint32_t slot = 1; slot < emitter->env.peers->used; slot++) {
         if (emitter->peers[slot].instance != 0)
             write_log(emitter, &writer, emitter->peers[slot].instance, false);

@@ -94,8 +94,7 @@ void event_receiver_clear(struct event_service *events, struct event_subscriptio
 
 static void wait_for(struct event_service *events, struct event_feed *feed, uint64_t wait_ns)
 {
-    timer_wheel_set(events->env.context->deadlines, &feed->deadline,
-                    events->env.context->now_ns + wait_ns);
+    context_set_timer(events->env.context, &feed->deadline, wait_ns);
 }
 
 static const struct send_queue *queue_of(const struct event_service *events,

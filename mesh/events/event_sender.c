@@ -163,8 +163,7 @@ static void request_restart(struct event_service *events, struct event_stream *s
                             uint64_t retry_ns)
 {
     stream->state = STREAM_STARTING;
-    timer_wheel_set(events->env.context->deadlines, &stream->deadline,
-                    events->env.context->now_ns + retry_ns);
+    context_set_timer(events->env.context, &stream->deadline, retry_ns);
     struct event event = event_of(stream);
     event.epoch = 0;
     (void)send_event(events, stream->node, &event, (struct span){0});
@@ -187,8 +186,7 @@ static void send_sequenced(struct event_service *events, struct event_stream *st
     if (send_event(events, stream->node, event, items))
         return;
     stream->state = STREAM_STARTING;
-    timer_wheel_set(events->env.context->deadlines, &stream->deadline,
-                    events->env.context->now_ns + RETRY_SOON_NS);
+    context_set_timer(events->env.context, &stream->deadline, RETRY_SOON_NS);
 }
 
 static deadline_fn wake_stream;
@@ -277,11 +275,10 @@ static bool make_item(struct event_service *events, const struct event_stream *s
     if (type == EVENT_SESSION_CLOSED || type == EVENT_SESSION_LEFT)
         return true;
     size_t bytes = properties_measure(&session->properties, &stream->keys);
-    uint8_t *picked = arena_new(&events->env.context->scratch, bytes);
+    struct writer writer;
+    uint8_t *picked = arena_new_writer(&events->env.context->scratch, bytes, &writer);
     if (picked == NULL)
         return false;
-    struct writer writer;
-    writer_init(&writer, picked, bytes);
     properties_encode(&session->properties, &stream->keys, &writer);
     item->properties = span_of(picked, bytes);
     return true;
@@ -294,11 +291,10 @@ static bool encode_items(struct event_service *events, const struct session_item
     size_t bytes = 0;
     for (uint32_t i = 0; i < count; i++)
         bytes += 4 + schema_measure(&session_item_schema, &items[i]);
-    uint8_t *memory = arena_new(&events->env.context->scratch, bytes);
+    struct writer writer;
+    uint8_t *memory = arena_new_writer(&events->env.context->scratch, bytes, &writer);
     if (memory == NULL)
         return false;
-    struct writer writer;
-    writer_init(&writer, memory, bytes);
     for (uint32_t i = 0; i < count; i++)
         schema_group_encode(&session_item_schema, &items[i], &writer);
     *encoded = span_of(memory, bytes);
@@ -410,8 +406,7 @@ static void send_slice(struct event_service *events, struct event_stream *stream
         return;
     if (stream->reached == reached &&
         !stream->is_complete) { /* it would be requested again at once */
-        timer_wheel_set(events->env.context->deadlines, &stream->deadline,
-                        events->env.context->now_ns + PAUSE_NS);
+        context_set_timer(events->env.context, &stream->deadline, PAUSE_NS);
         return;
     }
     if (!encode_items(events, items, count, &encoded)) {

@@ -161,8 +161,7 @@ static struct arrival *arrival_of(const struct failover *failover, const struct 
 
 static void wait_for(struct failover *failover, struct arrival *arrival, uint64_t wait_ns)
 {
-    timer_wheel_set(failover->env.context->deadlines, &arrival->deadline,
-                    failover->env.context->now_ns + wait_ns);
+    context_set_timer(failover->env.context, &arrival->deadline, wait_ns);
 }
 
 /* Closes the connection without a reply. The client reconnects, here or elsewhere. */

@@ -63,12 +63,12 @@ struct span session_snapshot_write(struct failover *failover, const struct sessi
     size_t emitted_bytes = emit_subscriptions_measure(failover->emitter, session);
     if (selectors_bytes + emitted_bytes + session->pushed.bytes > RECORD_SELECTORS_BYTES_MAX)
         emitted_bytes = 0; /* the record must fit into a message */
-    uint8_t *parts = arena_new(scratch, properties_bytes + selectors_bytes + emitted_bytes);
+    struct writer writer;
+    uint8_t *parts =
+        arena_new_writer(scratch, properties_bytes + selectors_bytes + emitted_bytes, &writer);
     if (parts == NULL)
         return (struct span){0};
-    struct writer writer;
     uint8_t bits[RECORD_GRANTED_BYTES_MAX], hashes[RECORD_GRANT_BYTES_MAX];
-    writer_init(&writer, parts, properties_bytes + selectors_bytes + emitted_bytes);
     properties_encode(&session->properties, &all_keys, &writer);
     write_selectors(failover, session, &writer);
     if (emitted_bytes > 0)
@@ -96,10 +96,9 @@ struct span session_snapshot_write(struct failover *failover, const struct sessi
     };
     reauth_write(failover->env.sessions, session, &record, hashes);
     size_t bytes = 4 + schema_measure(&session_record_schema, &record);
-    uint8_t *group = arena_new(scratch, bytes);
+    uint8_t *group = arena_new_writer(scratch, bytes, &writer);
     if (group == NULL)
         return (struct span){0};
-    writer_init(&writer, group, bytes);
     schema_group_encode(&session_record_schema, &record, &writer);
     require(!writer.is_bad && writer.left == 0);
     return span_of(group, bytes);

@@ -198,6 +198,14 @@ void subject_write(struct subject *subject, const struct property *properties, s
     }
 }
 
+static struct span subject_key(const struct subject *subject, const struct subject_entry *entry)
+{
+    enum key key = (enum key)(entry->key & ~SUBJECT_KEY_GRANTED);
+    if (key != KEY_USER)
+        return subject_key_text(key);
+    return span_of((const uint8_t *)subject + entry->at - entry->key_bytes, entry->key_bytes);
+}
+
 bool subject_next(const struct subject *subject, unsigned *at, struct property *property)
 {
     if (subject == NULL || *at == subject->count)
@@ -218,12 +226,4 @@ bool subject_get(const struct subject *subject, struct span key, struct span *va
     if (entry != NULL)
         *value = subject_value(subject, entry);
     return entry != NULL;
-}
-
-struct span subject_key(const struct subject *subject, const struct subject_entry *entry)
-{
-    enum key key = (enum key)(entry->key & ~SUBJECT_KEY_GRANTED);
-    if (key != KEY_USER)
-        return subject_key_text(key);
-    return span_of((const uint8_t *)subject + entry->at - entry->key_bytes, entry->key_bytes);
 }

@@ -127,8 +127,6 @@ static inline struct span subject_value(const struct subject *subject,
     return span_of((const uint8_t *)subject + entry->at, entry->value_bytes);
 }
 
-struct span subject_key(const struct subject *subject, const struct subject_entry *entry);
-
 /* Returns a hash that is used only within this process. Clients can make values collide; that makes
  * tests of their own session slightly slower. */
 uint32_t subject_hash(struct span bytes);

@@ -116,11 +116,8 @@ void grant_confirm_add(struct pending_grants *pending, const struct stored_grant
 void grant_confirm_reply(struct grants *grants, struct session *session, uint64_t correlation,
                          struct command_result *reply)
 {
-    const struct outgoing message = {.kind = KIND_RESULT,
-                                     .correlation = correlation,
-                                     .schema = &result_schema,
-                                     .fields = &reply->result,
-                                     .body = reply->rows};
+    const struct outgoing message =
+        command_result_message(&reply->result, reply->rows, correlation);
     reply->result.node = span_text(grants->env.context->config->name);
     sessions_send(grants->env.sessions, session, &message);
 }

@@ -20,7 +20,8 @@ static void resolve_seed(struct membership *membership, uint32_t seed)
     outbox_action(membership->context->outbox, &order);
 }
 
-void discovery_seeds_dial_all(struct membership *membership)
+/* Resolves and then dials all incomplete seeds. */
+static void discovery_seeds_dial_all(struct membership *membership)
 {
     for (uint32_t seed = 0; seed < discovery_seeds_count(membership); seed++) {
         if (!membership->seeds.list[seed].is_complete)
@@ -172,18 +173,23 @@ static void seed_record_address(struct membership *membership, uint32_t number, 
         (struct seed_address){.address = hash, .instance = instance, .is_refusing = is_refusing};
 }
 
-void discovery_seeds_found(struct membership *membership, uint32_t number, struct span address,
-                           uint64_t instance)
+/* Records which node answered at a seed's address. Ignores invalid seed numbers. */
+static void discovery_seeds_found(struct membership *membership, uint32_t number,
+                                  struct span address, uint64_t instance)
 {
     seed_record_address(membership, number, address, instance, false);
 }
 
-void discovery_seeds_refused(struct membership *membership, uint32_t number, struct span address)
+/* Records that the node at a seed's address refuses this one permanently. */
+static void discovery_seeds_refused(struct membership *membership, uint32_t number,
+                                    struct span address)
 {
     seed_record_address(membership, number, address, 0, true);
 }
 
-bool discovery_seeds_all_refuse(const struct membership *membership)
+/* Returns whether all seeds refuse this node permanently. A seed that is silent or unresolved may
+ * still belong to the right mesh. */
+static bool discovery_seeds_all_refuse(const struct membership *membership)
 {
     bool is_any_refusing = false;
     for (uint32_t i = 0; i < discovery_seeds_count(membership); i++) {
@@ -271,7 +277,8 @@ enum {
     HEAL_PICKS = 8, /* to find a former member that is not being dialed already */
 };
 
-void discovery_heal_partition(struct membership *membership)
+/* Dials one incomplete seed, and one dead or departed member: alternately a recent one and any. */
+static void discovery_heal_partition(struct membership *membership)
 {
     const struct members *members = &membership->members;
     uint32_t among = membership->heal.attempts++ % 2 == 0 ? NEWEST : UINT32_MAX;
@@ -692,7 +699,9 @@ enum error discovery_dial_challenged(struct membership *membership, uint32_t num
     return ERROR_OK;
 }
 
-void discovery_dial_refused(struct membership *membership, uint32_t number, bool is_permanent)
+/* Ends a handshake after REFUSED. is_permanent: that node will never accept this one. */
+static void discovery_dial_refused(struct membership *membership, uint32_t number,
+                                   bool is_permanent)
 {
     struct handshake *handshake = handshake_find(membership, number);
     if (handshake == NULL)

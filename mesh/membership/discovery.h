@@ -48,23 +48,9 @@ struct seeds {
 
 uint32_t discovery_seeds_count(const struct membership *membership);
 
-/* Resolves and then dials all incomplete seeds. */
-void discovery_seeds_dial_all(struct membership *membership);
-
 /* Handles a seed's addresses, one per line. Dials those without a known live member; if they are
  * many, successive lookups take turns. */
 void discovery_seeds_resolved(struct membership *membership, uint32_t seed, struct span addresses);
-
-/* Records which node answered at a seed's address. Ignores invalid seed numbers. */
-void discovery_seeds_found(struct membership *membership, uint32_t seed, struct span address,
-                           uint64_t instance);
-
-/* Records that the node at a seed's address refuses this one permanently. */
-void discovery_seeds_refused(struct membership *membership, uint32_t seed, struct span address);
-
-/* Returns whether all seeds refuse this node permanently. A seed that is silent or unresolved may
- * still belong to the right mesh. */
-bool discovery_seeds_all_refuse(const struct membership *membership);
 
 /* Checks whether a new member was the last seed that a starting node waited for. */
 void discovery_seeds_member_joined(struct membership *membership);
@@ -79,9 +65,6 @@ void discovery_seeds_due(struct deadline *due);
 struct heal {
     uint32_t attempts;
 };
-
-/* Dials one incomplete seed, and one dead or departed member: alternately a recent one and any. */
-void discovery_heal_partition(struct membership *membership);
 
 /* Progress of this node's own join. */
 struct join {
@@ -160,9 +143,6 @@ void discovery_dial_link_up(struct membership *membership, uint32_t link);
 /* Handles a CHALLENGE received on an outgoing link. */
 enum error discovery_dial_challenged(struct membership *membership, uint32_t link, uint64_t sender,
                                      const struct gossip_challenge *challenge);
-
-/* Ends a handshake after REFUSED. is_permanent: that node will never accept this one. */
-void discovery_dial_refused(struct membership *membership, uint32_t link, bool is_permanent);
 
 /* Keeps a starting node unready if the link leads to a seed; see seed_wait.h. */
 void discovery_dial_rejected(struct membership *membership, uint32_t link);

@@ -65,28 +65,9 @@ void join_accept_log_key_mismatch(struct membership *membership, struct span own
     outbox_notice(membership->context->outbox, NOTICE_REFUSED_PEER, NULL, texts);
 }
 
-void join_accept_refuse_key_mismatch(struct membership *membership, const struct envelope *envelope,
-                                     uint32_t connection, struct span owner, struct span address,
-                                     const struct message *join)
-{
-    const struct join_origin origin = {
-        .envelope = envelope,
-        .connection = connection,
-        .correlation = join->correlation,
-        .name = name_given(join),
-        .address = address,
-    };
-    struct strbuf reason;
-    strbuf_start(&reason, "the key belongs to ");
-    strbuf_add_span(&reason, owner);
-    strbuf_add(&reason,
-               " (curve.peers); a node must have the name of its key, but this one is named ");
-    strbuf_add_span(&reason, origin.name);
-    join_accept_refuse(membership, &origin, ERROR_ACCESS_DENIED, strbuf_span(&reason));
-}
-
-void join_accept_refuse(struct membership *membership, const struct join_origin *origin,
-                        enum error code, struct span reason)
+/* Refuses a JOIN on the connection on which it came. */
+static void join_accept_refuse(struct membership *membership, const struct join_origin *origin,
+                               enum error code, struct span reason)
 {
     count(membership->context, COUNTER_joins_refused);
     /* The joiner checks the mesh before it reads on, so the refusal has the joiner's mesh hash. */
@@ -115,6 +96,26 @@ void join_accept_refuse(struct membership *membership, const struct join_origin 
         return;
     const struct span texts[3] = {origin->name, reason, origin->address};
     outbox_notice(membership->context->outbox, NOTICE_REFUSED_PEER, NULL, texts);
+}
+
+void join_accept_refuse_key_mismatch(struct membership *membership, const struct envelope *envelope,
+                                     uint32_t connection, struct span owner, struct span address,
+                                     const struct message *join)
+{
+    const struct join_origin origin = {
+        .envelope = envelope,
+        .connection = connection,
+        .correlation = join->correlation,
+        .name = name_given(join),
+        .address = address,
+    };
+    struct strbuf reason;
+    strbuf_start(&reason, "the key belongs to ");
+    strbuf_add_span(&reason, owner);
+    strbuf_add(&reason,
+               " (curve.peers); a node must have the name of its key, but this one is named ");
+    strbuf_add_span(&reason, origin.name);
+    join_accept_refuse(membership, &origin, ERROR_ACCESS_DENIED, strbuf_span(&reason));
 }
 
 enum {

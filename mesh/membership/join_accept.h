@@ -47,10 +47,6 @@ struct join_origin {
     struct span name, address;
 };
 
-/* Refuses a JOIN on the connection on which it came. */
-void join_accept_refuse(struct membership *membership, const struct join_origin *origin,
-                        enum error code, struct span reason);
-
 enum { JOIN_IN_MAX = 4096 };
 
 struct joiner {

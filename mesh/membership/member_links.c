@@ -64,7 +64,8 @@ uint32_t member_links_member(const struct membership *membership, const struct l
     return link->instance == 0 ? MEMBER_NONE : members_find(&membership->members, link->instance);
 }
 
-bool member_links_is_dialing(const struct membership *membership, uint32_t link)
+/* Returns whether an outgoing join handshake uses the link. */
+static bool member_links_is_dialing(const struct membership *membership, uint32_t link)
 {
     for (uint32_t i = 0; i < membership->join_out.count; i++) {
         if (membership->join_out.list[i].link == link)

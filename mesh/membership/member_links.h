@@ -29,9 +29,6 @@ struct link *member_links_get(struct membership *membership, uint32_t slot);
 /* Returns the member at the other end of a link, or MEMBER_NONE. */
 uint32_t member_links_member(const struct membership *membership, const struct link *link);
 
-/* Returns whether an outgoing join handshake uses the link. */
-bool member_links_is_dialing(const struct membership *membership, uint32_t link);
-
 /* Closes links that neither lead to a live member nor carry a handshake, and opens missing ones. */
 void member_links_sweep(struct membership *membership);
 

@@ -76,6 +76,13 @@ static inline uint32_t context_now_s(const struct context *context)
     return (uint32_t)(context->now_ns / (1000 * MS_NS)) + 1;
 }
 
+/* Arms or moves a timer, so that it expires after that delay. */
+static inline void context_set_timer(const struct context *context, struct deadline *timer,
+                                     uint64_t delay_ns)
+{
+    timer_wheel_set(context->deadlines, timer, context->now_ns + delay_ns);
+}
+
 static inline void count(struct context *context, enum counter counter)
 {
     context->counters[counter]++;

@@ -106,8 +106,7 @@ static void schedule_poll(struct presence *presence, struct session *session, ui
     attendance->poll.owner = presence;
     if (session->slot >= presence->members->used)
         presence->members->used = session->slot + 1;
-    timer_wheel_set(presence->env.context->deadlines, &attendance->poll,
-                    presence->env.context->now_ns + wait_ns);
+    context_set_timer(presence->env.context, &attendance->poll, wait_ns);
 }
 
 /* Writes into all entries of the session whether its client is away. */

@@ -116,6 +116,19 @@ static bool is_ended(const struct send_queue *queue, uint32_t key)
     return false;
 }
 
+/* Ends the subscription to that topic; conflation_next_ended reports it. Returns false without
+ * memory. */
+static bool conflation_report_end(struct send_queue *queue, uint32_t key)
+{
+    uint32_t *ended = chain_push(&queue->outbox->pool, &queue->ended_keys, sizeof *ended);
+    if (ended == NULL)
+        return false;
+    *ended = key;
+    outbox_flag(queue->outbox, queue);
+    queue->outbox->overflow.ended++;
+    return true;
+}
+
 /* Ends this subscription, and all others with policy `unsubscribe`: the queue is full after
  * merging. */
 static enum error subscription_end(struct send_queue *queue, uint32_t key)
@@ -148,6 +161,20 @@ static enum error defer_update(struct send_queue *queue, const struct update *up
     return ERROR_OK;
 }
 
+/* Returns whether updates with that policy merge on arrival. */
+static bool conflation_merge_applies(const struct send_queue *queue, enum topic_policy policy)
+{
+    return (policy == TOPIC_POLICY_ALWAYS && queue->merging != MERGING_OFF) ||
+           (policy == TOPIC_POLICY_CONFLATE && queue->merging == MERGING_FULL);
+}
+
+/* Closes the record to further merges, because a subscription to its topic starts after it. */
+static void conflation_merge_close(struct send_queue *queue, struct queued *record)
+{
+    conflation_merge_remove(queue, record);
+    record->is_closed = true;
+}
+
 /* Finds the older update to merge into; *older is NULL if the update goes to the end. Returns
  * ERROR_LIMIT_REACHED if the queue takes no more, or if out of memory. */
 static enum error find_merge_target(struct send_queue *queue, const struct update *update,
@@ -178,6 +205,21 @@ static size_t bytes_of(const struct update *update, const struct queued *older)
     if (older != NULL && !update->is_end)
         marks |= older->marks;
     return update->message->bytes + topic_marks_encoded(marks).bytes;
+}
+
+/* Gives the older update the marks of the newer one and a reference to its message. The caller
+ * adjusts the queue's byte count. */
+static void conflation_merge_apply(struct send_queue *queue, struct queued *older,
+                                   struct shared_message *message, unsigned marks, bool is_end)
+{
+    shared_message_release(&queue->outbox->shared, older->shared);
+    older->shared = message;
+    older->marks = is_end ? 0 : (uint8_t)(older->marks | marks);
+    older->head_bytes = message->head_bytes + (uint32_t)topic_marks_encoded(older->marks).bytes;
+    older->body_bytes = message->bytes - message->head_bytes;
+    older->is_end = is_end;
+    queue->conflated_total++;
+    queue->outbox->overflow.merged++;
 }
 
 static void merge_update(struct send_queue *queue, struct queued *older,
@@ -492,12 +534,6 @@ static bool index_resize(struct update_index *index, struct memory *memory, uint
     return true;
 }
 
-bool conflation_merge_applies(const struct send_queue *queue, enum topic_policy policy)
-{
-    return (policy == TOPIC_POLICY_ALWAYS && queue->merging != MERGING_OFF) ||
-           (policy == TOPIC_POLICY_CONFLATE && queue->merging == MERGING_FULL);
-}
-
 static bool is_open(const struct queued *record)
 {
     return record->where == QUEUED_SHARED && !record->is_end && !record->is_closed;
@@ -548,25 +584,6 @@ void conflation_merge_remove(struct send_queue *queue, struct queued *record)
 {
     if (record->is_indexed)
         index_remove(&queue->index, record);
-}
-
-void conflation_merge_close(struct send_queue *queue, struct queued *record)
-{
-    conflation_merge_remove(queue, record);
-    record->is_closed = true;
-}
-
-void conflation_merge_apply(struct send_queue *queue, struct queued *older,
-                            struct shared_message *message, unsigned marks, bool is_end)
-{
-    shared_message_release(&queue->outbox->shared, older->shared);
-    older->shared = message;
-    older->marks = is_end ? 0 : (uint8_t)(older->marks | marks);
-    older->head_bytes = message->head_bytes + (uint32_t)topic_marks_encoded(older->marks).bytes;
-    older->body_bytes = message->bytes - message->head_bytes;
-    older->is_end = is_end;
-    queue->conflated_total++;
-    queue->outbox->overflow.merged++;
 }
 
 void conflation_drop_index(struct send_queue *queue)
@@ -747,17 +764,6 @@ bool conflation_split_batches(struct send_queue *queue)
     queue->batches = 0;
     queue->uncopied = (struct chain_cursor){0};
     queue->copied_messages = 0;
-    return true;
-}
-
-bool conflation_report_end(struct send_queue *queue, uint32_t key)
-{
-    uint32_t *ended = chain_push(&queue->outbox->pool, &queue->ended_keys, sizeof *ended);
-    if (ended == NULL)
-        return false;
-    *ended = key;
-    outbox_flag(queue->outbox, queue);
-    queue->outbox->overflow.ended++;
     return true;
 }
 

@@ -91,9 +91,6 @@ struct queued;
 void conflation_left(struct send_queue *queue, struct queued *record);
 void conflation_rewound(struct send_queue *queue);
 
-/* Returns whether updates with that policy merge on arrival. */
-bool conflation_merge_applies(const struct send_queue *queue, enum topic_policy policy);
-
 /* Prepares the queue so that conflation_merge_find costs O(1). Returns false if out of memory. */
 bool conflation_merge_prepare(struct send_queue *queue);
 
@@ -105,14 +102,6 @@ struct queued *conflation_merge_find(const struct send_queue *queue, uint32_t ke
  * record leaves, or when nothing may merge into it any more. */
 void conflation_merge_add(struct send_queue *queue, struct queued *record);
 void conflation_merge_remove(struct send_queue *queue, struct queued *record);
-
-/* Closes the record to further merges, because a subscription to its topic starts after it. */
-void conflation_merge_close(struct send_queue *queue, struct queued *record);
-
-/* Gives the older update the marks of the newer one and a reference to its message. The caller
- * adjusts the queue's byte count. */
-void conflation_merge_apply(struct send_queue *queue, struct queued *older,
-                            struct shared_message *message, unsigned marks, bool is_end);
 
 /* Merges waiting updates by topic: those that merge on arrival, and with is_all also those that
  * merge when the queue is full. Returns the number eliminated. Does not allocate. O(waiting
@@ -126,10 +115,6 @@ bool conflation_split_batches(struct send_queue *queue);
 /* Ends the subscriptions with policy `unsubscribe`: drops their updates except ends, and adds their
  * keys to queue->ended_keys while memory lasts. Returns the number dropped. O(waiting messages). */
 uint32_t conflation_end_subscriptions(struct send_queue *queue);
-
-/* Ends the subscription to that topic; conflation_next_ended reports it. Returns false without
- * memory. */
-bool conflation_report_end(struct send_queue *queue, uint32_t key);
 
 /* Asserts (G1), (G2), (U1) and (U3). O(waiting messages). */
 void conflation_check(const struct send_queue *queue);

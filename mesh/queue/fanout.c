@@ -42,6 +42,13 @@ static void reading_set(struct readers *readers, struct send_queue *queue,
         follower->groups->lagging += lags - lagged;
 }
 
+/* Removes a queue that ends or no longer follows anything. */
+static void fanout_slow_remove(struct readers *readers, struct send_queue *queue)
+{
+    if (queue->reading != READING_SHORT)
+        reading_set(readers, queue, READING_SHORT);
+}
+
 void fanout_slow_update(struct readers *readers, struct send_queue *queue, bool has_sent)
 {
     if (queue->messages == 0)
@@ -52,13 +59,9 @@ void fanout_slow_update(struct readers *readers, struct send_queue *queue, bool 
         reading_set(readers, queue, READING_LAGGING);
 }
 
-void fanout_slow_remove(struct readers *readers, struct send_queue *queue)
-{
-    if (queue->reading != READING_SHORT)
-        reading_set(readers, queue, READING_SHORT);
-}
-
-bool fanout_slow_lag(struct readers *readers, uint32_t now_ms)
+/* Returns whether enough queues lag that updates may have to wait. O(1) plus newly stalled
+ * queues. */
+static bool fanout_slow_lag(struct readers *readers, uint32_t now_ms)
 {
     struct send_queue *first;
     while ((first = readers->queues.first) != NULL &&
@@ -114,7 +117,9 @@ void fanout_release(struct outbox *outbox, struct batch *batch)
     memory_free(memory, MEMORY_QUEUES, batch, sizeof *batch);
 }
 
-void fanout_make_content(struct outbox *outbox, struct batch *batch)
+/* Makes one copy of all messages of a batch, for queues that send it whole. If out of memory,
+ * each message is written from where it is. */
+static void fanout_make_content(struct outbox *outbox, struct batch *batch)
 {
     uint32_t bytes = fanout_bytes(batch, 0, batch->count);
     if (batch->count < 2 || batch->content_bytes > 0)
@@ -483,8 +488,9 @@ static void batch_add(struct batch *batch, const struct batch_update *update)
     batch->has_deferrable = batch->has_deferrable || update->is_deferrable;
 }
 
-struct batch *fanout_new_merged(struct outbox *outbox, const struct batch_update *const *updates,
-                                uint32_t count)
+/* Returns a batch of these updates with one reference, or NULL if out of memory. */
+static struct batch *fanout_new_merged(struct outbox *outbox,
+                                       const struct batch_update *const *updates, uint32_t count)
 {
     struct batch *batch = memory_new(outbox->pool.memory, MEMORY_QUEUES, sizeof *batch);
     if (batch == NULL)
@@ -561,8 +567,9 @@ void fanout_append(struct outbox *outbox, struct groups *groups, const struct up
     groups->updates++;
 }
 
-bool fanout_parts_add(struct batch_parts *parts, const struct batch *batch, uint32_t from,
-                      uint32_t to)
+/* Adds the updates from .. to of a batch. Returns false if they have no ids or the list is full. */
+static bool fanout_parts_add(struct batch_parts *parts, const struct batch *batch, uint32_t from,
+                             uint32_t to)
 {
     struct batch_part *last = parts->count == 0 ? NULL : &parts->list[parts->count - 1];
     uint64_t first = batch->first + from, end = batch->first + to;
@@ -579,8 +586,9 @@ bool fanout_parts_add(struct batch_parts *parts, const struct batch *batch, uint
     return true;
 }
 
-bool fanout_parts_add_waiting(struct batch_parts *parts, const struct send_queue *queue,
-                              uint32_t messages)
+/* Adds the oldest waiting messages of a queue. Returns false if one is not from a batch. */
+static bool fanout_parts_add_waiting(struct batch_parts *parts, const struct send_queue *queue,
+                                     uint32_t messages)
 {
     struct chain_cursor cursor = queue->waiting;
     while (messages > 0) {
@@ -595,7 +603,7 @@ bool fanout_parts_add_waiting(struct batch_parts *parts, const struct send_queue
     return true;
 }
 
-bool fanout_parts_are_equal(const struct batch_parts *a, const struct batch_parts *b)
+static bool fanout_parts_are_equal(const struct batch_parts *a, const struct batch_parts *b)
 {
     return a->count == b->count && memcmp(a->list, b->list, a->count * sizeof a->list[0]) == 0;
 }

@@ -31,13 +31,6 @@ struct readers {
 /* Reclassifies a queue after its backlog changed or (has_sent) it sent a frame. O(1). */
 void fanout_slow_update(struct readers *readers, struct send_queue *queue, bool has_sent);
 
-/* Removes a queue that ends or no longer follows anything. */
-void fanout_slow_remove(struct readers *readers, struct send_queue *queue);
-
-/* Returns whether enough queues lag that updates may have to wait. O(1) plus newly stalled
- * queues. */
-bool fanout_slow_lag(struct readers *readers, uint32_t now_ms);
-
 /* Backpressure needs this many lagging followers, and one in this many. For fewer, batches save
  * nothing, and other readers should not wait for them. */
 enum { READERS_LAGGING_MIN = 64, READERS_LAGGING_SHARE = 8 };
@@ -186,17 +179,9 @@ static inline uint32_t fanout_bytes(const struct batch *batch, uint32_t from, ui
 void fanout_write(const struct batch *batch, uint32_t from, uint32_t to, struct writer *writer);
 void fanout_release(struct outbox *outbox, struct batch *batch);
 
-/* Makes one copy of all messages of a batch, for queues that send it whole. If out of memory,
- * each message is written from where it is. */
-void fanout_make_content(struct outbox *outbox, struct batch *batch);
-
 /* Ends the waiting part of a record. Returns true if the record stays in the chain, because its
  * other part is held for resending. */
 bool fanout_end_waiting(struct send_queue *queue, struct queued *record);
-
-/* Returns a batch of these updates with one reference, or NULL if out of memory. */
-struct batch *fanout_new_merged(struct outbox *outbox, const struct batch_update *const *updates,
-                                uint32_t count);
 
 /* Identifies a range of a selector's updates. Queues with equal ranges hold equal updates, so work
  * done for one serves the others. Adjacent ranges coalesce, so batch boundaries do not matter. */
@@ -211,16 +196,6 @@ struct batch_parts {
     uint32_t count;
     struct batch_part list[BATCH_PARTS_MAX];
 };
-
-/* Adds the updates from .. to of a batch. Returns false if they have no ids or the list is full. */
-bool fanout_parts_add(struct batch_parts *parts, const struct batch *batch, uint32_t from,
-                      uint32_t to);
-
-/* Adds the oldest waiting messages of a queue. Returns false if one is not from a batch. */
-bool fanout_parts_add_waiting(struct batch_parts *parts, const struct send_queue *queue,
-                              uint32_t messages);
-
-bool fanout_parts_are_equal(const struct batch_parts *a, const struct batch_parts *b);
 
 /* The last numbered frame; initially zero. Recognizing identical frames spares the daemon from
  * copying the same updates for each of thousands of subscribers. */

@@ -55,7 +55,7 @@ static void retry_in(struct replica *replica, struct log *log, uint64_t ms)
     struct context *context = log->context;
     if (replica->state != REPLICA_PULLING)
         replica->state = REPLICA_WAITING;
-    timer_wheel_set(context->deadlines, &replica->retry, context->now_ns + ms * ms_ns);
+    context_set_timer(context, &replica->retry, ms * ms_ns);
 }
 
 static bool is_behind(const struct replica *replica)

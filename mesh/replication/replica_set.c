@@ -25,11 +25,10 @@ bool replica_set_heads_encode(struct log *log, const struct log_head *heads, uin
 {
     require(count <= HEADS_MAX);
     size_t capacity = (size_t)count * LOG_HEAD_BYTES_MAX;
-    uint8_t *body = arena_new(&log->context->scratch, capacity);
+    struct writer writer;
+    uint8_t *body = arena_new_writer(&log->context->scratch, capacity, &writer);
     if (body == NULL)
         return false;
-    struct writer writer;
-    writer_init(&writer, body, capacity);
     for (uint32_t i = 0; i < count; i++)
         schema_group_encode(&log_head_schema, &heads[i], &writer);
     require(!writer.is_bad);
@@ -105,15 +104,16 @@ void replica_set_remove(struct replica_set *replicas, struct replica *replica)
     slots_remove(&replicas->slots, replica->number);
 }
 
+/* Returns the replica with the number in a deadline's slot; NULL: none. */
+static struct replica *replica_set_at(const struct replica_set *replicas, uint32_t number)
+{
+    return slots_get(&replicas->slots, number);
+}
+
 struct replica *replica_set_find(const struct replica_set *replicas, uint64_t writer)
 {
     uint32_t number = hashmap_get(&replicas->by_writer, key_of(writer));
     return number == HASHMAP_NONE ? NULL : replica_set_at(replicas, number);
-}
-
-struct replica *replica_set_at(const struct replica_set *replicas, uint32_t number)
-{
-    return slots_get(&replicas->slots, number);
 }
 
 struct replica *replica_set_next(const struct replica_set *replicas, uint32_t *number)

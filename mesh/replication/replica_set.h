@@ -47,9 +47,6 @@ void replica_set_remove(struct replica_set *replicas, struct replica *replica);
 /* Returns the replica of a writer; NULL if it is unknown, or this node itself. O(1). */
 struct replica *replica_set_find(const struct replica_set *replicas, uint64_t writer);
 
-/* Returns the replica with the number in a deadline's slot; NULL: none. */
-struct replica *replica_set_at(const struct replica_set *replicas, uint32_t number);
-
 /* Iterates from *number == 0 until it returns NULL. The current replica may be removed. */
 struct replica *replica_set_next(const struct replica_set *replicas, uint32_t *number);
 

@@ -14,8 +14,7 @@ void dispatch_deadline(struct requests *requests, struct inflight *inflight, uin
 {
     inflight->deadline.expire = requests->on_timeout;
     inflight->deadline.owner = requests;
-    timer_wheel_set(requests->env.context->deadlines, &inflight->deadline,
-                    requests->env.context->now_ns + timeout_ms * MS_NS);
+    context_set_timer(requests->env.context, &inflight->deadline, timeout_ms * MS_NS);
 }
 
 /* Returns the remaining time, rounded up and never 0. */

@@ -222,7 +222,7 @@ static enum error send_notice(struct send_queue *queue, const struct missing_top
 static void arm_timer(struct context *context, struct deadline *deadline, uint64_t wait_ns)
 {
     if (!timer_wheel_is_set(deadline))
-        timer_wheel_set(context->deadlines, deadline, context->now_ns + wait_ns);
+        context_set_timer(context, deadline, wait_ns);
 }
 
 static void keep_unreported(struct missing_topics *missing, struct subscription_entry *subscription)

@@ -365,7 +365,7 @@ bool moving_handlers_update(struct moving_handlers *moving)
     moving->changes = changes;
     moving->is_due = false;
     if (directory_has_moving_handlers(moving->env->directory) && !timer_wheel_is_set(&moving->poll))
-        timer_wheel_set(context->deadlines, &moving->poll, context->now_ns + POLL_NS);
+        context_set_timer(context, &moving->poll, POLL_NS);
     return was_polling;
 }
 

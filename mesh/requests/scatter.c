@@ -93,11 +93,10 @@ struct scatter *scatter_find(const struct requests *requests, uint32_t requester
 static struct span encode_node_results(struct requests *requests, const struct scatter *scatter)
 {
     size_t space = ((size_t)scatter->replies.count + 1) * (NAME_BYTES_MAX + TEXT_BYTES_MAX / 4);
-    void *memory = arena_new(&requests->env.context->scratch, space);
     struct writer writer;
+    void *memory = arena_new_writer(&requests->env.context->scratch, space, &writer);
     if (memory == NULL)
         return (struct span){0};
-    writer_init(&writer, memory, space);
     const struct scatter_node *node = NULL;
     while ((node = reply_tracker_next(&scatter->replies, node)) != NULL) {
         struct node_answer answer = {

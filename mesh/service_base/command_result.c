@@ -10,13 +10,12 @@ bool command_result_start_rows(struct context *context, size_t bytes, struct wri
                                struct command_result *reply)
 {
     bytes = bytes < RESULT_ROWS_BYTES_MAX ? bytes : RESULT_ROWS_BYTES_MAX;
-    void *rows = arena_new(&context->scratch, bytes);
+    void *rows = arena_new_writer(&context->scratch, bytes, writer);
     if (rows == NULL) {
         command_result_refuse(reply, ERROR_LIMIT_REACHED,
                               "no memory for the response (memory.queues)");
         return false;
     }
-    writer_init(writer, rows, bytes);
     reply->rows = span_of(rows, bytes);
     return true;
 }

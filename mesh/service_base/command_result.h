@@ -4,11 +4,22 @@
 
 #include "mesh/node/context.h"
 #include "proto/command.h"
+#include "proto/kind.h"
 
 struct command_result {
     struct result result;
     struct span rows; /* sent as the message body */
 };
+
+static inline struct outgoing command_result_message(const struct result *result, struct span rows,
+                                                     uint64_t correlation)
+{
+    return (struct outgoing){.kind = KIND_RESULT,
+                             .correlation = correlation,
+                             .schema = &result_schema,
+                             .fields = result,
+                             .body = rows};
+}
 
 /* Sets the result to an error. */
 void command_result_refuse(struct command_result *reply, enum error code, const char *text);

@@ -80,8 +80,7 @@ static void sweep_tombstones(struct deadline *due)
         remove_oldest(env);
     chain_pool_trim(&env->tombstones->pool);
     if (oldest != NULL)
-        timer_wheel_set(env->context->deadlines, due,
-                        env->context->now_ns + (left == 0 ? 0 : SWEEP_MS * MS_NS));
+        context_set_timer(env->context, due, left == 0 ? 0 : SWEEP_MS * MS_NS);
 }
 
 static bool has_session_ended(const void *env, struct session_id id)
@@ -124,8 +123,7 @@ static bool write_entry(const struct service_env *env, struct session_id id,
     *written = (struct written){id, context->now_ns, entry->path.data[0]};
     tombstones->count++;
     if (!timer_wheel_is_set(&tombstones->sweep))
-        timer_wheel_set(context->deadlines, &tombstones->sweep,
-                        context->now_ns + KEPT_MS_MIN * MS_NS);
+        context_set_timer(context, &tombstones->sweep, KEPT_MS_MIN * MS_NS);
     return directory_put(env->directory, entry) == ERROR_OK;
 }
 

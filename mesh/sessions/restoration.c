@@ -19,7 +19,7 @@ static void arm_timer(struct sessions *sessions, struct session *session)
     struct deadline *deadline = &session->restoration.deadline;
     timer_wheel_cancel(context->deadlines, deadline);
     *deadline = deadline_make_bulk(end_restoration, sessions);
-    timer_wheel_set(context->deadlines, deadline, context->now_ns + RESTORATION_MS * MS_NS);
+    context_set_timer(context, deadline, RESTORATION_MS * MS_NS);
 }
 
 struct session_holdings restoration_holdings(const struct session *session)

@@ -115,10 +115,6 @@ void session_table_close_connection(struct sessions *sessions, uint32_t connecti
 /* Does the same without waiting for the client to read what was sent. It is to resume at once. */
 void session_table_abort_connection(struct sessions *sessions, uint32_t connection);
 
-/* Returns the addresses of all other nodes: groups of node_address. Valid until the pull ends.
- * Empty for a transport whose clients could not use them. */
-struct span sessions_other_addresses(struct sessions *sessions, enum mesh_transport transport);
-
 /* Emits a log event with the session's id and one text. */
 void sessions_log(struct sessions *sessions, enum mesh_notice_code code,
                   const struct session *session, struct span text);

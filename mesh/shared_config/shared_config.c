@@ -182,8 +182,7 @@ static void merge_documents(struct shared_config *config, uint32_t turns)
         if (turns > 0) {
             shared_documents_free(&context->memory, &merged);
             if (!shared_config_awaits_merge(config))
-                timer_wheel_set(context->deadlines, &config->merge,
-                                context->now_ns + turns * MERGE_TURN_NS);
+                context_set_timer(context, &config->merge, turns * MERGE_TURN_NS);
             return;
         }
         count(context, is_forced ? COUNTER_shared_merges_forced : COUNTER_shared_merges);
@@ -514,8 +513,7 @@ static void retry_fetches(struct shared_config *config)
         is_any = is_any || member != NULL;
     }
     if (is_any)
-        timer_wheel_set(config->context->deadlines, &config->fetch,
-                        config->context->now_ns + FETCH_NS);
+        context_set_timer(config->context, &config->fetch, FETCH_NS);
 }
 
 static void wanted_forget(struct shared_config *config, uint64_t version)
@@ -674,8 +672,7 @@ bool shared_config_members_error_from_node(struct shared_config *config, uint64_
 static void schedule_poll(struct shared_config *config)
 {
     if (!timer_wheel_is_set(&config->poll))
-        timer_wheel_set(config->context->deadlines, &config->poll,
-                        config->context->now_ns + POLL_NS);
+        context_set_timer(config->context, &config->poll, POLL_NS);
 }
 
 void shared_config_members_joined(struct shared_config *config, uint64_t instance)

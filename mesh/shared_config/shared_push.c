@@ -141,14 +141,13 @@ static void handle_get(struct shared_config *config, struct session *session, ui
     }
     struct shared_document document = held->document;
     uint8_t *text = arena_new(&context->scratch, document.text.bytes);
-    uint8_t *group = arena_new(&context->scratch, held->group_bytes);
+    struct writer writer;
+    uint8_t *group = arena_new_writer(&context->scratch, held->group_bytes, &writer);
     if (text == NULL || group == NULL) {
         refuse(config, session, correlation, ERROR_LIMIT_REACHED,
                span_text("no memory for the response (memory.queues)"));
         return;
     }
-    struct writer writer;
-    writer_init(&writer, group, held->group_bytes);
     document.text = shared_text_hashes_hide(document.text, text);
     schema_group_encode(&shared_document_schema, &document, &writer);
     reply(config, session, correlation, &result, span_of(group, held->group_bytes - writer.left));
@@ -208,7 +207,7 @@ static struct shared_push *push_wait(struct shared_config *config, const struct 
         .version = version,
         .number = config->number,
     };
-    timer_wheel_set(config->context->deadlines, &push->deadline, config->context->now_ns + WAIT_NS);
+    context_set_timer(config->context, &push->deadline, WAIT_NS);
     return push;
 }
 
@@ -473,9 +472,8 @@ static void push_answer(struct shared_config *config, struct shared_push *push)
     }
     result.versions = span_of(versions, sizeof versions - writer.left);
     size_t bytes = answers_write(config, push, NULL, &result);
-    void *answers = arena_new(&config->context->scratch, bytes);
+    void *answers = arena_new_writer(&config->context->scratch, bytes, &writer);
     if (answers != NULL) {
-        writer_init(&writer, answers, bytes);
         (void)answers_write(config, push, &writer, &result);
     } else {
         result.text = span_text("applied; no memory for the per-node results (memory.queues)");
@@ -522,8 +520,7 @@ static void expire_push(struct deadline *due)
     if (is_validated(config, push))
         push_answer(config, push);
     else
-        timer_wheel_set(config->context->deadlines, &push->deadline,
-                        config->context->now_ns + WAIT_NS);
+        context_set_timer(config->context, &push->deadline, WAIT_NS);
 }
 
 void shared_push_session_ended(struct shared_config *config, const struct session *session)

@@ -83,9 +83,8 @@ static void pull_next(struct topics *topics)
     }
     transfer->correlation = message.correlation;
     log_hold(&topics->log, true);
-    timer_wheel_set(topics->context->deadlines, &transfer->timer,
-                    topics->context->now_ns +
-                        (TIMEOUT_MS + context_large_delay_ms(topics->context)) * MS_NS);
+    context_set_timer(topics->context, &transfer->timer,
+                      (TIMEOUT_MS + context_large_delay_ms(topics->context)) * MS_NS);
 }
 
 void full_snapshot_begin(struct topics *topics, uint64_t peer)
@@ -265,10 +264,9 @@ static bool encode_sections(struct topics *topics, uint64_t forgotten, struct sp
         return false;
     size_t capacity = plan_sections(topics, forgotten, heads, chunks, count, is_last) +
                       (size_t)count * LOG_HEAD_BYTES_MAX;
-    uint8_t *bytes = arena_new(scratch, capacity);
+    uint8_t *bytes = arena_new_writer(scratch, capacity, &writer);
     if (bytes == NULL)
         return false;
-    writer_init(&writer, bytes, capacity);
     for (uint32_t i = 0; i < count; i++) {
         if (chunks[i].bytes == 0 && (!*is_last || heads[i].have == 0))
             continue;

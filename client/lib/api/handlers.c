@@ -446,14 +446,16 @@ void handlers_cancel_slot(struct slot *slot)
         client->handlers.cancelled(client, responder, client->handlers.cancelled_user);
 }
 
-void handlers_on_deadline(struct timer *timer, uint64_t now_ns)
+/* Timer callback of such a slot: does the same at its deadline. */
+static void handlers_on_deadline(struct timer *timer, uint64_t now_ns)
 {
     (void)now_ns;
     handlers_cancel_slot((struct slot *)timer);
 }
 
-struct slot *handlers_slot(const struct weft_client *client, uint64_t responder,
-                           enum slot_kind kind)
+/* Returns the slot of a request or login that still needs an answer, or NULL. */
+static struct slot *handlers_slot(const struct weft_client *client, uint64_t responder,
+                                  enum slot_kind kind)
 {
     struct slot *slot = slot_table_find(&client->slots, responder, kind);
     return slot == NULL || slot->route == SLOT_LOST ? NULL : slot;

@@ -94,13 +94,6 @@ void handlers_on_cancel(struct weft_client *client, uint64_t correlation);
 /* Releases a request or login that no longer needs an answer, and notifies the program. */
 void handlers_cancel_slot(struct slot *slot);
 
-/* Timer callback of such a slot: does the same at its deadline. */
-void handlers_on_deadline(struct timer *timer, uint64_t now_ns);
-
-/* Returns the slot of a request or login that still needs an answer, or NULL. */
-struct slot *handlers_slot(const struct weft_client *client, uint64_t responder,
-                           enum slot_kind kind);
-
 /* Dispatches AUTHENTICATE. Denies the login if there is no handler or no free slot. */
 void handlers_on_authenticate(struct weft_client *client, const struct message *message);
 

@@ -198,10 +198,12 @@ static void on_reply(struct slot *slot, const struct client_error *reply)
     end_request(slot, &response, now_ns != 0 ? now_ns : reactor_now_ns());
 }
 
-enum weft_error calls_request(struct weft_client *client, const char *path,
-                              const struct weft_value *value,
-                              const struct weft_request_options *options, struct request *fields,
-                              struct call *call, struct slot **slot)
+/* Sends a REQUEST. The caller sets the target in `fields`, and slot_kind, on_reply and user in
+ * `call`. Returns the errors of weft_request. */
+static enum weft_error calls_request(struct weft_client *client, const char *path,
+                                     const struct weft_value *value,
+                                     const struct weft_request_options *options,
+                                     struct request *fields, struct call *call, struct slot **slot)
 {
     struct field_cache *cache = &client->context->sent_request;
     const struct request *last = field_cache_last(cache, &request_schema);
@@ -273,6 +275,38 @@ enum weft_error weft_request_to(struct weft_client *client, struct weft_session_
     if (session_id_is_none(fields.to))
         return last_error_session(client);
     return send_request(client, &fields, path, value, options, callback, user, request);
+}
+
+struct retry {
+    struct timer timer; /* must be first: the fired timer is cast to its retry */
+    struct weft_client *client;
+    struct retry *next;
+    uint64_t request; /* the number that the program knows */
+    uint64_t attempt; /* that of the attempt in flight; 0: between attempts */
+    uint64_t started_ns, until_ns;
+    uint32_t pause_ms;
+    struct weft_value value;
+    struct weft_request_options options;
+    weft_response_fn *callback;
+    void *user;
+    const char *path;
+    char memory[]; /* the value's data, then the path */
+};
+
+/* Cancels the request with this number. Returns false if there is none. Sets *attempt to the number
+ * of the attempt in flight; 0: the request ends in the next progress call. */
+static bool calls_retry_cancel(struct weft_client *client, uint64_t request, uint64_t *attempt)
+{
+    struct retry *retry = client->retries;
+    while (retry != NULL && retry->request != request)
+        retry = retry->next;
+    if (retry == NULL)
+        return false;
+    retry->until_ns = 0;
+    *attempt = retry->attempt;
+    if (retry->attempt == 0)
+        reactor_set_timer(client->context, &retry->timer, reactor_now_ns());
+    return true;
 }
 
 enum weft_error weft_cancel(struct weft_client *client, uint64_t request)
@@ -422,22 +456,6 @@ enum {
     PAUSE_MAX_MS = 320,
 };
 
-struct retry {
-    struct timer timer; /* must be first: the fired timer is cast to its retry */
-    struct weft_client *client;
-    struct retry *next;
-    uint64_t request; /* the number that the program knows */
-    uint64_t attempt; /* that of the attempt in flight; 0: between attempts */
-    uint64_t started_ns, until_ns;
-    uint32_t pause_ms;
-    struct weft_value value;
-    struct weft_request_options options;
-    weft_response_fn *callback;
-    void *user;
-    const char *path;
-    char memory[]; /* the value's data, then the path */
-};
-
 static void free_retry(struct retry *retry)
 {
     struct weft_client *client = retry->client;
@@ -548,20 +566,6 @@ enum weft_error weft_request_when_handled(struct weft_client *client, const char
     if (request != NULL)
         *request = retry->request;
     return WEFT_OK;
-}
-
-bool calls_retry_cancel(struct weft_client *client, uint64_t request, uint64_t *attempt)
-{
-    struct retry *retry = client->retries;
-    while (retry != NULL && retry->request != request)
-        retry = retry->next;
-    if (retry == NULL)
-        return false;
-    retry->until_ns = 0;
-    *attempt = retry->attempt;
-    if (retry->attempt == 0)
-        reactor_set_timer(client->context, &retry->timer, reactor_now_ns());
-    return true;
 }
 
 void calls_retry_end_all(struct weft_client *client, enum weft_error outcome)

@@ -45,13 +45,6 @@ struct slot *calls_send_untimed_on(struct weft_client *client, enum slot_route r
                                    enum kind kind, const struct schema *schema, const void *fields,
                                    struct span body);
 
-/* Sends a REQUEST. The caller sets the target in `fields`, and slot_kind, on_reply and user in
- * `call`. Returns the errors of weft_request. */
-enum weft_error calls_request(struct weft_client *client, const char *path,
-                              const struct weft_value *value,
-                              const struct weft_request_options *options, struct request *fields,
-                              struct call *call, struct slot **slot);
-
 /* Ends the request that a RESPONSE answers. Returns false if there is none of that number. */
 bool calls_on_response(struct weft_client *client, const struct message *message);
 
@@ -89,10 +82,6 @@ void calls_scatter_on_response(struct weft_client *client, const struct message 
  * The client owns it and frees it before its one callback runs. */
 
 struct retry;
-
-/* Cancels the request with this number. Returns false if there is none. Sets *attempt to the number
- * of the attempt in flight; 0: the request ends in the next progress call. */
-bool calls_retry_cancel(struct weft_client *client, uint64_t request, uint64_t *attempt);
 
 /* Ends the retries that are between attempts. The others end with their attempt. */
 void calls_retry_end_all(struct weft_client *client, enum weft_error outcome);

@@ -8,7 +8,8 @@
 #include "client/lib/core/reactor.h"
 #include "client/lib/core/slot_table.h"
 
-void query_store_versions(struct config_versions *current, struct span versions)
+/* Stores the `versions` field of a RESULT. */
+static void query_store_versions(struct config_versions *current, struct span versions)
 {
     struct reader reader;
     reader_init(&reader, versions);

@@ -31,7 +31,4 @@ struct config_versions {
     size_t count;
 };
 
-/* Stores the `versions` field of a RESULT. */
-void query_store_versions(struct config_versions *current, struct span versions);
-
 #endif

@@ -401,6 +401,12 @@ void servers_set_keys(struct servers *servers, uint32_t keys)
     servers->keys = keys;
 }
 
+/* Returns whether the address dialled last is a node's own, not that of a load balancer. */
+static bool servers_is_node(const struct servers *servers)
+{
+    return servers->list[servers->current].is_advertised;
+}
+
 /* Returns how many keys are tried at the current server before moving on. */
 static uint32_t key_tries(const struct servers *servers)
 {
@@ -433,11 +439,6 @@ uint32_t servers_key(const struct servers *servers)
 const char *servers_current(const struct servers *servers)
 {
     return servers->list[servers->current].address;
-}
-
-bool servers_is_node(const struct servers *servers)
-{
-    return servers->list[servers->current].is_advertised;
 }
 
 bool servers_is_name(const char *address)

@@ -100,9 +100,6 @@ uint32_t servers_key(const struct servers *servers);
 /* Returns the address dialled last. */
 const char *servers_current(const struct servers *servers);
 
-/* Returns whether the address dialled last is a node's own, not that of a load balancer. */
-bool servers_is_node(const struct servers *servers);
-
 /* Returns whether the address has a host name instead of an IP address. */
 bool servers_is_name(const char *address);
 

@@ -30,7 +30,7 @@ struct merge_held {
     uint8_t bytes[];
 };
 
-void migration_merge_clear(struct merge *merge)
+static void migration_merge_clear(struct merge *merge)
 {
     while (merge->first != NULL) {
         struct merge_held *held = merge->first;

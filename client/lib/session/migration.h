@@ -65,8 +65,6 @@ bool migration_merge_accept(struct weft_client *client, const struct message *me
 /* Delivers the held messages once the former node has caught up or has ended (is_over). */
 void migration_merge_advance(struct weft_client *client, bool is_over);
 
-void migration_merge_clear(struct merge *merge);
-
 struct migration {
     struct weft_client *scout; /* NULL: the session has moved */
     struct connection former;

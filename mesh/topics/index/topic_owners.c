@@ -48,7 +48,7 @@ static void schedule_check(struct topics *topics)
 {
     struct context *context = topics->context;
     if (!timer_wheel_is_set(&topics->owners_deadline))
-        timer_wheel_set(context->deadlines, &topics->owners_deadline, context->now_ns + CHECK_NS);
+        context_set_timer(context, &topics->owners_deadline, CHECK_NS);
 }
 
 static void free_owner(struct topics *topics, struct topic_owner *owner)

@@ -119,11 +119,10 @@ static void page_find(struct page *page, const struct topic *last, uint32_t rows
 static bool page_encode(struct topics *topics, const struct page *page, bool without_values,
                         struct span *body)
 {
-    uint8_t *bytes = arena_new(&topics->context->scratch, page->bytes);
     struct writer writer;
+    uint8_t *bytes = arena_new_writer(&topics->context->scratch, page->bytes, &writer);
     if (bytes == NULL)
         return false;
-    writer_init(&writer, bytes, page->bytes);
     for (const struct topic *at = page->first;; at = at->newer_message) {
         if (!history_is_listed(at))
             continue;
@@ -188,9 +187,8 @@ static void fetch_rules(struct topics *topics, struct session *session, uint64_t
     size_t bytes = 0;
     for (uint32_t i = 0; (rule = retention_rules_at(topics, i)) != NULL; i++)
         bytes += GROUP_HEAD_BYTES + rule->selector.bytes + 64;
-    uint8_t *page = arena_new(&topics->context->scratch, bytes);
     struct writer writer;
-    writer_init(&writer, page, page == NULL ? 0 : bytes);
+    uint8_t *page = arena_new_writer(&topics->context->scratch, bytes, &writer);
     for (uint32_t i = 0; page != NULL && (rule = retention_rules_at(topics, i)) != NULL; i++) {
         struct topic_row row = {.path = rule->selector,
                                 .last = rule->last,

@@ -303,8 +303,7 @@ static void retry_congested(struct topics *topics)
 
 static void wake_in(struct topics *topics, uint64_t wait_ns)
 {
-    timer_wheel_set(topics->context->deadlines, &topics->subscribers->delivery.deadline,
-                    topics->context->now_ns + wait_ns);
+    context_set_timer(topics->context, &topics->subscribers->delivery.deadline, wait_ns);
 }
 
 void snapshot_delivery_begin(struct topics *topics, struct session *session)

@@ -219,8 +219,7 @@ static void run_slice(struct topics *topics)
     }
     bool is_done = all->next_evicted == NULL;
     eviction->resume_bytes = is_done ? all->bytes + limit_of(topics) / GROWTH : UINT64_MAX;
-    timer_wheel_set(context->deadlines, &eviction->timer,
-                    context->now_ns + (is_done ? PAUSE_NS : 0));
+    context_set_timer(context, &eviction->timer, is_done ? PAUSE_NS : 0);
     if (is_done)
         log_eviction(topics);
 }

@@ -81,7 +81,7 @@ void history_merge_end(struct topics *topics, struct topic *head, const struct t
 static void sweep_in(struct topics *topics, uint64_t wait_ns)
 {
     struct context *context = topics->context;
-    timer_wheel_set(context->deadlines, &topics->histories.sweep, context->now_ns + wait_ns);
+    context_set_timer(context, &topics->histories.sweep, wait_ns);
 }
 
 static void trim_history(struct topics *topics, struct history *history)

@@ -132,8 +132,7 @@ void orphans_on_timer(struct deadline *due)
     if (!all->is_sweeping || sequencer_map_is_collecting(topics) || views_is_changing(topics))
         return; /* the sweep restarts when the collection ends, and when a view serves */
     if (!sequencer_map_has_min_members(topics)) { /* the owners may be on the other side */
-        timer_wheel_set(topics->context->deadlines, &all->sweep,
-                        topics->context->now_ns + SET_ORPHANS_MS * MS_NS);
+        context_set_timer(topics->context, &all->sweep, SET_ORPHANS_MS * MS_NS);
         return;
     }
     struct topic *topic = entry_after_cursor(topics);

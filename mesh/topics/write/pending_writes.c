@@ -320,7 +320,7 @@ void pending_writes_finish_unsent(struct topics *topics, struct pending_write *o
 static void set_timeout(struct topics *topics, struct pending_write *operation, uint64_t ns)
 {
     struct context *context = topics->context;
-    timer_wheel_set(context->deadlines, &operation->deadline, context->now_ns + ns);
+    context_set_timer(context, &operation->deadline, ns);
 }
 
 void pending_writes_finish(struct topics *topics, struct pending_write *operation)
@@ -463,8 +463,7 @@ bool pending_writes_park_briefly(struct topics *topics, struct pending_write *op
     if (!pending_writes_park(topics, operation))
         return false;
     operation->target = 0;
-    timer_wheel_set(topics->context->deadlines, &operation->deadline,
-                    topics->context->now_ns + SET_REACH_MS * MS_NS);
+    context_set_timer(topics->context, &operation->deadline, SET_REACH_MS * MS_NS);
     return true;
 }
 

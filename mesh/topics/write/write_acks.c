@@ -54,7 +54,7 @@ void write_acks_finish(struct topics *topics, struct pending_write *operation)
 static void retry_in(struct topics *topics, uint64_t ms)
 {
     struct context *context = topics->context;
-    timer_wheel_set(context->deadlines, &topics->acks.deadline, context->now_ns + ms * MS_NS);
+    context_set_timer(context, &topics->acks.deadline, ms * MS_NS);
 }
 
 void write_acks_confirm(struct topics *topics, uint64_t position)
