@@ -88,8 +88,11 @@ static const char *find_obstacle(const struct mesh *mesh)
     if (backup != NULL && backup->sessions.has_overflowed)
         return "over 64 MiB of sessions left this node during the backup";
     if (!services->status.is_ready || !topics_has_min_members(mesh->topics) ||
-        !topics_are_synced(mesh->topics) || durable_holds_input(services->durable))
+        durable_holds_input(services->durable))
         return "the node is starting, stopping, synchronizing or below writes.min_members";
+    if (!topics_are_synced(mesh->topics))
+        return "the node is waiting for the topics of another member; `weftctl node ls` shows "
+               "whether it cannot reach one";
     if (named_control_gaps(services->durable) != 0)
         return "sessions of a lost node have no host yet";
     return NULL;

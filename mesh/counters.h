@@ -259,6 +259,7 @@
     X(probes_indirect, "Requests to other members to probe a node indirectly.")                    \
     X(suspicions, "Times that this node marked a member as suspect.")                              \
     X(deaths, "Times that this node marked a member as dead.")                                     \
+    X(departures, "Times that this node marked a member as dead or as having left.")               \
     X(refutations, "Times that this node refuted a report that it was suspect or dead.")           \
     X(joins_refused, "Join attempts of other nodes that this node refused.")                       \
     X(links_up, "Outgoing links to other nodes that were established.")                            \

@@ -217,7 +217,8 @@ int cmd_config_push(struct ctl *ctl)
 static bool sets_password(const struct shared_line *line)
 {
     return line->kind == SHARED_LINE_USER && line->proof.bytes > 0 &&
-           !span_equal(line->proof, span_text("="));
+           !span_equal(line->proof, span_text("=")) &&
+           !span_equal(line->proof, span_text(SHARED_TEXT_DELETED));
 }
 
 /* Checks a line's beginning, and that no hash was on the command line, where other users of the

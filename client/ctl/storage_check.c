@@ -71,25 +71,32 @@ static void check_node(struct findings *findings, const struct weft_node_answer 
     }
 }
 
-/* Returns the first shard of a backup that no member has restored, or *count if none is known to be
- * missing. A member that has restarted since, or has left, may have had any of them. */
-static unsigned long long find_missing_shard(const struct weft_result *counters,
-                                             unsigned long long *count)
+/* Reports the first shard of a backup that no member has restored. Only a node's first run shows
+ * its shard, so any of them may have been on a member that has restarted or left since. */
+static void check_shards(struct findings *findings, const struct weft_result *counters)
 {
-    bool is_restored[MEMBERS_MAX + 1] = {false};
+    bool is_restored[MEMBERS_MAX + 1] = {false}, has_changed = false;
     struct weft_node_answer answer;
-    unsigned long long shard = 0, shards = 0;
-    for (struct weft_rows nodes = counters->nodes; weft_next_node(&nodes, &answer);
-         *count = shards) {
-        if (!find_counter(answer.rows, "restored_shards", &shards) || shards == 0 ||
-            shards > counters->nodes_asked || (*count != 0 && shards != *count) ||
+    unsigned long long shard = 0, shards = 0, count = 0, departures = 0, restored = 0;
+    char what[96];
+    for (struct weft_rows nodes = counters->nodes; weft_next_node(&nodes, &answer);) {
+        has_changed |= !find_counter(answer.rows, "departures", &departures) || departures > 0;
+        if (!find_counter(answer.rows, "restored_shards", &shards) || shards == 0)
+            continue;
+        if ((count != 0 && shards != count) ||
             !find_counter(answer.rows, "restored_shard", &shard) || shard >= MEMBERS_MAX)
-            return *count;
+            return;
+        count = shards;
         is_restored[shard] = true;
+        restored++;
     }
     for (shard = 0; is_restored[shard];)
         shard++;
-    return shard;
+    (void)snprintf(what, sizeof what, "no node has restored shard %llu/%llu", shard, count);
+    if (shard < count && restored == counters->nodes_asked && count <= restored)
+        add_finding(findings, STORAGE_CRITICAL, values_text("sessions are missing"), what);
+    else if (shard < count && !has_changed) /* its node may have restarted before the others ran */
+        add_finding(findings, STORAGE_WARNING, values_text("the restore seems incomplete"), what);
 }
 
 enum storage_health storage_check(const struct weft_result *counters, uint32_t expected, char *text,
@@ -100,12 +107,7 @@ enum storage_health storage_check(const struct weft_result *counters, uint32_t e
     struct weft_node_answer answer;
     while (weft_next_node(&nodes, &answer))
         check_node(&findings, &answer);
-    unsigned long long shards = 0, missing = find_missing_shard(counters, &shards);
-    if (missing < shards) {
-        char what[96];
-        (void)snprintf(what, sizeof what, "no node has restored shard %llu/%llu", missing, shards);
-        add_finding(&findings, STORAGE_CRITICAL, values_text("sessions are missing"), what);
-    }
+    check_shards(&findings, counters);
     size_t used = strlen(text);
     if (counters->nodes_asked < expected) /* a node can withdraw because of its disk */
         (void)snprintf(text + used, text_bytes - used,

@@ -131,8 +131,10 @@ static void set_state(struct membership *membership, uint32_t slot, enum member_
         suspicion_refuted(membership);
     if (to == MEMBER_DEAD)
         count(membership->context, COUNTER_deaths);
-    if (to == MEMBER_DEAD || to == MEMBER_LEFT)
+    if (to == MEMBER_DEAD || to == MEMBER_LEFT) {
+        count(membership->context, COUNTER_departures);
         discovery_seeds_member_lost(membership);
+    }
     if (from == MEMBER_DEAD && is_introduction)
         /* The probes failed because of a partition, not this node. */
         local_health_reset(&membership->health);

@@ -43,16 +43,22 @@ def the_storage_check_names_a_shard_that_was_not_restored(mesh):
     leave_offline(nodes[0], "pager", "pages")
     mesh.ctl(nodes[0], "cluster", "backup", path)
     for names, shards, code, text in (("bcd", "002", 2, "no node has restored shard 1/3"),
+                                      ("hij", "01", 1, "no node has restored shard 2/3"),
                                       ("efg", "201", 0, "no storage problems")):
         for node in nodes:
             node.kill()
         for name, shard in zip(names, shards):
             weftd(*files(mesh, name), "--restore", path, "--shard", f"{shard}/3")
         nodes = start_cluster(mesh, names)
-        wait_until(lambda nodes=nodes: all(mesh.counters(node)["restored_shards"] == 3
-                                           for node in nodes), "the nodes report their shards")
+        wait_until(lambda restored=nodes[:len(shards)]: all(
+            mesh.counters(node)["restored_shards"] == 3 for node in restored), "they report shards")
         verdict = mesh.ctl(nodes[0], "check", "cluster", "--nodes", "3", "--storage", code=code)[0]
         check(text in verdict, verdict)
+    nodes[2].signal(signal.SIGTERM)
+    nodes[2].wait_exit()
+    wait_until(lambda: mesh.counters(nodes[0])["departures"] > 0, "a node with a shard has left")
+    verdict = mesh.ctl(nodes[0], "check", "cluster", "--nodes", "2", "--storage", code=None)[0]
+    check("no storage problems" in verdict, verdict)
 
 
 run_tests([five_nodes_restore_onto_three, a_machine_that_missed_the_restore_does_not_undo_it,
