@@ -69,16 +69,15 @@ static int write_pulled(const struct ctl *ctl, const struct config_pulled *pulle
     static const struct output_view view = {
         .list = "lines", .columns = columns, .columns_count = 1};
     char *text = config_text_join(pulled->configs, pulled->count);
-    bool is_written = text != NULL;
-    if (is_written && (ctl->output.format == OUTPUT_TABLE || ctl->output.format == OUTPUT_WIDE)) {
+    int code = EXIT_COMPLETE;
+    if (text == NULL)
+        return output_error_report("INTERNAL", "out of memory");
+    if (ctl->output.format == OUTPUT_TABLE || ctl->output.format == OUTPUT_WIDE)
         write_plain(text);
-    } else if (is_written) {
-        cJSON *document = document_of(pulled, text);
-        is_written = output_write(&ctl->output, document, &view);
-        cJSON_Delete(document);
-    }
+    else
+        code = output_finish(&ctl->output, document_of(pulled, text), &view);
     free(text);
-    return is_written ? EXIT_COMPLETE : output_error_report("INTERNAL", "out of memory");
+    return code;
 }
 
 /* Connects, and gets all current versions as config_exchange_pull_current does. */

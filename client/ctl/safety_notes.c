@@ -169,6 +169,23 @@ static void print_settings_notes(const struct weft_result *settings)
     print_contradictions(&survey);
 }
 
+/* After a full shutdown, `expect` nodes would serve without the sessions in the others' files. */
+static void print_low_expect(const struct weft_result *settings)
+{
+    struct weft_node_answer answer;
+    char value[VALUE_BYTES];
+    for (struct weft_rows nodes = settings->nodes; weft_next_node(&nodes, &answer);) {
+        unsigned long expect = strtoul(find_setting(answer.rows, "expect", value), NULL, 10);
+        if (expect > 1 && expect < settings->nodes_asked &&
+            *find_setting(answer.rows, "topics.file", value) != '\0') {
+            PRINT_NOTE("expect is %lu with %u nodes; raise it, or a restart of all nodes can lose "
+                       "messages for durable sessions\n",
+                       expect, settings->nodes_asked);
+            return;
+        }
+    }
+}
+
 void safety_notes_print(const struct ctl *ctl, const struct weft_result *status)
 {
     struct weft_rows nodes = status->nodes;
@@ -202,6 +219,7 @@ void safety_notes_print(const struct ctl *ctl, const struct weft_result *status)
     const struct weft_result *settings = weft_settings_wait(ctl->client, NULL, ctl->timeout_ms);
     for (struct span rest = span_text(equal_settings); rest.bytes > 0;)
         print_difference(settings, span_split(&rest, ','), hash_setting);
+    print_low_expect(settings);
     if (highest > 1)
         print_settings_notes(settings);
 }

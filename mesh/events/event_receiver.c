@@ -92,11 +92,6 @@ void event_receiver_clear(struct event_service *events, struct event_subscriptio
     }
 }
 
-static void wait_for(struct event_service *events, struct event_feed *feed, uint64_t wait_ns)
-{
-    context_set_timer(events->env.context, &feed->deadline, wait_ns);
-}
-
 static const struct send_queue *queue_of(const struct event_service *events,
                                          const struct event_feed *feed)
 {
@@ -122,7 +117,7 @@ static void send_listen(struct event_service *events, struct event_feed *feed)
             span_of(subscription->text + subscription->filter_bytes, subscription->keys_bytes);
     }
     feed->state = FEED_REQUESTED;
-    wait_for(events, feed, SLICE_RETRY_NS);
+    context_set_timer(events->env.context, &feed->deadline, SLICE_RETRY_NS);
     if (feed->instance == events->env.context->instance) {
         event_sender_listen(events, feed->instance, &listen);
         return;
@@ -148,7 +143,7 @@ static void mark_lagging(struct event_service *events, struct event_feed *feed, 
 {
     feed->state = FEED_LAGGING;
     feed->sweep = FEED_SWEEP_NONE;
-    wait_for(events, feed, wait_ns);
+    context_set_timer(events->env.context, &feed->deadline, wait_ns);
 }
 
 /* Returns whether the client has read enough for the next slice: half of the events' share. */
@@ -401,7 +396,7 @@ static void sweep_begin(struct event_service *events, struct event_feed *feed,
 {
     feed->sweep = sweep;
     feed->swept = feed->sessions.first;
-    wait_for(events, feed, 0);
+    context_set_timer(events->env.context, &feed->deadline, 0);
 }
 
 /* Requests the next slice, or goes LIVE after the last one. */
@@ -421,7 +416,8 @@ static void slice_done(struct event_service *events, struct event_feed *feed, bo
         return;
     }
     feed->state = FEED_FULL;
-    wait_for(events, feed, 0); /* from this node one slice a tick; see also has_capacity */
+    context_set_timer(events->env.context, &feed->deadline,
+                      0); /* from this node one slice a tick; see also has_capacity */
 }
 
 enum error event_receiver_event(struct event_service *events, struct event_feed *feed,
@@ -543,10 +539,11 @@ static void sweep_done(struct event_service *events, struct event_feed *feed)
     if (done == FEED_SWEEP_UNREACHABLE) {
         uint64_t gone_ns = feed->lost_ns + gone_after_ns(events);
         uint64_t now_ns = events->env.context->now_ns;
-        wait_for(events, feed, gone_ns > now_ns ? gone_ns - now_ns : 0);
+        context_set_timer(events->env.context, &feed->deadline,
+                          gone_ns > now_ns ? gone_ns - now_ns : 0);
     } else if (done == FEED_SWEEP_GONE) {
         feed->is_gone_sent = true;
-        wait_for(events, feed, FORGET_NS);
+        context_set_timer(events->env.context, &feed->deadline, FORGET_NS);
     } else {
         /* While this feed lagged, its node may have adopted and closed sessions of a lost one. */
         for (struct event_feed *lost = feed->subscription->feeds; lost != NULL; lost = lost->next) {
@@ -567,7 +564,7 @@ static void sweep_step(struct event_service *events, struct event_feed *feed)
             continue;
         }
         if (!sweep_session(events, feed, number)) {
-            wait_for(events, feed, LAGGING_WAIT_NS);
+            context_set_timer(events->env.context, &feed->deadline, LAGGING_WAIT_NS);
             return;
         }
         if (feed->swept == number)
@@ -576,7 +573,7 @@ static void sweep_step(struct event_service *events, struct event_feed *feed)
     if (feed->swept == EVENT_SNAPSHOT_NONE)
         sweep_done(events, feed);
     else
-        wait_for(events, feed, 0);
+        context_set_timer(events->env.context, &feed->deadline, 0);
 }
 
 void event_receiver_lost(struct event_service *events, struct event_feed *feed)
@@ -613,13 +610,13 @@ static void feed_due(struct event_service *events, struct event_feed *feed)
         if (has_capacity(events, feed))
             send_listen(events, feed);
         else
-            wait_for(events, feed, FULL_WAIT_NS);
+            context_set_timer(events->env.context, &feed->deadline, FULL_WAIT_NS);
         break;
     case FEED_LAGGING:
         if (has_capacity(events, feed))
             event_receiver_begin(events, feed);
         else
-            wait_for(events, feed, LAGGING_WAIT_NS);
+            context_set_timer(events->env.context, &feed->deadline, LAGGING_WAIT_NS);
         break;
     case FEED_LOST:
         if (feed->is_gone_sent)

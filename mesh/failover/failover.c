@@ -159,11 +159,6 @@ static struct arrival *arrival_of(const struct failover *failover, const struct 
                                  : records_at(failover->arrivals->records, session->arrival - 1);
 }
 
-static void wait_for(struct failover *failover, struct arrival *arrival, uint64_t wait_ns)
-{
-    context_set_timer(failover->env.context, &arrival->deadline, wait_ns);
-}
-
 /* Closes the connection without a reply. The client reconnects, here or elsewhere. */
 static void drop_arrival(struct failover *failover, struct arrival *arrival)
 {
@@ -398,7 +393,7 @@ static void send_welcome(struct failover *failover, struct arrival *arrival)
     struct session_record record = read_best(failover, arrival);
     uint32_t epoch = arrival->epoch + 1;
     arrival->state = ARRIVAL_WELCOMED;
-    wait_for(failover, arrival, FRAME_NS);
+    context_set_timer(failover->env.context, &arrival->deadline, FRAME_NS);
     session_import_welcome(failover->env.sessions, session_of(failover, arrival), arrival->id,
                            epoch, &record);
 }
@@ -454,7 +449,7 @@ static void advance_arrival(struct failover *failover, struct arrival *arrival)
             failover, arrival, ERROR_CLUSTER_ROUTING,
             "the node that hosts the session can't be reached from here; try another node");
     else
-        wait_for(failover, arrival, POLL_NS);
+        context_set_timer(failover->env.context, &arrival->deadline, POLL_NS);
 }
 
 void failover_hello(struct failover *failover, const struct opening *opening)
@@ -504,7 +499,7 @@ static void accept_offer(struct failover *failover, const struct node *node,
     require(arrival != NULL);
     memcpy(arrival->token_hash, offer->token_hash.data, sizeof arrival->token_hash);
     (void)query_owner(failover, arrival, node->instance);
-    wait_for(failover, arrival, TIMEOUT_NS);
+    context_set_timer(failover->env.context, &arrival->deadline, TIMEOUT_NS);
 }
 
 enum error failover_take_from_node(struct failover *failover, const struct node *node,
@@ -585,7 +580,7 @@ bool failover_open(struct failover *failover, struct session *session)
     if (arrival->queried_ns != 0) /* its owner could not be queried */
         count(failover->env.context, COUNTER_sessions_failed_over);
     arrival->state = ARRIVAL_OPEN;
-    wait_for(failover, arrival, FOLLOW_NS);
+    context_set_timer(failover->env.context, &arrival->deadline, FOLLOW_NS);
     session_snapshot_subscribe(failover, session, &record);
     restoration_reserve(failover->env.sessions, session, RESTORATION_HOLDINGS_OF(record));
     if (arrival->offered_ms > 0)
@@ -614,7 +609,7 @@ static void poll_new_owner(struct failover *failover, struct arrival *arrival)
     }
     arrival->owner = location.instance; /* this node, if the other one is lost */
     (void)send_take(failover, arrival, location.instance);
-    wait_for(failover, arrival, REFRESH_NS);
+    context_set_timer(failover->env.context, &arrival->deadline, REFRESH_NS);
 }
 
 void failover_follow(struct failover *failover, struct session *session)
@@ -625,7 +620,7 @@ void failover_follow(struct failover *failover, struct session *session)
     if (arrival == NULL)
         return;
     memcpy(arrival->token_hash, session->token_hash, sizeof arrival->token_hash);
-    wait_for(failover, arrival, 0);
+    context_set_timer(failover->env.context, &arrival->deadline, 0);
 }
 
 /* ---- replies ---- */
@@ -637,7 +632,7 @@ static void follow_new_owner(struct failover *failover, struct arrival *arrival,
     if (record != NULL)
         session_import_update(failover->env.sessions, session_of(failover, arrival), record);
     else
-        wait_for(failover, arrival, POLL_NS);
+        context_set_timer(failover->env.context, &arrival->deadline, POLL_NS);
 }
 
 /* Applies a later record from the session's former node, or its end there. */

@@ -61,5 +61,14 @@ def the_storage_check_names_a_shard_that_was_not_restored(mesh):
     check("no storage problems" in verdict, verdict)
 
 
+def the_check_notes_an_expect_that_the_cluster_has_outgrown(mesh):
+    a, b = start_cluster(mesh, "ab")
+    check("expect is" not in mesh.ctl(a, "check", "cluster", "--nodes", "2")[1], "no note")
+    mesh.wait_agreed(a, b, _mqtt.start(mesh, "c", *files(mesh, "c"), "--expect", "2", seeds=[a]))
+    notes = mesh.ctl(a, "check", "cluster", "--nodes", "3")[1]
+    check("expect is 2 with 3 nodes" in notes, notes)
+
+
 run_tests([five_nodes_restore_onto_three, a_machine_that_missed_the_restore_does_not_undo_it,
-           the_storage_check_names_a_shard_that_was_not_restored])
+           the_storage_check_names_a_shard_that_was_not_restored,
+           the_check_notes_an_expect_that_the_cluster_has_outgrown])
