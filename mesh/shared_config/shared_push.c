@@ -333,7 +333,7 @@ static void handle_push(struct shared_config *config, struct session *session, u
     if (!shared_text_validate(&context->memory, text, &text_error) ||
         !validate_for_members(config, text, &text_error) ||
         !shared_text_hashes_fill(&context->memory, text, replaced, draft.replaced_count,
-                                 former == NULL ? (struct span){0} : former->document.text, &filled,
+                                 former == NULL ? span_text("") : former->document.text, &filled,
                                  &text_error)) {
         refuse_text(config, session, correlation, strbuf_span(&text_error.message),
                     text_error.line);
