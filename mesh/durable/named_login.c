@@ -163,7 +163,9 @@ static void open_new(struct durable *durable, struct named_login *login,
 {
     uint64_t highest = holders->number;
     struct session *session = login->session;
-    const char *errmsg = quotas_admit_session(&durable->env.sessions->quotas, session);
+    struct named *predecessor = will_find_predecessor(durable, session);
+    const char *errmsg =
+        predecessor != NULL ? NULL : quotas_admit_session(&durable->env.sessions->quotas, session);
     if (errmsg != NULL) {
         refuse(durable, login, ERROR_LIMIT_REACHED, errmsg);
         return;
@@ -202,6 +204,10 @@ static void open_new(struct durable *durable, struct named_login *login,
         if (is_held(login, holders) || may_be_adopted(durable, login, &holders->lost))
             named->host.outlast_ns = durable_now_ns(durable) + LOGIN_ADOPTION_MS * MS_NS;
         named->host.first_number = named->host.name.number;
+        if (predecessor != NULL) {
+            will_drop(durable, predecessor);
+            named_wake(durable, predecessor);
+        }
         named_login_destroy(durable, login);
         session_lifecycle_welcome(durable->env.sessions, session);
         durable->hooks.opened(durable->hooks.owner, session);
@@ -418,6 +424,7 @@ static bool check_capacity(struct durable *durable, struct named_login *login,
                        ? holders->live.name.is_durable && !login->session->terms->is_fresh
                        : awaits_adoption(durable, login, &holders->lost);
     if (login->has_slot || (resumes && session_capacity_has_transit(sessions)) ||
+        will_find_predecessor(durable, login->session) != NULL ||
         session_capacity_admit(sessions, login->session))
         return true;
     named_login_destroy(durable, login);
@@ -447,13 +454,6 @@ static bool try_login(struct durable *durable, struct named_login *login)
     if (named != NULL && !host_state_is_released(durable, named)) {
         hosting_request(durable, named, durable->env.context->instance,
                         discards(login, named->host.name.number));
-        return false;
-    }
-    if (!login->has_slot && login->session->terms->has_will &&
-        (durable->env.context->config->quotas_count > 0 ||
-         !session_capacity_has_room(durable->env.sessions)) &&
-        will_yield_to_login(durable, login->session)) {
-        login->has_slot = true;
         return false;
     }
     const struct name_holders holders = name_index_find(durable, &login->key, login->id);

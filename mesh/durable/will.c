@@ -7,6 +7,7 @@
 #include "mesh/durable/peer_stream.h"
 #include "mesh/emit/publish.h"
 #include "mesh/emit/recipient.h"
+#include "mesh/sessions/session_capacity.h"
 #include "mesh/sessions/session_table.h"
 #include "mesh/sessions/session_terms.h"
 
@@ -213,8 +214,11 @@ void will_request_postponement(struct durable *durable, const struct name_key *k
     }
 }
 
-bool will_yield_to_login(struct durable *durable, const struct session *login)
+struct named *will_find_predecessor(const struct durable *durable, const struct session *login)
 {
+    if (!login->terms->has_will || (durable->env.context->config->quotas_count == 0 &&
+                                    session_capacity_has_room(durable->env.sessions)))
+        return NULL;
     const struct name_key key = name_index_grace_key(login);
     for (const struct handler *at =
              directory_first_name(durable->env.directory, name_key_span(&key));
@@ -222,13 +226,10 @@ bool will_yield_to_login(struct durable *durable, const struct session *login)
         const struct session *session = sessions_find(durable->env.sessions, at->session);
         struct named *named = session == NULL ? NULL : durable->by_slot[session->slot];
         if (named != NULL && named->host.life == HOST_ENDING && session->terms->has_will &&
-            !named->host.is_will_out) {
-            clear_will(durable, named);
-            named_wake(durable, named);
-            return true;
-        }
+            !named->host.is_will_out)
+            return named;
     }
-    return false;
+    return NULL;
 }
 
 void will_postpone(struct durable *durable, struct session_id id, uint64_t age_ms)

@@ -27,10 +27,9 @@ void will_request_postponement(struct durable *durable, const struct name_key *k
  * age_ms ago and has not been decided. */
 void will_postpone(struct durable *durable, struct session_id id, uint64_t age_ms);
 
-/* Ends a local session that stays only for the grace period of a will that the login has too. Its
- * client is back under another name, and may need that session's slot or share of a quota. Returns
- * whether there was one. */
-bool will_yield_to_login(struct durable *durable, const struct session *login);
+/* Returns a local session that stays only for the grace period of a will that the login has too, if
+ * the login may need its slot or its share of a quota. Its client is back under another name. */
+struct named *will_find_predecessor(const struct durable *durable, const struct session *login);
 
 /* Discards a will that was not emitted yet. */
 void will_drop(struct durable *durable, struct named *named);

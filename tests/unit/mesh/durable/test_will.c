@@ -237,3 +237,12 @@ Test(wills, do_not_keep_their_own_client_out_of_a_quota)
     cluster_nodes[0].config.quotas_count = 1;
     return_under_another_name();
 }
+
+/* The adopted session exceeds the quota, so its end alone would not make room for a login. */
+Test(wills, are_discarded_only_for_a_login_that_is_admitted)
+{
+    static const struct mesh_quota quota = {.role = "*", .claim = "", .limits = {.sessions = 1}};
+    cluster_nodes[0].config.quotas = &quota;
+    cluster_nodes[0].config.quotas_count = 1;
+    return_under_another_name();
+}
