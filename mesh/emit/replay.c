@@ -34,6 +34,7 @@ struct replay {
     uint64_t started_ns;     /* .. and when the last one did */
     uint64_t barrier;        /* none of them waits for an earlier one */
     struct hashmap passed;   /* from a path to recipient->subscribes at its last live value */
+    uint64_t position;       /* in the inbox, of the last value that was put there */
     bool wants_end;
     uint64_t late_until_ns; /* its barrier left writes open: see replay_late_value */
     /* What was queued at level 0 since all earlier ones had left, and queued_total after it. */
@@ -202,11 +203,12 @@ static bool has_inbox_space(struct emitter *emitter, struct recipient *recipient
     const struct inbox *inbox = &recipient->inbox;
     const struct quota_account *account = recipient->session->quota.account;
     uint64_t quota = account->limits.inbox_bytes;
-    /* Live messages may keep more than a quarter filled, so then one value at a time passes. */
+    /* Live messages may keep more than a quarter filled, so then one value at a time passes. It
+     * takes its space until the client has acknowledged it. */
     bool is_short = inbox->count < config->inbox_messages / 4 &&
                     inbox->bytes < config->inbox_bytes / 4 &&
                     (quota == 0 || account->used[QUOTA_INBOX_BYTES] < quota / 4);
-    return (is_short || inbox->replays_waiting == 0) &&
+    return (is_short || inbox_at(inbox, recipient->replay->position) == NULL) &&
            inbox_limits_has_space(emitter, recipient, bytes);
 }
 
@@ -241,6 +243,7 @@ static bool send_value(struct emitter *emitter, struct replay *replay,
     } else {
         const struct inbox_entry entry = {
             .message = message, .tag = subscription->tag, .level = level, .is_replay = true};
+        replay->position = recipient->inbox.next;
         recipient_append(emitter, recipient, &entry);
     }
     emit_message_release(&emitter->store.pool, message);

@@ -490,3 +490,25 @@ Test(retained, a_replay_leaves_most_of_a_quota_to_live_messages)
     cluster_wait_ms(100);
     cr_assert_eq(cluster_count(0, COUNTER_emit_dropped_inbox), 0);
 }
+
+Test(retained, unacknowledged_values_of_a_replay_leave_most_of_the_inbox_to_live_messages)
+{
+    char name[32];
+    cluster_end();
+    cluster_begin();
+    cluster_nodes[0].config.inbox_messages = 20;
+    cluster_start(0);
+    publisher = emitters_open(0);
+    cluster_clients[publisher].discards = true;
+    for (int i = 0; i < 30; i++) {
+        (void)snprintf(name, sizeof name, "fleet/%d", i);
+        EMIT(publisher, name, "here", .delivery = 1, .retain = true);
+    }
+    reader = emitters_open_as(0, (struct client_hello){.window = 100});
+    SUBSCRIBE(reader, "fleet/+", .delivery = 1);
+    cluster_wait_ms(100);
+    for (int i = 0; i < 10; i++)
+        EMIT(publisher, "fleet/live", "1", .delivery = 1);
+    cluster_wait_ms(100);
+    cr_assert_eq(cluster_count(0, COUNTER_emit_dropped_inbox), 0);
+}
