@@ -38,6 +38,7 @@ FIELDS(topic_parts) = {
     FIELD(topic_parts, 27, delivery, UINT, OPTIONAL, UINT8_MAX),
     FIELD(topic_parts, 28, headers, GROUPS, OPTIONAL, EMIT_RETAINED_HEADERS_BYTES_MAX),
     FIELD(topic_parts, 30, is_uncounted, BOOL, OPTIONAL, 0),
+    FIELD(topic_parts, 31, published_ms, UINT, OPTIONAL, UINT64_MAX),
 };
 SCHEMA_COMPILED(topic_parts); /* several times for each message */
 
@@ -201,6 +202,7 @@ static void set_parts_decode(struct topic_entry *entry)
     entry->is_identified = !session_id_is_none(parts.producer);
     entry->ttl_ms = parts.ttl_ms;
     entry->is_emitted = parts.is_emitted;
+    entry->is_retry = parts.is_retry;
     if ((entry->is_identified || entry->ttl_ms != 0) &&
         schema_measure(&topic_parts_schema, &known) == entry->parts.bytes)
         entry->transient_bytes = (uint16_t)(PARTS_LENGTH_BYTES + entry->parts.bytes);

@@ -83,7 +83,7 @@ struct topic_parts {
     uint8_t type;      /* MESSAGE: enum value_type */
     bool authors;      /* RULE: as in struct topic_rule */
     bool is_removed;   /* RULE: it is removed. FLOOR: the messages were deleted, not expired */
-    bool is_retry;     /* MESSAGE: an earlier attempt may exist under a lower version */
+    bool is_retry;     /* MESSAGE, SET: it may exist under a lower version too */
     bool is_keyed;     /* the producer stands for an idempotency key */
     bool is_unknown;   /* STUB: stands for what a crash of the whole cluster may have lost */
     bool is_erased;    /* AMENDMENT: it erases the target. STUB: stands for an erased message */
@@ -91,6 +91,7 @@ struct topic_parts {
     bool is_emitted;   /* SET: a retained message, with the next two as in struct emit */
     uint8_t delivery;
     struct span headers;
+    uint64_t published_ms; /* emitted SET: on the shared clock; 0: no member was absent */
 };
 extern const struct schema topic_parts_schema;
 
@@ -118,6 +119,7 @@ struct topic_entry {
     bool is_identified;         /* only decoded: the parts have a producer */
     bool is_erased;             /* only decoded: as in the parts */
     bool is_emitted;            /* only decoded: as in the parts of a SET */
+    bool is_retry;              /* only decoded: as in the parts of a SET */
     uint64_t ttl_ms;            /* only decoded: as in the parts of a SET */
     /* only decoded: the bytes of a SET's `rest` that topic_entry_store leaves out */
     uint16_t transient_bytes;

@@ -58,7 +58,8 @@ static void on_activated(void *self, struct session_id session)
 
 static void on_topic_changed(void *self, const struct topic_change *change)
 {
-    arrival_deliver_change(self, change);
+    if (change->merged_ns == 0 || !last_retained_is_outdated(self, change))
+        arrival_deliver_change(self, change);
 }
 
 static void on_topic_written(void *self, uint64_t token, enum error code)

@@ -5,9 +5,12 @@
 
 enum { RING_ENTRIES = 4096 }; /* as many as retained_values_note_absence passes on */
 
+/* A message and its value arrive within this time. Equal payloads further apart are unrelated. */
+enum { TOGETHER_MS = 1000 };
+
 struct last_retained {
     struct hashmap_key path;
-    uint64_t digest;
+    uint64_t digest, arrived_ns;
     struct retained_receipt receipt;
 };
 
@@ -42,6 +45,7 @@ void last_retained_record(struct emitter *emitter, const struct emit_delivery *f
     *entry =
         (struct last_retained){.path = hashmap_key_of_bytes(by_path, fields->path),
                                .digest = hashmap_key_of_bytes(by_path, value).low,
+                               .arrived_ns = emit_now_ns(emitter),
                                .receipt = {.origin = fields->origin,
                                            .seq = fields->seq,
                                            .barrier = is_for_node ? emitter->barrier.started : 0}};
@@ -54,6 +58,23 @@ void last_retained_forget(struct emitter *emitter, struct span path)
     struct hashmap *by_path = &emitter->last_retained.by_path;
     if (by_path->count > 0)
         hashmap_remove(by_path, hashmap_key_of_bytes(by_path, path));
+}
+
+bool last_retained_is_outdated(const struct emitter *emitter, const struct topic_change *change)
+{
+    const struct hashmap *by_path = &emitter->last_retained.by_path;
+    const struct last_retained *ring = emitter->last_retained.ring;
+    uint64_t until_ns = change->merged_ns + TOGETHER_MS * MS_NS;
+    uint32_t last = hashmap_get(by_path, hashmap_key_of_bytes(by_path, change->path));
+    if (last == HASHMAP_NONE || ring[last].arrived_ns < until_ns)
+        return false;
+    uint64_t digest = hashmap_key_of_bytes(by_path, change->retained->value).low;
+    for (const struct last_retained *at = ring; at < ring + RING_ENTRIES; at++) {
+        if (at->digest == digest && at->path.low == ring[last].path.low &&
+            at->arrived_ns < until_ns && at->arrived_ns + TOGETHER_MS * MS_NS > change->merged_ns)
+            return ring[last].digest != digest;
+    }
+    return false;
 }
 
 struct retained_receipt last_retained_match(struct emitter *emitter,

@@ -27,6 +27,11 @@ void last_retained_record(struct emitter *emitter, const struct emit_delivery *f
 /* Records that the path's subscribers have received another value. */
 void last_retained_forget(struct emitter *emitter, struct span path);
 
+/* Returns whether a missed value's message has arrived after all, and later ones have followed it.
+ * A node that has stalled reads such messages before it can merge their values. */
+struct topic_change;
+bool last_retained_is_outdated(const struct emitter *emitter, const struct topic_change *change);
+
 /* Returns the receipt of a value that is about to be delivered. Forgets any other message. */
 struct retained_value;
 struct retained_receipt last_retained_match(struct emitter *emitter,

@@ -5,6 +5,7 @@
 #include "mesh/emit/routing.h"
 #include "mesh/emit/session_names.h"
 #include "mesh/emit/window.h"
+#include "mesh/service_base/lost_nodes.h"
 #include "mesh/sessions/client_events.h"
 #include "mesh/sessions/session_table.h"
 #include "mesh/topics/retained_values.h"
@@ -169,6 +170,18 @@ static void finish_entries(struct emitter *emitter, struct retained_path *path)
     }
 }
 
+/* Returns the time that orders a value among those of another side of a partition, or 0 while no
+ * member is absent. A will can fall due long after its client has moved to the other side. It gets
+ * the lowest time, which its sequencer raises to that of the value that it replaces. */
+static uint64_t published_ms(struct emitter *emitter, const struct window_entry *entry)
+{
+    struct context *context = emitter->env.context;
+    if (!lost_nodes_any_since(&emitter->env, 0, UINT64_MAX))
+        return 0;
+    uint64_t added_ns = entry->deadline_ns - context->config->emit_timeout_ms * MS_NS;
+    return entry->token != 0 ? 1 : shared_clock_ms(context) - (context->now_ns - added_ns) / MS_NS;
+}
+
 static void start_write(struct emitter *emitter, struct retained_path *path)
 {
     struct list_node *node =
@@ -183,6 +196,7 @@ static void start_write(struct emitter *emitter, struct retained_path *path)
     value.headers = fields.headers;
     value.level = message->level;
     value.sender = entry->sender;
+    value.published_ms = published_ms(emitter, entry);
     value.ttl_ms = message->ttl_ms - emit_message_age_ms(message, emit_now_ns(emitter));
     if (message->ttl_ms != 0 && value.ttl_ms == 0)
         value.ttl_ms = 1; /* it still replaces the previous value */

@@ -86,6 +86,7 @@ void retained_values_write(struct topics *topics, const struct retained_value *v
         .asker = value->sender,
         .headers = value->headers,
         .principal = value->principal,
+        .published_ms = value->published_ms,
     };
     writes_set_own(topics, &set, value->value, token);
 }

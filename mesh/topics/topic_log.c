@@ -54,6 +54,7 @@ static uint64_t run_merge(struct topics *topics, struct log_writer *log_writer, 
             skip--;
             continue;
         }
+        topics->is_catching_up |= entry.is_retry; /* no message accompanies such a value */
         *failure = topic_merge_entry(topics, log_writer, &entry);
         if (*failure != ERROR_OK)
             break;

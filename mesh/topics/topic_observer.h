@@ -11,6 +11,7 @@ enum { RETAINED_CATCH_UP_MS = 30000 };
 struct retained_value {
     struct span path, value, headers, principal;
     struct session_id sender; /* of a value that is being written */
+    uint64_t published_ms;    /* of such a value, as in struct topic_parts */
     uint64_t ttl_ms;          /* the time left; 0: it does not expire */
     uint8_t type;             /* enum value_type */
     uint8_t level;            /* enum emit_level */
@@ -23,7 +24,8 @@ struct topic_change {
     const struct outgoing *message;        /* its UPDATE, with the whole value */
     struct update update;                  /* how to queue it; without `message` */
     const struct retained_value *retained; /* instead: a value that an EMIT has stored */
-    bool is_missed;                        /* that EMIT was probably not routed to this node */
+    uint64_t merged_ns; /* of a missed value that is reported later; otherwise 0 */
+    bool is_missed;     /* that EMIT was probably not routed to this node */
 };
 
 struct topic_observer {

@@ -190,7 +190,8 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
         (26, "delivery", "uint", False, False, 255),
         (27, "headers", "groups", False, False, 3072),
         (30, "notify", "bool", False, False, 0),
-        (31, "author", "text", False, True, 256)],
+        (31, "author", "text", False, True, 256),
+        (32, "published_ms", "uint", False, False, 18446744073709551615)],
     "topic_remove": [
         (1, "selector", "text", False, False, 1024)],
     "topic_result": [

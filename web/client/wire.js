@@ -257,6 +257,7 @@ export const TABLES = {
         '27 headers groups 3072',
         '30 notify bool',
         '31 author? text 256',
+        '32 published_ms uint',
     ],
     topic_remove: [
         '1 selector text 1024',

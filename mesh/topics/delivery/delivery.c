@@ -386,9 +386,11 @@ void delivery_report_missed(struct topics *topics)
             (expiry_index_has(topic) && topic->expires_ns <= now_ns))
             continue;
         const struct retained_value value = delivery_retained_value(topics, topic);
-        topics->observer.changed(
-            topics->observer.self,
-            &(struct topic_change){.path = value.path, .retained = &value, .is_missed = true});
+        const struct topic_change change = {.path = value.path,
+                                            .retained = &value,
+                                            .merged_ns = skipped->merged_ns,
+                                            .is_missed = true};
+        topics->observer.changed(topics->observer.self, &change);
     }
 }
 

@@ -15,6 +15,7 @@
 #include "mesh/topics/index/expiry_index.h"
 #include "mesh/topics/index/history.h"
 #include "mesh/topics/index/log_writers.h"
+#include "mesh/topics/index/sequencer_map.h"
 #include "mesh/topics/index/topic_owners.h"
 #include "mesh/topics/index/views.h"
 #include "mesh/topics/store/amendments.h"
@@ -360,18 +361,70 @@ static void note_relay(const struct topics *topics, struct log_writer *log_write
         log_writer->relayed_ns = topics->context->now_ns;
 }
 
-/* Skips a superseded entry. It is reported if a returning member wrote it, and this node has
- * written the topic since it declared that member dead. With views, it was never acknowledged. */
+/* Decodes the options of the EMIT that stored the value, also if it was appended to since. */
+static bool read_emit_parts(const struct topic *topic, struct topic_parts *parts)
+{
+    return topic_tree_has_value(topic) && topic->rest != NULL &&
+           topic_entry_stored_parts(span_of(topic->rest, topic->rest_bytes), topic->value_at,
+                                    parts) &&
+           parts->is_emitted;
+}
+
+uint64_t topic_merge_next_published_ms(const struct topics *topics, const struct topic_set *set)
+{
+    struct topic_parts last;
+    bool is_earlier =
+        read_emit_parts(topic_tree_find(&topics->tree, TOPIC_ENTRY_SET, set->path), &last) &&
+        set->published_ms < last.published_ms;
+    return is_earlier ? last.published_ms : set->published_ms;
+}
+
+/* Returns whether a returning member wrote the entry, and this node has written the topic since it
+ * declared that member dead. With views, such an entry was never acknowledged. */
+static bool is_rival(const struct topics *topics, const struct log_writer *log_writer,
+                     const struct topic_entry *entry, const struct topic *topic)
+{
+    return topics->is_catching_up && !topics->views.is_enabled && topic != NULL &&
+           entry->instance == log_writer->instance && log_writer->lost_era != 0 &&
+           topic->log_writer == &topics->own && topic->version.instance == topics->own.instance &&
+           topic->position > log_writer->lost_head;
+}
+
+/* Versions do not order the two sides of a partition by time, so a device that has changed sides
+ * could be left with its older retained value. If the later message has the lower version, the
+ * path's sequencer therefore writes it again. No other node may, because it could supersede a write
+ * that the sequencer has acknowledged since the partition ended. */
+static void keep_later_message(struct topics *topics, const struct log_writer *log_writer,
+                               const struct topic_entry *entry, const struct topic *topic)
+{
+    const struct topic_version version = {entry->term, entry->instance, entry->n};
+    struct topic_parts own, rival;
+    if (topics->context->now_ns - log_writer->returned_ns >= RETAINED_CATCH_UP_MS * MS_NS ||
+        sequencer_map_find(topics, topic->path_hash) != topics->own.instance ||
+        !read_emit_parts(topic, &own) || !topic->is_emitted || own.published_ms == 0 ||
+        schema_decode(&topic_parts_schema, entry->parts, &rival) != ERROR_OK ||
+        rival.published_ms == 0)
+        return;
+    /* At equal times, the topic may have the rival's previous message, written again here. */
+    bool is_own_later = own.published_ms > rival.published_ms;
+    if (is_own_later == (topic_version_compare(&topic->version, &version) > 0))
+        return;
+    struct topic_entry later = is_own_later ? topic_merge_entry_of(topic) : *entry;
+    struct topic_parts *parts = is_own_later ? &own : &rival;
+    own.ttl_ms = expiry_index_left_ms(topics, topic);
+    parts->is_retry = true;
+    later.rest = (struct span){0};
+    topic_merge_next_version(topics, NULL, &later);
+    (void)topic_merge_write_parts(topics, &later, parts); /* without memory, the versions decide */
+}
+
+/* Skips a superseded entry, and reports it if it is a rival's write. */
 static enum error discard_entry(struct topics *topics, struct log_writer *log_writer,
                                 const struct topic_entry *entry, const struct topic *topic)
 {
     const struct span texts[3] = {entry->path};
     bool is_write = entry->type == TOPIC_ENTRY_SET || entry->type == TOPIC_ENTRY_PIECE;
-    bool is_rival = topic->log_writer == &topics->own && log_writer->lost_era != 0 &&
-                    topic->version.instance == topics->own.instance &&
-                    topic->position > log_writer->lost_head;
-    if (!is_write || !is_rival || entry->instance != log_writer->instance ||
-        !topics->is_catching_up || topics->views.is_enabled)
+    if (!is_write || !is_rival(topics, log_writer, entry, topic))
         return ERROR_OK;
     count(topics->context, COUNTER_writes_discarded);
     if (log_writer->conflict_ns != log_writer->died_ns)
@@ -398,6 +451,8 @@ enum error topic_merge_entry(struct topics *topics, struct log_writer *log_write
         is_message(entry)
             ? topic_tree_find_message(&topics->tree, entry->path, &version)
             : topic_tree_find(&topics->tree, is_piece ? TOPIC_ENTRY_SET : entry->type, entry->path);
+    if (entry->is_emitted && is_rival(topics, log_writer, entry, topic))
+        keep_later_message(topics, log_writer, entry, topic);
     int order = topic == NULL ? 1 : topic_version_compare(&version, &topic->version);
     if (order == 0)
         order = break_tie(entry, topic);
@@ -485,15 +540,6 @@ static struct topic_entry entry_with_parts(const struct topic *topic, struct spa
     return entry;
 }
 
-/* Decodes the options of the EMIT that stored the value, also if it was appended to since. */
-static bool read_emit_parts(const struct topic *topic, struct topic_parts *parts)
-{
-    return topic_tree_has_value(topic) && topic->rest != NULL &&
-           topic_entry_stored_parts(span_of(topic->rest, topic->rest_bytes), topic->value_at,
-                                    parts) &&
-           parts->is_emitted;
-}
-
 struct topic_entry topic_merge_entry_of(const struct topic *topic)
 {
     struct topic_parts stored;
@@ -513,7 +559,8 @@ struct topic_entry topic_merge_entry_with_ttl(const struct topics *topics,
         fields = (struct topic_parts){.is_emitted = true,
                                       .delivery = stored.delivery,
                                       .headers = stored.headers,
-                                      .principal = stored.principal};
+                                      .principal = stored.principal,
+                                      .published_ms = stored.published_ms};
     if (expiry_index_has(topic)) {
         fields.at_ms = topics->context->wall_ms;
         fields.ttl_ms = expiry_index_left_ms(topics, topic);

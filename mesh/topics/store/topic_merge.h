@@ -41,6 +41,9 @@ struct topic_entry topic_merge_entry_with_ttl(const struct topics *topics,
                                               const struct topic *topic,
                                               uint8_t parts[TOPIC_MERGE_TTL_BYTES]);
 
+/* Returns the time for a retained message's entry, which is not before that of its predecessor. */
+uint64_t topic_merge_next_published_ms(const struct topics *topics, const struct topic_set *set);
+
 /* topic_merge_drop frees an entry locally. topic_merge_end_value turns it into a history head with
  * that version, and notifies subscribers that its value is gone. */
 void topic_merge_drop(struct topics *topics, struct topic *topic);

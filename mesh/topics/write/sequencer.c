@@ -248,6 +248,8 @@ static enum error write_entry(struct topics *topics, struct topic_entry *entry,
         parts.delivery = set->delivery;
         parts.headers = set->headers;
         parts.principal = set->principal;
+        if (set->published_ms != 0)
+            parts.published_ms = topic_merge_next_published_ms(topics, set);
     }
     topic_entry_identify(&parts, set);
     topics->has_logged_parts = true;

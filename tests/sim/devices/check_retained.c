@@ -214,11 +214,30 @@ static bool is_withdrawn_will(const struct fleet *fleet, const struct entry *lat
            incidents_any_lost(&fleet->incidents, sequencers, fleet->incidents.period_ns);
 }
 
+/* Returns whether the latest message must prevail over the stored one although a split was between
+ * them. That requires its time, which neither a clear nor a node of an earlier release records. */
+static bool is_ordered_by_time(const struct fleet *fleet, const struct entry *latest,
+                               uint32_t value)
+{
+    const struct incidents *incidents = &fleet->incidents;
+    if (value == UINT32_MAX || incidents->has_loss || fleet->world->older != NULL ||
+        latest->will != 0 || latest->sent_ns < incidents->sides_ns || latest->acked_ns == 0 ||
+        latest->acked_ns > incidents->sides_end_ns)
+        return false;
+    for (uint32_t number = 1; number <= latest->number; number++) {
+        const struct entry *entry = fleet_entry(fleet, number);
+        if (entry->clears && entry->device == latest->device && entry->path == latest->path &&
+            entry->sent_ns >= incidents->period_ns)
+            return false;
+    }
+    return true;
+}
+
 static enum waiver storage_waiver(const struct fleet *fleet, const struct entry *latest,
                                   uint32_t value)
 {
     enum waiver waiver = failure_waiver(fleet, latest);
-    if (waiver != WAIVER_NONE)
+    if (waiver != WAIVER_NONE && !is_ordered_by_time(fleet, latest, value))
         return waiver;
     if (is_late_write(fleet, latest, value) || is_withdrawn_will(fleet, latest) ||
         (latest->level == 0 &&

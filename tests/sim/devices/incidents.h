@@ -29,6 +29,7 @@ struct incidents {
     uint64_t revived_ns[INCIDENTS_NODES_MAX]; /* it last saw a dead member return; exact */
     uint64_t joining_ns;                      /* when a node was last not ready yet; exact */
     uint64_t split_seen_ns;                   /* when views last showed a partition; exact */
+    uint64_t sides_ns, sides_end_ns;          /* between these, both sides of a split knew of it */
     uint64_t beyond_ns;        /* more than one failure before replicas were rebuilt */
     uint64_t damaged_ns;       /* the same, and one of them may have destroyed all copies */
     uint64_t majority_lost_ns; /* writes.min_members nodes ended without a repair in between */

@@ -291,7 +291,9 @@ static void split(struct fleet *fleet, uint32_t node)
     world_note(world, "the smaller side is 0x%x", side);
     incidents_impair(&fleet->incidents, world, UINT32_MAX);
     cut_sides(fleet, side, world_cut);
+    fleet->incidents.sides_ns = world->now_ns + SPLIT_MS / 2 * MS_NS;
     run(fleet, prolong(fleet, SPLIT_MS + fleet_draw(fleet, SPLIT_MS)));
+    fleet->incidents.sides_end_ns = world->now_ns;
     uint32_t victim = draw_victim(world, side, node);
     if ((side & NODE_BIT(victim)) == 0 && running > 2 && world->copies > 0 &&
         running - running / 2 >= world->min_members) {
