@@ -402,10 +402,10 @@ static void keep_later_message(struct topics *topics, const struct log_writer *l
     if (topics->context->now_ns - log_writer->returned_ns >= RETAINED_CATCH_UP_MS * MS_NS ||
         sequencer_map_find(topics, topic->path_hash) != topics->own.instance ||
         !read_emit_parts(topic, &own) || !topic->is_emitted || own.published_ms == 0 ||
-        schema_decode(&topic_parts_schema, entry->parts, &rival) != ERROR_OK ||
-        rival.published_ms == 0)
+        schema_decode(&topic_parts_schema, entry->parts, &rival) != ERROR_OK)
         return;
-    /* At equal times, the topic may have the rival's previous message, written again here. */
+    /* A rival without a time was sent before its node noticed the partition. At equal times, the
+     * topic may have the rival's previous message, written again here. */
     bool is_own_later = own.published_ms > rival.published_ms;
     if (is_own_later == (topic_version_compare(&topic->version, &version) > 0))
         return;

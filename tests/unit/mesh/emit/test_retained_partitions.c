@@ -90,6 +90,20 @@ Test(retained_partitions, a_message_counts_from_its_arrival_and_not_from_its_wri
     expect_stored(path, "newest");
 }
 
+/* These writes wait for the failover, and so get the terms of a new era. */
+Test(retained_partitions, a_message_from_before_the_partition_was_noticed_counts_as_earlier)
+{
+    cluster_cut_off(APART);
+    for (uint32_t i = 0; i < PATHS; i++)
+        EMIT(clients[APART], paths[i], "older", .delivery = 1, .retain = true);
+    cluster_wait_ms(20000);
+    for (uint32_t i = 0; i < PATHS; i++)
+        retain(0, paths[i], "newer");
+    end_partition();
+    for (uint32_t i = 0; i < PATHS; i++)
+        expect_stored(paths[i], "newer");
+}
+
 Test(retained_partitions, messages_of_one_millisecond_keep_their_order)
 {
     begin_partition();
