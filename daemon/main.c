@@ -378,11 +378,8 @@ static int run(const struct options *options, struct config *config, struct port
         zap_abandon(&loop->zap);
         has_ended = false;
     }
-    if (is_started) {
-        struct logger_line line;
-        logger_begin(&loop->logger, &line, LOGGER_INFO, "stopped", clock_wall_ms());
-        logger_end(&line);
-    }
+    if (is_started)
+        logger_log(&loop->logger, LOGGER_INFO, "stopped", NULL);
     logger_close(&loop->logger);
     signals_close(loop->signals_fd);
     if (!has_ended)

@@ -53,17 +53,6 @@ void reload_export_clear(struct exported_settings *exported)
 
 /* -- logging -- */
 
-static void log_warning(struct loop *loop, const char *event, const char *key, const char *text,
-                        const char *errmsg)
-{
-    struct logger_line line;
-    logger_begin(&loop->logger, &line, LOGGER_WARN, event, clock_wall_ms());
-    if (key != NULL)
-        logger_text(&line, key, text);
-    logger_text(&line, "why", errmsg);
-    logger_end(&line);
-}
-
 static void log_keys(struct loop *loop)
 {
     struct logger_line line;
@@ -81,13 +70,14 @@ static void log_keys(struct loop *loop)
 static void warn_ignored_key_files(struct loop *loop, const struct keystore *keys)
 {
     if (keys->misnamed.names[0] != '\0')
-        log_warning(loop, "key-ignored", "files", keys->misnamed.names,
-                    "only files that end in .key are read: rename them");
+        logger_log(&loop->logger, LOGGER_WARN, "key-ignored", "files", keys->misnamed.names, "why",
+                   "only files that end in .key are read: rename them", NULL);
     if (keys->secrets.names[0] != '\0')
-        log_warning(
-            loop, "key-ignored", "files", keys->secrets.names,
+        logger_log(
+            &loop->logger, LOGGER_WARN, "key-ignored", "files", keys->secrets.names, "why",
             "a secret key is in a directory of public keys: anyone who can read it can impersonate "
-            "its owner; remove it, and create a new pair if the directory was copied");
+            "its owner; remove it, and create a new pair if the directory was copied",
+            NULL);
 }
 
 /* Warns about empty lists, which admit nobody. */
@@ -97,12 +87,15 @@ static void warn_empty_lists(struct loop *loop)
     const struct shared_acl *acl = loop->shared.acl;
     bool has_users = loop->users.count > 0 || (acl != NULL && acl->users_count > 0);
     if (mesh_config_has_step(&loop->config->mesh, "users") && !has_users)
-        log_warning(loop, "empty", "list", "auth.users_file", "no user can log in");
+        logger_log(&loop->logger, LOGGER_WARN, "empty", "list", "auth.users_file", "why",
+                   "no user can log in", NULL);
     if (keyring != NULL && keyring->peers.count == 0)
-        log_warning(loop, "empty", "list", "curve.peers", "no other node can connect");
+        logger_log(&loop->logger, LOGGER_WARN, "empty", "list", "curve.peers", "why",
+                   "no other node can connect", NULL);
     if (keyring != NULL && !keyring->accepts_any_client && keyring->clients.count == 0 &&
         keyring->named.count == 0)
-        log_warning(loop, "empty", "list", "curve.clients", "no client can connect");
+        logger_log(&loop->logger, LOGGER_WARN, "empty", "list", "curve.clients", "why",
+                   "no client can connect", NULL);
 }
 
 /* Logs keys and warnings, at start and at each reload. config: as it was just read. */
@@ -116,22 +109,24 @@ static void log_keys_and_warnings(struct loop *loop, const struct config *config
     warn_empty_lists(loop);
     jwt_verifier_log_keys(&loop->jwt);
     for (unsigned i = 0; i < config->warnings_count; i++)
-        log_warning(loop, "config", NULL, NULL, config->warnings[i]);
+        logger_log(&loop->logger, LOGGER_WARN, "config", "why", config->warnings[i], NULL);
 }
 
 static void warn_open_access(struct loop *loop)
 {
-    log_warning(loop, "open", NULL, NULL,
-                "neither auth nor permissions is configured: every client has all permissions; use "
-                "this on loopback only");
+    logger_log(&loop->logger, LOGGER_WARN, "open", "why",
+               "neither auth nor permissions is configured: every client has all permissions; use "
+               "this on loopback only",
+               NULL);
 }
 
 void reload_log_settings(struct loop *loop)
 {
     if (loop->keyring == NULL && !address_is_loopback(loop->config->host))
-        log_warning(loop, "insecure", "host", loop->config->host,
-                    "nothing is encrypted, and any program that reaches the gossip and forward "
-                    "ports is trusted as a node: keep them on a private network");
+        logger_log(&loop->logger, LOGGER_WARN, "insecure", "host", loop->config->host, "why",
+                   "nothing is encrypted, and any program that reaches the gossip and forward "
+                   "ports is trusted as a node: keep them on a private network",
+                   NULL);
     log_keys_and_warnings(loop, loop->config);
     if (config_is_open(loop->config))
         warn_open_access(loop);
@@ -420,8 +415,9 @@ static void apply_reload(struct loop *loop, struct settings_fresh *fresh)
     if (config_is_open(loop->config) && !was_open)
         warn_open_access(loop);
     if (changes.overridden[0] != '\0')
-        log_warning(loop, "overruled", "entries", changes.overridden,
-                    "their local change has no effect, because the shared configuration has them");
+        logger_log(&loop->logger, LOGGER_WARN, "overruled", "entries", changes.overridden, "why",
+                   "their local change has no effect, because the shared configuration has them",
+                   NULL);
     loop->logger.level = loop->config->log_level;
     loop->logger.is_json = loop->config->log_json;
     log_reloaded(loop, &changes, files);
@@ -442,10 +438,7 @@ void reload_config(struct loop *loop)
     jwt_policy_release(fresh.jwt);
     keyring_destroy(&fresh.keys);
     core_input_count(&loop->core, COUNTER_reloads_failed, 1);
-    struct logger_line line;
-    logger_begin(&loop->logger, &line, LOGGER_ERROR, "reload-failed", clock_wall_ms());
-    logger_text(&line, "why", error.text);
-    logger_end(&line);
+    logger_log(&loop->logger, LOGGER_ERROR, "reload-failed", "why", error.text, NULL);
 }
 
 void reload_poll_file(struct loop *loop)

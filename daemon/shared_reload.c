@@ -485,26 +485,18 @@ static bool shared_fresh_make(struct loop *loop, struct shared_fresh *fresh, str
                         "or ask another operator to push it");
 }
 
-static void log_warning(struct loop *loop, const char *text)
-{
-    struct logger_line line;
-    logger_begin(&loop->logger, &line, LOGGER_WARN, "config", clock_wall_ms());
-    logger_text(&line, "why", text);
-    logger_end(&line);
-}
-
 static void log_doubtful_lines(struct loop *loop, const struct shared_acl *acl,
                                const struct strbuf *unknown)
 {
     char text[CONFIG_WARNING_BYTES];
     if (format_unknown_warning(unknown, text))
-        log_warning(loop, text);
+        logger_log(&loop->logger, LOGGER_WARN, "config", "why", text, NULL);
     for (uint32_t i = 0, logged = 0; i < acl->permissions_count && logged < CONFIG_WARNINGS_MAX;
          i++) {
         const struct mesh_permission *given = &acl->permissions[i];
         if (!permission_hint_format(given->role, given->entry, loop->config->mqtt_on, text))
             continue;
-        log_warning(loop, text);
+        logger_log(&loop->logger, LOGGER_WARN, "config", "why", text, NULL);
         logged++;
     }
 }

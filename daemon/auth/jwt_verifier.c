@@ -127,13 +127,10 @@ void jwt_verifier_log_keys(const struct jwt_verifier *verifier)
 /* Logs why new keys are refused, unless the same error was logged last. */
 static void log_refusal(struct jwt_verifier *verifier, const struct config_error *error)
 {
-    struct logger_line line;
     if (strcmp(verifier->refused.text, error->text) == 0)
         return;
     verifier->refused = *error;
-    logger_begin(verifier->logger, &line, LOGGER_ERROR, "reload-failed", clock_wall_ms());
-    logger_text(&line, "why", error->text);
-    logger_end(&line);
+    logger_log(verifier->logger, LOGGER_ERROR, "reload-failed", "why", error->text, NULL);
 }
 
 /* Replaces the keys by those of the file and the documents. Returns false if they are bad. */
@@ -250,26 +247,18 @@ void jwt_verifier_submit(struct jwt_verifier *verifier, struct core_input *core,
     jwt_verifier_on_complete(verifier, core, batch, locals);
 }
 
-static void log_token_warning(struct jwt_verifier *verifier, const struct jwt_verdict *verdict,
-                              const char *event, const char *key, const char *text)
-{
-    struct logger_line line;
-    logger_begin(verifier->logger, &line, LOGGER_WARN, event, clock_wall_ms());
-    logger_text(&line, "principal", verdict->principal);
-    logger_text(&line, key, text);
-    logger_end(&line);
-}
-
 static void log_warnings(struct jwt_verifier *verifier, const struct jwt_verdict *verdict,
                          uint64_t now_ns)
 {
     if (verdict->warning[0] != '\0' && now_ns >= verifier->warning_ns) {
         verifier->warning_ns = now_ns + WARNING_NS;
-        log_token_warning(verifier, verdict, "token-claim", "why", verdict->warning);
+        logger_log(verifier->logger, LOGGER_WARN, "token-claim", "principal", verdict->principal,
+                   "why", verdict->warning, NULL);
     }
     if (verdict->refresh_marker != NULL && !verifier->has_logged_refresh) {
         verifier->has_logged_refresh = true;
-        log_token_warning(verifier, verdict, "token-refresh", "claim", verdict->refresh_marker);
+        logger_log(verifier->logger, LOGGER_WARN, "token-refresh", "principal", verdict->principal,
+                   "claim", verdict->refresh_marker, NULL);
     }
 }
 

@@ -233,18 +233,16 @@ void gateway_report(struct gateway *gateway, struct core_input *core,
 
 /* Whoever starts a node for this machine alone may later put a proxy in front of it. */
 static void gateway_log_open(struct gateway *gateway, const struct config *config,
-                             struct logger *logger, uint64_t wall_ms)
+                             struct logger *logger)
 {
-    struct logger_line line;
     bool is_open = config_is_open(config) && config->shared_file[0] == '\0';
     if (atomic_exchange(&gateway->counters.proxied, 0) == 0 || !is_open || gateway->has_logged_open)
         return;
     gateway->has_logged_open = true;
-    logger_begin(logger, &line, LOGGER_WARN, "open", wall_ms);
-    logger_text(&line, "why",
-                "browsers connect through a proxy, and all its users have all permissions; set "
-                "permissions");
-    logger_end(&line);
+    logger_log(logger, LOGGER_WARN, "open", "why",
+               "browsers connect through a proxy, and all its users have all permissions; set "
+               "permissions",
+               NULL);
 }
 
 static void gateway_log_refused(struct gateway *gateway, struct logger *logger, uint64_t now_ns,
@@ -309,24 +307,19 @@ static void gateway_renew(struct gateway *gateway, struct gateway_certificate *c
                           const struct config *config, struct logger *logger, uint64_t wall_ms)
 {
     struct config_error error = {.text = ""};
-    struct logger_line line;
     bool is_valid = certificate_read(&certificate->current, config, &error);
     bool is_published = strcmp(error.text, certificate->refused.text) == 0;
     certificate->refused = error;
     if (certificate->published_pair != NULL && certificate->current.client_ca.warning[0] != '\0' &&
-        certificate->current.pair != certificate->published_pair) {
-        logger_begin(logger, &line, LOGGER_WARN, "config", wall_ms);
-        logger_text(&line, "why", certificate->current.client_ca.warning);
-        logger_end(&line);
-    }
+        certificate->current.pair != certificate->published_pair)
+        logger_log(logger, LOGGER_WARN, "config", "why", certificate->current.client_ca.warning,
+                   NULL);
     if (certificate->current.pair != certificate->published_pair)
         publish_certificate(gateway, certificate, logger, wall_ms);
     if (is_valid || is_published)
         return;
     gateway->certificates_refused++;
-    logger_begin(logger, &line, LOGGER_WARN, "certificate-refused", wall_ms);
-    logger_text(&line, "why", error.text);
-    logger_end(&line);
+    logger_log(logger, LOGGER_WARN, "certificate-refused", "why", error.text, NULL);
 }
 
 static void watch_revocation_lists(struct gateway_certificate *certificate, struct logger *logger,
@@ -336,14 +329,12 @@ static void watch_revocation_lists(struct gateway_certificate *certificate, stru
     uint64_t end_s = certificate->current.client_ca.revocations_end_s, now_s = wall_ms / 1000;
     int urgency = end_s == 0 ? 0 : (end_s <= now_s + AHEAD_S) + (end_s <= now_s);
     if (urgency > certificate->crl_urgency) {
-        struct logger_line line;
-        logger_begin(logger, &line, LOGGER_WARN, "config", wall_ms);
-        logger_text(&line, "why",
-                    urgency == 1
-                        ? "mqtt.client_ca: a revocation list expires within two days; renew it"
-                        : "mqtt.client_ca: a revocation list has expired, which locks out the "
-                          "clients of its authority; renew it");
-        logger_end(&line);
+        logger_log(logger, LOGGER_WARN, "config", "why",
+                   urgency == 1
+                       ? "mqtt.client_ca: a revocation list expires within two days; renew it"
+                       : "mqtt.client_ca: a revocation list has expired, which locks out the "
+                         "clients of its authority; renew it",
+                   NULL);
     }
     certificate->crl_urgency = urgency;
 }
@@ -380,7 +371,7 @@ void gateway_log(struct gateway *gateway, const struct config *config, struct lo
 {
     if (gateway->threads == 0)
         return;
-    gateway_log_open(gateway, config, logger, wall_ms);
+    gateway_log_open(gateway, config, logger);
     gateway_log_refused(gateway, logger, now_ns, wall_ms);
     overload_log_write(&gateway->counters.overload, logger, now_ns, wall_ms);
     mqtt_shared_log(&gateway->mqtt, logger, now_ns, wall_ms);

@@ -75,11 +75,7 @@ static void write_state(void *job_in)
 
 static void log_problem(const struct state_file *file, struct logger *logger, const char *why)
 {
-    struct logger_line line;
-    logger_begin(logger, &line, LOGGER_WARN, "state-file", clock_wall_ms());
-    logger_text(&line, "file", file->job.path);
-    logger_text(&line, "why", why);
-    logger_end(&line);
+    logger_log(logger, LOGGER_WARN, "state-file", "file", file->job.path, "why", why, NULL);
 }
 
 static void finish_write(struct state_file *file, uint64_t now_ns, struct logger *logger)

@@ -198,13 +198,9 @@ static bool dealers_dial(struct dealers *dealers, struct dealer *dealer)
 static void dealers_log(struct dealers *dealers, const struct dealer *dealer, const char *event,
                         const char *errmsg)
 {
-    struct logger_line line;
     char peer[ADDRESS_TEXT_BYTES];
     address_format(&dealer->address, peer);
-    logger_begin(dealers->logger, &line, LOGGER_WARN, event, clock_wall_ms());
-    logger_text(&line, "address", peer);
-    logger_text(&line, "why", errmsg);
-    logger_end(&line);
+    logger_log(dealers->logger, LOGGER_WARN, event, "address", peer, "why", errmsg, NULL);
 }
 
 /* Grows the table to hold that index. Returns false without memory. */

@@ -30,14 +30,12 @@ void key_mismatch_failed(struct key_mismatch *mismatch, const union socket_addre
 
 void key_mismatch_log(struct key_mismatch *mismatch, struct logger *logger, uint64_t now_ns)
 {
-    struct logger_line line;
     bool is_known = mismatch->peer.port != 0;
     uint64_t failing_s = (mismatch->last_ns - mismatch->first_ns) / CLOCK_S_NS;
     if (mismatch->failures < FAILURES_MIN || failing_s < (is_known ? FAILING_S : UNKNOWN_S) ||
         now_ns < mismatch->next_log_ns)
         return;
-    logger_begin(logger, &line, LOGGER_WARN, "key-mismatch", clock_wall_ms());
-    logger_text(&line, "address", is_known ? mismatch->peer.host : "unknown");
-    logger_end(&line);
+    logger_log(logger, LOGGER_WARN, "key-mismatch", "address",
+               is_known ? mismatch->peer.host : "unknown", NULL);
     *mismatch = (struct key_mismatch){.next_log_ns = now_ns + LOG_S * CLOCK_S_NS};
 }
