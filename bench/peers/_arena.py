@@ -1,12 +1,22 @@
 """_arena.py - the place where weft and its peers are measured: a network and process namespace of
 its own, so that nothing else is on its loopback interface and whatever was started ends with it."""
 
+import argparse
 import os
 import subprocess
 import sys
 
 ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
 INSIDE = "WEFT_BENCH_NAMESPACE"
+
+
+def new_parser(description: str | None) -> argparse.ArgumentParser:
+    """Returns a parser with the option --bin."""
+    parser = argparse.ArgumentParser(description=description,
+                                     formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--bin", default=os.path.join(ROOT, "build", "release", "bin"),
+                        help="folder of weftd and weftbench (default: build/release/bin)")
+    return parser
 
 
 def install(*packages: str) -> None:

@@ -12,7 +12,6 @@ Needs root (or a user who may make namespaces: `unshare -rn`) and Debian's packa
 is installed when it is missing and that is possible.
 """
 
-import argparse
 import json
 import os
 import random
@@ -25,7 +24,7 @@ import sys
 import time
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-from _arena import ROOT, enter  # noqa: E402
+from _arena import enter, new_parser  # noqa: E402
 
 JOIN_LIMIT_S = 120
 KILL_LIMIT_S = 60
@@ -247,10 +246,7 @@ def show(count, weft, serf):
 
 
 def arguments():
-    parser = argparse.ArgumentParser(description=__doc__,
-                                     formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--bin", default=os.path.join(ROOT, "build", "release", "bin"),
-                        help="folder of weftd (default: build/release/bin)")
+    parser = new_parser(__doc__)
     parser.add_argument("--nodes", default="10,30", help="sizes, 3 to 250 (default: 10,30)")
     parser.add_argument("--kills", type=int, default=5, help="at each size (default: 5)")
     parser.add_argument("--joins", type=int, default=4,

@@ -53,9 +53,7 @@ PERMISSIONS = '{"*": ["read:weftbench/**", "update_topic:weftbench/**"]}'
 
 
 def parse_options() -> argparse.Namespace:
-    parser = argparse.ArgumentParser(description=__doc__,
-                                     formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--bin", default=os.path.join(_arena.ROOT, "build", "release", "bin"))
+    parser = _arena.new_parser(__doc__)
     parser.add_argument("--shapes", default=",".join(SHAPES))
     parser.add_argument("--qos", default="0,1")
     parser.add_argument("--rate", type=int, default=20000, help="deliveries per second")

@@ -45,7 +45,7 @@ import sys
 import tempfile
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-from _arena import ROOT, enter  # noqa: E402
+from _arena import enter, new_parser  # noqa: E402
 from _servers import Node, Program, nats_server, run_weftbench  # noqa: E402
 
 SHAPES = ("two:64:1,two:64:64,two:64:256,two:64:1024,two:1024:1,two:1024:64,two:1024:1024,"
@@ -250,10 +250,7 @@ def systems_of(text):
 
 
 def arguments():
-    parser = argparse.ArgumentParser(description=__doc__,
-                                     formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--bin", default=os.path.join(ROOT, "build", "release", "bin"),
-                        help="folder of weftd and weftbench (default: build/release/bin)")
+    parser = new_parser(__doc__)
     parser.add_argument("--rounds", type=int, default=5, help="default: 5")
     parser.add_argument("--seconds", type=float, default=1, help="of each run (default: 1)")
     parser.add_argument("--shapes", type=shapes_of, default=shapes_of(SHAPES),

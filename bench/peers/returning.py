@@ -22,7 +22,7 @@ import tempfile
 import time
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-from _arena import ROOT, enter  # noqa: E402
+from _arena import enter, new_parser  # noqa: E402
 from _servers import Node, Program, Server  # noqa: E402
 from _web import HELLO, Other, cpu_s, family, is_ready, resident  # noqa: E402
 
@@ -101,10 +101,7 @@ def show(key: str, rounds: list[dict[str, dict[str, float]]]) -> None:
 
 
 def arguments() -> argparse.Namespace:
-    parser = argparse.ArgumentParser(description=__doc__,
-                                     formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--bin", default=os.path.join(ROOT, "build", "release", "bin"),
-                        help="folder of weftd (default: build/release/bin)")
+    parser = new_parser(__doc__)
     parser.add_argument("--rounds", type=int, default=3, help="default: 3")
     parser.add_argument("--clients", type=int, default=10000, help="default: 10000")
     parser.add_argument("--no-peers", action="store_true", help="measure only weft")

@@ -14,7 +14,7 @@ import sys
 import tempfile
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-from _arena import ROOT, enter  # noqa: E402
+from _arena import enter, new_parser  # noqa: E402
 from _servers import Node, run_weftbench  # noqa: E402
 
 LOADS = {"receipt": ["pubsub", "-r", "2"], "request": ["req"]}
@@ -33,10 +33,7 @@ def measure(options: argparse.Namespace, folder: str, threads: str, each: str,
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__,
-                                     formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--bin", default=os.path.join(ROOT, "build", "release", "bin"),
-                        help="folder of weftd and weftbench (default: build/release/bin)")
+    parser = new_parser(__doc__)
     parser.add_argument("--threads", default="1,4", help="default: 1,4")
     parser.add_argument("--rounds", type=int, default=3, help="default: 3")
     parser.add_argument("--clients", type=int, default=8000, help="default: 8000")

@@ -16,7 +16,6 @@ Needs root, gcc, nats-server, Node.js with npm, and socket.io from the npm regis
 which is installed in build/peers if it is not there.
 """
 
-import argparse
 import os
 import shutil
 import signal
@@ -26,7 +25,7 @@ import sys
 import tempfile
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-from _arena import INSIDE, ROOT, enter, install  # noqa: E402
+from _arena import INSIDE, ROOT, enter, install, new_parser  # noqa: E402
 from _servers import Node, Program, Server, nats_server, run_weftbench  # noqa: E402
 
 MODULES = os.path.join(ROOT, "build", "peers", "node_modules")
@@ -146,10 +145,7 @@ def measure_silent(folder, options):
 
 
 def arguments():
-    parser = argparse.ArgumentParser(description=__doc__,
-                                     formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--bin", default=os.path.join(ROOT, "build", "release", "bin"),
-                        help="folder of weftd and weftbench (default: build/release/bin)")
+    parser = new_parser(__doc__)
     parser.add_argument("--rounds", type=int, default=3, help="default: 3; 0: only the silent ones")
     parser.add_argument("--clients", type=int, default=10000, help="default: 10000")
     parser.add_argument("--size", type=int, default=64, help="bytes of a value (default: 64)")

@@ -216,7 +216,7 @@ static void start_transfer(struct post *post, uint64_t now)
 }
 
 /* Takes a post out of all lists, and frees or abandons it. */
-static void free_post(struct post *post)
+void http_client_cancel(struct post *post)
 {
     if (http_client_is_queued(post))
         list_remove(&post->target->queue, &post->queue_node);
@@ -237,7 +237,7 @@ static void complete_post(struct post *post, struct http_response *response)
     response->body = post->response == NULL ? "" : post->response;
     response->bytes = post->response_bytes;
     post->callback(response, post->user);
-    free_post(post);
+    http_client_cancel(post);
 }
 
 static void fail_post(struct post *post, enum http_outcome outcome, bool is_timed_out,
@@ -304,7 +304,7 @@ void http_client_destroy(struct http_client **http)
     if (*http == NULL)
         return;
     while ((*http)->all.first != NULL)
-        free_post(CONTAINER_OF((*http)->all.first, struct post, node));
+        http_client_cancel(CONTAINER_OF((*http)->all.first, struct post, node));
     if ((*http)->abandoned.count == 0) {
         curl_multi_cleanup((*http)->multi);
         curl_global_cleanup();
@@ -341,11 +341,6 @@ struct post *http_client_send(struct http_client *http, struct http_target *targ
 bool http_client_is_queued(const struct post *post)
 {
     return list_has(&post->target->queue, &post->queue_node);
-}
-
-void http_client_cancel(struct post *post)
-{
-    free_post(post);
 }
 
 /* Starts queued posts as concurrency allows, and fails those that expired unsent. */
