@@ -345,9 +345,13 @@ static void note_other_age(struct topics *topics, const struct log_writer *log_w
         topics->persist.shares_age = true;
 }
 
-/* Orders an entry and a topic that have the same version; see sequencer_expire. */
-static int break_tie(const struct topic_entry *entry, const struct topic *topic)
+/* Orders an entry and a topic by their versions. For equal ones, see sequencer_expire. */
+static int compare_entry(const struct topic_entry *entry, const struct topic *topic)
 {
+    const struct topic_version version = {entry->term, entry->instance, entry->n};
+    int order = topic_version_compare(&version, &topic->version);
+    if (order != 0)
+        return order;
     if (entry->type == TOPIC_ENTRY_REMOVED)
         return topic_tree_has_value(topic) ? -1 : 0;
     return topic->type == TOPIC_ENTRY_REMOVED ? 1 : 0;
@@ -397,7 +401,6 @@ static bool is_rival(const struct topics *topics, const struct log_writer *log_w
 static void keep_later_message(struct topics *topics, const struct log_writer *log_writer,
                                const struct topic_entry *entry, const struct topic *topic)
 {
-    const struct topic_version version = {entry->term, entry->instance, entry->n};
     struct topic_parts own, rival;
     if (topics->context->now_ns - log_writer->returned_ns >= RETAINED_CATCH_UP_MS * MS_NS ||
         sequencer_map_find(topics, topic->path_hash) != topics->own.instance ||
@@ -407,7 +410,7 @@ static void keep_later_message(struct topics *topics, const struct log_writer *l
     /* A rival without a time was sent before its node noticed the partition. At equal times, the
      * topic may have the rival's previous message, written again here. */
     bool is_own_later = own.published_ms > rival.published_ms;
-    if (is_own_later == (topic_version_compare(&topic->version, &version) > 0))
+    if (is_own_later == (compare_entry(entry, topic) < 0))
         return;
     struct topic_entry later = is_own_later ? topic_merge_entry_of(topic) : *entry;
     struct topic_parts *parts = is_own_later ? &own : &rival;
@@ -453,9 +456,7 @@ enum error topic_merge_entry(struct topics *topics, struct log_writer *log_write
             : topic_tree_find(&topics->tree, is_piece ? TOPIC_ENTRY_SET : entry->type, entry->path);
     if (entry->is_emitted && is_rival(topics, log_writer, entry, topic))
         keep_later_message(topics, log_writer, entry, topic);
-    int order = topic == NULL ? 1 : topic_version_compare(&version, &topic->version);
-    if (order == 0)
-        order = break_tie(entry, topic);
+    int order = topic == NULL ? 1 : compare_entry(entry, topic);
     if (entry->type == TOPIC_ENTRY_AGE && order != 0 && topic != NULL)
         note_other_age(topics, log_writer, topic, &version);
     if (order == 0 && topic->log_writer != NULL)
