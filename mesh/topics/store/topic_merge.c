@@ -398,11 +398,15 @@ static bool is_rival(const struct topics *topics, const struct log_writer *log_w
  * could be left with its older retained value. If the later message has the lower version, the
  * path's sequencer therefore writes it again. No other node may, because it could supersede a write
  * that the sequencer has acknowledged since the partition ended. */
-static void keep_later_message(struct topics *topics, const struct log_writer *log_writer,
-                               const struct topic_entry *entry, const struct topic *topic)
+void topic_merge_keep_later(struct topics *topics, const struct log_writer *log_writer,
+                            const struct topic_entry *entry)
 {
+    if (!entry->is_emitted || !topics->is_catching_up)
+        return;
+    const struct topic *topic = topic_tree_find(&topics->tree, TOPIC_ENTRY_SET, entry->path);
     struct topic_parts own, rival;
-    if (topics->context->now_ns - log_writer->returned_ns >= RETAINED_CATCH_UP_MS * MS_NS ||
+    if (!is_rival(topics, log_writer, entry, topic) ||
+        topics->context->now_ns - log_writer->returned_ns >= RETAINED_CATCH_UP_MS * MS_NS ||
         sequencer_map_find(topics, topic->path_hash) != topics->own.instance ||
         !read_emit_parts(topic, &own) || !topic->is_emitted || own.published_ms == 0 ||
         schema_decode(&topic_parts_schema, entry->parts, &rival) != ERROR_OK)
@@ -417,6 +421,8 @@ static void keep_later_message(struct topics *topics, const struct log_writer *l
     own.ttl_ms = expiry_index_left_ms(topics, topic);
     parts->is_retry = true;
     later.rest = (struct span){0};
+    if (entry->term > topics->term)
+        topics->term = entry->term;
     topic_merge_next_version(topics, NULL, &later);
     (void)topic_merge_write_parts(topics, &later, parts); /* without memory, the versions decide */
 }
@@ -454,8 +460,6 @@ enum error topic_merge_entry(struct topics *topics, struct log_writer *log_write
         is_message(entry)
             ? topic_tree_find_message(&topics->tree, entry->path, &version)
             : topic_tree_find(&topics->tree, is_piece ? TOPIC_ENTRY_SET : entry->type, entry->path);
-    if (entry->is_emitted && is_rival(topics, log_writer, entry, topic))
-        keep_later_message(topics, log_writer, entry, topic);
     int order = topic == NULL ? 1 : compare_entry(entry, topic);
     if (entry->type == TOPIC_ENTRY_AGE && order != 0 && topic != NULL)
         note_other_age(topics, log_writer, topic, &version);

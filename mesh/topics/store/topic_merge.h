@@ -41,6 +41,10 @@ struct topic_entry topic_merge_entry_with_ttl(const struct topics *topics,
                                               const struct topic *topic,
                                               uint8_t parts[TOPIC_MERGE_TTL_BYTES]);
 
+/* Precedes the merge of a peer's entry, and writes the later of two retained messages again. */
+void topic_merge_keep_later(struct topics *topics, const struct log_writer *log_writer,
+                            const struct topic_entry *entry);
+
 /* Returns the time for a retained message's entry, which is not before that of its predecessor. */
 uint64_t topic_merge_next_published_ms(const struct topics *topics, const struct topic_set *set);
 
