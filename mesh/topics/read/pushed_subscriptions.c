@@ -15,6 +15,8 @@ enum {
     /* An ended subscription is listed so that a merge with an older copy does not revive it. Beyond
      * this many, the oldest is forgotten. */
     REMOVALS_MAX = 256,
+    /* A client that is away would restore what is forgotten, so more are kept until it is back. */
+    AWAY_BYTES_MAX = 64 * 1024,
 };
 
 struct row {
@@ -100,20 +102,23 @@ bool pushed_subscriptions_admit(const struct session *session, struct span selec
     return count <= SELECTORS_OF_SESSION_MAX && bytes <= SELECTOR_BYTES_OF_SESSION_MAX;
 }
 
-/* Deletes the oldest removals beyond REMOVALS_MAX. Returns the new size of the list. */
-static size_t trim_removals(uint8_t *list, size_t bytes)
+/* Deletes the oldest removals beyond both REMOVALS_MAX and bytes_max. Returns the new size. */
+static size_t trim_removals(uint8_t *list, size_t bytes, size_t bytes_max)
 {
     for (;;) {
         struct row row, oldest = {.stamp = UINT64_MAX};
-        size_t removals = 0, end = 0;
+        size_t removals = 0, removals_bytes = 0, end = 0;
         for (struct span rest = span_of(list, bytes); read_row(&rest, &row);) {
-            removals += row.state != PUSHED_ACTIVE;
-            if (row.state != PUSHED_ACTIVE && row.stamp <= oldest.stamp) {
+            if (row.state == PUSHED_ACTIVE)
+                continue;
+            removals++;
+            removals_bytes += HEAD_BYTES + row.selector.bytes;
+            if (row.stamp <= oldest.stamp) {
                 oldest = row;
                 end = bytes - rest.bytes;
             }
         }
-        if (removals <= REMOVALS_MAX)
+        if (removals <= REMOVALS_MAX || removals_bytes <= bytes_max)
             return bytes;
         size_t row_bytes = HEAD_BYTES + oldest.selector.bytes;
         memmove(list + end - row_bytes, list + end, bytes - end);
@@ -145,7 +150,7 @@ static void apply_row(struct topics *topics, struct session *session, const stru
 }
 
 static void merge_rows(struct topics *topics, struct session *session, struct span others,
-                       bool applies)
+                       bool applies, bool is_away)
 {
     struct memory *memory = &topics->context->memory;
     struct span owns = session->pushed;
@@ -167,7 +172,12 @@ static void merge_rows(struct topics *topics, struct session *session, struct sp
         if (order >= 0)
             has_other = read_foreign_row(&others, &other);
     }
-    struct span merged = span_of(list, trim_removals(list, capacity - writer.left));
+    size_t bytes = capacity - writer.left;
+    struct span merged = span_of(list, trim_removals(list, bytes, is_away ? AWAY_BYTES_MAX : 0));
+    if (merged.bytes < bytes && session->is_connection_lost)
+        quotas_report_refusal(&topics->sessions->quotas, session,
+                              span_text("controllers have ended more than 64 KiB of selectors "
+                                        "while the client is away; it may restore the earliest"));
     if (!span_equal(merged, session->pushed)) {
         void *block = memory_new(memory, MEMORY_SUBSCRIPTIONS, merged.bytes);
         require_memory(block);
@@ -181,7 +191,7 @@ static void merge_rows(struct topics *topics, struct session *session, struct sp
 void pushed_subscriptions_merge(struct topics *topics, struct session *session, struct span packed)
 {
     if (packed.bytes > 0)
-        merge_rows(topics, session, packed, true);
+        merge_rows(topics, session, packed, true, true);
 }
 
 /* Replaces the selector's row. A stamp of 0 is for what is no decision of a client or controller,
@@ -195,7 +205,8 @@ static void put_row(struct topics *topics, struct session *session, struct row r
         row.stamp = known.stamp + 1;
     writer_init(&writer, bytes, sizeof bytes);
     write_row(&writer, &row);
-    merge_rows(topics, session, span_of(bytes, sizeof bytes - writer.left), applies);
+    merge_rows(topics, session, span_of(bytes, sizeof bytes - writer.left), applies,
+               session->is_connection_lost);
 }
 
 void pushed_subscriptions_note(struct topics *topics, struct session *session, struct span selector,

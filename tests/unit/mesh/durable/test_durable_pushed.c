@@ -237,6 +237,27 @@ Test(durable_pushed, only_the_latest_removals_are_remembered)
     EXPECT(resume(1), "a:=1");
 }
 
+Test(durable_pushed, more_removals_are_remembered_while_the_client_is_away)
+{
+    char selector[200];
+    begin();
+    cluster_disconnect(device);
+    for (int i = 0; i < 300; i++) {
+        snprintf(selector, sizeof selector, "job/%0190d", i);
+        command(controller, COMMAND_UNSUBSCRIBE, selector);
+    }
+    snprintf(selector, sizeof selector, "job/%0190d", 0);
+    (void)resume(1);
+    cr_assert(pushed_subscriptions_has_ended(session_at(1), span_text(selector)));
+    cluster_disconnect(device);
+    for (int i = 300; i < 330; i++) {
+        snprintf(selector, sizeof selector, "job/%0190d", i);
+        command(controller, COMMAND_UNSUBSCRIBE, selector);
+    }
+    cr_assert_leq(session_at(1)->pushed.bytes, 64 * 1024 + 100);
+    cr_assert_gt(cluster_count(1, COUNTER_limit_refusals), 0);
+}
+
 Test(durable_pushed, a_damaged_list_yields_valid_selectors_in_order)
 {
     static const char rows[] = "11111111\0\3\0a/+22222222\1\1\0b33333333\0\4\0c/**";
