@@ -272,8 +272,7 @@ static int report_success(const struct backup_run *run, const char *path)
         {"sessions", "SESSIONS", NULL, OUTPUT_NUMBER, false},
         {"bytes", "DATA BYTES", NULL, OUTPUT_NUMBER, false},
     };
-    static const struct output_view view = {.columns = columns,
-                                            .columns_count = sizeof columns / sizeof columns[0]};
+    static const struct output_view view = {OUTPUT_COLUMNS(columns)};
     if (strcmp(path, "-") == 0) {
         fprintf(stderr, "weftctl: backed up %u nodes with %llu sessions\n", run->count,
                 (unsigned long long)run->sessions);

@@ -65,13 +65,6 @@ static cJSON *line_new(const char *kind, const char *event, const char *session,
     return line;
 }
 
-static void line_end(struct listing *listing, cJSON *line)
-{
-    (void)output_stream(&listing->stream.ctl->output, line, &listing->view);
-    cJSON_Delete(line);
-    listing->stream.lines++;
-}
-
 static void on_member(struct weft_client *client, const struct weft_member_event *event, void *user)
 {
     struct listing *listing = user;
@@ -81,7 +74,7 @@ static void on_member(struct weft_client *client, const struct weft_member_event
     cJSON *line = line_new("member", weft_member_happening_name(event->event), NULL, event->node,
                            event->zone, NULL);
     cJSON_AddObjectToObject(line, "properties");
-    line_end(listing, line);
+    ctl_stream_write(&listing->stream, line, &listing->view);
 }
 
 static void on_session(struct weft_client *client, const struct weft_session_event *event,
@@ -107,7 +100,7 @@ static void on_session(struct weft_client *client, const struct weft_session_eve
     }
     if (event->is_resync)
         cJSON_AddTrueToObject(line, "resync");
-    line_end(listing, line);
+    ctl_stream_write(&listing->stream, line, &listing->view);
 }
 
 static void on_listening(struct weft_client *client, const struct weft_listening *listening,
@@ -123,7 +116,7 @@ static void on_log_line(cJSON *line, void *user)
     if (ctl_stream_is_full(&listing->stream))
         cJSON_Delete(line);
     else
-        line_end(listing, line);
+        ctl_stream_write(&listing->stream, line, &listing->view);
 }
 
 /* Follows the log. Only if --kind names it is it required for readiness, and a refusal fatal. */
@@ -199,8 +192,7 @@ static bool fill_columns(struct listing *listing, const char *keys)
     memcpy(listing->columns, columns, sizeof columns);
     listing->view = (struct output_view){.columns = listing->columns, .columns_count = COLUMNS};
     if (!listing->has_sessions && !listing->has_members)
-        listing->view = (struct output_view){
-            .columns = log_columns, .columns_count = sizeof log_columns / sizeof log_columns[0]};
+        listing->view = (struct output_view){OUTPUT_COLUMNS(log_columns)};
     for (char *key = strtok_r(listing->keys, ",", &rest);
          key != NULL && listing->has_sessions && listing->view.columns_count < COLUMNS + KEYS_SHOWN;
          key = strtok_r(NULL, ",", &rest)) {

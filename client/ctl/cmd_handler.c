@@ -55,9 +55,7 @@ int cmd_handler_ls(struct ctl *ctl)
     const struct weft_result *result = weft_handlers_wait(ctl->client, ctl->timeout_ms);
     if (result->error != WEFT_OK)
         return output_error_result(result);
-    static const struct output_view view = {.list = "handlers",
-                                            .columns = columns,
-                                            .columns_count = sizeof columns / sizeof columns[0]};
+    static const struct output_view view = {.list = "handlers", OUTPUT_COLUMNS(columns)};
     cJSON *document = cJSON_CreateObject();
     cJSON *handlers = cJSON_AddArrayToObject(document, "handlers");
     struct weft_rows rows = result->rows;
@@ -103,8 +101,7 @@ int cmd_handler_stats(struct ctl *ctl)
     };
     static const struct output_view view = {
         .list = "handlers",
-        .columns = stats_columns,
-        .columns_count = sizeof stats_columns / sizeof stats_columns[0],
+        OUTPUT_COLUMNS(stats_columns),
     };
     int code = ctl_connect(ctl);
     if (code != EXIT_COMPLETE)
@@ -146,8 +143,7 @@ static const struct output_column auth_columns[] = {
     {"principal", "PRINCIPAL", NULL, OUTPUT_TEXT, false},
     {"verdict", "VERDICT", NULL, OUTPUT_TEXT, false},
 };
-static const struct output_view auth_view = {
-    .columns = auth_columns, .columns_count = sizeof auth_columns / sizeof auth_columns[0]};
+static const struct output_view auth_view = {OUTPUT_COLUMNS(auth_columns)};
 
 static const struct output_column missing_columns[] = {
     {"selector", "SELECTOR", NULL, OUTPUT_TEXT, false},
@@ -155,16 +151,7 @@ static const struct output_column missing_columns[] = {
     {"session", "SESSION", NULL, OUTPUT_TEXT, false},
     {"coalesced", "COALESCED", NULL, OUTPUT_NUMBER, false},
 };
-static const struct output_view missing_view = {.columns = missing_columns,
-                                                .columns_count = sizeof missing_columns /
-                                                                 sizeof missing_columns[0]};
-
-static void line_end(struct stream *stream, cJSON *line, const struct output_view *view)
-{
-    (void)output_stream(&stream->ctl->output, line, view);
-    cJSON_Delete(line);
-    stream->lines++;
-}
+static const struct output_view missing_view = {OUTPUT_COLUMNS(missing_columns)};
 
 static void on_login(struct weft_client *client, const struct weft_login *login, void *user)
 {
@@ -193,7 +180,7 @@ static void on_login(struct weft_client *client, const struct weft_login *login,
     cJSON *line = cJSON_CreateObject();
     values_add_text(line, "principal", login->principal);
     cJSON_AddStringToObject(line, "verdict", verdict);
-    line_end(stream, line, &auth_view);
+    ctl_stream_write(stream, line, &auth_view);
 }
 
 static void on_missing(struct weft_client *client, const struct weft_missing *missing, void *user)
@@ -217,7 +204,7 @@ static void on_missing(struct weft_client *client, const struct weft_missing *mi
     }
     values_add_list(line, "nodes", missing->nodes);
     cJSON_AddNumberToObject(line, "coalesced", missing->coalesced);
-    line_end(stream, line, &missing_view);
+    ctl_stream_write(stream, line, &missing_view);
 }
 
 static void on_registered(struct weft_client *client, enum weft_error error, struct weft_text text,
@@ -337,8 +324,7 @@ static const struct output_column reply_columns[] = {
     {"sender", "SENDER", NULL, OUTPUT_TEXT, false},
     {"outcome", "OUTCOME", NULL, OUTPUT_TEXT, false},
 };
-static const struct output_view view = {
-    .columns = reply_columns, .columns_count = sizeof reply_columns / sizeof reply_columns[0]};
+static const struct output_view view = {OUTPUT_COLUMNS(reply_columns)};
 
 static void write_line(struct reply *reply, struct weft_text path, struct weft_session_id sender,
                        enum weft_error outcome)

@@ -19,8 +19,7 @@ static const struct output_column columns[] = {
     {"node", "NODE", NULL, OUTPUT_TEXT, false},
     {"closed", "CLOSED", NULL, OUTPUT_TEXT, false},
 };
-static const struct output_view view = {.columns = columns,
-                                        .columns_count = sizeof columns / sizeof columns[0]};
+static const struct output_view view = {OUTPUT_COLUMNS(columns)};
 
 struct hold {
     struct ctl *ctl;

@@ -414,10 +414,7 @@ static int report_files(const struct ctl *ctl, const struct setup *setup)
     };
     char footer[TEXT_BYTES] = "";
     const char *folder = setup->folder;
-    const struct output_view view = {.list = "files",
-                                     .columns = columns,
-                                     .columns_count = sizeof columns / sizeof columns[0],
-                                     .footer = footer};
+    const struct output_view view = {.list = "files", OUTPUT_COLUMNS(columns), .footer = footer};
     if (setup->release != NULL)
         append(footer,
                "Next: kubectl -n %s create -f %s/secrets.yaml; "

@@ -21,8 +21,7 @@ static const struct output_column columns[] = {
 };
 
 static const struct output_view view = {
-    .columns = columns,
-    .columns_count = sizeof columns / sizeof columns[0],
+    OUTPUT_COLUMNS(columns),
     .footer = "Keep SECRET here: only its owner can read it. Copy PUBLIC to all nodes, and a "
               "node's also to its clients.",
 };
@@ -103,9 +102,7 @@ static bool are_roles(const char *roles)
 
 static int write_line(const struct ctl *ctl, const char *hash, const char *roles)
 {
-    static const struct output_view passwd_view = {.columns = passwd_columns,
-                                                   .columns_count = sizeof passwd_columns /
-                                                                    sizeof passwd_columns[0]};
+    static const struct output_view passwd_view = {OUTPUT_COLUMNS(passwd_columns)};
     char *line = NULL;
     bool has_roles = roles != NULL && *roles != '\0';
     if (asprintf(&line, "%s %s%s%s", ctl->words[0], hash, has_roles ? " " : "",

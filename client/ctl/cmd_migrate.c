@@ -230,8 +230,7 @@ static int print_findings(const struct ctl *ctl, struct conversion *conversion, 
                                : conversion_format(conversion, "in %s/admin-password", folder);
     const struct output_view view = {
         .list = "findings",
-        .columns = columns,
-        .columns_count = sizeof columns / sizeof columns[0],
+        OUTPUT_COLUMNS(columns),
         .footer = conversion_format(conversion,
                                     "%u omitted or narrowed. Next: %s\n"
                                     "Run weftctl with WEFT_USER=%s and the password %s.",

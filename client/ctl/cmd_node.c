@@ -54,7 +54,7 @@ static const char *state_shown(const struct ctl *ctl, const struct weft_member_r
 
 static void add_member(const struct ctl *ctl, cJSON *nodes, const struct weft_member_row *row)
 {
-    cJSON *entry = cJSON_CreateObject();
+    cJSON *entry = values_add_row(nodes);
     values_add_text(entry, "name", row->name);
     values_add_hex(entry, "instance", row->instance);
     values_add_decimal(entry, "incarnation", row->incarnation);
@@ -70,7 +70,6 @@ static void add_member(const struct ctl *ctl, cJSON *nodes, const struct weft_me
         cJSON_AddNumberToObject(entry, "rtt_us", (double)row->rtt_us);
     cJSON_AddBoolToObject(entry, "self", row->is_self);
     cJSON_AddBoolToObject(entry, "link_failed", row->is_link_failed);
-    cJSON_AddItemToArray(nodes, entry);
 }
 
 int cmd_node_ls(struct ctl *ctl)
@@ -82,10 +81,7 @@ int cmd_node_ls(struct ctl *ctl)
         weft_members_wait(ctl->client, ctl_flag(ctl, FLAG_ALL) != NULL, ctl->timeout_ms);
     if (result->error != WEFT_OK)
         return output_error_result(result);
-    static const struct output_view view = {.list = "nodes",
-                                            .columns = member_columns,
-                                            .columns_count =
-                                                sizeof member_columns / sizeof member_columns[0]};
+    static const struct output_view view = {.list = "nodes", OUTPUT_COLUMNS(member_columns)};
     cJSON *document = cJSON_CreateObject();
     cJSON *nodes = cJSON_AddArrayToObject(document, "nodes");
     struct weft_rows rows = result->rows;
@@ -236,15 +232,12 @@ static int show_config(struct ctl *ctl, const char *name, struct weft_rows rows)
     values_add_text(document, "node", values_text(name));
     cJSON *settings = cJSON_AddArrayToObject(document, "settings");
     while (weft_next_setting(&rows, &row)) {
-        cJSON *entry = cJSON_CreateObject();
+        cJSON *entry = values_add_row(settings);
         values_add_text(entry, "key", row.name);
         values_add_text(entry, "value", row.value);
         values_add_text(entry, "from", row.from);
-        cJSON_AddItemToArray(settings, entry);
     }
-    const struct output_view view = {.list = "settings",
-                                     .columns = columns,
-                                     .columns_count = sizeof columns / sizeof columns[0]};
+    const struct output_view view = {.list = "settings", OUTPUT_COLUMNS(columns)};
     return output_finish(&ctl->output, document, &view);
 }
 
@@ -305,7 +298,7 @@ static void add_rtt(cJSON *entry, uint32_t rtt_us)
 
 static void add_verdict(cJSON *verdicts, const struct weft_verdict_row *row)
 {
-    cJSON *entry = cJSON_CreateObject();
+    cJSON *entry = values_add_row(verdicts);
     cJSON_AddNumberToObject(entry, "at_ms", (double)row->at_ms);
     values_add_text(entry, "by", row->by);
     values_add_text(entry, "event", row->event);
@@ -313,13 +306,12 @@ static void add_verdict(cJSON *verdicts, const struct weft_verdict_row *row)
     add_rtt(entry, row->rtt_us);
     cJSON_AddNumberToObject(entry, "confirmations", row->confirmations);
     values_add_decimal(entry, "incarnation", row->incarnation);
-    cJSON_AddItemToArray(verdicts, entry);
 }
 
 /* Makes a table's rows: with the time of day, and the helpers in one cell. */
 static void add_shown(cJSON *shown, const struct weft_verdict_row *row)
 {
-    cJSON *entry = cJSON_CreateObject();
+    cJSON *entry = values_add_row(shown);
     values_add_time(entry, "time", row->at_ms);
     values_add_text(entry, "event", row->event);
     values_add_text(entry, "by", row->by);
@@ -327,7 +319,6 @@ static void add_shown(cJSON *shown, const struct weft_verdict_row *row)
     add_rtt(entry, row->rtt_us);
     cJSON_AddNumberToObject(entry, "confirmations", row->confirmations);
     values_add_decimal(entry, "incarnation", row->incarnation);
-    cJSON_AddItemToArray(shown, entry);
 }
 
 int cmd_node_why(struct ctl *ctl)
@@ -355,11 +346,8 @@ int cmd_node_why(struct ctl *ctl)
     char footer[192];
     (void)snprintf(footer, sizeof footer, "%s is %s, as %s sees it", name,
                    cmd_node_state_name(result->member_state), weft_node(ctl->client));
-    const struct output_view view = {.list = "verdicts",
-                                     .rows = shown,
-                                     .columns = why_columns,
-                                     .columns_count = sizeof why_columns / sizeof why_columns[0],
-                                     .footer = footer};
+    const struct output_view view = {
+        .list = "verdicts", .rows = shown, OUTPUT_COLUMNS(why_columns), .footer = footer};
     bool is_written = output_write(&ctl->output, document, &view);
     cJSON_Delete(shown);
     cJSON_Delete(document);

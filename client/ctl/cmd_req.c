@@ -92,8 +92,7 @@ static bool write_document(const struct ctl *ctl, const struct weft_response *re
         {"took_us", "TOOK", NULL, OUTPUT_US, false},
         {"message", "MESSAGE", NULL, OUTPUT_TEXT, false},
     };
-    static const struct output_view view = {.columns = columns,
-                                            .columns_count = sizeof columns / sizeof columns[0]};
+    static const struct output_view view = {OUTPUT_COLUMNS(columns)};
     cJSON *document = cJSON_CreateObject();
     cJSON_AddStringToObject(document, "outcome", weft_error_name(response->outcome));
     if (response->outcome == WEFT_OK)
@@ -131,8 +130,7 @@ static const struct output_column part_columns[] = {
     {"message", "MESSAGE", NULL, OUTPUT_TEXT, false},
 };
 static const struct output_view part_view = {
-    .columns = part_columns,
-    .columns_count = sizeof part_columns / sizeof part_columns[0],
+    OUTPUT_COLUMNS(part_columns),
 };
 
 static void on_part(struct weft_client *client, const struct weft_part *part, void *user)

@@ -67,10 +67,9 @@ int cmd_room_ls(struct ctl *ctl)
     struct weft_rows rows = result->rows;
     struct weft_room_row row;
     while (weft_next_room(&rows, &row)) {
-        cJSON *line = cJSON_CreateObject();
+        cJSON *line = values_add_row(rooms);
         values_add_text(line, "room", row.room);
         cJSON_AddNumberToObject(line, "users", row.users);
-        cJSON_AddItemToArray(rooms, line);
     }
     uint64_t total = result->total, shown = (uint64_t)cJSON_GetArraySize(rooms);
     cJSON_AddNumberToObject(document, "total", (double)total);
@@ -105,9 +104,8 @@ int cmd_room_users(struct ctl *ctl)
     struct weft_rows rows = result->rows;
     struct weft_user_row row;
     while (weft_next_user(&rows, &row)) {
-        cJSON *line = cJSON_CreateObject();
+        cJSON *line = values_add_row(users);
         add_user(line, &row);
-        cJSON_AddItemToArray(users, line);
     }
     uint64_t count = result->total, shown = (uint64_t)cJSON_GetArraySize(users);
     cJSON_AddNumberToObject(document, "count", (double)count);

@@ -104,10 +104,9 @@ static void add_rows(cJSON *rows, const cJSON *cells, const char *key)
     for (const cJSON *cell = cells == NULL ? NULL : cells->child; cell != NULL; cell = cell->next) {
         if (!cJSON_IsString(cell))
             continue;
-        cJSON *row = cJSON_CreateObject();
+        cJSON *row = values_add_row(rows);
         cJSON_AddStringToObject(row, "key", key == NULL ? cell->string : key);
         cJSON_AddStringToObject(row, "value", cell->valuestring);
-        cJSON_AddItemToArray(rows, row);
     }
 }
 
@@ -305,7 +304,7 @@ static void add_counts(cJSON *entry, const struct weft_node_answer *answer, bool
 static void add_row(cJSON *rows, const cJSON *entry, const struct weft_node_answer *answer,
                     bool shows_removed)
 {
-    cJSON *row = cJSON_CreateObject();
+    cJSON *row = values_add_row(rows);
     cJSON_AddStringToObject(row, "node",
                             cJSON_GetObjectItemCaseSensitive(entry, "node")->valuestring);
     if (answer->error == WEFT_OK)
@@ -314,7 +313,6 @@ static void add_row(cJSON *rows, const cJSON *entry, const struct weft_node_answ
         cJSON_AddStringToObject(
             row, "took_us",
             answer->error == WEFT_CLUSTER_ROUTING ? "no answer" : weft_error_name(answer->error));
-    cJSON_AddItemToArray(rows, row);
 }
 
 static cJSON *vector_document(const struct change *change, const struct weft_result *result,

@@ -235,10 +235,9 @@ static uint64_t add_entries(cJSON *entries, const struct weft_result *result)
     while (weft_next_node(&answers, &answer)) {
         for (struct weft_rows at = answer.rows;
              answer.error == WEFT_OK && weft_next_session(&answer.rows, &row); at = answer.rows) {
-            cJSON *entry = cJSON_CreateObject();
+            cJSON *entry = values_add_row(entries);
             cmd_session_fill(entry, &row, at);
             session_stats_fill(entry, at);
-            cJSON_AddItemToArray(entries, entry);
             count++;
         }
     }

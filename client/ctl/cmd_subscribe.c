@@ -19,8 +19,7 @@ static const struct output_column columns[] = {
     {"version", "VERSION", NULL, OUTPUT_TEXT, true},
 };
 
-static const struct output_view view = {.columns = columns,
-                                        .columns_count = sizeof columns / sizeof columns[0]};
+static const struct output_view view = {OUTPUT_COLUMNS(columns)};
 
 /* With --last. Scripts know the columns that there are without it. */
 static const struct output_column message_columns[] = {
@@ -57,9 +56,7 @@ static const struct output_column emitted_columns[] = {
     {"headers", "HEADERS", NULL, OUTPUT_TEXT, true},
 };
 
-static const struct output_view emitted_view = {.columns = emitted_columns,
-                                                .columns_count = sizeof emitted_columns /
-                                                                 sizeof emitted_columns[0]};
+static const struct output_view emitted_view = {OUTPUT_COLUMNS(emitted_columns)};
 
 static bool wants_emitted(const struct ctl *ctl)
 {
@@ -102,13 +99,6 @@ static void watch_add_version(cJSON *line, struct weft_version version)
         cJSON_AddNullToObject(line, "version");
     else
         cJSON_AddStringToObject(line, "version", weft_version_format(version, text));
-}
-
-static void line_end(struct stream *stream, cJSON *line)
-{
-    (void)output_stream(&stream->ctl->output, line, choose_view(stream->ctl));
-    cJSON_Delete(line);
-    stream->lines++;
 }
 
 /* Makes the line of an event without a value. */
@@ -155,7 +145,7 @@ static void on_value(struct weft_client *client, const struct weft_topic_value *
         cJSON_AddTrueToObject(line, "late");
     if (message != NULL)
         cmd_history_add_author(line, message);
-    line_end(stream, line);
+    ctl_stream_write(stream, line, choose_view(stream->ctl));
 }
 
 /* Adds the headers as pairs, since names may repeat. Correlation data is in base64. */
@@ -199,7 +189,7 @@ static void on_emitted(struct weft_client *client, const struct weft_emitted *me
         cJSON_AddTrueToObject(line, "retained");
     if (message->is_redelivery)
         cJSON_AddTrueToObject(line, "redelivery");
-    line_end(stream, line);
+    ctl_stream_write(stream, line, choose_view(stream->ctl));
     if (ctl_stream_is_full(stream) || ferror(stdout))
         weft_detach(client); /* at once, so that no unprinted message is acknowledged */
 }
@@ -210,7 +200,8 @@ static void on_removed(struct weft_client *client, const struct weft_topic_remov
     struct stream *stream = user;
     (void)client;
     if (!ctl_stream_is_full(stream))
-        line_end(stream, bare_line("removed", topic->path, topic->version, NULL));
+        ctl_stream_write(stream, bare_line("removed", topic->path, topic->version, NULL),
+                         choose_view(stream->ctl));
 }
 
 static void on_missed(struct weft_client *client, struct weft_text path, uint64_t count, void *user)
@@ -222,7 +213,7 @@ static void on_missed(struct weft_client *client, struct weft_text path, uint64_
     cJSON_AddNumberToObject(line, "missed", (double)count);
     if (weft_missed_is_unknown(client))
         cJSON_AddTrueToObject(line, "unknown");
-    line_end(stream, line);
+    ctl_stream_write(stream, line, choose_view(stream->ctl));
 }
 
 static void on_unsubscribed(struct weft_client *client, const struct weft_topic_unsubscribed *topic,
@@ -236,7 +227,7 @@ static void on_unsubscribed(struct weft_client *client, const struct weft_topic_
                             weft_unsubscribed_reason_name(topic->reason));
     if (topic->selector.bytes > 0)
         values_add_text(line, "selector", topic->selector);
-    line_end(stream, line);
+    ctl_stream_write(stream, line, choose_view(stream->ctl));
 }
 
 static void on_subscribed(struct weft_client *client, struct weft_text selector,

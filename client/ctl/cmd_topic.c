@@ -61,14 +61,13 @@ static void name_sequencers(cJSON *entries, const struct weft_result *members)
 
 static void add_topic(cJSON *entries, const struct weft_topic_row *row, uint64_t ttl_ms)
 {
-    cJSON *entry = cJSON_CreateObject();
+    cJSON *entry = values_add_row(entries);
     values_add_text(entry, "path", row->path);
     cJSON_AddStringToObject(entry, "type", values_type_name(row->value.type));
     cmd_topic_add_version(entry, row->version);
     cJSON_AddNumberToObject(entry, "bytes", row->value_bytes);
     cJSON_AddStringToObject(entry, "policy", weft_policy_name(row->policy));
     add_ttl(entry, ttl_ms);
-    cJSON_AddItemToArray(entries, entry);
 }
 
 /* Fetches up to `limit` entries, page by page. *total: all that match. Returns the exit code. */
@@ -136,12 +135,8 @@ int cmd_topic_ls(struct ctl *ctl)
     cJSON_AddNumberToObject(document, "shown", shown);
     cJSON_AddNumberToObject(document, "total", total);
     (void)snprintf(footer, sizeof footer, "%d of %u topics", shown, total);
-    const struct output_view view = {.list = "topics",
-                                     .columns = topic_columns,
-                                     .columns_count =
-                                         sizeof topic_columns / sizeof topic_columns[0],
-                                     .optional_count = 1,
-                                     .footer = footer};
+    const struct output_view view = {
+        .list = "topics", OUTPUT_COLUMNS(topic_columns), .optional_count = 1, .footer = footer};
     code = output_finish(&ctl->output, document, &view);
     return code == EXIT_COMPLETE && shown == 0 && ctl->words_count > 0 ? EXIT_NOTHING : code;
 }

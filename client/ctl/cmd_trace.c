@@ -339,10 +339,8 @@ int cmd_trace_subscribers(struct ctl *ctl)
     if (result->total > 0)
         (void)snprintf(footer, sizeof footer, "%d of %u", shown, result->total);
     ctl_note_missing(limit, result->total, (uint64_t)shown, "subscriptions");
-    const struct output_view view = {.list = "subscribers",
-                                     .columns = columns,
-                                     .columns_count = sizeof columns / sizeof columns[0],
-                                     .footer = footer};
+    const struct output_view view = {
+        .list = "subscribers", OUTPUT_COLUMNS(columns), .footer = footer};
     code = write_listing(ctl, result, rows, &view);
     return code == EXIT_COMPLETE && result->total == 0 ? coverage_report_empty(ctl) : code;
 }
@@ -420,10 +418,7 @@ static int write_top(struct ctl *ctl, const struct weft_result *result, uint64_t
                           result->failed);
     (void)snprintf(footer, sizeof footer, "%u messages in %.1f s", result->total,
                    (double)ms / 1000);
-    const struct output_view view = {.list = "top",
-                                     .columns = columns,
-                                     .columns_count = sizeof columns / sizeof columns[0],
-                                     .footer = footer};
+    const struct output_view view = {.list = "top", OUTPUT_COLUMNS(columns), .footer = footer};
     return write_listing(ctl, result, top, &view);
 }
 

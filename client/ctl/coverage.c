@@ -15,13 +15,12 @@ void coverage_add(cJSON *document, const struct weft_result *result, cJSON *node
 
 cJSON *coverage_add_node(cJSON *nodes, const struct weft_node_answer *answer)
 {
-    cJSON *entry = cJSON_CreateObject();
+    cJSON *entry = values_add_row(nodes);
     values_add_text(entry, "node", answer->node);
     if (answer->error == WEFT_OK)
         cJSON_AddNullToObject(entry, "error");
     else
         cJSON_AddStringToObject(entry, "error", weft_error_name(answer->error));
-    cJSON_AddItemToArray(nodes, entry);
     return entry;
 }
 

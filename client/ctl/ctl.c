@@ -320,6 +320,13 @@ void ctl_clear(struct ctl *ctl)
     *ctl = (struct ctl){0};
 }
 
+void ctl_stream_write(struct stream *stream, cJSON *line, const struct output_view *view)
+{
+    (void)output_stream(&stream->ctl->output, line, view);
+    cJSON_Delete(line);
+    stream->lines++;
+}
+
 bool ctl_stream_is_full(const struct stream *stream)
 {
     return stream->ctl->count > 0 && stream->lines >= stream->ctl->count;

@@ -249,6 +249,9 @@ void ctl_stream_acknowledge(struct stream *stream, struct weft_client *client,
 /* Returns whether as many lines were written as --count allows. One frame can bring more. */
 bool ctl_stream_is_full(const struct stream *stream);
 
+/* Writes a line of the stream, counts it, and frees it. */
+void ctl_stream_write(struct stream *stream, cJSON *line, const struct output_view *view);
+
 /* Runs the client until the stream ends. Returns the exit code, after reporting an error. */
 int ctl_stream_follow(struct stream *stream, struct weft_client *client);
 

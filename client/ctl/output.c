@@ -424,11 +424,10 @@ static void write_error_json(const char *code, const char *message,
     values_add_text(error, "message", (struct weft_text){message, strlen(message)});
     cJSON *errors = cJSON_AddArrayToObject(error, "errors");
     for (size_t i = 0; i < count && diagnostics[i].line > 0; i++) {
-        cJSON *entry = cJSON_CreateObject();
+        cJSON *entry = values_add_row(errors);
         values_add_text(entry, "message", diagnostics[i].text);
         cJSON_AddNumberToObject(entry, "line", diagnostics[i].line);
         cJSON_AddNumberToObject(entry, "column", diagnostics[i].column);
-        cJSON_AddItemToArray(errors, entry);
     }
     (void)values_write_json(stdout, document, true);
     cJSON_Delete(document);

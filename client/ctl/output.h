@@ -48,6 +48,9 @@ struct output_view {
     const char *footer; /* below a table; NULL: nothing */
 };
 
+/* Initializes a view with all columns of an array. */
+#define OUTPUT_COLUMNS(array) .columns = (array), .columns_count = sizeof(array) / sizeof(array)[0]
+
 struct output {
     enum output_format format;
     bool is_plain;  /* no colours, although it is a terminal */

@@ -77,12 +77,11 @@ void session_stats_fill_details(cJSON *entry, struct weft_rows rows)
         return;
     cJSON *list = cJSON_AddArrayToObject(entry, "subscription_options");
     while (schema_group_next(&subscription_schema, &row.selectors, &subscription, &error)) {
-        cJSON *options = cJSON_CreateObject();
+        cJSON *options = values_add_row(list);
         trace_rows_add_text(options, "selector", subscription.selector);
         if (subscription.emitted)
             cJSON_AddNumberToObject(options, "qos", subscription.delivery);
         trace_rows_add_text(options, "group", subscription.group);
-        cJSON_AddItemToArray(list, options);
     }
     if (row.keepalive_s > 0)
         cJSON_AddNumberToObject(entry, "keepalive_ms", 1000.0 * row.keepalive_s);
@@ -108,10 +107,9 @@ __attribute__((format(printf, 3, 4))) static void add_row(cJSON *table, const ch
     va_end(arguments);
     if (bytes < 0)
         return;
-    cJSON *row = cJSON_CreateObject();
+    cJSON *row = values_add_row(table);
     cJSON_AddStringToObject(row, "key", key);
     cJSON_AddStringToObject(row, "value", value);
-    cJSON_AddItemToArray(table, row);
     free(value);
 }
 

@@ -330,6 +330,13 @@ static char *copy_valid_text(struct weft_text text)
     return copy;
 }
 
+cJSON *values_add_row(cJSON *array)
+{
+    cJSON *row = cJSON_CreateObject();
+    cJSON_AddItemToArray(array, row);
+    return row;
+}
+
 void values_add_text(cJSON *object, const char *name, struct weft_text text)
 {
     char *copy = copy_valid_text(text);

@@ -60,6 +60,9 @@ void values_show(FILE *file, const char *text);
 /* Adds "type" and "value"; for bytes that are no text also "encoding":"base64". */
 void values_add(cJSON *object, const struct weft_value *value);
 
+/* Appends an empty object to an array, and returns it. */
+cJSON *values_add_row(cJSON *array);
+
 /* Adds a text. NUL and bytes that are no UTF-8 become U+FFFD. */
 void values_add_text(cJSON *object, const char *name, struct weft_text text);
 
