@@ -327,7 +327,8 @@ WEFT_EXPORT void weft_destroy(struct weft_client **client);
 /* Closes the session gracefully. During the next progress call, calls in flight end with
  * WEFT_CANCELLED. `closed` is then called with WEFT_CLOSED_BY_CLIENT as soon as the node has
  * received all queued messages. On a slow network that may take up to 10 s; the wait ends after 1 s
- * without progress. A program may therefore exit after `closed`, or after weft_destroy. */
+ * without progress. A client with a durable session or a will also reconnects for up to 5 s until a
+ * node confirms the close. A program may therefore exit after `closed`, or after weft_destroy. */
 WEFT_EXPORT void weft_close(struct weft_client *client);
 
 /* Like weft_close, but blocks for up to timeout_ms (negative: indefinitely) until the node confirms

@@ -456,21 +456,8 @@ static void poll_former(struct weft_client *client)
         reactor_make_ready(client->context, client);
 }
 
-void client_dispatch_poll(struct weft_client *client)
+static void poll_attempts(struct weft_client *client)
 {
-    if (client->state == CLIENT_CLOSING) {
-        session_close_poll(client);
-        return;
-    }
-    if (client->inbox.is_releasing)
-        inbox_release(client);
-    if (client->pending.bytes > 0 && !client->is_destroyed)
-        client_dispatch_pending(client);
-    if (client->migration != NULL)
-        poll_former(client);
-    if (client->is_destroyed)
-        return;
-    migration_update_quorum_search(client);
     if (client->dialer.parked_count > 0)
         session_poll_parked(client);
     if (client->state == CLIENT_RESOLVING)
@@ -482,6 +469,26 @@ void client_dispatch_poll(struct weft_client *client)
         else if (client->connection.transport.state == TRANSPORT_LOST)
             session_on_connection_lost(client);
     }
+}
+
+void client_dispatch_poll(struct weft_client *client)
+{
+    if (client->closing.is_begun && client->state != CLIENT_CLOSED) {
+        poll_attempts(client);
+        if (client->state == CLIENT_GREETING || client->state == CLIENT_CLOSING)
+            session_close_poll(client);
+        return;
+    }
+    if (client->inbox.is_releasing)
+        inbox_release(client);
+    if (client->pending.bytes > 0 && !client->is_destroyed)
+        client_dispatch_pending(client);
+    if (client->migration != NULL)
+        poll_former(client);
+    if (client->is_destroyed)
+        return;
+    migration_update_quorum_search(client);
+    poll_attempts(client);
     if (client->state == CLIENT_GREETING || client->state == CLIENT_OPEN)
         exchange_frames(client);
     if (client->is_closing && !client->is_destroyed && client->state != CLIENT_CLOSED)

@@ -24,6 +24,11 @@
         LAST_ERROR_WAIT_IN_CALLBACK, sizeof LAST_ERROR_WAIT_IN_CALLBACK - 1                        \
     }
 
+/* Makes an asynchronous call and waits for its response, result, topic or topics. It is a macro
+ * because the call must not be made in a callback. */
+#define WAIT_FOR(kind, client, call)                                                               \
+    (may_wait(client) ? wait_for_##kind(client, call) : &kind##_in_callback)
+
 static bool may_wait(const struct weft_client *client)
 {
     if (client->context->is_progressing)
@@ -157,10 +162,8 @@ const struct weft_response *weft_request_wait(struct weft_client *client, const 
                                               const struct weft_value *value,
                                               const struct weft_request_options *options)
 {
-    if (!may_wait(client))
-        return &response_in_callback;
-    return wait_for_response(client,
-                             weft_request(client, path, value, options, on_response, NULL, NULL));
+    return WAIT_FOR(response, client,
+                    weft_request(client, path, value, options, on_response, NULL, NULL));
 }
 
 const struct weft_response *weft_request_to_wait(struct weft_client *client,
@@ -168,10 +171,9 @@ const struct weft_response *weft_request_to_wait(struct weft_client *client,
                                                  const struct weft_value *value,
                                                  const struct weft_request_options *options)
 {
-    if (!may_wait(client))
-        return &response_in_callback;
-    return wait_for_response(
-        client, weft_request_to(client, session, path, value, options, on_response, NULL, NULL));
+    return WAIT_FOR(
+        response, client,
+        weft_request_to(client, session, path, value, options, on_response, NULL, NULL));
 }
 
 static void on_result(struct weft_client *client, const struct weft_result *result, void *user)
@@ -211,20 +213,16 @@ const struct weft_result *weft_close_session_wait(struct weft_client *client,
                                                   struct weft_session_id session,
                                                   const char *reason, uint32_t timeout_ms)
 {
-    if (!may_wait(client))
-        return &result_in_callback;
-    return wait_for_result(
-        client, weft_close_session(client, session, reason, timeout_ms, on_result, NULL));
+    return WAIT_FOR(result, client,
+                    weft_close_session(client, session, reason, timeout_ms, on_result, NULL));
 }
 
 const struct weft_result *weft_get_properties_wait(struct weft_client *client,
                                                    struct weft_session_id session, const char *keys,
                                                    uint32_t timeout_ms)
 {
-    if (!may_wait(client))
-        return &result_in_callback;
-    return wait_for_result(client,
-                           weft_get_properties(client, session, keys, timeout_ms, on_result, NULL));
+    return WAIT_FOR(result, client,
+                    weft_get_properties(client, session, keys, timeout_ms, on_result, NULL));
 }
 
 const struct weft_result *weft_list_sessions_after_wait(struct weft_client *client,
@@ -232,30 +230,27 @@ const struct weft_result *weft_list_sessions_after_wait(struct weft_client *clie
                                                         struct weft_session_id after,
                                                         uint32_t limit, uint32_t timeout_ms)
 {
-    if (!may_wait(client))
-        return &result_in_callback;
-    return wait_for_result(client, weft_list_sessions_after(client, filter, keys, after, limit,
-                                                            timeout_ms, on_result, NULL));
+    return WAIT_FOR(
+        result, client,
+        weft_list_sessions_after(client, filter, keys, after, limit, timeout_ms, on_result, NULL));
 }
 
 const struct weft_result *weft_get_session_wait(struct weft_client *client,
                                                 struct weft_session_id session, const char *keys,
                                                 uint32_t selectors_max, uint32_t timeout_ms)
 {
-    if (!may_wait(client))
-        return &result_in_callback;
-    return wait_for_result(client, weft_get_session(client, session, keys, selectors_max,
-                                                    timeout_ms, on_result, NULL));
+    return WAIT_FOR(
+        result, client,
+        weft_get_session(client, session, keys, selectors_max, timeout_ms, on_result, NULL));
 }
 
 const struct weft_result *weft_list_sessions_wait(struct weft_client *client, const char *filter,
                                                   const char *keys, const char *sort,
                                                   uint32_t limit, uint32_t timeout_ms)
 {
-    if (!may_wait(client))
-        return &result_in_callback;
-    return wait_for_result(
-        client, weft_list_sessions(client, filter, keys, sort, limit, timeout_ms, on_result, NULL));
+    return WAIT_FOR(
+        result, client,
+        weft_list_sessions(client, filter, keys, sort, limit, timeout_ms, on_result, NULL));
 }
 
 const struct weft_result *weft_set_properties_wait(struct weft_client *client,
@@ -263,30 +258,25 @@ const struct weft_result *weft_set_properties_wait(struct weft_client *client,
                                                    const struct weft_property *properties,
                                                    size_t count, uint32_t timeout_ms)
 {
-    if (!may_wait(client))
-        return &result_in_callback;
-    return wait_for_result(client, weft_set_properties(client, session, properties, count,
-                                                       timeout_ms, on_result, NULL));
+    return WAIT_FOR(
+        result, client,
+        weft_set_properties(client, session, properties, count, timeout_ms, on_result, NULL));
 }
 
 const struct weft_result *weft_change_roles_wait(struct weft_client *client,
                                                  struct weft_session_id session, const char *add,
                                                  const char *remove, uint32_t timeout_ms)
 {
-    if (!may_wait(client))
-        return &result_in_callback;
-    return wait_for_result(
-        client, weft_change_roles(client, session, add, remove, timeout_ms, on_result, NULL));
+    return WAIT_FOR(result, client,
+                    weft_change_roles(client, session, add, remove, timeout_ms, on_result, NULL));
 }
 
 const struct weft_result *weft_set_conflated_wait(struct weft_client *client,
                                                   struct weft_session_id session, bool is_conflated,
                                                   uint32_t timeout_ms)
 {
-    if (!may_wait(client))
-        return &result_in_callback;
-    return wait_for_result(
-        client, weft_set_conflated(client, session, is_conflated, timeout_ms, on_result, NULL));
+    return WAIT_FOR(result, client,
+                    weft_set_conflated(client, session, is_conflated, timeout_ms, on_result, NULL));
 }
 
 const struct weft_result *weft_disconnect_session_wait(struct weft_client *client,
@@ -294,10 +284,9 @@ const struct weft_result *weft_disconnect_session_wait(struct weft_client *clien
                                                        const char *reason, bool fires_will,
                                                        uint32_t timeout_ms)
 {
-    if (!may_wait(client))
-        return &result_in_callback;
-    return wait_for_result(client, weft_disconnect_session(client, session, reason, fires_will,
-                                                           timeout_ms, on_result, NULL));
+    return WAIT_FOR(
+        result, client,
+        weft_disconnect_session(client, session, reason, fires_will, timeout_ms, on_result, NULL));
 }
 
 const struct weft_result *weft_disconnect_matching_wait(struct weft_client *client,
@@ -305,39 +294,33 @@ const struct weft_result *weft_disconnect_matching_wait(struct weft_client *clie
                                                         const char *reason, bool fires_will,
                                                         uint32_t timeout_ms)
 {
-    if (!may_wait(client))
-        return &result_in_callback;
-    return wait_for_result(client, weft_disconnect_matching(client, matching, reason, fires_will,
-                                                            timeout_ms, on_result, NULL));
+    return WAIT_FOR(result, client,
+                    weft_disconnect_matching(client, matching, reason, fires_will, timeout_ms,
+                                             on_result, NULL));
 }
 
 const struct weft_result *wait_command(struct weft_client *client, struct command *command,
                                        uint32_t timeout_ms)
 {
-    if (!may_wait(client))
-        return &result_in_callback;
-    return wait_for_result(
-        client, query_send_command(client, command, (struct span){0}, timeout_ms, on_result, NULL));
+    return WAIT_FOR(
+        result, client,
+        query_send_command(client, command, (struct span){0}, timeout_ms, on_result, NULL));
 }
 
 const struct weft_result *weft_rebalance_wait(struct weft_client *client,
                                               enum weft_rebalance_action action, uint32_t rate,
                                               uint32_t timeout_ms)
 {
-    if (!may_wait(client))
-        return &result_in_callback;
-    return wait_for_result(client,
-                           weft_rebalance(client, action, rate, timeout_ms, on_result, NULL));
+    return WAIT_FOR(result, client,
+                    weft_rebalance(client, action, rate, timeout_ms, on_result, NULL));
 }
 
 const struct weft_result *weft_close_matching_wait(struct weft_client *client,
                                                    const struct weft_matching *matching,
                                                    const char *reason, uint32_t timeout_ms)
 {
-    if (!may_wait(client))
-        return &result_in_callback;
-    return wait_for_result(
-        client, weft_close_matching(client, matching, reason, timeout_ms, on_result, NULL));
+    return WAIT_FOR(result, client,
+                    weft_close_matching(client, matching, reason, timeout_ms, on_result, NULL));
 }
 
 const struct weft_result *weft_set_properties_matching_wait(struct weft_client *client,
@@ -345,10 +328,9 @@ const struct weft_result *weft_set_properties_matching_wait(struct weft_client *
                                                             const struct weft_property *properties,
                                                             size_t count, uint32_t timeout_ms)
 {
-    if (!may_wait(client))
-        return &result_in_callback;
-    return wait_for_result(client, weft_set_properties_matching(client, matching, properties, count,
-                                                                timeout_ms, on_result, NULL));
+    return WAIT_FOR(result, client,
+                    weft_set_properties_matching(client, matching, properties, count, timeout_ms,
+                                                 on_result, NULL));
 }
 
 const struct weft_result *weft_change_roles_matching_wait(struct weft_client *client,
@@ -356,205 +338,165 @@ const struct weft_result *weft_change_roles_matching_wait(struct weft_client *cl
                                                           const char *add, const char *remove,
                                                           uint32_t timeout_ms)
 {
-    if (!may_wait(client))
-        return &result_in_callback;
-    return wait_for_result(client, weft_change_roles_matching(client, matching, add, remove,
-                                                              timeout_ms, on_result, NULL));
+    return WAIT_FOR(
+        result, client,
+        weft_change_roles_matching(client, matching, add, remove, timeout_ms, on_result, NULL));
 }
 
 const struct weft_result *weft_set_conflated_matching_wait(struct weft_client *client,
                                                            const struct weft_matching *matching,
                                                            bool is_conflated, uint32_t timeout_ms)
 {
-    if (!may_wait(client))
-        return &result_in_callback;
-    return wait_for_result(client, weft_set_conflated_matching(client, matching, is_conflated,
-                                                               timeout_ms, on_result, NULL));
+    return WAIT_FOR(
+        result, client,
+        weft_set_conflated_matching(client, matching, is_conflated, timeout_ms, on_result, NULL));
 }
 
 const struct weft_result *weft_subscribe_session_wait(struct weft_client *client,
                                                       struct weft_session_id session,
                                                       const char *selector, uint32_t timeout_ms)
 {
-    if (!may_wait(client))
-        return &result_in_callback;
-    return wait_for_result(
-        client, weft_subscribe_session(client, session, selector, timeout_ms, on_result, NULL));
+    return WAIT_FOR(result, client,
+                    weft_subscribe_session(client, session, selector, timeout_ms, on_result, NULL));
 }
 
 const struct weft_result *weft_subscribe_matching_wait(struct weft_client *client,
                                                        const struct weft_matching *matching,
                                                        const char *selector, uint32_t timeout_ms)
 {
-    if (!may_wait(client))
-        return &result_in_callback;
-    return wait_for_result(
-        client, weft_subscribe_matching(client, matching, selector, timeout_ms, on_result, NULL));
+    return WAIT_FOR(
+        result, client,
+        weft_subscribe_matching(client, matching, selector, timeout_ms, on_result, NULL));
 }
 
 const struct weft_result *weft_unsubscribe_session_wait(struct weft_client *client,
                                                         struct weft_session_id session,
                                                         const char *selector, uint32_t timeout_ms)
 {
-    if (!may_wait(client))
-        return &result_in_callback;
-    return wait_for_result(
-        client, weft_unsubscribe_session(client, session, selector, timeout_ms, on_result, NULL));
+    return WAIT_FOR(
+        result, client,
+        weft_unsubscribe_session(client, session, selector, timeout_ms, on_result, NULL));
 }
 
 const struct weft_result *weft_unsubscribe_matching_wait(struct weft_client *client,
                                                          const struct weft_matching *matching,
                                                          const char *selector, uint32_t timeout_ms)
 {
-    if (!may_wait(client))
-        return &result_in_callback;
-    return wait_for_result(
-        client, weft_unsubscribe_matching(client, matching, selector, timeout_ms, on_result, NULL));
+    return WAIT_FOR(
+        result, client,
+        weft_unsubscribe_matching(client, matching, selector, timeout_ms, on_result, NULL));
 }
 
 const struct weft_result *weft_members_wait(struct weft_client *client, bool also_gone,
                                             uint32_t timeout_ms)
 {
-    if (!may_wait(client))
-        return &result_in_callback;
-    return wait_for_result(client, weft_members(client, also_gone, timeout_ms, on_result, NULL));
+    return WAIT_FOR(result, client, weft_members(client, also_gone, timeout_ms, on_result, NULL));
 }
 
 const struct weft_result *weft_room_users_wait(struct weft_client *client, const char *room,
                                                uint32_t timeout_ms)
 {
-    if (!may_wait(client))
-        return &result_in_callback;
-    return wait_for_result(client, weft_room_users(client, room, timeout_ms, on_result, NULL));
+    return WAIT_FOR(result, client, weft_room_users(client, room, timeout_ms, on_result, NULL));
 }
 
 const struct weft_result *weft_room_count_wait(struct weft_client *client, const char *room,
                                                uint32_t timeout_ms)
 {
-    if (!may_wait(client))
-        return &result_in_callback;
-    return wait_for_result(client, weft_room_count(client, room, timeout_ms, on_result, NULL));
+    return WAIT_FOR(result, client, weft_room_count(client, room, timeout_ms, on_result, NULL));
 }
 
 const struct weft_result *weft_rooms_wait(struct weft_client *client, const char *selector,
                                           uint32_t limit, uint32_t timeout_ms)
 {
-    if (!may_wait(client))
-        return &result_in_callback;
-    return wait_for_result(client,
-                           weft_rooms(client, selector, limit, timeout_ms, on_result, NULL));
+    return WAIT_FOR(result, client,
+                    weft_rooms(client, selector, limit, timeout_ms, on_result, NULL));
 }
 
 const struct weft_result *weft_handlers_wait(struct weft_client *client, uint32_t timeout_ms)
 {
-    if (!may_wait(client))
-        return &result_in_callback;
-    return wait_for_result(client, weft_handlers(client, timeout_ms, on_result, NULL));
+    return WAIT_FOR(result, client, weft_handlers(client, timeout_ms, on_result, NULL));
 }
 
 const struct weft_result *weft_handler_stats_wait(struct weft_client *client, uint32_t timeout_ms)
 {
-    if (!may_wait(client))
-        return &result_in_callback;
-    return wait_for_result(client, weft_handler_stats(client, timeout_ms, on_result, NULL));
+    return WAIT_FOR(result, client, weft_handler_stats(client, timeout_ms, on_result, NULL));
 }
 
 const struct weft_result *weft_status_wait(struct weft_client *client, uint32_t timeout_ms)
 {
-    if (!may_wait(client))
-        return &result_in_callback;
-    return wait_for_result(client, weft_status(client, timeout_ms, on_result, NULL));
+    return WAIT_FOR(result, client, weft_status(client, timeout_ms, on_result, NULL));
 }
 
 const struct weft_result *weft_counters_wait(struct weft_client *client, const char *node,
                                              uint32_t timeout_ms)
 {
-    if (!may_wait(client))
-        return &result_in_callback;
-    return wait_for_result(client, weft_counters(client, node, timeout_ms, on_result, NULL));
+    return WAIT_FOR(result, client, weft_counters(client, node, timeout_ms, on_result, NULL));
 }
 
 const struct weft_result *weft_verdicts_wait(struct weft_client *client, const char *node,
                                              uint32_t timeout_ms)
 {
-    if (!may_wait(client))
-        return &result_in_callback;
-    return wait_for_result(client, weft_verdicts(client, node, timeout_ms, on_result, NULL));
+    return WAIT_FOR(result, client, weft_verdicts(client, node, timeout_ms, on_result, NULL));
 }
 
 const struct weft_result *weft_settings_wait(struct weft_client *client, const char *node,
                                              uint32_t timeout_ms)
 {
-    if (!may_wait(client))
-        return &result_in_callback;
-    return wait_for_result(client, weft_settings(client, node, timeout_ms, on_result, NULL));
+    return WAIT_FOR(result, client, weft_settings(client, node, timeout_ms, on_result, NULL));
 }
 
 const struct weft_result *weft_log_lines_wait(struct weft_client *client, const char *node,
                                               uint64_t age_ms, uint32_t timeout_ms)
 {
-    if (!may_wait(client))
-        return &result_in_callback;
-    return wait_for_result(client,
-                           weft_log_lines(client, node, age_ms, timeout_ms, on_result, NULL));
+    return WAIT_FOR(result, client,
+                    weft_log_lines(client, node, age_ms, timeout_ms, on_result, NULL));
 }
 
 const struct weft_result *weft_pull_config_wait(struct weft_client *client, uint64_t version,
                                                 uint32_t timeout_ms)
 {
-    if (!may_wait(client))
-        return &result_in_callback;
-    return wait_for_result(client, weft_pull_config(client, version, timeout_ms, on_result, NULL));
+    return WAIT_FOR(result, client, weft_pull_config(client, version, timeout_ms, on_result, NULL));
 }
 
 const struct weft_result *weft_push_config_wait(struct weft_client *client, struct weft_text text,
                                                 const char *comment, const uint64_t *replaced,
                                                 size_t count, uint32_t timeout_ms)
 {
-    if (!may_wait(client))
-        return &result_in_callback;
-    return wait_for_result(client, weft_push_config(client, text, comment, replaced, count,
-                                                    timeout_ms, on_result, NULL));
+    return WAIT_FOR(
+        result, client,
+        weft_push_config(client, text, comment, replaced, count, timeout_ms, on_result, NULL));
 }
 
 const struct weft_result *weft_reauthenticate_wait(struct weft_client *client,
                                                    const char *principal, const void *credentials,
                                                    size_t credentials_bytes, uint32_t timeout_ms)
 {
-    if (!may_wait(client))
-        return &result_in_callback;
-    return wait_for_result(client,
-                           weft_reauthenticate(client, principal, credentials, credentials_bytes,
-                                               timeout_ms, on_result, NULL));
+    return WAIT_FOR(result, client,
+                    weft_reauthenticate(client, principal, credentials, credentials_bytes,
+                                        timeout_ms, on_result, NULL));
 }
 
 const struct weft_result *weft_set_grants_wait(struct weft_client *client,
                                                const struct weft_grant_record *records,
                                                size_t count, uint32_t timeout_ms)
 {
-    if (!may_wait(client))
-        return &result_in_callback;
-    return wait_for_result(client,
-                           weft_set_grants(client, records, count, timeout_ms, on_result, NULL));
+    return WAIT_FOR(result, client,
+                    weft_set_grants(client, records, count, timeout_ms, on_result, NULL));
 }
 
 const struct weft_result *weft_grants_wait(struct weft_client *client, const char *principal,
                                            const char *after, uint32_t limit, uint32_t timeout_ms)
 {
-    if (!may_wait(client))
-        return &result_in_callback;
-    return wait_for_result(
-        client, weft_grants(client, principal, after, limit, timeout_ms, on_result, NULL));
+    return WAIT_FOR(result, client,
+                    weft_grants(client, principal, after, limit, timeout_ms, on_result, NULL));
 }
 
 const struct weft_result *weft_explain_wait(struct weft_client *client, const char *permission,
                                             const char *path, const struct weft_subject *subject,
                                             uint32_t timeout_ms)
 {
-    if (!may_wait(client))
-        return &result_in_callback;
-    return wait_for_result(
-        client, weft_explain(client, permission, path, subject, timeout_ms, on_result, NULL));
+    return WAIT_FOR(result, client,
+                    weft_explain(client, permission, path, subject, timeout_ms, on_result, NULL));
 }
 
 /* ---- topics ---- */
@@ -607,17 +549,14 @@ const struct weft_topic_result *weft_set_topic_wait(struct weft_client *client, 
                                                     const struct weft_value *value,
                                                     const struct weft_set_options *options)
 {
-    if (!may_wait(client))
-        return &topic_in_callback;
-    return wait_for_topic(client, weft_set_topic(client, path, value, options, on_topic, NULL));
+    return WAIT_FOR(topic, client, weft_set_topic(client, path, value, options, on_topic, NULL));
 }
 
 const struct weft_topic_result *weft_remove_topics_wait(struct weft_client *client,
                                                         const char *selector, uint32_t timeout_ms)
 {
-    if (!may_wait(client))
-        return &topic_in_callback;
-    return wait_for_topic(client, weft_remove_topics(client, selector, timeout_ms, on_topic, NULL));
+    return WAIT_FOR(topic, client,
+                    weft_remove_topics(client, selector, timeout_ms, on_topic, NULL));
 }
 
 const struct weft_topic_result *weft_append_wait(struct weft_client *client, const char *path,
@@ -625,37 +564,29 @@ const struct weft_topic_result *weft_append_wait(struct weft_client *client, con
                                                  const struct weft_version *if_version,
                                                  uint32_t timeout_ms)
 {
-    if (!may_wait(client))
-        return &topic_in_callback;
-    return wait_for_topic(client,
-                          weft_append(client, path, value, if_version, timeout_ms, on_topic, NULL));
+    return WAIT_FOR(topic, client,
+                    weft_append(client, path, value, if_version, timeout_ms, on_topic, NULL));
 }
 
 const struct weft_topic_result *weft_publish_wait(struct weft_client *client, const char *path,
                                                   const struct weft_value *value,
                                                   uint32_t timeout_ms)
 {
-    if (!may_wait(client))
-        return &topic_in_callback;
-    return wait_for_topic(client, weft_publish(client, path, value, timeout_ms, on_topic, NULL));
+    return WAIT_FOR(topic, client, weft_publish(client, path, value, timeout_ms, on_topic, NULL));
 }
 
 const struct weft_topic_result *weft_write_wait(struct weft_client *client, const char *path,
                                                 const struct weft_value *value,
                                                 const struct weft_write_options *options)
 {
-    if (!may_wait(client))
-        return &topic_in_callback;
-    return wait_for_topic(client, weft_write(client, path, value, options, on_topic, NULL));
+    return WAIT_FOR(topic, client, weft_write(client, path, value, options, on_topic, NULL));
 }
 
 const struct weft_topic_result *weft_emit_wait(struct weft_client *client, const char *path,
                                                const struct weft_value *value,
                                                const struct weft_emit_options *options)
 {
-    if (!may_wait(client))
-        return &topic_in_callback;
-    return wait_for_topic(client, weft_emit(client, path, value, options, on_topic, NULL));
+    return WAIT_FOR(topic, client, weft_emit(client, path, value, options, on_topic, NULL));
 }
 
 const struct weft_topic_result *weft_emit_with_sender_wait(struct weft_client *client,
@@ -663,47 +594,37 @@ const struct weft_topic_result *weft_emit_with_sender_wait(struct weft_client *c
                                                            const struct weft_value *value,
                                                            const struct weft_emit_options *options)
 {
-    if (!may_wait(client))
-        return &topic_in_callback;
-    return wait_for_topic(client,
-                          weft_emit_with_sender(client, path, value, options, on_topic, NULL));
+    return WAIT_FOR(topic, client,
+                    weft_emit_with_sender(client, path, value, options, on_topic, NULL));
 }
 
 const struct weft_topic_result *weft_publish_with_wait(struct weft_client *client, const char *path,
                                                        const struct weft_value *value,
                                                        const struct weft_publish_options *options)
 {
-    if (!may_wait(client))
-        return &topic_in_callback;
-    return wait_for_topic(client, weft_publish_with(client, path, value, options, on_topic, NULL));
+    return WAIT_FOR(topic, client, weft_publish_with(client, path, value, options, on_topic, NULL));
 }
 
 const struct weft_topic_result *weft_amend_wait(struct weft_client *client, const char *path,
                                                 struct weft_version version,
                                                 const struct weft_value *value, uint32_t timeout_ms)
 {
-    if (!may_wait(client))
-        return &topic_in_callback;
-    return wait_for_topic(client,
-                          weft_amend(client, path, version, value, timeout_ms, on_topic, NULL));
+    return WAIT_FOR(topic, client,
+                    weft_amend(client, path, version, value, timeout_ms, on_topic, NULL));
 }
 
 const struct weft_topic_result *weft_keep_wait(struct weft_client *client, const char *selector,
                                                uint32_t last, uint64_t age_ms, bool authors,
                                                uint32_t timeout_ms)
 {
-    if (!may_wait(client))
-        return &topic_in_callback;
-    return wait_for_topic(
-        client, weft_keep(client, selector, last, age_ms, authors, timeout_ms, on_topic, NULL));
+    return WAIT_FOR(topic, client,
+                    weft_keep(client, selector, last, age_ms, authors, timeout_ms, on_topic, NULL));
 }
 
 const struct weft_topic_result *weft_unkeep_wait(struct weft_client *client, const char *selector,
                                                  uint32_t timeout_ms)
 {
-    if (!may_wait(client))
-        return &topic_in_callback;
-    return wait_for_topic(client, weft_unkeep(client, selector, timeout_ms, on_topic, NULL));
+    return WAIT_FOR(topic, client, weft_unkeep(client, selector, timeout_ms, on_topic, NULL));
 }
 
 static const struct weft_topics topics_in_callback = {.error = WEFT_INVALID_ARGUMENT,
@@ -722,26 +643,20 @@ static const struct weft_topics *wait_for_topics(struct weft_client *client, enu
 const struct weft_topics *weft_fetch_topics_wait(struct weft_client *client, const char *selector,
                                                  const struct weft_fetch_options *options)
 {
-    if (!may_wait(client))
-        return &topics_in_callback;
-    return wait_for_topics(client, weft_fetch_topics(client, selector, options, on_topics, NULL));
+    return WAIT_FOR(topics, client, weft_fetch_topics(client, selector, options, on_topics, NULL));
 }
 
 const struct weft_topics *weft_history_wait(struct weft_client *client, const char *path,
                                             const struct weft_version *before, uint32_t limit,
                                             uint32_t timeout_ms)
 {
-    if (!may_wait(client))
-        return &topics_in_callback;
-    return wait_for_topics(client,
-                           weft_history(client, path, before, limit, timeout_ms, on_topics, NULL));
+    return WAIT_FOR(topics, client,
+                    weft_history(client, path, before, limit, timeout_ms, on_topics, NULL));
 }
 
 const struct weft_topics *weft_rules_wait(struct weft_client *client, uint32_t timeout_ms)
 {
-    if (!may_wait(client))
-        return &topics_in_callback;
-    return wait_for_topics(client, weft_rules(client, timeout_ms, on_topics, NULL));
+    return WAIT_FOR(topics, client, weft_rules(client, timeout_ms, on_topics, NULL));
 }
 
 /* ---- handlers and subscriptions ---- */
@@ -844,7 +759,7 @@ enum weft_error weft_close_wait(struct weft_client *client, int timeout_ms)
                     (client->named.name != NULL && client->node[0] != '\0');
     enum weft_error error = WEFT_OK;
     if (client->context->is_progressing || client->state == CLIENT_CLOSED ||
-        (has_data && client->state != CLIENT_CLOSING))
+        (has_data && !client->is_closing))
         error = weft_connect(client, timeout_ms);
     if (error == WEFT_INVALID_ARGUMENT || error == WEFT_SESSION_CLOSED)
         return error;

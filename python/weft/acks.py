@@ -10,11 +10,12 @@ A group's level 2 message that no callback has received is declined, and goes to
 
 from __future__ import annotations
 
+import asyncio
+from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
 from . import wire
-from .channel import Channel
 from .numbers import Kind
 
 MORE_MAX = 65535
@@ -38,11 +39,12 @@ def _identity(fields: dict[str, Any]) -> tuple[int, int]:
 class Acks:
     """The unacknowledged positions of the inbox behind a channel."""
 
-    def __init__(self, channel: Channel) -> None:
-        self._channel = channel
+    def __init__(self, say: Callable[[int, bytes], None]) -> None:
+        self.is_muted = False  # after GOODBYE, or because positions now mean other messages
+        self._say = say
         self._receipts: dict[int, _Receipt] = {}
         self._range: dict[str, int] | None = None  # consecutive positions share an ACK
-        self._is_over = False
+        self._is_stopped = False
         self._last_job = 0  # the highest position of a group's level 2 message
 
     def admit(self, fields: dict[str, Any]) -> bool:
@@ -58,7 +60,7 @@ class Acks:
         known = self._receipts.get(position)
         if known is not None and _identity(known.fields) == _identity(fields):
             if known.is_processed:
-                self._add(position, True)
+                self._add(position, True, known.is_unstarted)
             return False
         self._receipts[position] = _Receipt(fields, _is_job(fields))
         if _is_job(fields):
@@ -74,45 +76,48 @@ class Acks:
         """Acknowledges a delivery that was admitted."""
         position = fields.get("position", 0)
         receipt = self._receipts.get(position)
-        if receipt is None or receipt.fields is not fields:
+        if receipt is None or receipt.fields is not fields or self._is_stopped:
             return
         receipt.is_processed = fields.get("delivery") == 2
         if not receipt.is_processed:
             del self._receipts[position]
         self._add(position, receipt.is_processed, receipt.is_unstarted)
 
-    def decline_rest(self) -> None:
-        """Declines what has not been started or is still in transit, because the session ends."""
-        for receipt in self._receipts.values():
-            if receipt.is_unstarted and not receipt.is_processed:
-                self.settle(receipt.fields)
-        self.flush()
-        if self._last_job:
-            self._range = {"position": self._last_job + 1, "more": MORE_MAX, "is_received": True,
-                           "is_declined": True}
+    def stop(self) -> None:
+        """Settles nothing more, because the client closes and abandons what is unfinished."""
+        self._is_stopped = True
 
-    def return_unread(self) -> None:
-        """Lets other members have the jobs after the last one that was started, before a detach."""
+    def awaits_stubs(self) -> bool:
+        """Whether the node has yet to confirm the ACK of a level 2 message."""
+        return any(receipt.is_processed for receipt in self._receipts.values())
+
+    def leave(self, detaches: bool) -> None:
+        """Sends the last ACKs of a connection. They let other members have the jobs that have not
+        been started or are still in transit; in a detach, those after the last started one."""
+        started = 0
+        for position, receipt in self._receipts.items():
+            if receipt.is_unstarted and not receipt.is_processed and not detaches:
+                self._add(position, True, True)
+            elif _is_job(receipt.fields) and not receipt.is_unstarted:
+                started = max(started, position)
         self.flush()
         if self._last_job:
-            started = (position for position, receipt in self._receipts.items()
-                       if _is_job(receipt.fields) and not receipt.is_unstarted)
-            self._range = {"unread_from": max(started, default=0) + 1}
+            self._range = {"unread_from": started + 1} if detaches else {
+                "position": self._last_job + 1, "more": MORE_MAX, "is_received": True,
+                "is_declined": True}
+        self.flush()
+        self.is_muted = True
 
     def flush(self) -> None:
         """Sends what waits."""
         waiting, self._range = self._range, None
-        if waiting is not None and not self._is_over:
-            self._channel.say(Kind.ACK, wire.encode("emit_ack", waiting))
-
-    def end(self) -> None:
-        """Sends nothing more: the inbox is gone, and its positions would mean other messages."""
-        self._is_over = True
+        if waiting is not None and not self.is_muted:
+            self._say(Kind.ACK, wire.encode("emit_ack", waiting))
 
     def _add(self, position: int, is_received: bool, is_declined: bool = False) -> None:
         last = self._range
         if last is None:
-            self._channel.loop.call_soon(self.flush)
+            asyncio.get_running_loop().call_soon(self.flush)
         elif (last["is_received"] == is_received and last["is_declined"] == is_declined and
               last["more"] < MORE_MAX and last["position"] + last["more"] + 1 == position):
             last["more"] += 1

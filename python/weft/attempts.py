@@ -48,6 +48,7 @@ class Attempts:
         self._queue: list[Target] = []
         self._newest: Target | None = None  # the attempt that delays the next one
         self._delay_end = self._backoff_end = 0.0
+        self._woken: asyncio.Future[None] = self._loop.create_future()
 
     async def reach(self, channel: Channel, first_limit: float = math.inf) -> None:
         """Returns when the channel has a session. Raises what its `greeting` raises, or why
@@ -88,11 +89,16 @@ class Attempts:
             await self._start(target, first_limit if self._servers.is_first_round() else math.inf)
 
     async def _wait(self, seconds: float) -> None:
-        if self._pending:
-            await asyncio.wait(self._pending.values(), return_when=asyncio.FIRST_COMPLETED,
-                               timeout=None if seconds == math.inf else seconds)
-        else:
-            await asyncio.sleep(seconds)
+        self._woken = self._loop.create_future()
+        await asyncio.wait([*self._pending.values(), self._woken],
+                           return_when=asyncio.FIRST_COMPLETED,
+                           timeout=None if seconds == math.inf else seconds)
+
+    def skip_backoff(self) -> None:
+        """Ends the pause before the next attempt, and lets the later ones begin short again."""
+        self._backoff_end = 0.0
+        self._servers.opened()
+        self._woken.cancel()
 
     async def _start(self, target: Target, limit: float) -> None:
         server, host = target

@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterable
 from typing import Any
 
 from . import wire
+from .acks import Acks
 from .credit import Credit, Window
 from .link import Connection, Link, Unreachable
 from .numbers import Code, Kind
@@ -22,7 +23,7 @@ class Channel:
     def __init__(self, window: Window, receive: Callable[[Channel, Message], None],
                  lost: Callable[[Channel, str], None]) -> None:
         self.loop = asyncio.get_running_loop()
-        self.outbox, self.credit = Outbox(), Credit(window)
+        self.outbox, self.credit, self.acks = Outbox(), Credit(window), Acks(self.say)
         self.calls: dict[int, tuple[asyncio.Future[Message], float]] = {}  # and when they end
         self.streams: dict[int, Callable[[Message], None]] = {}  # calls with many answers
         self.node = self.address = ""

@@ -43,8 +43,10 @@ class _Waiting(Generic[Item]):
 class Feed(Generic[Item]):
     """What one callback is to get. If it fails, that is logged, and the next one comes."""
 
-    def __init__(self, session: Session, callback: Callable[[Item], Any], name: str) -> None:
+    def __init__(self, session: Session, callback: Callable[[Item], Any], name: str,
+                 failed: Callable[[Item], None] = lambda _: None) -> None:
         must_be_callable(callback)
+        self._failed = failed
         self._session, self._callback, self._name = session, callback, name
         self._queue: deque[_Waiting[Item]] = deque()
         self._last: dict[str, _Waiting[Item]] = {}  # of those that wait, each topic's last one
@@ -63,7 +65,7 @@ class Feed(Generic[Item]):
         waits_for = self._call(item)
         if waits_for is not None:
             self._session.window.hold(size)
-            self._task = self._session.loop.create_task(self._work(waits_for, size))
+            self._task = self._session.loop.create_task(self._work(waits_for, item, size))
 
     def merge(self, topic: str, item: Item) -> bool:
         """Merges an update into the last one of its topic that waits, if the window is full."""
@@ -104,11 +106,15 @@ class Feed(Generic[Item]):
         try:
             result = self._callback(item)
         except FAILURES:
-            LOG.exception("the callback of %s failed", self._name)
+            self._report(item)
             return None
         return result if result is not None and inspect.isawaitable(result) else None
 
-    async def _work(self, waits_for: Awaitable[Any] | None, size: int) -> None:
+    def _report(self, item: Item) -> None:
+        LOG.exception("the callback of %s failed", self._name)
+        self._failed(item)
+
+    async def _work(self, waits_for: Awaitable[Any] | None, item: Item, size: int) -> None:
         try:
             while True:
                 try:
@@ -117,7 +123,7 @@ class Feed(Generic[Item]):
                 except FAILURES as why:
                     if is_own_cancellation(why):
                         raise
-                    LOG.exception("the callback of %s failed", self._name)
+                    self._report(item)
                 finally:
                     self._session.release(size)
                 if not self._queue:
@@ -125,8 +131,8 @@ class Feed(Generic[Item]):
                 waiting = self._queue.popleft()
                 if self._last.get(waiting.topic) is waiting:
                     del self._last[waiting.topic]
-                size = waiting.size
-                waits_for = self._call(waiting.item)
+                item, size = waiting.item, waiting.size
+                waits_for = self._call(item)
         finally:
             self._task = None
             self._clear()  # else the next one would overtake these, if the task was cancelled

@@ -218,11 +218,9 @@ class Inbox:
         self._scanned: dict[_Entry, None] = {}  # with wildcards or a group; _entries finds the rest
         self._routes: dict[str, list[_Entry]] = {}
         self._dropped: set[Subscription] = set()  # their UNSUBSCRIBE is not confirmed
-        self._acks: dict[Channel, Acks] = {}
         self._versions = Places()  # of the last UPDATE of each path
         self._overlap = Overlap()
         self._is_continuous = False  # the node has the subscriptions, and nothing was lost
-        self._is_leaving = False
         session.receivers[Kind.DELIVER] = self._deliver
         session.receivers[Kind.SUBSCRIPTIONS] = self._resumed
         session.begun.append(self._begun)
@@ -335,7 +333,7 @@ class Inbox:
         if self._entries.get(entry.key) is not entry:
             return None
         if not session.closed.done():
-            self._flush()
+            session.here.acks.flush()
             self._dropped.add(entry.key)
             answer = session.send(Kind.UNSUBSCRIBE, wire.encode("subscription", entry.fields()),
                                   b"", session.options.timeout, is_exempt=True)[1]
@@ -389,8 +387,6 @@ class Inbox:
         if not self._is_continuous:
             self._note_gap()
         if not session.is_resumed_by_name:
-            if session.here in self._acks:
-                self._acks.pop(session.here).end()
             for entry in [entry for entry in self._entries.values() if not entry.consumers]:
                 self._delete(entry)
 
@@ -402,9 +398,7 @@ class Inbox:
     def _left(self, channel: Channel) -> None:
         if channel is not self._session.here:
             self._overlap.finish()
-            if channel in self._acks:
-                self._acks.pop(channel).end()
-            if not channel.is_drained and not self._is_leaving:
+            if not channel.is_drained and not self._session.is_leaving:
                 for consumer in self._note_gap():
                     consumer.report_gap()
 
@@ -460,20 +454,8 @@ class Inbox:
                 else:
                     after = rows[-1]["path"]
 
-    def _flush(self) -> None:
-        for acks in self._acks.values():
-            acks.flush()
-
-    def _leave(self, ends_session: bool) -> None:
-        """Acknowledges what is done, and starts nothing that could not be acknowledged."""
-        self._is_leaving = True
-        for acks in self._acks.values():
-            if ends_session:
-                acks.decline_rest()
-            else:
-                acks.return_unread()
-            acks.flush()
-            acks.end()
+    def _leave(self) -> None:
+        """Ends the callbacks, because the client closes."""
         for entry in list(self._entries.values()):
             self._delete(entry)
 
@@ -540,15 +522,10 @@ class Inbox:
         return True
 
     def _deliver(self, channel: Channel, message: Message) -> None:
-        if self._is_leaving:
-            return
         fields = wire.decode("emit_delivery", message.fields)
-        acks = self._acks.get(channel)
-        if acks is None:
-            acks = self._acks[channel] = Acks(channel)
-        if not acks.admit(fields):
+        if not channel.acks.admit(fields) or self._session.is_leaving:
             return
-        delivery = _Delivery(fields, message.body, acks, channel is not self._session.here)
+        delivery = _Delivery(fields, message.body, channel.acks, channel is not self._session.here)
         if self._overlap.is_holding() and channel is self._session.here:
             self._overlap.hold(partial(self._dispatch, delivery))
         else:

@@ -31,6 +31,7 @@ RETRY_LATER, RETRY_FAILED = 1, 2  # make DENY temporary
 _KEY = re.compile(r"""[^\s"'()\[\],]{1,128}""")
 _ROLE = re.compile(r"""(?!\*$)[^\s"'\\()\[\],]{1,64}""")
 PROPERTIES_MAX, ROLES_MAX = 120, 32
+MISSING_RETRIES = 5  # limited, because the client does not learn that a subscriber has left
 CLAIMS_BYTES_MAX = 60000  # encoded; this only keeps the message's fields under 64 KiB
 
 
@@ -145,12 +146,23 @@ class Logins(Requests):
 
     async def handle_missing(self, path: str, callback: Callable[[Missing], Any]) -> Stop:
         """Calls callback(missing) for each subscription at or below the path that matches no topic.
-        If several handlers match, one with the longest path is called. Returns an async function
-        that unregisters the handler."""
+        If several handlers match, one with the longest path is called. A callback that raises is
+        retried for 31 s. Returns an async function that unregisters the handler."""
+        def put(missing: Missing, size: int, failures: int = 0) -> None:
+            if not feed.stopped.done():
+                feed.put((missing, size, failures), size)
+
+        def retry(item: tuple[Missing, int, int]) -> None:
+            missing, size, failures = item
+            if failures < MISSING_RETRIES:
+                self._session.loop.call_later(2 ** failures, put, missing, size, failures + 1)
+
+        must_be_callable(callback)
         path = normal_path(path)
-        feed = Feed(self._session, callback, f"missing topics below {path}")
+        feed: Feed[tuple[Missing, int, int]] = Feed(
+            self._session, lambda item: callback(item[0]), f"missing topics below {path}", retry)
         try:
-            end = await self._serve(TO_MISSING, path, feed.put)
+            end = await self._serve(TO_MISSING, path, put)
         except BaseException:
             feed.stop()
             raise

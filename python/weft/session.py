@@ -19,6 +19,7 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from . import wire
+from .acks import Acks
 from .attempts import Attempts
 from .callbacks import LOG, notify
 from .channel import Channel
@@ -42,6 +43,7 @@ GRACE_S, SWEEP_S = 0.25, 0.25
 MESSAGE_BYTES = 1024 * 1024  # that nodes take, unless WELCOME names another limit
 RENEW_S = 30.0  # that a node may need to decide about a login
 GOODBYE_S = 1.0  # to wait for the node's, when the client closes
+LEAVE_S, POLL_S = 5.0, 0.01  # for it to reconnect; a node may wait 3 s for the session's record
 # A name, or a load balancer, may lead back to the silent node, which still accepts connections. So
 # each server gets so long in the first round.
 HURRY_S = 1.0
@@ -106,8 +108,8 @@ class Session:
         self.connected: list[Callable[[], None]] = []  # called for each connection with a session
         self.resent: set[int] = set()  # calls that their owner encodes again for another node
         self.user: object = object()  # replaced by each login; None during one
-        # Called before GOODBYE, and at the end: whether that GOODBYE ends the session.
-        self.leaving: list[Callable[[bool], None]] = []
+        self.is_leaving = False  # the client is closing or closed
+        self.leaving: list[Callable[[], None]] = []  # called when that begins
         self.stops: set[Callable[[], None]] = set()  # called when the client closes
         self._last = 0  # correlation
         self._credentials = Credentials(options)
@@ -350,7 +352,7 @@ class Session:
         self._silence.stop()
         self.here.hang_up()
         LOG.info("no connection: %s", self.failure)
-        notify(self.options.lost, self.failure)
+        notify(None if self.is_leaving else self.options.lost, self.failure)
 
     def _receive(self, channel: Channel, message: Message) -> None:
         kind = message.kind
@@ -472,7 +474,7 @@ class Session:
                         "auth.client_properties does not list them", ", ".join(opened.dropped))
         for callback in self.connected:
             callback()
-        notify(self.options.opened, opened)
+        notify(None if self.is_leaving else self.options.opened, opened)
 
     def _dropped(self, bits: bytes) -> tuple[str, ...]:
         dropped = int.from_bytes(bits, "little")
@@ -481,6 +483,10 @@ class Session:
     def _begin(self, channel: Channel, keeps_sent: bool, is_resumed: bool) -> None:
         """Begins at a node that has nothing of what was under way."""
         channel.credit.begin(0)
+        if not self.is_resumed_by_name:
+            channel.acks.is_muted = True
+            channel.acks = Acks(channel.say)
+        channel.acks.is_muted = False
         # Repeating an old UNSUBSCRIBE would interrupt a durable subscription that was made again.
         waiting = channel.outbox.restart(_CALLS, frozenset() if self._named else _UNSUBSCRIBE)
         channel.outbox.keeps_sent = keeps_sent
@@ -491,7 +497,7 @@ class Session:
         for message in waiting:
             if message[0] == Kind.UNSUBSCRIBE:  # the selector may stand again
                 channel.outbox.put(message)
-        for standing in self.standings.all:
+        for standing in {} if self.is_leaving else self.standings.all:
             self.standings.repeat(standing)
         for message in waiting:
             if message[0] in (Kind.SET, Kind.EMIT) and number_of(message) in self.resent:
@@ -623,6 +629,7 @@ class Session:
         former, self.former = self.former, None
         if former is not None:
             former.hang_up()
+            former.acks.is_muted = True
             for leave in self.left:
                 leave(former)
             former.end_calls(Code.SESSION_CLOSED, "its node was lost before it answered")
@@ -668,21 +675,48 @@ class Session:
         self._is_hurried = True
         self._break(self.here, why, is_last=True)
 
+    def _begin_leaving(self) -> None:
+        self.is_leaving = True
+        for channel in (self.here, self.former or self.here):
+            channel.acks.stop()
+        for callback in self.leaving:
+            callback()
+
     def _say_goodbye(self, detach: bool, fire_will: bool) -> None:
         if self.here.is_open:
-            for callback in self.leaving:
-                callback(not (detach and self.is_durable))
+            if self.former is not None:
+                self.former.acks.leave(detach)
+            self.here.acks.leave(detach)
             self.here.flush()
             self.here.tell(Kind.GOODBYE, "client_goodbye", reason=Reason.CLOSED_BY_CLIENT,
                            detach=detach, fire_will=fire_will and self.options.will is not None)
 
-    async def leave(self, detach: bool, fire_will: bool) -> None:
-        """Ends the session or only its connection, and waits shortly for the node to agree."""
-        if self.here.is_open:
+    async def _part(self, detach: bool, fire_will: bool) -> None:
+        """Sends GOODBYE if there is a connection, and waits shortly for the node's. First, the node
+        of a resumed session gets time to repeat the deliveries whose ACKs it has missed."""
+        here, deadline = self.here, self.loop.time() + 2 * GOODBYE_S
+        while (self.is_resumed_by_name and here.acks.awaits_stubs() and here.is_open and
+               self.loop.time() < deadline):
+            await asyncio.sleep(POLL_S)
+        if here.is_open:
             self._say_goodbye(detach, fire_will)
             await asyncio.wait([self._over], timeout=GOODBYE_S)
-            if self._over.done():
-                self._over.exception()  # read, so that asyncio does not report it
+
+    async def leave(self, detach: bool, fire_will: bool) -> None:
+        """Ends the session or only its connection. A durable session or a will would treat a lost
+        GOODBYE as a crash, so their client reconnects until a node confirms it."""
+        self._begin_leaving()
+        await self._part(detach, fire_will)
+        self._attempts.skip_backoff()
+        deadline = self.loop.time() + LEAVE_S
+        while (self.is_durable or (self.options.will and self.id)) and not self.closed.done():
+            if self.loop.time() > deadline:
+                LOG.warning("no node has confirmed the close: %s", self.failure)
+                return
+            if self.here.is_open and not self.here.has_moved():
+                self._fell_silent(f"{self.here.node} has not answered GOODBYE")
+            await asyncio.sleep(POLL_S)
+            await self._part(detach, fire_will)
 
     def end(self, why: Closed) -> None:
         """Ends all calls. Nothing follows."""
@@ -696,8 +730,7 @@ class Session:
         if self.closed.done():
             return
         self.closed.set_result(why)
-        for callback in self.leaving:
-            callback(False)
+        self._begin_leaving()
         answered = [standing.number for standing in self.standings.all if standing.first.done()]
         self.here.end_calls(why.code_of_calls(), why.text, answered)
         for leave in self.left:

@@ -240,12 +240,6 @@ def properties_decode(data: bytes) -> dict[str, str]:
     return {row["key"]: row.get("value", "") for row in groups_decode("property", data)}
 
 
-def previous_decode(data: bytes) -> dict[str, str | None]:
-    """Decodes previous values of properties. None: the key was absent."""
-    return {row["key"]: None if row.get("is_absent") else row.get("value", "")
-            for row in groups_decode("property", data)}
-
-
 # ---- frames ----
 
 

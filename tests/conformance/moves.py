@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import itertools
 import os
 import pathlib
 import signal
@@ -274,6 +275,34 @@ async def a_login_that_no_handler_decides_is_repeated(cluster):
         check(await service.wait("closed") == ["access_denied"], "a denial is still final")
 
 
+@scenario
+async def a_client_that_leaves_without_a_connection_returns_for_that(cluster):
+    """The connection is cut while the service is frozen in a callback, so its ACK is lost."""
+    async def run_case(how, when):
+        name, got = f"{how}-{when}", []
+        with Proxy(node.address) as proxy:
+            service = await cluster.service(proxy.address, SERVICE_NAME=name)
+            await service.register("work", f"{name} {how} {when}")
+            await publisher.emit(name, "processed", delivery=2)
+            status = pathlib.Path(f"/proc/{service.process.process.pid}/status")
+            await until(lambda: "(stopped)" in status.read_text(), "the callback runs")
+            proxy.cut_all()
+            service.process.signal(signal.SIGCONT)
+            await service.wait("left")
+        check(len(service.events("open")) == 1, f"{name}: the program sees no further connection")
+        successor = await cluster.client(node, name=name, expiry=60)
+        check(successor.resumed == (how == "detach"), f"{name}: only a detach keeps the session")
+        await successor.subscribe(name, lambda job: got.append(job.value), emitted=True, delivery=2)
+        await publisher.emit(name, "next", delivery=2)
+        await until(lambda: got, "a message")
+        check(got == ["next"], f"{name}: a processed message is not repeated: {got}")
+
+    node = await cluster.start()
+    publisher = await cluster.client(node)
+    await asyncio.gather(*itertools.starmap(
+        run_case, itertools.product(("close", "detach"), ("job", "lost"))))
+
+
 if __name__ == "__main__":
     run_tests([all_nodes_are_replaced_and_go_silent, a_member_that_joined_later_survives_a_crash,
                a_hung_node_is_left_for_another_of_its_name,
@@ -284,4 +313,5 @@ if __name__ == "__main__":
                a_write_in_doubt_ends_after_a_full_restart,
                a_backlog_of_writes_passes_a_rate_limit,
                a_client_learns_that_it_was_closed_while_away,
-               a_login_that_no_handler_decides_is_repeated])
+               a_login_that_no_handler_decides_is_repeated,
+               a_client_that_leaves_without_a_connection_returns_for_that])

@@ -1,6 +1,7 @@
 /* service.c - the scenarios' service in C. README.md lists its commands and events. */
 #include <inttypes.h>
 #include <poll.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -24,6 +25,8 @@ static struct job jobs[JOBS]; /* a ring */
 static size_t jobs_begun, jobs_ended;
 static int8_t topics[TOPICS]; /* their values, by the number that ends their path */
 static char zeros[1 << 20];
+static void (*leave)(struct weft_client *client); /* of the command `work` */
+static bool leaves_after_job, is_leaving;
 static const struct weft_value one = {.type = WEFT_INT64, .int64 = 1};
 
 static uint64_t now_ms(void)
@@ -157,6 +160,28 @@ static void on_removed(struct weft_client *client, const struct weft_topic_remov
     *topic_at(topic->path) = 0;
 }
 
+static void on_lost(struct weft_client *client, struct weft_text why, void *user)
+{
+    (void)why, (void)user;
+    is_leaving = leave != NULL;
+    if (is_leaving)
+        leave(client);
+}
+
+static void on_working(struct weft_client *client, struct weft_text selector, enum weft_error error,
+                       struct weft_text text, void *user)
+{
+    (void)selector;
+    on_registered(client, error, text, user);
+}
+
+static void on_job(struct weft_client *client, const struct weft_emitted *job, void *user)
+{
+    (void)raise(SIGSTOP);
+    if (leaves_after_job)
+        on_lost(client, job->path, user);
+}
+
 static void run_command(struct weft_client *client, char *line)
 {
     char *rest = NULL;
@@ -173,6 +198,11 @@ static void run_command(struct weft_client *client, char *line)
     } else if (strcmp(command, "set") == 0) {
         puts("setting");
         (void)weft_set_topic(client, path, &one, NULL, on_set, NULL);
+    } else if (strcmp(command, "work") == 0) {
+        const struct weft_emitted_options options = {.delivery = WEFT_EXACTLY_ONCE};
+        leave = strstr(rest, "detach") != NULL ? weft_detach : weft_close;
+        leaves_after_job = strstr(rest, "job") != NULL;
+        (void)weft_subscribe_emitted(client, path, &options, on_job, on_working, NULL);
     } else if (strcmp(command, "watch") == 0) {
         weft_watch(client, &(struct weft_watcher){.value = on_value, .removed = on_removed});
         (void)weft_subscribe(client, path, NULL, NULL);
@@ -191,6 +221,7 @@ int main(int count, char **words)
                                          .principal = getenv("SERVICE_USER"),
                                          .request_timeout_ms = 120000,
                                          .opened = on_opened,
+                                         .lost = on_lost,
                                          .closed = on_closed};
     struct weft_client *client = weft_new(&options);
     if (client == NULL)
@@ -203,7 +234,7 @@ int main(int count, char **words)
         (void)weft_set_name(client, name, 60, false);
     if (trusted != NULL)
         (void)weft_trust(client, trusted);
-    for (;;) {
+    while (!is_leaving) {
         char line[LINE_BYTES];
         struct pollfd fds[] = {{.fd = 0, .events = POLLIN},
                                {.fd = weft_fd(client), .events = POLLIN}};
@@ -217,5 +248,9 @@ int main(int count, char **words)
         (void)weft_progress(client);
     }
     weft_destroy(&client);
+    if (is_leaving) {
+        puts("left");
+        (void)getchar();
+    }
     return 0;
 }

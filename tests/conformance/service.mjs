@@ -36,6 +36,15 @@ const commands = {
         console.log('setting');
         console.log('set', await outcome(weft.set(path, ONE, PATIENT)));
     },
+    async work(path, how, when) {
+        const leave = () => weft[how]().then(() => console.log('left'));
+        if (when === 'lost') weft.on('disconnect', leave);
+        await weft.subscribe(path, () => {
+            process.kill(process.pid, 'SIGSTOP');
+            if (when === 'job') queueMicrotask(leave);
+        }, { emitted: true, delivery: 2 });
+        console.log('handling');
+    },
     watch: selector => weft.subscribe(selector,
         (value, { path, gone }) => topics.set(path, gone ? 0 : Number(value))),
     sum: () => console.log(`sum ${[...topics.values()].reduce((sum, each) => sum + each, 0)}`),

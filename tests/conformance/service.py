@@ -2,12 +2,14 @@
 
 import asyncio
 import os
+import signal
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "python"))
 import weft  # noqa: E402
 
 WORK_S = 0.3
+EVENTS = {"job": asyncio.Event(), "lost": asyncio.Event()}
 
 
 def report(*words):
@@ -25,6 +27,17 @@ async def outcome(call):
 class Commands:
     def __init__(self, client):
         self.client, self.topics = client, {}
+
+    async def work(self, path, how, when):
+        def on_job(_):
+            os.kill(os.getpid(), signal.SIGSTOP)
+            EVENTS["job"].set()
+
+        await self.client.subscribe(path, on_job, emitted=True, delivery=2)
+        report("handling")
+        await EVENTS[when].wait()
+        await getattr(self.client, how)()
+        report("left")
 
     async def handle(self, path):
         async def serve(request):
@@ -74,6 +87,7 @@ async def main():
                            name=name, expiry=60 if name else 0,
                            principal=os.environ.get("SERVICE_USER", ""),
                            tls=os.environ.get("NODE_EXTRA_CA_CERTS"),
+                           lost=lambda _: EVENTS["lost"].set(),
                            opened=lambda how: report("open", how.node, how.session)) as client:
         commands, tasks = Commands(client), [asyncio.create_task(report_end())]
         while words := (await asyncio.to_thread(sys.stdin.readline)).split():

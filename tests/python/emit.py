@@ -419,6 +419,25 @@ class Durable(EmitTest):
         await self.client.detach()
         self.assertEqual(await self.fields(a, Kind.ACK, "emit_ack"), [{"unread_from": 2}])
 
+    async def test_detach_reconnects_to_acknowledge_what_was_processed(self):
+        a, finish = self.nodes[0], asyncio.Event()
+        await self.subscribe("jobs/1", lambda _: finish.wait(), delivery=2)
+        job(a, 1, delivery=2)
+        await asyncio.sleep(0.01)
+        self.mesh.welcome["is_resumed"] = True
+        a.links[-1].cut()
+        finish.set()
+        await until(lambda: self.lost)
+        detach = asyncio.ensure_future(self.client.detach())
+        await until(lambda: a.count(Kind.HELLO) == 2)
+        await asyncio.sleep(0.01)
+        a.heard.clear()
+        for position in 1, 2:
+            job(a, position, delivery=2, is_redelivery=True)
+        await detach
+        self.assertEqual((await self.acks(a), a.count(Kind.GOODBYE)), (["r1"], 1))
+        self.assertEqual(len(self.opened), 1)
+
     async def test_the_end_of_async_with_detaches_after_the_last_ack(self):
         a = self.nodes[0]
         async with self.client:

@@ -100,6 +100,25 @@ class Decisions(ClientTest):
                                                ("a", "b"))])
         self.assertEqual(node.count(Kind.UNREGISTER), 1)
 
+    async def test_a_missing_topic_callback_that_raises_is_retried(self):
+        def fail(missing):
+            calls.append(missing.selector)
+            if missing.selector.endswith("never") or calls.count(missing.selector) == 1:
+                raise ConnectionError()
+
+        async def fail_later(missing):
+            fail(missing)
+
+        for callback in (fail, fail_later):
+            calls = []
+            stop = await self.client.handle_missing("prices", callback)
+            for selector in ("prices/once", "prices/never"):
+                self.nodes[0].say(Kind.MISSING_TOPIC, "missing_topic", selector=selector,
+                                  session=self.client.session)
+            await asyncio.sleep(100)
+            self.assertEqual((calls.count("prices/once"), calls.count("prices/never")), (2, 6))
+            await stop()
+
 
 class Credentials(ClientTest):
     """Fixed ones, and those of a function."""

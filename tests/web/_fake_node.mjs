@@ -63,6 +63,9 @@ export class FakeMesh {
                 mesh.messages.push(...messages);
                 if (messages[0].kind === 'HELLO')
                     setImmediate(() => mesh.sayTo(this, mesh.greet(messages[0])));
+                if (messages[0].kind === 'GOODBYE')
+                    setImmediate(() =>
+                        mesh.sayTo(this, { kind: 'GOODBYE', fields: { reason: 1 } }));
             }
 
             close() {

@@ -407,6 +407,29 @@ test('detach returns the level 2 jobs that a loop has not received', async conte
     assert.deepEqual((await mesh.all('ACK')).map(({ fields }) => fields), [{ unread_from: 2 }]);
 });
 
+test('detach reconnects to acknowledge what was processed', async context => {
+    const { mesh, client, subscribe, acks, values } = await start(context, DURABLE);
+    await subscribe('jobs/1', { delivery: 2 });
+    mesh.say(job(1, { delivery: 2 }));
+    mesh.welcome.is_resumed = true;
+    mesh.cut();
+    const detached = client.detach();
+    assert.equal(client.state, 'closed');
+    await sleep(500);
+    mesh.say(...[1, 2].map(at => job(at, { delivery: 2, is_redelivery: true })));
+    await detached;
+    assert.deepEqual([await acks(), values().length, (await mesh.all('GOODBYE')).length],
+        [['r1'], 1, 1]);
+});
+
+test('close gives up after 5 s without a node', async context => {
+    const { mesh, client } = await start(context, DURABLE), began = Date.now();
+    mesh.isDown = () => true;
+    mesh.cut();
+    await client.close();
+    assert.equal(Math.round((Date.now() - began) / 1000), 5);
+});
+
 test('the text of JSON is kept', async context => {
     const { mesh, seen, subscribe } = await start(context);
     await subscribe('jobs/1');

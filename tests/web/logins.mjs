@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import test from 'node:test';
 import { writeGroups } from '../../web/client/codec.js';
 import { readProperties } from '../../web/client/properties.js';
-import { FakeMesh, text, turn, until } from './_fake_node.mjs';
+import { FakeMesh, sleep, text, turn, until } from './_fake_node.mjs';
 
 const ALLOW = 1, DENY = 2, ABSTAIN = 3;
 
@@ -190,3 +190,16 @@ test('a denial of a first login or of fixed credentials is final', () => without
         await assert.rejects(mesh.connect({ credentials: () => 'old' }), { code: 'ACCESS_DENIED' });
         assert.deepEqual(pauses, []);
     }));
+
+test('a missing-topic callback that throws is retried', async context => {
+    const mesh = new FakeMesh(), client = await mesh.connect(), calls = { once: 0, never: 0 };
+    context.after(() => client.close());
+    await Promise.all([mesh.done('REGISTER'), client.handleMissing('prices', ({ selector }) => {
+        const name = selector.split('/')[1];
+        if (++calls[name] === 1 || name === 'never') throw new Error('no database');
+    })]);
+    mesh.say(...Object.keys(calls).map(name =>
+        ({ kind: 'MISSING_TOPIC', fields: { selector: `prices/${name}`, session: client.id } })));
+    await sleep(100000);
+    assert.deepEqual(calls, { once: 2, never: 6 });
+});

@@ -26,8 +26,9 @@ const isUnstarted = ({ fields, update }) => isJob(fields) && (!update || unyield
 export class Acks {
     /** By position. @type {Map<number, Receipt>} */ #receipts = new Map();
     /** Consecutive positions share an ACK. @type {Fields | undefined} */ #range;
+    isMuted = false; // after GOODBYE, or because positions now mean other messages
     #send;
-    #isOver = false;
+    #isStopped = false;
     #lastJob = 0; // the highest position of a group's level 2 message
 
     /** @param {(fields: Fields) => void} send */
@@ -47,7 +48,7 @@ export class Acks {
         // The two sides of a partition may have given a position to different messages.
         const known = this.#receipts.get(position);
         if (known && known.fields.origin === origin && known.fields.seq === seq) {
-            if (known.isProcessed) this.#add(position, true);
+            if (known.isProcessed) this.#add(position, true, isUnstarted(known));
             return false;
         }
         this.#receipts.set(position, { fields, isProcessed: false });
@@ -64,42 +65,47 @@ export class Acks {
     /** Acknowledges a delivery that was admitted. @param {Fields} fields */
     settle(fields) {
         const { position, delivery } = fields, receipt = this.#receipts.get(position);
-        if (receipt?.fields !== fields) return;
+        if (receipt?.fields !== fields || this.#isStopped) return;
         if (delivery === 2) receipt.isProcessed = true;
         else this.#receipts.delete(position);
         this.#add(position, delivery === 2, isUnstarted(receipt));
     }
 
-    /** Declines what has not been started or is still in transit, because the session ends. */
-    declineRest() {
-        for (const receipt of this.#receipts.values())
-            if (isUnstarted(receipt) && !receipt.isProcessed) this.settle(receipt.fields);
-        this.flush();
-        if (this.#lastJob === 0) return;
-        this.#send(
-            { position: this.#lastJob + 1, more: MORE_MAX, is_received: true, is_declined: true });
+    /** Settles nothing more, because the client closes and abandons what is unfinished.
+     *  @param {(fields: Fields) => void} send for the last ACKs */
+    stop(send) {
+        this.#send = send;
+        this.#isStopped = true;
     }
 
-    /** Lets other members have the jobs after the last one that was started, before a detach. */
-    returnUnread() {
-        this.flush();
+    /** Whether the node has yet to confirm the ACK of a level 2 message. */
+    get awaitsStubs() {
+        return [...this.#receipts.values()].some(({ isProcessed }) => isProcessed);
+    }
+
+    /** Sends the last ACKs of a connection. They let other members have the jobs that have not been
+     *  started or are still in transit; in a detach, those after the last started one.
+     *  @param {boolean} detaches */
+    leave(detaches) {
         let started = 0;
         for (const [position, receipt] of this.#receipts)
-            if (isJob(receipt.fields) && !isUnstarted(receipt))
+            if (isUnstarted(receipt) && !receipt.isProcessed && !detaches)
+                this.#add(position, true, true);
+            else if (isJob(receipt.fields) && !isUnstarted(receipt))
                 started = Math.max(started, position);
-        if (this.#lastJob > 0) this.#send({ unread_from: started + 1 });
+        this.flush();
+        if (this.#lastJob > 0)
+            this.#send(detaches ? { unread_from: started + 1 } : {
+                position: this.#lastJob + 1, more: MORE_MAX, is_received: true, is_declined: true,
+            });
+        this.isMuted = true;
     }
 
     /** Sends what waits. */
     flush() {
         const range = this.#range;
         this.#range = undefined;
-        if (range && !this.#isOver) this.#send(range);
-    }
-
-    /** The inbox is gone, and its positions would mean other messages. */
-    end() {
-        this.#isOver = true;
+        if (range && !this.isMuted) this.#send(range);
     }
 
     /** @param {number} position @param {boolean} isReceived */

@@ -58,6 +58,14 @@ export class Attempts {
         this.#pending.clear();
     }
 
+    /** Ends the pause before the next attempt, and lets the later ones begin short again. */
+    skipBackoff() {
+        clearTimeout(this.#backoff);
+        this.#backoff = undefined;
+        this.#addresses.restart(true);
+        this.#advance();
+    }
+
     /** Sends HELLO on a connection that is up, or else starts the next attempt if it is due. */
     #advance() {
         if (this.#isOver || this.#greeting) return;

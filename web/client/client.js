@@ -65,6 +65,7 @@ const ENDED = new Set(['NO_HANDLER', 'NO_SUCH_TOPIC', 'OUTCOME_UNKNOWN', 'SESSIO
  * @property {(result: unknown) => void} hold counts a promise
  * @property {(what: string, path: string, error?: unknown) => void} ended
  * @property {(name: string, event: object) => void} emit
+ * @property {() => boolean} isClosed
  * @property {(name: string) => boolean} isHeard whether a program listens to such events
  * @property {boolean} [isDebug] see debug.js
  * @property {(selector: string) => (() => void) | undefined} probe calls probeEmitted() if the
@@ -161,6 +162,7 @@ export class Client {
             emit: (name, event) => this.#emit(name, event),
             probe: selector => (this.#wire.isDebug && !this.#session.isDurable
                 ? probeEmitted(this.#inbox, selector) : undefined),
+            isClosed: () => this.state === 'closed',
             isHeard: name => (this.#heard.get(name)?.size ?? 0) > 0,
         };
     }
@@ -382,13 +384,11 @@ export class Client {
     }
 
     close() {
-        this.#inbox.leave(true);
-        return this.#session.close();
+        return this.#session.close(false, this.#inbox.acks);
     }
 
     detach() {
-        this.#inbox.leave(!this.#session.isDurable);
-        return this.#session.close(this.#session.isDurable);
+        return this.#session.close(this.#session.isDurable, this.#inbox.acks);
     }
 
     /** Waits until the first session is open. @param {number} ms */

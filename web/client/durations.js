@@ -34,3 +34,9 @@ export function pause(ms, signal) {
         signal?.addEventListener('abort', end);
     });
 }
+
+/** Waits while a condition holds, but no longer than ms.
+ *  @param {() => boolean} holds @param {number} ms */
+export async function waitWhile(holds, ms) {
+    for (const end = Date.now() + ms; holds() && Date.now() < end;) await pause(5);
+}

@@ -196,7 +196,7 @@ export class Inbox {
     /** @param {Entry} entry */
     async #unsubscribe(entry) {
         const { key, selector, group } = entry;
-        this.#acks.get(this.#session.here)?.flush();
+        this.acks?.flush();
         this.#dropped.add(key);
         const ended = this.#wire.end('UNSUBSCRIBE', { selector, emitted: true, group });
         this.#delete(entry);
@@ -209,14 +209,13 @@ export class Inbox {
     /** Subscribes again if the node may lack something.
      *  @param {import('./session.js').Opened} opened */
     opened({ isSameNode, isRecovered, isMoved, isResumedByName }) {
-        const { here } = this.#session;
         if (isSameNode && isRecovered) return;
         if (isMoved) this.#overlap.begin();
         else this.#versions = new Places();
         if (!isSameNode && !isResumedByName) {
             if (!isMoved) this.#noteGap();
-            this.#acks.get(here)?.end();
-            this.#acks.delete(here);
+            if (this.acks) this.acks.isMuted = true;
+            this.#acks.delete(this.#session.here);
         }
         for (const entry of [...this.#entries.values()]) {
             const ready = entry.consumers.filter(({ isReady }) => isReady);
@@ -299,11 +298,9 @@ export class Inbox {
         }
     }
 
-    /** Sends the last acknowledgements. @param {boolean} endsSession or only its connection */
-    leave(endsSession) {
-        const acks = this.#acks.get(this.#session.here);
-        if (endsSession) acks?.declineRest();
-        else acks?.returnUnread();
+    /** Those of the current connection, once it has delivered something. */
+    get acks() {
+        return this.#acks.get(this.#session.here);
     }
 
     /** The client is closed. Nothing more is acknowledged. */

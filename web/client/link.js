@@ -76,6 +76,11 @@ export class Link {
         this.#timer = setInterval(() => this.#tick(), TICK_MS);
     }
 
+    /** The bytes that wait to be sent. */
+    get unsent() {
+        return this.#socket.bufferedAmount ?? 0; // React Native has none
+    }
+
     /** Sends messages that belong to the connection, not to the session.
      *  @param {...Outgoing} messages */
     say(...messages) {
@@ -100,9 +105,9 @@ export class Link {
     /** Cuts the connection off unless the node takes what waits. Without that, `ws` would keep a
      *  program alive for 30 s. */
     #cutLater() {
-        const { bufferedAmount: before } = this.#socket;
+        const before = this.unsent;
         const timer = setTimeout(() => {
-            if (this.#socket.bufferedAmount < before) return this.#cutLater();
+            if (this.unsent < before) return this.#cutLater();
             /** @type {any} */ (this.#socket).terminate?.();
             this.#end();
         }, CLOSE_MS);

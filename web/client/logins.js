@@ -3,6 +3,7 @@ import { milliseconds } from './durations.js';
 import { mistake } from './errors.js';
 import { writeClaims } from './grants.js';
 import { readProperties, writeProperties } from './properties.js';
+import { sleep } from './standing.js';
 
 const TO_LOGIN = 2, TO_MISSING = 3; // kinds of handlers, as REGISTER has them
 const ALLOW = 1, DENY = 2, ABSTAIN = 3;
@@ -10,6 +11,7 @@ const RETRY_LATER = 1, RETRY_FAILED = 2; // make DENY temporary
 // A node takes no decision with other ones, and the login would wait for it in vain.
 const KEY = /^[^\s"'()[\],]{1,128}$/, ROLE = /^(?!\*$)[^\s"'\\()[\],]{1,64}$/;
 const ROLES_MAX = 32;
+const MISSING_RETRIES = 5; // limited, because the client does not learn that a subscriber has left
 
 /**
  * @typedef {import('./codec.js').Fields} Fields
@@ -138,9 +140,23 @@ export class Logins {
     /** Takes MISSING_TOPIC. @param {Incoming} message */
     missing({ fields, body }) {
         const { selector, session, nodes = '', coalesced = 0 } = fields;
-        this.#wire.tell(this.#handlers.find(TO_MISSING, selector)?.answer, {
+        this.#wire.hold(this.#notify({
             selector, session, properties: readProperties(body), coalesced,
             nodes: nodes.split(',').filter(Boolean),
-        });
+        }, 0));
+    }
+
+    /** Calls the handler of a notice, and again later if it fails.
+     *  @param {Fields} notice @param {number} failures */
+    async #notify(notice, failures) {
+        if (this.#wire.isClosed()) return;
+        try {
+            await this.#handlers.find(TO_MISSING, notice.selector)?.answer(notice);
+        } catch (error) {
+            if (this.#wire.isClosed()) return;
+            console.error(`weft: the handler for the missing "${notice.selector}" failed:`, error);
+            if (failures < MISSING_RETRIES)
+                void sleep(1000 * 2 ** failures).then(() => this.#notify(notice, failures + 1));
+        }
     }
 }

@@ -16,7 +16,7 @@ import { Attempts } from './attempts.js';
 import { encodeMessage, writeGroups } from './codec.js';
 import { Connection } from './connection.js';
 import { INBOX_WINDOW } from './credit.js';
-import { milliseconds } from './durations.js';
+import { milliseconds, waitWhile } from './durations.js';
 import { errorName, WeftError } from './errors.js';
 import { hint } from './hints.js';
 import { findWebSocket } from './link.js';
@@ -30,6 +30,9 @@ const CREDENTIALS_MS = 10000; // a function that gets them may hang behind a dea
 // battery, and the node itself asks after 25 s.
 const SERVICE_PATIENCE_MS = 5000, PATIENCE_MS = 30000;
 const isService = !!(/** @type {any} */ (globalThis).process?.versions?.node);
+// A closing client waits so long for the node's GOODBYE, and then to reach another node, which may
+// wait 3 s for the session's record.
+const GOODBYE_MS = 2000, LEAVE_MS = 5000;
 const RECONNECT_MS = 60000, RECONNECT_MAX_MS = 2 ** 32 - 1;
 // The duration of a quorum search, and the minimum interval between two. It covers three nodes that
 // each wait 3 s for the session's record.
@@ -75,7 +78,7 @@ const DETACHING = new Set(['connection_lost', 'queue_limit_reached']);
  */
 
 export class Session {
-    /** @type {State['state']} */ state = 'connecting';
+    /** @type {State['state']} */ #state = 'connecting';
     id = '';
     node = '';
     mesh = '';
@@ -97,6 +100,7 @@ export class Session {
     /** @type {ReturnType<typeof setTimeout> | undefined} */ #asking; // for credentials
     /** While it is set, no other quorum search begins.
      *  @type {ReturnType<typeof setTimeout> | undefined} */ #quorumTimer;
+    /** After close(), until a node has confirmed it. @type {Promise<void> | undefined} */ #leaving;
     #isDraining = false; // the current node has sent MOVE
     #addresses;
     #denials = 0; // since the session was last open
@@ -121,6 +125,10 @@ export class Session {
         this.#dial();
     }
 
+    get state() {
+        return this.#leaving ? 'closed' : this.#state;
+    }
+
     /** Whether two nodes may send messages, now or soon. */
     get isMoving() {
         return this.#isDraining || this.#former !== null;
@@ -138,7 +146,7 @@ export class Session {
         if (this.state === 'closed')
             throw new WeftError('SESSION_CLOSED', 'the session is closed', { mayHaveRun: false });
         const held = connection.outbox.add(encodeMessage(message), LIMITED.has(message.kind));
-        if (!this.#isFlushing && (this.state === 'open' || connection === this.#former)) {
+        if (!this.#isFlushing && (this.#state === 'open' || connection === this.#former)) {
             this.#isFlushing = true;
             queueMicrotask(() => this.#flush());
         }
@@ -153,7 +161,7 @@ export class Session {
         credit.begin();
         const end = () => {
             credit.end();
-            if (this.state === 'open') here.grantIfDue();
+            if (this.#state === 'open') here.grantIfDue();
         };
         /** @type {Promise<unknown>} */ (result).then(end, error => {
             end();
@@ -163,40 +171,88 @@ export class Session {
     }
 
     /** Ends the session. The promise is resolved when the node has all that was said, or does not
-     *  answer. @param {boolean} [detach] ends only the connection of a durable session */
-    async close(detach = false) {
-        if (this.state === 'open') {
+     *  answer. @param {boolean} [detach] ends only the connection of a durable session
+     *  @param {import('./acks.js').Acks} [acks] */
+    async close(detach = false, acks = undefined) {
+        const owner = this.#owner, error = new WeftError('SESSION_CLOSED',
+            'this client closed the session', { reason: 'closed_by_client' });
+        if (this.state !== 'closed') {
             this.#flush();
-            this.here.link?.say({ kind: 'GOODBYE', fields: { reason: 1, detach } });
+            acks?.stop(fields => this.here.link?.say({ kind: 'ACK', fields }));
+            if (this.isDurable || (this.#named?.will && this.id)) {
+                this.#leaving = this.#leave(detach, acks);
+                owner.closed(error);
+                owner.changed({ state: 'closed' });
+            } else {
+                this.#sayGoodbye(detach, acks);
+            }
         }
-        const links = [this.here.link, this.#former?.link];
-        this.#finish(new WeftError('SESSION_CLOSED', 'this client closed the session',
-            { reason: 'closed_by_client' }), true);
-        await Promise.all(links.map(link => link?.ended));
+        if (this.#leaving) await this.#leaving;
+        this.#finish(error, true);
+        await Promise.all([this.here.link?.ended, this.#former?.link?.ended]);
+    }
+
+    /** @param {boolean} detach @param {import('./acks.js').Acks} [acks] */
+    #sayGoodbye(detach, acks) {
+        if (this.#state !== 'open') return;
+        acks?.leave(detach);
+        this.here.link?.say({ kind: 'GOODBYE', fields: { reason: 1, detach } });
+    }
+
+    /** Reconnects until a node confirms GOODBYE, because a durable session or a will would treat
+     *  its loss as a crash. The program already sees the client as closed.
+     *  @param {boolean} detach @param {import('./acks.js').Acks} [acks] */
+    async #leave(detach, acks) {
+        this.#owner = {
+            ...this.#owner, leave: () => [], changed() {}, closed() {},
+            received: ({ kind, fields }) => void (kind === 'DELIVER' && acks?.admit(fields)),
+            opened: () => {
+                if (acks && this.resumed) acks.isMuted = false;
+                else acks = undefined;
+            },
+        };
+        this.#search?.skipBackoff();
+        for (let deadline = Infinity; this.#state !== 'closed';) {
+            if (Date.now() >= deadline)
+                return console.warn(`weft: no node has confirmed the close: ${this.failure}`);
+            const { link } = this.here;
+            const isUp = () => this.#state === 'open' && this.here.link === link;
+            // The node of a resumed session repeats the deliveries whose ACKs it has missed.
+            if (this.resumed && acks?.awaitsStubs)
+                await waitWhile(() => isUp() && !!acks?.awaitsStubs, GOODBYE_MS);
+            this.#sayGoodbye(detach, acks);
+            for (let unsent = Infinity; link && isUp() && link.unsent < unsent;) {
+                unsent = link.unsent;
+                await waitWhile(isUp, GOODBYE_MS);
+            }
+            if (isUp()) this.#lost(`${this.node} has not answered GOODBYE`, true);
+            deadline = Math.min(deadline, Date.now() + LEAVE_MS);
+            await waitWhile(() => this.#state === 'disconnected', deadline - Date.now());
+        }
     }
 
     /** Ends the session here. @param {WeftError} error @param {boolean} [isOwnWish] */
     #finish(error, isOwnWish = false) {
-        if (this.state === 'closed') return;
+        if (this.#state === 'closed') return;
         clearTimeout(this.#asking);
         clearTimeout(this.#quorumTimer);
         this.#search?.end();
         this.here.link?.close();
         this.#former?.link?.close();
-        this.state = 'closed';
+        this.#state = 'closed';
         this.#owner.closed(error);
         this.#change(isOwnWish ? { state: 'closed' } : { state: 'closed', error });
     }
 
     /** @param {State} state */
     #change(state) {
-        this.state = state.state;
+        this.#state = state.state;
         this.#owner.changed(state);
     }
 
     #flush() {
         this.#isFlushing = false;
-        if (this.state === 'open') this.here.flush();
+        if (this.#state === 'open') this.here.flush();
         this.#former?.flush();
     }
 
@@ -210,7 +266,7 @@ export class Session {
                 this.#addresses.hasOthers ? this.#patience : PATIENCE_MS)),
             answered: (link, answer) => this.#answered(link, answer),
             failed: (why, how, cause) => this.#failed(why, how, cause),
-            broke: error => (this.state === 'open' ? this.#search?.end() : this.#finish(error)),
+            broke: error => (this.#state === 'open' ? this.#search?.end() : this.#finish(error)),
         }, node);
     }
 
@@ -223,7 +279,7 @@ export class Session {
 
     /** Handles the answer to HELLO. @param {Link} link @param {Incoming} answer */
     #answered(link, { kind, fields }) {
-        if (this.state === 'open') {
+        if (this.#state === 'open') {
             // After a refusal, the session stays where it is, unless a majority has no replica of
             // it. The client can then write only in a new session.
             if (kind === 'WELCOME') this.#arrive(link, fields);
@@ -326,14 +382,15 @@ export class Session {
      *  @param {string} code @param {string} why @param {unknown} [cause] */
     #reportFailure(code, why, cause) {
         this.failure = why;
+        if (this.#leaving) return;
         queueMicrotask(() => this.#options.onFailure?.(new WeftError(code, why, { cause })));
     }
 
     /** Notes a failed attempt. @param {string} why @param {'refused' | 'silent'} [how]
      *  @param {unknown} [cause] */
     #failed(why, how, cause) {
-        if (this.state !== 'open') this.#reportFailure('NOT_READY', why, cause);
-        if (this.state !== 'connecting' || how !== 'refused' || !this.#addresses.refuse()) return;
+        if (this.#state !== 'open') this.#reportFailure('NOT_READY', why, cause);
+        if (this.#state !== 'connecting' || how !== 'refused' || !this.#addresses.refuse()) return;
         const page = globalThis.location ? ` Its origin is ${globalThis.location.origin}.` : '';
         this.#finish(new WeftError('ACCESS_DENIED', `This page may not connect: ${why}.${page}`));
     }
@@ -341,19 +398,19 @@ export class Session {
     /** Drops the connection or the attempts in progress, and searches a node.
      *  @param {string} why @param {boolean} isStopping the node is of no use any more */
     #lost(why, isStopping) {
-        const node = this.state === 'open' && !isStopping ? this.node : '';
+        const node = this.#state === 'open' && !isStopping ? this.node : '';
         this.failure = why;
         this.#isDraining = false;
         this.here.link?.close();
         this.#search?.end();
         this.#search = null;
-        if (this.state === 'open') {
+        if (this.#state === 'open') {
             this.#addresses.restart(isStopping);
             this.#change({ state: 'disconnected', why });
         }
         // A new session begins as the first one did. A name belongs to the present principal.
         if (!this.#token && !this.#named) this.#user = this.#options;
-        if (this.state !== 'closed') this.#dial(node);
+        if (this.#state !== 'closed') this.#dial(node);
     }
 
     // ---- messages of the node ----
@@ -370,7 +427,7 @@ export class Session {
         connection.credit.note(message.bytes);
         if (kind !== 'MOVE') this.#owner.received(message, connection);
         else if (isHere) this.#move();
-        if (this.state === 'open' || !isHere) connection.grantIfDue();
+        if (this.#state === 'open' || !isHere) connection.grantIfDue();
     }
 
     /** @param {Fields} fields */
@@ -415,7 +472,7 @@ export class Session {
 
     /** Uses the connection. @param {Opened} opened */
     #begin(opened) {
-        this.state = 'open';
+        this.#state = 'open';
         this.#denials = 0;
         this.resumed = opened.isResumed || !!opened.isResumedByName;
         if (!opened.isSameNode && !opened.isResumedByName) this.keyEpoch++;
@@ -441,7 +498,7 @@ export class Session {
     #refused({ code, text, reason, retry_after_ms: retryAfter }) {
         const name = errorName(code);
         const tryNext = (/** @type {string} */ why) =>
-            (this.state === 'open' ? this.#lost(why, false) : this.#failed(why));
+            (this.#state === 'open' ? this.#lost(why, false) : this.#failed(why));
         if (reason) { // the session was closed while the client was away
             this.#goodbye({ reason, text });
         } else if (name === 'NO_SUCH_SESSION' && this.#token) { // open a new one at this node
@@ -452,9 +509,9 @@ export class Session {
             tryNext(`${name}: ${text ?? ''}`);
         } else if (name === 'VERSION_MISMATCH' && this.#named) {
             const why = `named sessions require weft 0.4.0: ${text ?? 'the node is older'}`;
-            if (this.state === 'connecting') this.#finish(new WeftError(name, why));
+            if (this.#state === 'connecting') this.#finish(new WeftError(name, why));
             else tryNext(why);
-        } else if (name === 'ACCESS_DENIED' && this.state === 'disconnected'
+        } else if (name === 'ACCESS_DENIED' && this.#state === 'disconnected'
             && (retryAfter || this.#mayRetryLogin())) {
             // A retry delay means that no authentication handler could decide.
             this.#addresses.delay(retryAfter ? retryAfter * (1 + Math.random())
@@ -479,7 +536,7 @@ export class Session {
         const reason = /** @type {Record<number, string>} */ (REASONS)[number] ?? String(number);
         if (reason === 'node_stopping') {
             const { outbox } = this.here;
-            if (received !== undefined || (outbox.isAcknowledged && this.state === 'open')) {
+            if (received !== undefined || (outbox.isAcknowledged && this.#state === 'open')) {
                 outbox.acknowledge(received ?? 0);
                 outbox.markUnwritten(); // the next node gets the rest
             }
@@ -501,7 +558,7 @@ export class Session {
 
     /** Searches for another node, because this one refuses writes for lack of members. */
     beginQuorumSearch() {
-        if (this.#quorumTimer || this.state !== 'open' || !this.#token || this.isMoving) return;
+        if (this.#quorumTimer || this.#state !== 'open' || !this.#token || this.isMoving) return;
         this.#quorumTimer = setTimeout(() => {
             this.#quorumTimer = undefined;
             this.endQuorumSearch();
@@ -518,7 +575,7 @@ export class Session {
     }
 
     #isQuorumSearch() {
-        return this.#search !== null && this.state === 'open' && !this.#isDraining;
+        return this.#search !== null && this.#state === 'open' && !this.#isDraining;
     }
 
     /** Searches another node, once an earlier move has ended. */
@@ -557,7 +614,7 @@ export class Session {
         former.link?.close();
         for (const held of this.#owner.parted(former, isDrained)) this.here.outbox.addHeld(held);
         this.#flush();
-        if (this.#isDraining && this.state === 'open') this.#move();
+        if (this.#isDraining && this.#state === 'open') this.#move();
     }
 }
 

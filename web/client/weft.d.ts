@@ -152,7 +152,8 @@ export interface Client {
     handleLogins(name: string, decide: (login: Login) => Decision | Promise<Decision>,
         options?: CallOptions): Promise<Stop>;
     /** Calls `then` for each subscription at or below the path that matches no topic. If the
-     *  callback creates the topic, the subscriber receives it. */
+     *  callback creates the topic, the subscriber receives it. If it throws, it is retried for
+     *  31 s. */
     handleMissing(path: string, then: (missing: Missing) => unknown,
         options?: CallOptions): Promise<Stop>;
 

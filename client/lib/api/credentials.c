@@ -236,3 +236,26 @@ void credentials_forget_login(struct weft_client *client)
     if (client->hello.expiry_s == 0)
         login_clear(&client->credentials.current);
 }
+
+void credentials_store_dropped(struct weft_client *client, struct span bits)
+{
+    struct span groups = client->hello_properties;
+    struct property property;
+    enum error error;
+    struct writer writer;
+    free(client->dropped);
+    client->dropped = bits.bytes == 0 ? NULL : malloc(groups.bytes + 1);
+    if (client->dropped == NULL)
+        return;
+    writer_init(&writer, client->dropped, groups.bytes); /* a group is longer than key and comma */
+    for (size_t i = 0;
+         i < bits.bytes * 8 && schema_group_next(&property_schema, &groups, &property, &error);
+         i++) {
+        if ((bits.data[i / 8] >> i % 8 & 1) == 0)
+            continue;
+        if (writer.next != (uint8_t *)client->dropped)
+            writer_span(&writer, span_text(","));
+        writer_span(&writer, property.key);
+    }
+    *writer.next = '\0';
+}

@@ -61,4 +61,7 @@ void credentials_begin_login(struct weft_client *client, uint64_t number, struct
 void credentials_on_done(struct weft_client *client, uint64_t number, struct span principal);
 void credentials_forget_login(struct weft_client *client);
 
+/* Records which properties of HELLO the node dropped, from the bitmap in WELCOME. */
+void credentials_store_dropped(struct weft_client *client, struct span bits);
+
 #endif

@@ -98,6 +98,7 @@ static struct emit_subscription *add_entry(struct emit_subscriptions *all, struc
     writer_span(&writer, selector);
     writer_u8(&writer, 0);
     writer_span(&writer, group);
+    all->has_had_group |= group.bytes > 0;
     struct emit_subscription *entry = &all->entries[all->count++];
     *entry = (struct emit_subscription){
         .fields = {.selector = span_of(memory, selector.bytes),

@@ -37,6 +37,7 @@ struct emit_subscriptions {
     uint32_t patterns;    /* entries with wildcards, outside groups */
     uint32_t unclaimed;   /* entries whose `claim` is 0, unless they are ending */
     uint64_t claims;
+    bool has_had_group;
     /* The search for retained messages that were cleared during an interruption. */
     struct {
         uint32_t number; /* its timer and its fetch do nothing in a later one */

@@ -20,7 +20,8 @@
 #include "client/lib/client.h"
 #include "client/lib/core/calls.h"
 
-enum { SEEN_MAX = 128 * 1024 }; /* per table; the older one is dropped when the newer is full */
+enum { SEEN_MAX = 128 * 1024 };   /* per table; the older one is dropped when the newer is full */
+enum { PROCESSED = 1, DECLINED }; /* the values of inbox.received */
 
 /* How long the new node of a migration may still send what the former one has delivered. */
 #define SEEN_NS (UINT64_C(30) * 1000000000)
@@ -37,6 +38,11 @@ struct inbox_held {
 static struct span position_key(const uint64_t *position)
 {
     return span_of(position, sizeof *position);
+}
+
+static bool is_job(const struct emit_delivery *fields)
+{
+    return fields->is_group && fields->delivery == EMIT_EXACTLY_ONCE;
 }
 
 static void forget_seen(struct inbox *inbox)
@@ -62,8 +68,10 @@ void inbox_on_open(struct inbox *inbox, bool is_same_node, bool is_kept)
     inbox->has_overflowed = false;
     inbox->is_releasing = false;
     path_map_clear(&inbox->overtaken);
-    if (!is_same_node)
+    if (!is_same_node) {
         inbox->run.position = 0;
+        inbox->owed = is_kept ? inbox->received.count : 0;
+    }
     if (is_kept)
         return;
     inbox->generation++;
@@ -92,7 +100,10 @@ static void acknowledge(struct weft_client *client, const struct emit_delivery *
     if (fields->position == 0)
         return;
     if (is_received && route == SLOT_CURRENT)
-        (void)path_map_put(&inbox->received, position_key(&fields->position), 1);
+        (void)path_map_put(&inbox->received, position_key(&fields->position),
+                           is_declined ? DECLINED : PROCESSED);
+    if (route == SLOT_CURRENT && is_job(fields) && fields->position > inbox->last_job)
+        inbox->last_job = fields->position;
     if (run->position != 0 && fields->position == run->position + run->more + 1 &&
         run->more < UINT16_MAX && run->is_received == is_received &&
         run->is_declined == is_declined && inbox->run_route == route) {
@@ -110,7 +121,7 @@ static void acknowledge(struct weft_client *client, const struct emit_delivery *
 void inbox_decline_unread(struct weft_client *client, bool detaches)
 {
     struct inbox *inbox = &client->inbox;
-    if (inbox->last_job == 0)
+    if (inbox->last_job == 0 && !(detaches && client->emit_subscriptions.has_had_group))
         return;
     inbox->run = (struct emit_ack){.position = inbox->last_job + 1,
                                    .more = UINT16_MAX,
@@ -161,11 +172,6 @@ static struct emit_audience audience_of(const struct emit_delivery *fields)
 {
     return (struct emit_audience){fields->path, fields->is_group || fields->is_replay,
                                   fields->is_group, fields->tag};
-}
-
-static bool is_job(const struct emit_delivery *fields)
-{
-    return fields->is_group && fields->delivery == EMIT_EXACTLY_ONCE;
 }
 
 /* Returns whether a job has arrived for a subscription that the program has ended. */
@@ -352,16 +358,17 @@ void inbox_on_deliver(struct weft_client *client, const struct message *message)
     if (schema_decode(&emit_delivery_schema, message->fields, &fields) != ERROR_OK)
         return;
     bool is_current = route == SLOT_CURRENT, is_repeat = is_current && fields.is_redelivery;
-    if (fields.is_stub && is_current)
+    uint32_t known = is_repeat ? path_map_get(&inbox->received, position_key(&fields.position)) : 0;
+    if (fields.is_stub && is_current) {
+        size_t count = inbox->received.count;
         path_map_remove(&inbox->received, position_key(&fields.position));
-    if (fields.is_stub ||
-        (is_repeat && path_map_get(&inbox->received, position_key(&fields.position)) != 0)) {
-        acknowledge(client, &fields, route, false);
+        inbox->owed -= inbox->owed > 0 && inbox->received.count < count;
+    }
+    if (fields.is_stub || known != 0) {
+        acknowledge(client, &fields, route, !fields.is_stub && known == DECLINED);
         return;
     }
-    if (is_current && is_job(&fields) && fields.position > inbox->last_job)
-        inbox->last_job = fields.position;
-    if ((is_repeat && is_held(inbox, fields.position)) ||
+    if (client->is_closing || (is_repeat && is_held(inbox, fields.position)) ||
         (is_current && has_former(client) && is_sent_by_both(&fields) &&
          hold_for_former(client, &fields, message->body)))
         return;

@@ -17,7 +17,8 @@ struct inbox {
     struct emit_ack run;   /* consecutive positions whose ACK is not queued yet; position 0: none */
     enum slot_route run_route;
     uint64_t run_ns;
-    uint64_t last_job;        /* the highest position of a group's level 2 message; 0: none */
+    uint64_t last_job; /* the highest acknowledged position of a group's level 2 message, or 0 */
+    size_t owed;       /* stubs that are still due for ACKs that an earlier node may have lost */
     struct path_map received; /* level 2 positions that were delivered, until their stub */
     /* Paths that the former node has retained, with the last claim that received them (I3). */
     struct path_map overtaken;
@@ -36,7 +37,8 @@ void inbox_clear(struct inbox *inbox);
  *   is_kept       the node has the same inbox as before */
 void inbox_on_open(struct inbox *inbox, bool is_same_node, bool is_kept);
 
-/* Handles DELIVER. A callback may have destroyed the client. */
+/* Handles DELIVER; a closing client only acknowledges stubs and repeats. A callback may have
+ * destroyed the client. */
 void inbox_on_deliver(struct weft_client *client, const struct message *message);
 
 /* Deliver an UPDATE, with its whole value, or a topic's removal to the subscriptions to emitted

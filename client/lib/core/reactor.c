@@ -181,5 +181,7 @@ void reactor_set_timer(struct weft_context *context, struct timer *timer, uint64
 
 void reactor_set_client_timer(struct weft_client *client, uint64_t due_ns)
 {
+    if (client->closing.is_begun && due_ns > client->closing.until_ns)
+        due_ns = client->closing.until_ns;
     reactor_set_timer(client->context, &client->timer, due_ns);
 }

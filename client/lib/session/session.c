@@ -5,6 +5,9 @@
  *        +-----------+-----------+---- [reconnect] ----+---------------------+
  *     any -> CLOSED: a permanent refusal, GOODBYE, or weft_close (from OPEN perhaps via CLOSING)
  *
+ * A client with a durable session or a will may also reconnect from CLOSING, and its next WELCOME
+ * leads there again: see "graceful close" below.
+ *
  * (H1) A callback may destroy the client: check is_destroyed after each one.
  * (H2) On a new session or a failover, calls already sent end with SESSION_CLOSED; not
  *      HANDLER_LOST, because the caller's node is lost. Unsent calls, and those that a stopping
@@ -39,7 +42,6 @@
 #include "client/lib/session/teardown.h"
 
 enum {
-
     RESUMES_MAX = 5, /* consecutive, at a node that drops the connection */
     GOODBYE_LINGER_MS = 1000,
 };
@@ -58,6 +60,10 @@ static void leave_queue(struct weft_client *client)
     dial_limiter_release(&client->context->dial_limiter, &client->dial_ticket);
     wake_next(client->context);
 }
+
+static void end_close(struct weft_client *client);
+static void on_closing_timer(struct weft_client *client);
+static void enter_closing(struct weft_client *client);
 
 static void close_permanently(struct weft_client *client, enum weft_close_reason reason,
                               enum weft_error error)
@@ -105,7 +111,7 @@ static void reconnect(struct weft_client *client, bool is_stopping)
 {
     if (dialer_retry(client))
         return;
-    if (client->state == CLIENT_OPEN) {
+    if (client->state == CLIENT_OPEN || client->state == CLIENT_CLOSING) {
         servers_restart(&client->servers, is_stopping, reactor_random(client->context));
         if (client->options.no_reconnect) {
             close_permanently(client, WEFT_CLOSED_CONNECTION_LOST, WEFT_SESSION_CLOSED);
@@ -168,6 +174,10 @@ static void dial_server(struct weft_client *client)
 
 void session_on_timer(struct weft_client *client)
 {
+    if (client->closing.is_begun && reactor_now_ns() >= client->closing.until_ns) {
+        end_close(client);
+        return;
+    }
     switch (client->state) {
     case CLIENT_WAITING:
         dial_server(client);
@@ -183,7 +193,7 @@ void session_on_timer(struct weft_client *client)
             fail_over(client);
         break;
     case CLIENT_CLOSING:
-        session_close_on_timer(client);
+        on_closing_timer(client);
         break;
     case CLIENT_CLOSED:
         break;
@@ -261,20 +271,6 @@ void weft_close(struct weft_client *client)
         return;
     client->is_closing = true;
     reactor_make_ready(client->context, client);
-}
-
-void session_close(struct weft_client *client)
-{
-    client->failure[0] = '\0';
-    client->refusal = WEFT_OK;
-    leave_queue(client);
-    if (client->state != CLIENT_OPEN || !session_close_begin(client))
-        session_on_closed(client);
-}
-
-void session_on_closed(struct weft_client *client)
-{
-    close_permanently(client, WEFT_CLOSED_BY_CLIENT, WEFT_SESSION_CLOSED);
 }
 
 /* ---- messages of the node ---- */
@@ -362,7 +358,7 @@ static void begin_session(struct weft_client *client, const struct client_welcom
     client->session = welcome->session;
     client->epoch = welcome->epoch;
     if (!is_own) {
-        session_store_dropped(client, welcome->dropped);
+        credentials_store_dropped(client, welcome->dropped);
         credentials_forget_login(client);
     }
     client->has_session =
@@ -470,6 +466,11 @@ void session_on_welcome(struct weft_client *client, const struct message *messag
     else
         begin_session(client, &welcome, is_resumed);
     mark_open(client, &welcome);
+    if (client->closing.is_begun) {
+        inbox_on_open(&client->inbox, false, welcome.is_resumed);
+        enter_closing(client);
+        return;
+    }
     const char *address = servers_current(&client->servers);
     const struct weft_opened opened = {
         .session = client_id(welcome.session),
@@ -638,8 +639,11 @@ enum {
      * unless a proxy is in between. */
     QUIET_MS = 250,
     LONGEST_MS = 10000, /* for 10 MB on a network of 1 MB/s */
-    LINGER_MS = 1000,
-
+    /* For a client that must_confirm: until it leaves a silent node, and to reach another, which
+     * may wait 3 s for the session's record. */
+    SILENT_MS = 2000,
+    RETURN_MS = 5000,
+    STUBS_MS = 2000, /* for the node to repeat the deliveries whose ACKs it has missed */
 };
 
 /* Returns whether the node's kernel has all that was queued. libzmq does not report whether its
@@ -652,66 +656,150 @@ static bool is_flushed(const struct connection *connection, const struct traffic
            (is_acknowledged || (!traffic->is_sending && !connection->transport.is_unanswered));
 }
 
-bool session_close_begin(struct weft_client *client)
+/* Returns whether a lost GOODBYE would count as a crash, so that the client reconnects for it. */
+static bool must_confirm(const struct weft_client *client)
+{
+    return (client->hello.expiry_s > 0 || client->named.will != NULL) && has_been_open(client) &&
+           !client->options.no_reconnect;
+}
+
+/* Queues the pending ACK, and GOODBYE once that is due. */
+static void send_goodbye(struct weft_client *client)
 {
     const struct client_goodbye goodbye = {.reason = CLOSE_REASON_CLOSED_BY_CLIENT,
                                            .detach = client->named.detaches};
+    struct session_close *closing = &client->closing;
+    client_flush_acks(client);
+    uint64_t now_ns = reactor_now_ns();
+    bool may_wait =
+        now_ns < closing->goodbye_ns && now_ns + client_ms_to_ns(QUIET_MS) < closing->until_ns;
+    if (closing->goodbye_ns == 0 || (must_confirm(client) && client->inbox.owed > 0 && may_wait))
+        return;
+    closing->goodbye_ns = 0;
+    closing->idle_ms = 0;
+    inbox_decline_unread(client, goodbye.detach);
+    (void)send_buffer_put(&client->connection.buffer, &client_goodbye_schema, &goodbye,
+                          KIND_GOODBYE, 0, (struct span){0});
+}
+
+static void enter_closing(struct weft_client *client)
+{
+    uint64_t now_ns = reactor_now_ns();
+    client->state = CLIENT_CLOSING;
+    client->closing.goodbye_ns = now_ns + client_ms_to_ns(STUBS_MS);
+    client->closing.seen = transport_traffic(&client->connection.transport);
+    reactor_set_client_timer(client, now_ns + client_ms_to_ns(POLL_MS));
+    reactor_make_ready(client->context, client);
+}
+
+/* Sends what is queued in an open session. Returns whether the connection can be closed now. */
+static bool flush_for_close(struct weft_client *client)
+{
     struct connection *connection = &client->connection;
     struct session_close *closing = &client->closing;
     client_flush_acks(client);
-    inbox_decline_unread(client, goodbye.detach);
     migration_return_unsent(client);
     write_retry_flush(client);
-    closing->seen = transport_traffic(&connection->transport);
-    bool waits = closing->ignores_idle || !is_flushed(connection, &closing->seen);
-    (void)send_buffer_put(&connection->buffer, &client_goodbye_schema, &goodbye, KIND_GOODBYE, 0,
-                          (struct span){0});
+    enter_closing(client);
+    bool waits = closing->ignores_idle || must_confirm(client) || client->inbox.last_job != 0 ||
+                 !is_flushed(connection, &closing->seen);
+    send_goodbye(client);
     (void)send_buffer_flush(&connection->buffer, &connection->transport);
     closing->is_delivered = !waits && send_buffer_is_empty(&connection->buffer);
-    if (closing->is_delivered)
-        return false;
-    client->state = CLIENT_CLOSING;
-    client->is_closing = true;
-    uint64_t now_ns = reactor_now_ns();
-    if (closing->until_ns == 0)
-        closing->until_ns = now_ns + client_ms_to_ns(LONGEST_MS);
-    reactor_set_client_timer(client, now_ns + client_ms_to_ns(POLL_MS));
-    reactor_make_ready(client->context, client);
+    return closing->is_delivered;
+}
+
+/* Limits the time in which a closing client reconnects. */
+static void limit_return(struct weft_client *client)
+{
+    uint64_t until_ns = reactor_now_ns() + client_ms_to_ns(RETURN_MS);
+    if (until_ns < client->closing.until_ns && !client->closing.ignores_idle)
+        client->closing.until_ns = until_ns;
+}
+
+void session_close(struct weft_client *client)
+{
+    client->failure[0] = '\0';
+    client->refusal = WEFT_OK;
+    client->is_closing = client->closing.is_begun = true;
+    client->options.lost = NULL;
+    client->credentials.provider = NULL; /* the last credentials must do */
+    if (client->closing.until_ns == 0)
+        client->closing.until_ns = reactor_now_ns() + client_ms_to_ns(LONGEST_MS);
+    if (client->state == CLIENT_OPEN ? flush_for_close(client) : !must_confirm(client)) {
+        close_permanently(client, WEFT_CLOSED_BY_CLIENT, WEFT_SESSION_CLOSED);
+        return;
+    }
+    if (client->state == CLIENT_CLOSING) {
+        leave_queue(client);
+    } else {
+        limit_return(client);
+        client->servers.rounds = 0; /* the backoff may be longer than the limit */
+        reactor_set_client_timer(client,
+                                 client->state == CLIENT_WAITING ? 0 : client->timer.due_ns);
+        reactor_make_ready(client->context, client);
+    }
     session_end_calls(client, WEFT_CANCELLED, false);
-    return true;
 }
 
 static void end_close(struct weft_client *client)
 {
     struct connection *connection = &client->connection;
-    bool is_written =
-        send_buffer_is_empty(&connection->buffer) && connection->transport.state != TRANSPORT_FULL;
-    transport_close(&connection->transport, is_written ? LINGER_MS : 0);
-    if (!client->is_destroyed) {
-        session_on_closed(client);
+    bool is_destroyed = client->is_destroyed;
+    if (!send_buffer_is_empty(&connection->buffer) || connection->transport.state == TRANSPORT_FULL)
+        transport_close(&connection->transport, 0);
+    close_permanently(client, WEFT_CLOSED_BY_CLIENT, WEFT_SESSION_CLOSED);
+    if (!is_destroyed)
         return;
-    }
     reactor_remove(client->context, client);
     teardown_free_deferred(client->context, client);
 }
 
-/* Returns whether the frame ends the connection. Of all others only the credit matters. */
+/* Handles the end of a closing client's connection. */
+static void on_closing_lost(struct weft_client *client)
+{
+    if (client->closing.is_final || !must_confirm(client)) {
+        end_close(client);
+        return;
+    }
+    limit_return(client);
+    reconnect(client, true);
+}
+
+/* Returns whether the message ends the connection. */
+static bool is_last_message(struct weft_client *client, const struct message *message)
+{
+    struct session_close *closing = &client->closing;
+    struct client_goodbye goodbye;
+    struct client_refused refusal;
+    if (message->kind == KIND_GOODBYE &&
+        schema_decode(&client_goodbye_schema, message->fields, &goodbye) == ERROR_OK) {
+        closing->is_delivered = goodbye.reason == CLOSE_REASON_CLOSED_BY_CLIENT;
+        closing->is_final = goodbye.reason != CLOSE_REASON_NODE_STOPPING &&
+                            goodbye.reason != CLOSE_REASON_CONNECTION_LOST &&
+                            goodbye.reason != CLOSE_REASON_QUEUE_LIMIT_REACHED;
+    } else if (message->kind == KIND_REFUSED &&
+               schema_decode(&client_refused_schema, message->fields, &refusal) == ERROR_OK) {
+        closing->is_final = !is_transient(refusal.code);
+    } else if (message->kind == KIND_WELCOME && client->state == CLIENT_GREETING) {
+        session_on_welcome(client, message);
+    } else if (message->kind == KIND_DELIVER && closing->goodbye_ns != 0) {
+        inbox_on_deliver(client, message);
+    }
+    connection_count(&client->connection, message);
+    return message->kind == KIND_GOODBYE || message->kind == KIND_REFUSED;
+}
+
 static bool is_last_frame(struct weft_client *client, struct span frame)
 {
     struct reader reader;
     struct envelope envelope;
     struct message message;
-    struct client_goodbye decoded;
     reader_init(&reader, frame);
     enum error error = envelope_decode(&reader, CHANNEL_CLIENT, &envelope);
     while (error == ERROR_OK && message_next(&reader, &message, &error)) {
-        if (message.kind == KIND_GOODBYE) {
-            client->closing.is_delivered =
-                schema_decode(&client_goodbye_schema, message.fields, &decoded) == ERROR_OK &&
-                decoded.reason == CLOSE_REASON_CLOSED_BY_CLIENT;
+        if (is_last_message(client, &message))
             return true;
-        }
-        connection_count(&client->connection, &message);
     }
     return error != ERROR_OK;
 }
@@ -738,31 +826,36 @@ void session_close_poll(struct weft_client *client)
     struct connection *connection = &client->connection;
     struct transport *transport = &connection->transport;
     bool is_over = drain_frames(client);
-    connection_grant(client, connection);
-    (void)send_buffer_flush(&connection->buffer, transport);
+    bool is_open = client->state == CLIENT_CLOSING;
+    if (is_open) {
+        connection_grant(client, connection);
+        send_goodbye(client);
+        (void)send_buffer_flush(&connection->buffer, transport);
+    }
     transport_check(transport);
     if (is_over || transport->state == TRANSPORT_LOST)
-        end_close(client);
-    else if (transport->has_more ||
-             (transport->state == TRANSPORT_UP && !send_buffer_is_empty(&connection->buffer)))
+        on_closing_lost(client);
+    else if (transport->has_more || (is_open && transport->state == TRANSPORT_UP &&
+                                     !send_buffer_is_empty(&connection->buffer)))
         reactor_make_ready(client->context, client);
 }
 
-void session_close_on_timer(struct weft_client *client)
+static void on_closing_timer(struct weft_client *client)
 {
     struct session_close *closing = &client->closing;
     struct traffic traffic = transport_traffic(&client->connection.transport);
-    uint64_t now_ns = reactor_now_ns();
     /* Idle time counts polls, not wall time, so a stall of this process does not end the wait. */
     closing->idle_ms =
         traffic_has_progressed(&closing->seen, &traffic) ? 0 : closing->idle_ms + POLL_MS;
     closing->seen = traffic;
-    bool is_idle =
-        closing->idle_ms >= (is_flushed(&client->connection, &traffic) ? QUIET_MS : STALL_MS);
-    if (now_ns >= closing->until_ns || (is_idle && !closing->ignores_idle))
-        end_close(client);
-    else
-        reactor_set_client_timer(client, now_ns + client_ms_to_ns(POLL_MS));
+    uint32_t idle_max_ms = is_flushed(&client->connection, &traffic) ? QUIET_MS : STALL_MS;
+    if (closing->idle_ms >= (must_confirm(client) ? SILENT_MS : idle_max_ms) &&
+        !closing->ignores_idle && closing->goodbye_ns == 0) {
+        on_closing_lost(client);
+        return;
+    }
+    reactor_set_client_timer(client, reactor_now_ns() + client_ms_to_ns(POLL_MS));
+    reactor_make_ready(client->context, client); /* GOODBYE may be due */
 }
 
 void session_end_calls(struct weft_client *client, enum weft_error outcome, bool only_lost)
@@ -786,27 +879,4 @@ void session_end_calls(struct weft_client *client, enum weft_error outcome, bool
         return;
     calls_retry_end_all(client, outcome);
     write_retry_end_all(client, outcome);
-}
-
-void session_store_dropped(struct weft_client *client, struct span bits)
-{
-    struct span groups = client->hello_properties;
-    struct property property;
-    enum error error;
-    struct writer writer;
-    free(client->dropped);
-    client->dropped = bits.bytes == 0 ? NULL : malloc(groups.bytes + 1);
-    if (client->dropped == NULL)
-        return;
-    writer_init(&writer, client->dropped, groups.bytes); /* a group is longer than key and comma */
-    for (size_t i = 0;
-         i < bits.bytes * 8 && schema_group_next(&property_schema, &groups, &property, &error);
-         i++) {
-        if ((bits.data[i / 8] >> i % 8 & 1) == 0)
-            continue;
-        if (writer.next != (uint8_t *)client->dropped)
-            writer_span(&writer, span_text(","));
-        writer_span(&writer, property.key);
-    }
-    *writer.next = '\0';
 }

@@ -38,36 +38,29 @@ void session_on_connection_lost(struct weft_client *client);
  * a WebSocket. */
 void session_learn_addresses(struct weft_client *client, struct span addresses);
 
-/* Closes the session at the program's request: sends what is queued, then GOODBYE. */
-void session_close(struct weft_client *client);
-
-/* Marks the client as closed by the program, and notifies it. */
-void session_on_closed(struct weft_client *client);
-
 /* Graceful close. The client flushes its queue, sends GOODBYE and waits for the node's. If it
  * closed earlier, replies in transit would reset the connection and discard unsent data. */
 
 struct session_close {
     uint64_t until_ns;   /* deadline; 0: the default of session.c */
+    uint64_t goodbye_ns; /* when GOODBYE is sent at the latest; 0: it has been sent */
+    bool is_begun;       /* by session_close */
+    bool is_final;       /* the node's last message shows that reconnecting is of no use */
     uint32_t idle_ms;    /* time without progress while this process ran */
     bool ignores_idle;   /* wait until the deadline even without progress */
     bool is_delivered;   /* the node has all that was queued */
     struct traffic seen; /* at the last poll */
 };
 
-/* Sends GOODBYE in an open session. Returns false if the connection can be closed now. Otherwise
- * the client is CLOSING and ends in a later progress call; it may be destroyed on return. */
-bool session_close_begin(struct weft_client *client);
+/* Closes the session at the program's request. Unless the client is CLOSED on return, it ends in a
+ * later progress call. A callback may have destroyed it. */
+void session_close(struct weft_client *client);
 
-/* Poll a closing client, and handle its timer. Both may free it. */
+/* Polls the connection of a closing client, and may free the client. */
 void session_close_poll(struct weft_client *client);
-void session_close_on_timer(struct weft_client *client);
 
 /* Ends all calls with that outcome and frees all other slots; with only_lost, just SLOT_LOST ones.
  * Stops if a callback destroys the client. An already destroyed client gets no callbacks. */
 void session_end_calls(struct weft_client *client, enum weft_error outcome, bool only_lost);
-
-/* Records which properties of HELLO the node dropped, from the bitmap in WELCOME. */
-void session_store_dropped(struct weft_client *client, struct span bits);
 
 #endif

@@ -59,7 +59,7 @@ void teardown_release(struct weft_client *client)
         migration_detach_scout(client);
     if (client->is_gone != NULL)
         *client->is_gone = true;
-    if (client->state != CLIENT_CLOSED && client->state != CLIENT_CLOSING)
+    if (client->state != CLIENT_CLOSED && !client->closing.is_begun)
         session_close(client);
     slot_table_clear(&client->slots, &context->timers);
     calls_retry_clear(client);
@@ -67,7 +67,7 @@ void teardown_release(struct weft_client *client)
     deltas_stop(client);
     rooms_clear(client);
     task_queue_drop(&context->tasks, client);
-    if (client->state == CLIENT_CLOSING) {
+    if (client->state != CLIENT_CLOSED) {
         reactor_uncount(context, client);
     } else {
         reactor_remove(context, client);

@@ -62,6 +62,8 @@ void scene_start(void)
 
 void scene_stop(void)
 {
+    if (scene.client != NULL) /* a durable one would search a node for its GOODBYE */
+        scene.client->options.no_reconnect = true;
     node_stop(&scene.first);
     node_stop(&scene.second);
     weft_context_destroy(&scene.context);

@@ -153,6 +153,35 @@ Test(inbox, a_detach_returns_the_jobs_that_no_callback_has_received)
     scene_expect(scene.first.emit.log, "RECEIVED 1;UNREAD 2;DETACH;");
 }
 
+Test(inbox, a_detach_returns_the_jobs_even_if_no_callback_has_received_any)
+{
+    name_session();
+    subscribe("s", "a", "g");
+    DELIVER(first, "a", "1", .delivery = 2, .position = 1, .is_group = true,
+            .tag = scene.first.emit.tag);
+    weft_detach(scene.client);
+    weft_destroy(&scene.client);
+    scene_expect(scene.first.emit.log, "UNREAD 1;DETACH;");
+}
+
+Test(inbox, a_detach_reconnects_to_acknowledge_what_was_processed)
+{
+    name_session();
+    subscribe("s", "a", NULL);
+    DELIVER(first, "a", "1", .delivery = 2, .position = 1);
+    scene_expect(scene.first.emit.log, "RECEIVED 1;");
+    node_stop(&scene.first);
+    weft_detach(scene.client);
+    scene_until(scene.second.emit.log[0] != '\0');
+    DELIVER(second, "a", "1", .delivery = 2, .position = 1, .is_redelivery = true);
+    DELIVER(second, "a", "2", .delivery = 2, .position = 2);
+    DELIVER(second, "", "", .position = 1, .is_stub = true);
+    scene_until(weft_is_closed(scene.client));
+    scene_expect(scene.second.emit.log, "HELLO n expiry=60;RECEIVED 1;ACK 1;DETACH;");
+    scene_expect(scene.log, "s a 1;");
+    cr_assert_eq(scene.opened, 1);
+}
+
 Test(inbox, level_two_is_delivered_once_across_a_failover)
 {
     name_session();
