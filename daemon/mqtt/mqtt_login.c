@@ -109,7 +109,7 @@ static void send_hello(struct mqtt_session *session, const struct mqtt_connect *
         .credentials = connect->password,
         .name = session->has_assigned_id ? assigned_id(session, name) : connect->client_id,
         .closes_at_limit = connect->version != MQTT_V5,
-        .mqtt_version = (uint8_t)connect->version,
+        .mqtt_version = (uint8_t)(connect->version | (connect->is_bridge ? 0x80 : 0)),
         .takes_large = true,
         .is_fresh = connect->is_clean,
         .keepalive_s = session->keepalive_s,

@@ -23,6 +23,7 @@
 #include "mesh/queue/outbox.h"
 #include "mesh/sessions/large_messages.h"
 #include "mesh/sessions/session_table.h"
+#include "mesh/sessions/session_terms.h"
 #include "proto/hash.h"
 
 enum {
@@ -532,6 +533,16 @@ static enum recipient_wait release_oldest(struct emitter *emitter, struct recipi
     return RECIPIENT_READY;
 }
 
+/* A mosquitto bridge discards what exceeds its max_inflight_messages at QoS 2, without an error.
+ * Before MQTT 5 it cannot announce that limit, so its default applies. */
+static bool overruns_bridge(const struct recipient *recipient, const struct inbox_entry *entry)
+{
+    enum { BRIDGE_IN_FLIGHT_MAX = 20 };
+    const struct session_terms *terms = recipient->session->terms;
+    return entry->level == EMIT_EXACTLY_ONCE && terms != NULL && terms->is_old_bridge &&
+           recipient->inbox.in_flight - recipient->inbox.skipped >= BRIDGE_IN_FLIGHT_MAX;
+}
+
 static enum recipient_wait send_waiting(struct emitter *emitter, struct recipient *recipient)
 {
     struct inbox *inbox = &recipient->inbox;
@@ -552,6 +563,8 @@ static enum recipient_wait send_waiting(struct emitter *emitter, struct recipien
             continue;
         }
         if (entry != NULL && !entry->is_reassigned) {
+            if (overruns_bridge(recipient, entry))
+                break;
             if (inbox->cursor >= recipient->admitted && recipient->session->is_durable)
                 admit_entries(emitter, recipient);
             enum recipient_wait wait = wait_of(emitter, recipient, entry);

@@ -23,7 +23,8 @@ bool session_terms_set(struct sessions *sessions, struct session *session,
     terms->expiry_s = grant_expiry(sessions, hello->expiry_s);
     terms->will_delay_s = hello->will_delay_s;
     terms->previous = hello->previous;
-    terms->mqtt_version = hello->mqtt_version;
+    terms->mqtt_version = hello->mqtt_version & 0x7f;
+    terms->is_old_bridge = hello->mqtt_version > 0x7f && terms->mqtt_version < 5;
     terms->is_fresh = hello->is_fresh;
     terms->has_will = hello->will.bytes > 0;
     terms->will = span_of(terms->bytes, hello->will.bytes);
