@@ -15,6 +15,8 @@ FIELDS(emit) = {
     FIELD(emit, 8, clears, BOOL, OPTIONAL, 0),
     FIELD(emit, 9, is_first, BOOL, OPTIONAL, 0),
     FIELD(emit, 12, with_sender, BOOL, OPTIONAL, 0),
+    FIELD(emit, 13, seq, UINT, OPTIONAL, UINT64_MAX),
+    FIELD(emit, 14, after, UINT, OPTIONAL, UINT64_MAX),
 };
 SCHEMA_COMPILED(emit); /* each emitted message */
 

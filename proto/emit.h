@@ -35,6 +35,8 @@ struct emit {
     bool retain;         /* also stores the value as the path's topic value */
     bool clears;         /* with retain: removes the topic instead; the body is empty */
     bool is_first;       /* with a key: it is no retry, even if a crash has left that key behind */
+    uint64_t seq;        /* numbers the messages that the client resends after a refusal */
+    uint64_t after;      /* refuse it unless that `seq` has been accepted; 0: no condition */
 };
 
 /* A group: one header of an emitted message. */

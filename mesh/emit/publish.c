@@ -385,6 +385,9 @@ static enum error publish(struct emitter *emitter, struct session *session,
     if (recipient != NULL && recipient->fence != ERROR_OK && is_fenced(emitter, recipient, emit))
         return refuse(text, (enum error)recipient->fence,
                       "an earlier message has failed; nothing was delivered");
+    if (emit->after > (recipient == NULL ? 0 : recipient->accepted_seq))
+        return refuse(text, ERROR_CLUSTER_ROUTING,
+                      "an earlier message has been refused; nothing was delivered");
     if (emit->retain && recipient != NULL && recipient->hangup == HANGUP_ABANDONED)
         return refuse(text, ERROR_NOT_READY,
                       "the connection ended while this node was stalled; nothing was delivered");
@@ -438,6 +441,9 @@ enum error publish_from_session(struct emitter *emitter, struct session *session
     if (code != ERROR_OK)
         return code;
     code = publish(emitter, session, message, &emit, &text);
+    struct recipient *recipient = emit.seq == 0 ? NULL : recipient_find(emitter, session);
+    if (code == ERROR_OK && recipient != NULL && emit.seq > recipient->accepted_seq)
+        recipient->accepted_seq = emit.seq;
     if (code == ERROR_OK)
         return ERROR_OK;
     count(emitter->env.context, COUNTER_emit_refused);

@@ -831,6 +831,7 @@ void recipient_restart(struct emitter *emitter, struct recipient *recipient)
     recipient->hangup = HANGUP_NONE;
     recipient->unanswered = 0;
     recipient->fence = ERROR_OK;
+    recipient->accepted_seq = 0;
     recipient->has_stranded = false;
     recipient->admitted = 0; /* its window may differ */
     forget_losses(emitter, recipient);

@@ -170,6 +170,7 @@ struct recipient {
     uint32_t unconfirmed;   /* its replies that wait for all members; see replies.h */
     uint32_t emitting;      /* its entries in the window */
     uint64_t emitted_seq;   /* of its last message of level 1 or 2 */
+    uint64_t accepted_seq;  /* the highest `seq` of the connection's accepted EMITs */
     uint16_t fence;         /* enum error for the EMITs behind one that was refused .. */
     uint64_t fenced_ns;     /* .. at this time .. */
     uint64_t fence_reply;   /* .. with this message of the outbound queue */

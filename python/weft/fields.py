@@ -273,7 +273,9 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
         (7, "retain", "bool", False, False, 0),
         (8, "clears", "bool", False, False, 0),
         (9, "is_first", "bool", False, False, 0),
-        (12, "with_sender", "bool", False, False, 0)],
+        (12, "with_sender", "bool", False, False, 0),
+        (13, "seq", "uint", False, False, 18446744073709551615),
+        (14, "after", "uint", False, False, 18446744073709551615)],
     "emit_header": [
         (1, "name", "text", False, False, 32768),
         (2, "value", "bytes", False, False, 32768)],

@@ -168,9 +168,10 @@ class Retries:
         if write.error is None:
             write.first_at, write.session, write.user = now, session.id, session.user
             write.key_epoch = session.key_epoch
+        if write.kind != Kind.REMOVE:
+            fields = {**fields, "seq": write.seq, "after": write.previous and write.previous.seq}
         if write.kind == Kind.SET:
-            fields = {**fields, "producer": self._producer, "seq": write.seq,
-                      "after": write.previous and write.previous.seq, "settled": self._settled,
+            fields = {**fields, "producer": self._producer, "settled": self._settled,
                       "age_ms": write.error and 1 + ceil((now - write.first_at) * 1000)}
         try:
             number, answer = session.send(write.kind, fields_of(fields, SCHEMAS[write.kind]),

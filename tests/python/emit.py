@@ -70,12 +70,15 @@ class EmitTest(ClientTest):
         first = await self.taken(a, Kind.EMIT)
         for message, code in zip(first, (Code.OUTCOME_UNKNOWN, Code.CLUSTER_ROUTING)):
             a.say(Kind.ERROR, "client_error", number=message.correlation, code=code)
-        sent = [each.fields for each in first]
-        self.assertEqual([each.fields for each in await self.taken(a, Kind.EMIT)], sent)
+        sent = [wire.decode("emit", each.fields) for each in first]
+        self.assertEqual([(each["seq"], each.get("after")) for each in sent], [(1, None), (2, 1)])
+        self.assertEqual(await self.fields(a, Kind.EMIT, "emit"), sent)
         self.mesh.welcome["is_resumed"] = is_durable
         b = await self.fail_over()
         third = await self.taken(b, Kind.EMIT)
-        self.assertEqual([each.fields for each in third], sent if is_durable else sent[1:])
+        if not is_durable:  # its predecessor has failed
+            del sent[0], sent[0]["after"]
+        self.assertEqual([wire.decode("emit", each.fields) for each in third], sent)
         for message in third:
             b.say(Kind.EMITTED, number=message.correlation)
         two, one = await calls

@@ -150,6 +150,9 @@ test('retry resends in order, and level 2 only where its key is known', async co
         await sleep(5);
         assert.deepEqual((await mesh.all('EMIT')).map(({ fields }) => fields),
             first.map(({ fields }) => fields));
+        assert.deepEqual(first.map(({ fields }) => [fields.seq, fields.after]),
+            [[1, undefined], [2, 1]]);
+        if (!isDurable) delete first[1].fields.after; // its predecessor fails
         await reconnect({ epoch: 1, is_resumed: isDurable });
         const third = await mesh.all('EMIT');
         assert.deepEqual(third.map(({ fields }) => fields),

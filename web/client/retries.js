@@ -175,10 +175,12 @@ export class Retries {
     /** @param {Write} write @param {number} [timeout] of this attempt */
     #send(write, timeout) {
         const { kind, lane, first, signal } = write, now = performance.now();
-        const fields = kind !== 'SET' ? write.fields : {
-            ...write.fields, producer: this.#producer, seq: write.seq, after: write.previous?.seq,
-            settled: this.#settled, age_ms: first && 1 + Math.ceil(now - first.at),
+        const order = kind !== 'REMOVE' && { seq: write.seq, after: write.previous?.seq };
+        const identity = kind === 'SET' && {
+            producer: this.#producer, settled: this.#settled,
+            age_ms: first && 1 + Math.ceil(now - first.at),
         };
+        const fields = { ...write.fields, ...order, ...identity };
         const { id: session, keyEpoch } = this.#session;
         write.first ??= { at: now, session, user: this.#logins > 0 ? NaN : this.#user, keyEpoch };
         lane.inFlight++;

@@ -350,6 +350,8 @@ export const TABLES = {
         '8 clears bool',
         '9 is_first bool',
         '12 with_sender bool',
+        '13 seq uint',
+        '14 after uint',
     ],
     emit_header: [
         '1 name text 32768',

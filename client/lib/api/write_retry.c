@@ -62,8 +62,8 @@ struct write {
     void *user;
     struct topic_set fields; /* of a REMOVE: its selector in `path`, and the next write's seq */
     uint8_t kind;
-    struct span emit; /* the encoded fields of an EMIT, whose `fields` have only lane and seq */
-    uint64_t key;     /* of an EMIT of level 2 */
+    struct emit emit;  /* of an EMIT, whose `fields` have only lane and seq */
+    size_t emit_bytes; /* of those fields, at most */
     struct span body;
     uint8_t memory[]; /* the path, the fields of an EMIT, the body, then the author */
 };
@@ -195,7 +195,7 @@ static void free_write(struct write *write)
     else
         leave_lane(retry, write);
     list_remove(&retry->writes, &write->link);
-    retry->bytes -= measure_copy(&write->fields, write->emit.bytes, write->body);
+    retry->bytes -= measure_copy(&write->fields, write->emit_bytes, write->body);
     timer_heap_remove(timers, &write->timer);
     timer_heap_release(timers, 1);
     free(write->errmsg);
@@ -207,9 +207,10 @@ static void free_write(struct write *write)
 static void release_key(const struct write *write)
 {
     struct weft_client *client = write->client;
-    const struct emit_ack ack = {.key = write->key};
-    if (write->key == 0 || write->attempts == 0 || write->generation != client->inbox.generation ||
-        client->state == CLIENT_CLOSED || client->state == CLIENT_CLOSING)
+    const struct emit_ack ack = {.key = write->emit.key};
+    if (write->emit.key == 0 || write->attempts == 0 ||
+        write->generation != client->inbox.generation || client->state == CLIENT_CLOSED ||
+        client->state == CLIENT_CLOSING)
         return;
     (void)send_buffer_put(&client->connection.buffer, &emit_ack_schema, &ack, KIND_ACK,
                           SEND_BUFFER_UNANSWERED, (struct span){0});
@@ -375,7 +376,7 @@ static bool can_send(const struct weft_client *client)
  * be delivered twice at level 2 (W6). */
 static bool has_lost_session(const struct write *write)
 {
-    if (write->key != 0)
+    if (write->emit.key != 0)
         return is_uncertain(write) && write->generation != write->client->inbox.generation;
     return write->fields.remove_with_session && write->attempts > 0 &&
            !session_id_equal(write->session, write->client->session);
@@ -412,7 +413,8 @@ static struct call prepare_attempt(struct write *write, struct topic_remove *rem
         .user = is_removal(write) ? write->user : write,
     };
     if (write->kind == KIND_EMIT) {
-        call.schema = &encoded_schema;
+        write->emit.after = previous == NULL ? 0 : previous->emit.seq;
+        call.schema = &emit_schema;
         call.fields = &write->emit;
     }
     return call;
@@ -554,14 +556,16 @@ static struct write *copy_write(struct weft_client *client, const struct call *c
         .user = call->user,
         .fields = *fields,
         .kind = call->kind,
-        .key = emit->key,
+        .emit = *emit,
+        .emit_bytes = emit_bytes,
     };
     struct writer writer;
     writer_init(&writer, write->memory, bytes);
     writer_span(&writer, fields->path);
-    write->emit = span_of(writer.next, emit_bytes);
-    if (emit_bytes > 0)
-        schema_encode(&emit_schema, emit, &writer);
+    write->emit.path.data = writer.next;
+    writer_span(&writer, emit->path);
+    write->emit.headers.data = writer.next;
+    writer_span(&writer, emit->headers);
     write->body = span_of(writer.next, call->body.bytes);
     writer_span(&writer, call->body);
     write->fields.author.data = writer.next;
@@ -583,7 +587,8 @@ enum weft_error write_retry_add(struct weft_client *client, const struct call *c
         emit = *(const struct emit *)call->fields;
     else
         fields.path = ((const struct topic_remove *)call->fields)->selector;
-    emit.key = emit.delivery == EMIT_EXACTLY_ONCE ? ++retry->last_key : 0;
+    emit.seq = emit.after = ++retry->last_key; /* `after` only so that it is measured */
+    emit.key = emit.delivery == EMIT_EXACTLY_ONCE ? emit.seq : 0;
     size_t emit_bytes = call->kind == KIND_EMIT ? schema_measure(&emit_schema, &emit) : 0;
     fields.producer = retry->producer;
     fields.seq = retry->last_seq + 1;

@@ -74,6 +74,8 @@ static void receive_emit(struct node *node, int session, const struct message *m
     int index = node->emit.emits_count++ % NODE_EMITS;
     node->emit.emits[index].correlation = message->correlation;
     node->emit.emits[index].key = emit.key;
+    node->emit.emits[index].seq = emit.seq;
+    node->emit.emits[index].after = emit.after;
     log_if(node, true, "EMIT ");
     log_emit(node, emit, message->body);
     log_if(node, true, wants_answer ? ";" : " unanswered;");

@@ -19,7 +19,7 @@ struct node_emit {
     /* Such as "EMIT a/b hi delivery=1;ACK 3+1;". Values and headers are text. */
     char log[4096];
     struct {
-        uint64_t correlation, key;
+        uint64_t correlation, key, seq, after;
     } emits[NODE_EMITS];
     int emits_count;
     uint64_t tag;         /* of the last SUBSCRIBE */

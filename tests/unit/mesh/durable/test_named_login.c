@@ -144,6 +144,21 @@ Test(names, no_message_overtakes_one_whose_refusal_the_client_may_have_missed)
     EXPECT_VALUES(device, "3");
 }
 
+Test(names, no_message_overtakes_the_refused_one_that_it_names)
+{
+    devices_start(2);
+    uint32_t device = devices_subscriber(1, 1), publisher = emitters_open(0);
+    EMIT(publisher, "jobs/a", "1", .delivery = 1, .seq = 1);
+    cluster_wait_ms(100);
+    EMIT(publisher, "jobs/a", "3", .delivery = 1, .seq = 3, .after = 2);
+    cluster_wait_ms(100);
+    EXPECT(publisher, "ok CLUSTER_ROUTING");
+    EMIT(publisher, "jobs/a", "2", .delivery = 1, .seq = 2);
+    EMIT(publisher, "jobs/a", "3", .delivery = 1, .seq = 3, .after = 2);
+    cluster_wait_ms(100);
+    EXPECT_VALUES(device, "1 2 3");
+}
+
 Test(names, a_login_is_refused_while_the_live_host_is_unreachable)
 {
     devices_start(3);

@@ -133,6 +133,18 @@ Test(emit, level_two_keeps_its_key_across_attempts_and_releases_it)
     scene_expect(scene.log, "x OK;");
 }
 
+Test(emit, a_retried_message_names_its_unanswered_predecessor)
+{
+    struct node_emit *node = &scene.first.emit;
+    cr_assert_eq(weft_set_retry(scene.client, true), WEFT_OK);
+    node->is_slow = true;
+    emit("a", "x", WEFT_AT_LEAST_ONCE);
+    emit("b", "y", WEFT_AT_LEAST_ONCE);
+    scene_expect(node->log, "EMIT a x delivery=1;EMIT b y delivery=1;");
+    cr_assert(node->emits[0].after == 0 && node->emits[1].after == node->emits[0].seq &&
+              node->emits[1].after != 0 && node->emits[1].seq > node->emits[0].seq);
+}
+
 Test(emit, retries_keep_their_order_and_level_two_is_not_resent_without_its_key)
 {
     cr_assert_eq(weft_set_retry(scene.client, true), WEFT_OK);
