@@ -36,17 +36,31 @@ static uint32_t count_staying(const struct durable *durable)
     return staying;
 }
 
+/* Counts this node too, unless it is leaving. */
+static uint32_t count_remaining(const struct durable *durable)
+{
+    return count_staying(durable) + (durable->status.own.state != STATUS_LEAVING);
+}
+
+/* Returns whether the remaining nodes cannot commit sessions on their own. */
+static bool breaks_quorum(const struct durable *durable)
+{
+    return durable->quorum.replicas > 0 && durable->env.context->config->persists_topics &&
+           (count_remaining(durable) <= durable->quorum.replicas || durable->sync.lacks_members);
+}
+
 bool departure_keeps_files(const struct durable *durable)
 {
-    uint32_t staying = count_staying(durable) + (durable->status.own.state != STATUS_LEAVING);
-    return durable->quorum.replicas > 0 && durable->env.context->config->persists_topics &&
-           (staying <= durable->quorum.replicas || durable->sync.lacks_members);
+    const struct mesh_config *config = durable->env.context->config;
+    /* The last node of a larger cluster is probably about to stop too. */
+    return breaks_quorum(durable) ||
+           (config->persists_topics && config->expect > 2 && count_remaining(durable) == 1);
 }
 
 /* Counts the members that take over what this node has. */
 static uint32_t count_successors(const struct durable *durable)
 {
-    return departure_keeps_files(durable) ? 0 : count_staying(durable);
+    return breaks_quorum(durable) ? 0 : count_staying(durable);
 }
 
 bool departure_has_staying_member(const struct durable *durable)
@@ -197,6 +211,7 @@ bool departure_advance(struct durable *durable, bool has_clients)
     departure->is_final = departure->is_final && is_empty;
     if (departure->request > 0 && !poll_members(durable, true, &is_saved))
         return false;
+    is_saved = is_saved && !departure_keeps_files(durable);
     if (is_saved)
         drop_saved(durable, departure->covered_count);
     departure->covered_count = 0;
@@ -242,7 +257,7 @@ uint32_t departure_finish(struct durable *durable)
         named_drop_from_file(durable, named);
     /* A lost member may only be cut off, and then the cluster goes on without these sessions. */
     bool cluster_continues = has_staying || durable->env.lost_nodes->is_unreplaced;
-    return was_draining && cluster_continues && !departure_keeps_files(durable) ? at_risk : 0;
+    return was_draining && cluster_continues && !breaks_quorum(durable) ? at_risk : 0;
 }
 
 /* ---- staying members ---- */

@@ -47,8 +47,8 @@ void departure_begin(struct durable *durable);
 /* Returns whether any other member is not leaving too. O(members). */
 bool departure_has_staying_member(const struct durable *durable);
 
-/* Returns whether the staying nodes cannot commit sessions on their own. Those that leave then keep
- * their files, and stay expected as if they had crashed. O(members). */
+/* Returns whether too few nodes stay to commit sessions, or one of three or more. Those that leave
+ * then keep their files, and stay expected as if they had crashed. O(members). */
 bool departure_keeps_files(const struct durable *durable);
 
 /* Advances a drain, and returns whether it may end. has_clients: some are still connected. */

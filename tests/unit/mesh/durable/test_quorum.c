@@ -474,3 +474,33 @@ Test(quorum, the_grace_period_starts_when_a_thaw_restores_the_majority)
     cluster_wait_ms(4000);
     cr_assert_eq(devices_total(COUNTER_wills_emitted), 1);
 }
+
+/* ---- without writes.min_members ---- */
+
+/* The last node to stop has received all sessions, and then its disk is lost. */
+Test(quorum, by_default_a_shutdown_in_order_leaves_two_files_with_each_session)
+{
+    for (uint32_t first = 0; first < CLUSTER_NODES; first++) {
+        uint32_t second = (first + 1) % CLUSTER_NODES;
+        end();
+        devices_begin();
+        cluster_disks_begin();
+        for (uint32_t node = 0; node < CLUSTER_NODES; node++) {
+            cluster_nodes[node].config.expect = 3;
+            cluster_nodes[node].config.topics_wait_ms = 3000;
+            cluster_nodes[node].config.drain_limit_ms = 10000;
+        }
+        devices_start(3);
+        cluster_disconnect(open_session(1));
+        for (uint32_t turn = 0; turn < CLUSTER_NODES; turn++) {
+            uint32_t node = (first + turn) % CLUSTER_NODES;
+            cluster_tell(cluster_connect(node), MESH_DRAIN);
+            run_disks(ALL_DISKS, 4000);
+            cr_assert(cluster_nodes[node].is_stopped);
+            cut_power(node);
+        }
+        restore_pair(first, second);
+        devices_emit(emitters_open(first), 1, "2");
+        EXPECT_VALUES(devices_resume(first, DURABLE()), "1 2");
+    }
+}
