@@ -1,4 +1,4 @@
-/* test_bridges.c - a mosquitto bridge gets no more level 2 messages at once than it accepts. */
+/* test_durable_bridges.c - a mosquitto bridge gets no more level 2 messages than it accepts. */
 #include "tests/unit/mesh/durable/devices.h"
 
 TestSuite(bridges, .init = devices_begin, .fini = cluster_end);
