@@ -298,6 +298,39 @@ Test(moving_handlers, notices_of_a_lost_node_go_to_another_handler)
     expect_unserved_notice(second);
 }
 
+/* The subscription begins while the owner of its topic has no registration on a live node. */
+Test(moving_handlers, a_topic_that_ends_with_a_moving_or_lost_handler_is_reported)
+{
+    const struct topic_set set = {
+        .path = span_text("prices/tea"), .type = VALUE_STRING, .remove_with_session = true};
+    for (uint32_t crashes = 0; crashes < 2; crashes++) {
+        cluster_end();
+        start_cluster();
+        struct returner owner = returners_open(0, "fx");
+        const struct registration fields = {.kind = HANDLER_MISSING_TOPIC,
+                                            .path = span_text("prices")};
+        cluster_say(owner.connection, KIND_REGISTER, 9, &registration_schema, &fields,
+                    (struct span){0});
+        cluster_say(owner.connection, KIND_SET, 2, &topic_set_schema, &set, span_text("7"));
+        cluster_wait_ms(500);
+        if (crashes) {
+            cluster_crash(0);
+            while (cluster_count(2, COUNTER_deaths) == 0)
+                cluster_wait_ms(50);
+        } else {
+            drain(0);
+        }
+        subscribe(caller, "prices/tea");
+        returners_move(&owner, 1);
+        uint32_t next = serve(1, HANDLER_MISSING_TOPIC, "prices");
+        cluster_wait_ms(1000);
+        cr_assert_eq(cluster_letters(next, KIND_MISSING_TOPIC), 0, "crashes: %u", crashes);
+        returners_close(caller, &owner);
+        cluster_wait_ms(3000);
+        cr_assert_eq(cluster_letters(next, KIND_MISSING_TOPIC), 1, "crashes: %u", crashes);
+    }
+}
+
 /* Lets what the caller's node has sent since cluster_hold reach node 0 in the instant in which that
  * withdraws its handlers, before the next regular push of its log. */
 static void cross_with_drain(void)
