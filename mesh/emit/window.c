@@ -165,10 +165,12 @@ const struct window_choice *window_find_choice(const struct emitter *emitter,
 
 void window_revoke_choice(struct emitter *emitter, const struct window_entry *entry, uint64_t group)
 {
-    if (window_find_choice(emitter, entry, group) == NULL)
+    struct recipient *owner = emit_deref(emitter, entry->owner);
+    struct window_key *key = key_of(emitter, entry);
+    if (owner == NULL || key == NULL || key->choices.count == 0)
         return;
-    remove_choices(emitter, key_of(emitter, entry), group);
-    emit_note_change(emitter, emit_deref(emitter, entry->owner), RECIPIENT_CHANGED_KEYS);
+    remove_choices(emitter, key, group);
+    emit_note_change(emitter, owner, RECIPIENT_CHANGED_KEYS);
 }
 
 void window_remove_key(struct emitter *emitter, struct recipient *recipient, struct window_key *key)
