@@ -379,7 +379,7 @@ static int run(const struct options *options, struct config *config, struct port
         has_ended = false;
     }
     if (is_started)
-        logger_log(&loop->logger, LOGGER_INFO, "stopped", NULL);
+        LOGGER_LOG(&loop->logger, LOGGER_INFO, "stopped");
     logger_close(&loop->logger);
     signals_close(loop->signals_fd);
     if (!has_ended)

@@ -70,14 +70,13 @@ static void log_keys(struct loop *loop)
 static void warn_ignored_key_files(struct loop *loop, const struct keystore *keys)
 {
     if (keys->misnamed.names[0] != '\0')
-        logger_log(&loop->logger, LOGGER_WARN, "key-ignored", "files", keys->misnamed.names, "why",
-                   "only files that end in .key are read: rename them", NULL);
+        LOGGER_LOG(&loop->logger, LOGGER_WARN, "key-ignored", "files", keys->misnamed.names, "why",
+                   "only files that end in .key are read: rename them");
     if (keys->secrets.names[0] != '\0')
-        logger_log(
+        LOGGER_LOG(
             &loop->logger, LOGGER_WARN, "key-ignored", "files", keys->secrets.names, "why",
             "a secret key is in a directory of public keys: anyone who can read it can impersonate "
-            "its owner; remove it, and create a new pair if the directory was copied",
-            NULL);
+            "its owner; remove it, and create a new pair if the directory was copied");
 }
 
 /* Warns about empty lists, which admit nobody. */
@@ -87,15 +86,15 @@ static void warn_empty_lists(struct loop *loop)
     const struct shared_acl *acl = loop->shared.acl;
     bool has_users = loop->users.count > 0 || (acl != NULL && acl->users_count > 0);
     if (mesh_config_has_step(&loop->config->mesh, "users") && !has_users)
-        logger_log(&loop->logger, LOGGER_WARN, "empty", "list", "auth.users_file", "why",
-                   "no user can log in", NULL);
+        LOGGER_LOG(&loop->logger, LOGGER_WARN, "empty", "list", "auth.users_file", "why",
+                   "no user can log in");
     if (keyring != NULL && keyring->peers.count == 0)
-        logger_log(&loop->logger, LOGGER_WARN, "empty", "list", "curve.peers", "why",
-                   "no other node can connect", NULL);
+        LOGGER_LOG(&loop->logger, LOGGER_WARN, "empty", "list", "curve.peers", "why",
+                   "no other node can connect");
     if (keyring != NULL && !keyring->accepts_any_client && keyring->clients.count == 0 &&
         keyring->named.count == 0)
-        logger_log(&loop->logger, LOGGER_WARN, "empty", "list", "curve.clients", "why",
-                   "no client can connect", NULL);
+        LOGGER_LOG(&loop->logger, LOGGER_WARN, "empty", "list", "curve.clients", "why",
+                   "no client can connect");
 }
 
 /* Logs keys and warnings, at start and at each reload. config: as it was just read. */
@@ -109,24 +108,22 @@ static void log_keys_and_warnings(struct loop *loop, const struct config *config
     warn_empty_lists(loop);
     jwt_verifier_log_keys(&loop->jwt);
     for (unsigned i = 0; i < config->warnings_count; i++)
-        logger_log(&loop->logger, LOGGER_WARN, "config", "why", config->warnings[i], NULL);
+        LOGGER_LOG(&loop->logger, LOGGER_WARN, "config", "why", config->warnings[i]);
 }
 
 static void warn_open_access(struct loop *loop)
 {
-    logger_log(&loop->logger, LOGGER_WARN, "open", "why",
+    LOGGER_LOG(&loop->logger, LOGGER_WARN, "open", "why",
                "neither auth nor permissions is configured: every client has all permissions; use "
-               "this on loopback only",
-               NULL);
+               "this on loopback only");
 }
 
 void reload_log_settings(struct loop *loop)
 {
     if (loop->keyring == NULL && !address_is_loopback(loop->config->host))
-        logger_log(&loop->logger, LOGGER_WARN, "insecure", "host", loop->config->host, "why",
+        LOGGER_LOG(&loop->logger, LOGGER_WARN, "insecure", "host", loop->config->host, "why",
                    "nothing is encrypted, and any program that reaches the gossip and forward "
-                   "ports is trusted as a node: keep them on a private network",
-                   NULL);
+                   "ports is trusted as a node: keep them on a private network");
     log_keys_and_warnings(loop, loop->config);
     if (config_is_open(loop->config))
         warn_open_access(loop);
@@ -415,9 +412,8 @@ static void apply_reload(struct loop *loop, struct settings_fresh *fresh)
     if (config_is_open(loop->config) && !was_open)
         warn_open_access(loop);
     if (changes.overridden[0] != '\0')
-        logger_log(&loop->logger, LOGGER_WARN, "overruled", "entries", changes.overridden, "why",
-                   "their local change has no effect, because the shared configuration has them",
-                   NULL);
+        LOGGER_LOG(&loop->logger, LOGGER_WARN, "overruled", "entries", changes.overridden, "why",
+                   "their local change has no effect, because the shared configuration has them");
     loop->logger.level = loop->config->log_level;
     loop->logger.is_json = loop->config->log_json;
     log_reloaded(loop, &changes, files);
@@ -438,7 +434,7 @@ void reload_config(struct loop *loop)
     jwt_policy_release(fresh.jwt);
     keyring_destroy(&fresh.keys);
     core_input_count(&loop->core, COUNTER_reloads_failed, 1);
-    logger_log(&loop->logger, LOGGER_ERROR, "reload-failed", "why", error.text, NULL);
+    LOGGER_LOG(&loop->logger, LOGGER_ERROR, "reload-failed", "why", error.text);
 }
 
 void reload_poll_file(struct loop *loop)

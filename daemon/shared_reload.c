@@ -490,13 +490,13 @@ static void log_doubtful_lines(struct loop *loop, const struct shared_acl *acl,
 {
     char text[CONFIG_WARNING_BYTES];
     if (format_unknown_warning(unknown, text))
-        logger_log(&loop->logger, LOGGER_WARN, "config", "why", text, NULL);
+        LOGGER_LOG(&loop->logger, LOGGER_WARN, "config", "why", text);
     for (uint32_t i = 0, logged = 0; i < acl->permissions_count && logged < CONFIG_WARNINGS_MAX;
          i++) {
         const struct mesh_permission *given = &acl->permissions[i];
         if (!permission_hint_format(given->role, given->entry, loop->config->mqtt_on, text))
             continue;
-        logger_log(&loop->logger, LOGGER_WARN, "config", "why", text, NULL);
+        LOGGER_LOG(&loop->logger, LOGGER_WARN, "config", "why", text);
         logged++;
     }
 }

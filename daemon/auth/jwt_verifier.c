@@ -130,7 +130,7 @@ static void log_refusal(struct jwt_verifier *verifier, const struct config_error
     if (strcmp(verifier->refused.text, error->text) == 0)
         return;
     verifier->refused = *error;
-    logger_log(verifier->logger, LOGGER_ERROR, "reload-failed", "why", error->text, NULL);
+    LOGGER_LOG(verifier->logger, LOGGER_ERROR, "reload-failed", "why", error->text);
 }
 
 /* Replaces the keys by those of the file and the documents. Returns false if they are bad. */
@@ -252,13 +252,13 @@ static void log_warnings(struct jwt_verifier *verifier, const struct jwt_verdict
 {
     if (verdict->warning[0] != '\0' && now_ns >= verifier->warning_ns) {
         verifier->warning_ns = now_ns + WARNING_NS;
-        logger_log(verifier->logger, LOGGER_WARN, "token-claim", "principal", verdict->principal,
-                   "why", verdict->warning, NULL);
+        LOGGER_LOG(verifier->logger, LOGGER_WARN, "token-claim", "principal", verdict->principal,
+                   "why", verdict->warning);
     }
     if (verdict->refresh_marker != NULL && !verifier->has_logged_refresh) {
         verifier->has_logged_refresh = true;
-        logger_log(verifier->logger, LOGGER_WARN, "token-refresh", "principal", verdict->principal,
-                   "claim", verdict->refresh_marker, NULL);
+        LOGGER_LOG(verifier->logger, LOGGER_WARN, "token-refresh", "principal", verdict->principal,
+                   "claim", verdict->refresh_marker);
     }
 }
 

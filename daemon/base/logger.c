@@ -268,16 +268,13 @@ void logger_end(struct logger_line *line)
     logger_finish(logger, line);
 }
 
-void logger_log(struct logger *logger, enum logger_level level, const char *event, ...)
+void logger_log(struct logger *logger, enum logger_level level, const char *const *words)
 {
     struct logger_line line;
-    va_list fields;
-    va_start(fields, event);
-    logger_begin(logger, &line, level, event, clock_wall_ms());
-    for (const char *key; (key = va_arg(fields, const char *)) != NULL;)
-        logger_text(&line, key, va_arg(fields, const char *));
+    logger_begin(logger, &line, level, *words++, clock_wall_ms());
+    for (; *words != NULL; words += 2)
+        logger_text(&line, words[0], words[1]);
     logger_end(&line);
-    va_end(fields);
 }
 
 void logger_name_list_add(char list[NAME_LIST_BYTES], const char *name)

@@ -62,9 +62,10 @@ void logger_number(struct logger_line *line, const char *key, uint64_t value);
 void logger_hex(struct logger_line *line, const char *key, uint64_t value); /* 16 digits, text */
 void logger_end(struct logger_line *line);
 
-/* Writes a line of the current time. Its fields follow as pairs of key and text, up to NULL. */
-__attribute__((sentinel)) void logger_log(struct logger *logger, enum logger_level level,
-                                          const char *event, ...);
+/* Writes a line of the current time. The event and pairs of key and text follow the level. */
+#define LOGGER_LOG(logger, level, ...)                                                             \
+    logger_log(logger, level, (const char *const[]){__VA_ARGS__, NULL})
+void logger_log(struct logger *logger, enum logger_level level, const char *const *words);
 
 enum { NAME_LIST_BYTES = 1024 };
 

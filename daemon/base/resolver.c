@@ -107,8 +107,8 @@ static void resolver_warn(struct resolver *resolver, uint32_t seed, const char *
     if (seed >= MESH_SEEDS_MAX || now_ns < resolver->quiet_until_ns[seed])
         return;
     resolver->quiet_until_ns[seed] = now_ns + 60 * CLOCK_S_NS;
-    logger_log(resolver->logger, LOGGER_WARN, "link-failed", "address", resolver->seeds[seed].host,
-               "why", errmsg, NULL);
+    LOGGER_LOG(resolver->logger, LOGGER_WARN, "link-failed", "address", resolver->seeds[seed].host,
+               "why", errmsg);
 }
 
 void resolver_on_complete(struct resolver *resolver, struct core_input *core,

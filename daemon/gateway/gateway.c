@@ -239,10 +239,9 @@ static void gateway_log_open(struct gateway *gateway, const struct config *confi
     if (atomic_exchange(&gateway->counters.proxied, 0) == 0 || !is_open || gateway->has_logged_open)
         return;
     gateway->has_logged_open = true;
-    logger_log(logger, LOGGER_WARN, "open", "why",
+    LOGGER_LOG(logger, LOGGER_WARN, "open", "why",
                "browsers connect through a proxy, and all its users have all permissions; set "
-               "permissions",
-               NULL);
+               "permissions");
 }
 
 static void gateway_log_refused(struct gateway *gateway, struct logger *logger, uint64_t now_ns,
@@ -312,14 +311,13 @@ static void gateway_renew(struct gateway *gateway, struct gateway_certificate *c
     certificate->refused = error;
     if (certificate->published_pair != NULL && certificate->current.client_ca.warning[0] != '\0' &&
         certificate->current.pair != certificate->published_pair)
-        logger_log(logger, LOGGER_WARN, "config", "why", certificate->current.client_ca.warning,
-                   NULL);
+        LOGGER_LOG(logger, LOGGER_WARN, "config", "why", certificate->current.client_ca.warning);
     if (certificate->current.pair != certificate->published_pair)
         publish_certificate(gateway, certificate, logger, wall_ms);
     if (is_valid || is_published)
         return;
     gateway->certificates_refused++;
-    logger_log(logger, LOGGER_WARN, "certificate-refused", "why", error.text, NULL);
+    LOGGER_LOG(logger, LOGGER_WARN, "certificate-refused", "why", error.text);
 }
 
 static void watch_revocation_lists(struct gateway_certificate *certificate, struct logger *logger,
@@ -329,12 +327,11 @@ static void watch_revocation_lists(struct gateway_certificate *certificate, stru
     uint64_t end_s = certificate->current.client_ca.revocations_end_s, now_s = wall_ms / 1000;
     int urgency = end_s == 0 ? 0 : (end_s <= now_s + AHEAD_S) + (end_s <= now_s);
     if (urgency > certificate->crl_urgency) {
-        logger_log(logger, LOGGER_WARN, "config", "why",
+        LOGGER_LOG(logger, LOGGER_WARN, "config", "why",
                    urgency == 1
                        ? "mqtt.client_ca: a revocation list expires within two days; renew it"
                        : "mqtt.client_ca: a revocation list has expired, which locks out the "
-                         "clients of its authority; renew it",
-                   NULL);
+                         "clients of its authority; renew it");
     }
     certificate->crl_urgency = urgency;
 }

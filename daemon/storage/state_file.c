@@ -75,7 +75,7 @@ static void write_state(void *job_in)
 
 static void log_problem(const struct state_file *file, struct logger *logger, const char *why)
 {
-    logger_log(logger, LOGGER_WARN, "state-file", "file", file->job.path, "why", why, NULL);
+    LOGGER_LOG(logger, LOGGER_WARN, "state-file", "file", file->job.path, "why", why);
 }
 
 static void finish_write(struct state_file *file, uint64_t now_ns, struct logger *logger)

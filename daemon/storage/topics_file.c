@@ -507,12 +507,12 @@ bool topics_file_start(struct topics_file *file, struct poller *poller)
 static void log_unsaved(const struct topics_file *file, struct logger *logger, int reason,
                         const char *then)
 {
-    logger_log(logger, LOGGER_ERROR, "topics-not-kept", "file", file->path, "why",
+    LOGGER_LOG(logger, LOGGER_ERROR, "topics-not-kept", "file", file->path, "why",
                reason == ESTALE   ? "another program has changed or replaced it"
                : reason == EMLINK ? "it cannot be replaced until copies next to it are removed"
                : reason == ETIME  ? "the disk hangs, or has fallen 10 s behind"
                                   : strerror(reason),
-               "then", then, NULL);
+               "then", then);
 }
 
 static void log_if_due(struct topics_file *file, struct logger *logger, int reason, uint64_t now_ns)

@@ -200,7 +200,7 @@ static void dealers_log(struct dealers *dealers, const struct dealer *dealer, co
 {
     char peer[ADDRESS_TEXT_BYTES];
     address_format(&dealer->address, peer);
-    logger_log(dealers->logger, LOGGER_WARN, event, "address", peer, "why", errmsg, NULL);
+    LOGGER_LOG(dealers->logger, LOGGER_WARN, event, "address", peer, "why", errmsg);
 }
 
 /* Grows the table to hold that index. Returns false without memory. */

@@ -35,7 +35,7 @@ void key_mismatch_log(struct key_mismatch *mismatch, struct logger *logger, uint
     if (mismatch->failures < FAILURES_MIN || failing_s < (is_known ? FAILING_S : UNKNOWN_S) ||
         now_ns < mismatch->next_log_ns)
         return;
-    logger_log(logger, LOGGER_WARN, "key-mismatch", "address",
-               is_known ? mismatch->peer.host : "unknown", NULL);
+    LOGGER_LOG(logger, LOGGER_WARN, "key-mismatch", "address",
+               is_known ? mismatch->peer.host : "unknown");
     *mismatch = (struct key_mismatch){.next_log_ns = now_ns + LOG_S * CLOCK_S_NS};
 }
