@@ -393,15 +393,6 @@ static void remember_report(struct requests *requests, const struct session *sub
                                       .path_bytes = choice->path.bytes});
 }
 
-/* Returns whether a node, which may be lost, lists the session as a missing-topic handler. */
-static bool is_listed_handler(const struct requests *requests, struct session_id session)
-{
-    const struct handler *at = directory_first_of_session(requests->env.directory, session);
-    while (at != NULL && at->kind != HANDLER_MISSING_TOPIC)
-        at = handler_index_next_of_session(at);
-    return at != NULL;
-}
-
 void missing_topics_watch(struct requests *requests, const struct session *subscriber,
                           struct span selector)
 {
@@ -410,17 +401,14 @@ void missing_topics_watch(struct requests *requests, const struct session *subsc
     const struct topic *topic =
         subscription == NULL ? NULL : subscribers_first_topic(requests->env.topics, subscription);
     const struct topic_owner *owner = topic == NULL ? NULL : topic_owners_of(topic);
-    struct choice choice;
     if (owner == NULL)
         return;
-    if (find_handler(requests, selector, CHOICE_MESH, &choice) == ERROR_OK &&
-        find_registration(requests, owner->session, choice.path, 0) != NULL) {
-        choice.session = owner->session;
-        remember_report(requests, subscriber, selector, &choice);
-    } else if (find_move(requests, selector) != NULL ||
-               is_listed_handler(requests, owner->session)) {
+    /* The owner's node may be lost. A handler that is moving has no registration at all. */
+    const struct handler *at = directory_first_of_session(requests->env.directory, owner->session);
+    while (at != NULL && at->kind != HANDLER_MISSING_TOPIC)
+        at = handler_index_next_of_session(at);
+    if (at != NULL || find_move(requests, selector) != NULL)
         add_to_report(requests->missing, subscription, (struct report){.handler = owner->session});
-    }
 }
 
 /* Sends the notice to the chosen handler or its node. Returns false if it must wait. */
