@@ -329,8 +329,9 @@ bool marks_lack_of(const struct marks *marks, const struct marks *other, uint64_
 {
     uint64_t group_origin = marks_group_origin(origin, group);
     uint64_t arrivals = group == 0 ? 0 : count_arrivals(other, group_origin, seq);
-    if (arrivals > 0)
-        return count_arrivals(marks, group_origin, seq) < arrivals;
+    uint64_t own = group == 0 ? 0 : count_arrivals(marks, group_origin, seq);
+    if (arrivals > 0 || own > 0) /* a retry here stands for the first attempt there */
+        return own < arrivals;
     /* It has also passed one that was refused here. A merge copies refusals, so one that the other
      * copy has too may have been followed by the message. */
     return marks_lack(marks, origin, seq) ||

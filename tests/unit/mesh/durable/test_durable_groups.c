@@ -94,6 +94,7 @@ Test(durable_groups, a_copy_lacks_a_message_that_has_returned_to_the_other)
     struct memory memory = {.limit = {[MEMORY_INBOXES] = UINT64_MAX}};
     struct marks older = {0}, newer = {0};
     marks_add_group_arrival(&older, &memory, ORIGIN, SEQ, GROUP);
+    cr_assert(!marks_lack_of(&older, &newer, ORIGIN, SEQ, GROUP), "that is its first attempt");
     marks_add_group_arrival(&newer, &memory, ORIGIN, SEQ, GROUP);
     cr_assert(!marks_lack_of(&older, &newer, ORIGIN, SEQ, GROUP));
     marks_add_group_arrival(&newer, &memory, ORIGIN, SEQ, GROUP);
