@@ -525,7 +525,7 @@ static void follow_fate(struct emitter *emitter, struct route *route,
         at->is_host_down ? lost_hosts_fate(emitter, route->session, at) : FATE_UNREACHABLE;
     struct listed_name addressee = find_unhosted(emitter, route);
     bool is_unlisted = at->instance == 0 && addressee.instance == 0;
-    if (route->hints > 0 || (route->is_merging && is_unlisted))
+    if (route->hints > 0 || (route->is_merging && (is_unlisted || fate == FATE_CONTINUED)))
         addressee = hints_decode_address(route->address);
     else if (fate == FATE_REPLACED ||
              (at->is_host_down && fate == FATE_UNREACHABLE && addressee.instance == 0))

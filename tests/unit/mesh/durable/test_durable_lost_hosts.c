@@ -1,5 +1,7 @@
 /* test_durable_lost_hosts.c - messages for a session that moves while its publisher's node cannot
  * see all of its hosts. That node must neither take the session for ended nor address it twice. */
+#include "mesh/core.h"
+#include "mesh/emit/state.h"
 #include "proto/durable.h"
 #include "tests/unit/mesh/cluster_disks.h"
 #include "tests/unit/mesh/durable/devices.h"
@@ -247,6 +249,35 @@ Test(lost_hosts, a_message_that_a_merging_session_refuses_goes_to_the_winner)
     cluster_tap = NULL;
     EMIT(publisher, "jobs/a", "1", .delivery = 1);
     cluster_wait_ms(1500); /* the pause of routing has ended */
+    cluster_release_all();
+    devices_await(publisher, KIND_EMITTED);
+    cluster_wait_ms(1000);
+    EXPECT_VALUES(device, "1");
+}
+
+/* After the merge, the directory shows the losing session on its lost host again. */
+Test(lost_hosts, so_does_one_that_an_adopted_session_refuses)
+{
+    cluster_nodes[SECOND].config.copies_number = 1;
+    devices_start(3);
+    cluster_disconnect(devices_open(FIRST, DURABLE()));
+    partition(FIRST);
+    uint32_t loser = devices_subscriber(SECOND, 1), publisher = emitters_open(NEAR);
+    cluster_disconnect(loser);
+    cluster_wait_ms(1000);
+    uint32_t device = devices_resume(FIRST, DURABLE());
+    for (uint32_t node = 0; node < CLUSTER_NODES; node += SECOND) {
+        cluster_hold(node, FIRST, CHANNEL_GOSSIP);
+        cluster_hold(FIRST, node, CHANNEL_GOSSIP);
+    }
+    cluster_heal(FIRST);
+    cluster_wait_ms(15000); /* the nodes meet at the release, before the message becomes a hint */
+    cluster_crash(SECOND);
+    devices_await_adoption(1);
+    const struct mesh *mesh = cluster_nodes[NEAR].mesh;
+    const struct session *session = sessions_find(mesh->sessions, cluster_clients[loser].session);
+    mesh->services->emitter->recipients[session->slot]->is_refusing = true;
+    EMIT(publisher, "jobs/a", "1", .delivery = 1);
     cluster_release_all();
     devices_await(publisher, KIND_EMITTED);
     cluster_wait_ms(1000);
