@@ -69,14 +69,15 @@ static void log_keys(struct loop *loop)
 
 static void warn_ignored_key_files(struct loop *loop, const struct keystore *keys)
 {
+    static const char exposed[] =
+        "a secret key is in a directory of public keys: anyone who can read it can impersonate "
+        "its owner; remove it, and create a new pair if the directory was copied";
     if (keys->misnamed.names[0] != '\0')
         LOGGER_LOG(&loop->logger, LOGGER_WARN, "key-ignored", "files", keys->misnamed.names, "why",
                    "only files that end in .key are read: rename them");
     if (keys->secrets.names[0] != '\0')
-        LOGGER_LOG(
-            &loop->logger, LOGGER_WARN, "key-ignored", "files", keys->secrets.names, "why",
-            "a secret key is in a directory of public keys: anyone who can read it can impersonate "
-            "its owner; remove it, and create a new pair if the directory was copied");
+        LOGGER_LOG(&loop->logger, LOGGER_WARN, "key-ignored", "files", keys->secrets.names, "why",
+                   exposed);
 }
 
 /* Warns about empty lists, which admit nobody. */
@@ -120,10 +121,12 @@ static void warn_open_access(struct loop *loop)
 
 void reload_log_settings(struct loop *loop)
 {
+    static const char insecure[] =
+        "nothing is encrypted, and any program that reaches the gossip and forward "
+        "ports is trusted as a node: keep them on a private network";
     if (loop->keyring == NULL && !address_is_loopback(loop->config->host))
         LOGGER_LOG(&loop->logger, LOGGER_WARN, "insecure", "host", loop->config->host, "why",
-                   "nothing is encrypted, and any program that reaches the gossip and forward "
-                   "ports is trusted as a node: keep them on a private network");
+                   insecure);
     log_keys_and_warnings(loop, loop->config);
     if (config_is_open(loop->config))
         warn_open_access(loop);
