@@ -202,3 +202,20 @@ void *selector_trie_match(struct selector_trie *trie, struct span path, bool hid
     }
     return found;
 }
+
+void selector_trie_write(const void *match, struct span path, struct writer *writer)
+{
+    for (const struct trie_node *written = NULL, *node; written != match; written = node) {
+        node = match;
+        while (node->parent != written && node->parent->parent != NULL)
+            node = node->parent;
+        if (written != NULL)
+            writer_u8(writer, '/');
+        if (has_digest(node, rest)) {
+            writer_span(writer, span_text("**"));
+        } else {
+            const struct span segment = selector_segment(&path);
+            writer_span(writer, has_digest(node, any) ? span_text("+") : segment);
+        }
+    }
+}

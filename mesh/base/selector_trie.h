@@ -6,6 +6,7 @@
 
 #include "mesh/base/hashmap.h"
 #include "mesh/base/hashset.h"
+#include "proto/writer.h"
 
 /* The first member of the owner's node type. The functions take and return that type. */
 struct trie_node {
@@ -49,5 +50,8 @@ void selector_trie_prune(struct selector_trie *trie, void *start);
 /* Returns the used nodes that match a parsed path, linked by `next` and valid until the next call.
  * With hides_dollar, a leading wildcard does not match a leading `$`, as in MQTT. */
 void *selector_trie_match(struct selector_trie *trie, struct span path, bool hides_dollar);
+
+/* Writes the selector of such a node, whose literal segments are those of the path. */
+void selector_trie_write(const void *match, struct span path, struct writer *writer);
 
 #endif

@@ -18,7 +18,6 @@
 #include "mesh/durable/unhosted.h"
 #include "mesh/durable/will.h"
 #include "mesh/emit/barrier_requests.h"
-#include "mesh/emit/cancellations.h"
 #include "mesh/emit/emit_subscriptions.h"
 #include "mesh/emit/hints.h"
 #include "mesh/emit/recipient.h"
@@ -202,14 +201,17 @@ static void note_absent_copies(struct durable *durable, struct named *named,
     named_note_absent_copy(durable, named, named->host.adopted_from);
 }
 
-/* Returns whether an adopted copy keeps messages for subscriptions that it lacks. A replica with a
- * cancellation does not, because its host may have failed before it withdrew that subscription from
- * the directory. A file is written too late for that, unless it is synced. */
-static bool may_accept_unmatched(const struct durable *durable, const struct recipient *recipient,
-                                 const struct durable_peer *source)
+/* Returns whether an adopted copy keeps all messages for subscriptions that it lacks. It does not
+ * if its host may have failed right after an UNSUBSCRIBE, before all members saw the subscription
+ * end. A file is written too late for that, unless it is synced. */
+static bool may_accept_unmatched(const struct durable *durable, const struct replica_part *replica,
+                                 const struct durable_record *record)
 {
-    return (source == NULL && !durable->env.context->config->syncs_always) ||
-           cancellations_count(recipient) == 0;
+    if (record->cancellations.bytes == 0)
+        return true;
+    if (replica->source == NULL)
+        return !durable->env.context->config->syncs_always;
+    return replica->source->in.received_ms >= replica->record_ms + BARRIER_WAIT_MS;
 }
 
 static void restore_history(struct hosted_part *host, const struct durable_record *record,
@@ -247,6 +249,9 @@ static bool adopt(struct durable *durable, struct named *named, bool is_handover
     struct recipient *recipient = recipient_find(durable->emitter, session);
     const struct durable_peer *source = named->replica.source;
     state_codec_restore_intents(durable, recipient, named->replica.intents, is_handover);
+    recipient->may_be_outdated =
+        record.may_be_outdated ||
+        (!is_handover && may_accept_unmatched(durable, &named->replica, &record));
     bool is_member = has_group(record.subscriptions);
     const struct durable_name name = adopted_name(durable, named, &record, is_handover);
     const struct revision revision = revision_of_replica(named, &record);
@@ -260,8 +265,6 @@ static bool adopt(struct durable *durable, struct named *named, bool is_handover
     host->name.expects_retries = named_expects_retries(durable, named);
     host->name.is_durable = session->is_durable;
     host->adopted_from = is_handover || source == NULL ? 0 : source->instance;
-    recipient->may_be_outdated = record.may_be_outdated ||
-                                 (!is_handover && may_accept_unmatched(durable, recipient, source));
     host->login_census = session->is_durable ? census_next(durable) : 0;
     host->is_stored = true;
     restore_history(host, &record, is_handover);

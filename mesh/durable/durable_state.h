@@ -258,6 +258,7 @@ struct durable_peer {
     struct {
         struct op_reader ops;
         uint64_t stream, index, probe;
+        uint64_t received_ms;       /* of the last chunk, by durable_run_ms */
         struct disk_progress saved; /* of `index` */
         bool has_stale;
         uint64_t buckets, placement; /* of its last DURABLE_SWEEP */
@@ -369,6 +370,7 @@ struct durable {
     struct hashmap peers_by_instance;
     struct list active; /* peers with something to send, or to wait for */
     bool has_new_peers, needs_sweep;
+    bool has_forgotten_peer;        /* it may return as a new one, with replicas that are stale */
     struct named_scan hosted_scan;  /* compares holders with targets */
     struct named_scan replica_scan; /* finds orphans, and replicas that are no longer needed */
     struct replica_targets targets[RECORD_BUCKETS];

@@ -7,7 +7,9 @@
 #include "mesh/emit/arrival.h"
 
 #include "mesh/emit/broadcasts.h"
+#include "mesh/emit/cancellations.h"
 #include "mesh/emit/downgrades.h"
+#include "mesh/emit/emit_subscriptions.h"
 #include "mesh/emit/group_load.h"
 #include "mesh/emit/holdback.h"
 #include "mesh/emit/inbox_limits.h"
@@ -295,10 +297,14 @@ static enum error deliver_addressed(struct arrival *arrival, struct recipient *r
     }
     int level = find_level(arrival, recipient);
     /* An adopted copy can be older than a subscription that the sender knows from the lost host's
-     * listing. A merge will bring that subscription, but not the messages that were dropped. */
+     * listing. A merge will bring that subscription, but not the messages that were dropped. Once
+     * the client has unsubscribed from anything, only that listing shows which one is meant. */
+    if (level < 0 && !recipient->may_be_outdated &&
+        !(cancellations_count(recipient) > 0 &&
+          emit_subscriptions_is_listed(recipient, arrival->matches, arrival->fields->path)))
+        return ERROR_UNHANDLED;
     if (level < 0)
-        return recipient->may_be_outdated ? deliver(arrival, recipient, target->delivery, NULL)
-                                          : ERROR_UNHANDLED;
+        return deliver(arrival, recipient, target->delivery, NULL);
     if (level == 0 &&
         !marks_lack(&arrival->emitter->marks, arrival->fields->origin, arrival->fields->seq)) {
         count(arrival->emitter->env.context, COUNTER_emit_deduplicated); /* (A3) */

@@ -501,6 +501,31 @@ bool emit_subscriptions_list_unhosted(struct emitter *emitter, struct session_id
     return true;
 }
 
+bool emit_subscriptions_is_listed(const struct recipient *recipient,
+                                  const struct selector_node *matches, struct span path)
+{
+    uint8_t text[PATH_BYTES_MAX], key[PATH_BYTES_MAX];
+    for (const struct selector_node *node = matches; node != NULL; node = node->trie.next) {
+        struct writer writer;
+        writer_init(&writer, text, sizeof text);
+        selector_trie_write(node, path, &writer);
+        const struct span selector = span_of(text, sizeof text - writer.left);
+        uint64_t id = interest_index_id((struct span){0}, selector);
+        const struct directory_entry entry =
+            interest_entry_of(recipient->session->id, id, (struct span){0}, selector, key);
+        if (cancellations_find(recipient, id) != 0)
+            continue;
+        if (node->sole != NULL && session_id_equal(node->sole->session, recipient->session->id))
+            return true;
+        for (uint32_t i = 0; node->audience != NULL && i < node->audience->shards.count; i++) {
+            if (handler_index_find(node->audience->shards.all[i].shard, entry.handler_kind,
+                                   entry.path, entry.session) != NULL)
+                return true;
+        }
+    }
+    return false;
+}
+
 static bool is_for_stats(const struct session *session, const struct subscription *fields)
 {
     return session->transport == MESH_TRANSPORT_MQTT && (fields->tag & EMIT_TAG_MQTT_STATS) != 0;

@@ -49,6 +49,11 @@ void emit_subscriptions_cancel(struct emitter *emitter, struct recipient *recipi
 bool emit_subscriptions_list_unhosted(struct emitter *emitter, struct session_id id,
                                       struct span groups, bool is_listed);
 
+/* Returns whether another node lists a subscription of the session at one of a path's `matches`,
+ * and this copy has not seen its client end it. */
+bool emit_subscriptions_is_listed(const struct recipient *recipient,
+                                  const struct selector_node *matches, struct span path);
+
 /* Removes all of a session's subscriptions. With keeps_interest, its session interest stays in the
  * directory, because this node is leaving and another will adopt the session. */
 void emit_subscriptions_remove_all(struct emitter *emitter, struct recipient *recipient,

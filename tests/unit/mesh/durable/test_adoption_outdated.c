@@ -1,6 +1,7 @@
 /* test_adoption_outdated.c - a session continues from a copy that lacks its latest subscription,
  * while the current copy is out of reach. Publishers' nodes still know the subscription from the
  * lost host's listing, so its messages must not be dropped. */
+#include "mesh/core.h"
 #include "tests/unit/mesh/cluster_disks.h"
 #include "tests/unit/mesh/durable/devices.h"
 
@@ -77,6 +78,20 @@ Test(outdated_copy, keeps_none_after_its_client_has_unsubscribed)
     EXPECT_VALUES(device, "");
 }
 
+Test(outdated_copy, keeps_them_after_its_client_has_ended_another_subscription)
+{
+    restart_from_an_older_file();
+    uint32_t device = devices_resume(HOST, DURABLE());
+    SUBSCRIBE(device, "**", .delivery = 1);
+    emitters_request(device, KIND_UNSUBSCRIBE, (struct subscription){.selector = span_text("**")});
+    devices_await(device, KIND_DONE);
+    uint32_t publisher = emitters_open(near);
+    devices_emit(publisher, 1, "1");
+    SUBSCRIBE(devices_open(near, DURABLE(.name = "valve")), "jobs/+", .delivery = 1);
+    devices_emit(publisher, 1, "2");
+    EXPECT_VALUES(device, "1 2");
+}
+
 /* The replica is current, and the publisher's node has missed the end of the subscription. */
 Test(outdated_copy, a_replica_keeps_none_for_a_subscription_that_it_knows_to_have_ended)
 {
@@ -91,4 +106,36 @@ Test(outdated_copy, a_replica_keeps_none_for_a_subscription_that_it_knows_to_hav
     devices_await_adoption(1);
     devices_emit(emitters_open(near), 1, "1");
     EXPECT_VALUES(devices_resume(near, DURABLE()), "");
+}
+
+/* The holder is given up before the subscription, which its directory therefore lacks too. The
+ * third node has no memory for another replica. */
+Test(outdated_copy, a_replica_keeps_them_although_it_has_an_earlier_cancellation)
+{
+    uint32_t device = open_session();
+    SUBSCRIBE(device, "news", .delivery = 1);
+    SUBSCRIBE(device, "log", .delivery = 1);
+    emitters_request(device, KIND_UNSUBSCRIBE,
+                     (struct subscription){.selector = span_text("news")});
+    devices_await(device, KIND_DONE);
+    cluster_forget(device);
+    cluster_wait_ms(1500);
+    EMIT(emitters_open(HOST), "log", "0", .delivery = 1);
+    devices_await(device, KIND_DELIVER);
+    struct memory *memory = &cluster_nodes[near].mesh->context.memory;
+    uint64_t too_much = 4 * cluster_nodes[near].config.inbox_memory_max;
+    cr_assert(memory_reserve(memory, MEMORY_INBOXES, too_much));
+    cluster_cut_off(holder);
+    emitters_request(device, KIND_SUBSCRIBE,
+                     (struct subscription){.selector = span_text("jobs/+"), .delivery = 1});
+    devices_await(device, KIND_DONE);
+    cluster_crash(HOST);
+    memory_release(memory, MEMORY_INBOXES, too_much);
+    uint32_t publisher = emitters_open(near);
+    EMIT(publisher, "jobs/a", "1", .delivery = 1);
+    cluster_wait_ms(3000);
+    cluster_heal(holder);
+    devices_await(publisher, KIND_EMITTED);
+    cluster_wait_ms(10000);
+    EXPECT_VALUES(devices_resume(near, DURABLE()), "0 1");
 }
