@@ -193,3 +193,24 @@ Test(partitioned_wills, are_not_repeated_by_a_replica_that_was_cut_off)
         cluster_end();
     }
 }
+
+/* The host's listing names the adopter as the node from which it once got the session. The adopted
+ * copy must not wait for that host to report the will, as if the roles were reversed. */
+Test(partitioned_wills, an_ending_copy_gives_way_to_a_host_that_got_the_session_from_its_node)
+{
+    const struct device terms = {.expiry_s = 1, .has_will = true};
+    devices_begin();
+    for (uint32_t node = 0; node < 2; node++)
+        cluster_nodes[node].config.will_grace_ms = 60000;
+    devices_start(2);
+    devices_goodbye(devices_open(0, terms), (struct client_goodbye){.detach = true});
+    uint32_t device = devices_resume(1, terms);
+    devices_await_replicas();
+    cluster_cut_off(1);
+    devices_await_adoption(1);
+    cluster_wait_ms(2000);
+    cluster_heal(1);
+    cluster_wait_ms(15000);
+    cr_assert_eq(devices_closed(device), 0);
+    cr_assert_eq(cluster_count(0, COUNTER_sessions_offline), 0);
+}
