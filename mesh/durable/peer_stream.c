@@ -30,6 +30,7 @@ struct durable_peer *peer_stream_get(struct durable *durable, uint64_t instance)
     peer->out.stream = ++durable->handles;
     op_stream_writer_init(&peer->out.ops, memory, by_instance->salt);
     peer->out.ops.peer = instance;
+    peer->out.needs_sweep = durable->has_forgotten_peer;
     op_stream_reader_init(&peer->in.ops, &durable->emitter->store, by_instance->salt);
     return peer;
 }
@@ -53,6 +54,7 @@ static void drop_chunks(struct durable *durable, struct durable_peer *peer)
 
 void peer_stream_destroy(struct durable *durable, struct durable_peer *peer)
 {
+    durable->has_forgotten_peer |= !peer->is_gone;
     drop_chunks(durable, peer);
     op_stream_reader_clear(&peer->in.ops);
     chain_clear(&durable->emitter->chains, &peer->out.ousts);

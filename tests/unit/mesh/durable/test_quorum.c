@@ -1,4 +1,5 @@
 /* test_quorum.c - three nodes with writes.min_members 2 keep all that they have acknowledged. */
+#include "mesh/session_timeouts.h"
 #include "proto/durable.h"
 #include "tests/unit/mesh/cluster_disks.h"
 #include "tests/unit/mesh/durable/devices.h"
@@ -503,4 +504,25 @@ Test(quorum, by_default_a_shutdown_in_order_leaves_two_files_with_each_session)
         devices_emit(emitters_open(first), 1, "2");
         EXPECT_VALUES(devices_resume(first, DURABLE()), "1 2");
     }
+}
+
+TestSuite(quorum_without_files, .init = devices_begin, .fini = cluster_end);
+
+/* The host has forgotten the holder by the time it returns. The holder must still drop its stale
+ * replica, or it would refuse its vote for a new session once the tombstone has gone. */
+Test(quorum_without_files, a_holder_that_was_long_absent_drops_the_replica_of_an_ended_session)
+{
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++)
+        cluster_nodes[node].config.min_members = 2;
+    devices_start(3);
+    uint32_t device = open_session(1);
+    cluster_cut_off(holder);
+    cluster_wait_ms(RECOVERY_MS);
+    devices_goodbye(device, (struct client_goodbye){0});
+    devices_goodbye(devices_open(HOST, DURABLE(.name = "valve")),
+                    (struct client_goodbye){.detach = true});
+    cluster_wait_ms(2 * PEER_LOST_MS);
+    cluster_heal(holder);
+    cluster_wait_ms(RECOVERY_MS);
+    cr_assert_eq(devices_replicas_at(holder) + devices_replicas_at(third), 1);
 }
