@@ -428,6 +428,22 @@ static enum waiver order_waiver(const struct fleet *fleet, const struct sighting
                : WAIVER_NONE;
 }
 
+/* Returns whether the order has changed another session of that name during a partition. The two
+ * have merged since, and the later change of a key wins. */
+static bool is_merged_into(const struct fleet *fleet, const struct order *order,
+                           const struct sighting *session)
+{
+    for (uint32_t i = 0; i < fleet->control->sessions_count; i++) {
+        const struct sighting *other = &fleet->control->sessions[i];
+        if (session_id_equal(other->id, order->session))
+            return order->target < REGISTER_CLOSED && other->replaced_ns >= order->sent_ns &&
+                   session->first_ns < other->replaced_ns &&
+                   fleet->incidents.partition_ns >= order->sent_ns &&
+                   strcmp(other->principal, session->principal) == 0;
+    }
+    return false;
+}
+
 static void verify_session(struct fleet *fleet, const struct sighting *session)
 {
     const struct control *control = fleet->control;
@@ -436,9 +452,10 @@ static void verify_session(struct fleet *fleet, const struct sighting *session)
         0}; /* the latest time at which the final value may have been */
     for (uint32_t i = 0; i < control->orders_count; i++) {
         const struct order *order = &control->orders[i];
-        if (order->target == LISTING || !addresses(order, session))
+        bool is_addressed = addresses(order, session);
+        if (order->target == LISTING || (!is_addressed && !is_merged_into(fleet, order, session)))
             continue;
-        if (order->is_done && session->first_ns <= order->sent_ns &&
+        if (is_addressed && order->is_done && session->first_ns <= order->sent_ns &&
             (session->values[REGISTER_CLOSED] == 0 || order->target == REGISTER_CLOSED))
             last[order->target] = order;
         if (order->value == session->values[order->target] &&
