@@ -119,7 +119,7 @@ FIELDS(durable_name) = {
     FIELD(durable_name, 9, fresh_number, UINT, OPTIONAL, UINT64_MAX),
     FIELD(durable_name, 10, base_host, UINT, OPTIONAL, UINT64_MAX),
     FIELD(durable_name, 11, is_heir, BOOL, OPTIONAL, 0),
-    FIELD(durable_name, 12, expects_retries, BOOL, OPTIONAL, 0),
+    FIELD(durable_name, 12, retry_origins, UINT, OPTIONAL, UINT64_MAX),
 };
 SCHEMA(durable_name);
 

@@ -214,14 +214,19 @@ struct durable_name {
     /* It stands in for an unreachable session, and its client has not subscribed or unsubscribed
      * since. The messages for that session's subscriptions therefore still go to it. */
     bool is_heir;
-    /* With a quorum: it has unanswered level 2 messages that began on other nodes, whose retries
-     * keep their identity. */
-    bool expects_retries;
+    /* With a quorum: the other nodes on which its unanswered level 2 messages began, as a set of
+     * durable_origin_bit. Their retries keep their identity. */
+    uint64_t retry_origins;
     /* Of a durable session, for log events: its principal if that fits, a zero, and its name. */
     struct span client;
     uint64_t fresh_number; /* with is_fresh, the number of that login; 0: it is still `number` */
     uint64_t base_host;    /* the instance that had written that replica; 0: unknown */
 };
+
+static inline uint64_t durable_origin_bit(uint64_t instance)
+{
+    return UINT64_C(1) << instance % 64;
+}
 
 /* Returns whether the session was opened to discard one whose last login had that number. A later
  * one, from behind a partition or from a file, keeps its messages. */

@@ -262,7 +262,7 @@ static bool adopt(struct durable *durable, struct named *named, bool is_handover
     struct hosted_part *host = &named->host;
     host->name = name;
     host->revision = revision;
-    host->name.expects_retries = named_expects_retries(durable, named);
+    host->name.retry_origins = named_retry_origins(durable, named, true);
     host->name.is_durable = session->is_durable;
     host->adopted_from = is_handover || source == NULL ? 0 : source->instance;
     host->login_census = session->is_durable ? census_next(durable) : 0;

@@ -58,9 +58,9 @@ static void on_changed(void *self, struct recipient *recipient, unsigned change)
         named->host.name.is_heir = false;
         (void)name_index_register(durable, named, &named->host.name); /* else messages repeat */
     }
-    if (named->host.name.expects_retries && (change & RECIPIENT_CHANGED_KEYS) != 0 &&
-        named->host.life == HOST_CONNECTED && !named_expects_retries(durable, named)) {
-        named->host.name.expects_retries = false;
+    if (named->host.name.retry_origins != 0 && (change & RECIPIENT_CHANGED_KEYS) != 0 &&
+        named->host.life == HOST_CONNECTED && named_retry_origins(durable, named, false) == 0) {
+        named->host.name.retry_origins = 0;
         (void)name_index_register(durable, named, &named->host.name); /* likewise */
     }
     if (!recipient->session->is_durable) {

@@ -215,11 +215,12 @@ static enum handover_verdict lose(struct durable *durable, struct named *named,
         window_withdraw(durable->emitter, named->id);
     /* The winner may lack the keys that have not committed here, and has then routed the client's
      * retries as new messages. Its own notice of that (DURABLE_OUSTED) does not outlast a crash.
-     * If it still expects retries, the originals must go out: later messages from this node would
-     * raise the receivers' marks, and the retries would look like duplicates. */
+     * If it still expects retries of this node's messages, the originals must go out: later ones
+     * would raise the receivers' marks, and the retries would look like duplicates. */
     struct recipient *recipient = named_recipient(durable, named);
     if (durable->quorum.replicas > 0 && winner->name.number > host->name.number &&
-        recipient->emitting > 0 && !winner->name.expects_retries &&
+        recipient->emitting > 0 &&
+        (winner->name.retry_origins & durable_origin_bit(durable->env.context->instance)) == 0 &&
         (!host_state_is_frozen(durable, named) || recipient->ticket > durable->emitter->committed))
         window_cancel_unrouted(durable->emitter, recipient, 0);
     if (winner->name.number > host->name.number)

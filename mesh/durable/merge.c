@@ -311,7 +311,7 @@ static void take_revision(struct durable *durable, struct named *into, struct na
         will_drop(durable, into);
     host->revision = revision_of_replica(replica, record);
     host->name.is_served = false;
-    host->name.expects_retries = named_expects_retries(durable, into);
+    host->name.retry_origins = named_retry_origins(durable, into, true);
     if (host->name.is_fresh && host->name.fresh_number == 0)
         host->name.fresh_number = host->name.number;
     host->name.number = record->number > host->name.number ? record->number : host->name.number;

@@ -187,16 +187,20 @@ bool named_must_release(const struct durable *durable, const struct named *named
            (until != 0 && recipient->inbox.first < until - EMIT_POSITIONS_SPAN + RELEASED_MIN);
 }
 
-bool named_expects_retries(const struct durable *durable, const struct named *named)
+uint64_t named_retry_origins(const struct durable *durable, const struct named *named,
+                             bool needs_all)
 {
+    uint64_t origins = 0;
     /* Retries are answered in order, so the search ends soonest from the back. */
     for (struct list_node *at = named_recipient(durable, named)->keys.last;
          at != NULL && durable->env.context->config->min_members > 1; at = at->previous) {
         uint64_t origin = CONTAINER_OF(at, struct window_key, of_recipient)->origin;
         if (origin != 0 && origin != durable->env.context->instance)
-            return true;
+            origins |= durable_origin_bit(origin);
+        if (origins != 0 && !needs_all)
+            break;
     }
-    return false;
+    return origins;
 }
 
 void named_clear_overdue(struct durable *durable, struct named *named)

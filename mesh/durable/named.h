@@ -101,8 +101,10 @@ void named_review_absent_copy(struct durable *durable, struct named *named);
 /* Returns whether the session's next connection must release positions (merge.h), on any node. */
 bool named_must_release(const struct durable *durable, const struct named *named);
 
-/* Returns the present value of a hosted session's `name.expects_retries`. O(its level 2 keys). */
-bool named_expects_retries(const struct durable *durable, const struct named *named);
+/* Returns the present value of a hosted session's `name.retry_origins`, or without needs_all at
+ * most one of its bits. O(its level 2 keys). */
+uint64_t named_retry_origins(const struct durable *durable, const struct named *named,
+                             bool needs_all);
 
 /* Records that a hosted session no longer waits for its expiry to be confirmed. */
 void named_clear_overdue(struct durable *durable, struct named *named);

@@ -338,6 +338,34 @@ Test(quorum, it_does_so_too_if_its_own_copy_is_overdue)
     EXPECT_VALUES(devices_resume(third, DURABLE()), "1");
 }
 
+/* The session still expects a retry, but for the identity that the crashed adopter has given it. */
+Test(quorum, it_does_so_too_if_the_node_of_the_retry_has_crashed)
+{
+    const struct device source = DURABLE(.name = "source");
+    uint32_t publisher = devices_open(HOST, source);
+    find_holder();
+    cluster_disconnect(devices_subscriber(third, 2));
+    cluster_wait_ms(1000);
+    cluster_hold(HOST, holder, CHANNEL_FORWARD);
+    EMIT(publisher, "jobs/a", "1", .delivery = 2, .key = 7);
+    cluster_cut_off(HOST);
+    cluster_drop_held();
+    cluster_wait_ms(RECOVERY_MS);
+    publisher = devices_resume(holder, source);
+    cluster_hold(third, holder, CHANNEL_FORWARD);
+    EMIT(publisher, "jobs/a", "1", .delivery = 2, .key = 7);
+    cluster_crash(holder);
+    cluster_drop_held();
+    devices_restart(holder, third);
+    cluster_wait_ms(RECOVERY_MS);
+    cluster_heal(HOST);
+    cluster_wait_ms(RECOVERY_MS);
+    publisher = devices_resume(third, source);
+    EMIT(publisher, "jobs/a", "1", .delivery = 2, .key = 7);
+    devices_await(publisher, KIND_EMITTED);
+    EXPECT_VALUES(devices_resume(third, DURABLE()), "1");
+}
+
 /* Its key has reached the replica, so the retry will have the identity of the first attempt. */
 Test(quorum, a_returning_host_routes_the_message_whose_retry_is_still_expected)
 {
