@@ -201,9 +201,10 @@ static void note_absent_copies(struct durable *durable, struct named *named,
     named_note_absent_copy(durable, named, named->host.adopted_from);
 }
 
-/* Returns whether an adopted copy keeps all messages for subscriptions that it lacks. It does not
- * if its host may have failed right after an UNSUBSCRIBE, before all members saw the subscription
- * end. A file is written too late for that, unless it is synced. */
+/* Returns whether an adopted copy keeps all messages for subscriptions that it lacks. One with a
+ * cancellation does not, because the listing of a lost host may still have that subscription. The
+ * exceptions are likely to be outdated: a file that is not synced, and a replica whose holder was
+ * stalled or suspected around the host's failure, and may therefore have been replaced. */
 static bool may_accept_unmatched(const struct durable *durable, const struct replica_part *replica,
                                  const struct durable_record *record)
 {
@@ -211,7 +212,10 @@ static bool may_accept_unmatched(const struct durable *durable, const struct rep
         return true;
     if (replica->source == NULL)
         return !durable->env.context->config->syncs_always;
-    return replica->source->in.received_ms >= replica->record_ms + BARRIER_WAIT_MS;
+    uint64_t silent_ns = durable->sync.refuted_ns > durable->sync.resumed_ns
+                             ? durable->sync.refuted_ns
+                             : durable->sync.resumed_ns;
+    return silent_ns != 0 && replica->source->lost_ns < silent_ns + DETECTION_TYPICAL_MS * MS_NS;
 }
 
 static void restore_history(struct hosted_part *host, const struct durable_record *record,

@@ -614,6 +614,9 @@ static void commit(struct durable *durable)
 static void update_node(struct durable *durable)
 {
     quorum_configure(durable);
+    if (durable->sync.refutations != durable->env.context->counters[COUNTER_refutations])
+        durable->sync.refuted_ns = durable_now_ns(durable);
+    durable->sync.refutations = durable->env.context->counters[COUNTER_refutations];
     if (durable_is_disk_stalled(durable)) /* its clients can log in neither here nor elsewhere */
         durable->sync.rejoined_ns = durable_now_ns(durable);
     if (durable->sync.lacks_members != lacks_members(durable)) {

@@ -258,7 +258,6 @@ struct durable_peer {
     struct {
         struct op_reader ops;
         uint64_t stream, index, probe;
-        uint64_t received_ms;       /* of the last chunk, by durable_run_ms */
         struct disk_progress saved; /* of `index` */
         bool has_stale;
         uint64_t buckets, placement; /* of its last DURABLE_SWEEP */
@@ -407,9 +406,10 @@ struct durable {
         enum sync_phase phase;
         uint64_t probe;
         uint64_t began_ns;
-        uint64_t seen_ns;     /* of the last input */
-        uint64_t stale_ns;    /* logins that began earlier may have waited out a long stall */
-        uint64_t rejoined_ns; /* when it last regained writes.min_members, or its disk */
+        uint64_t seen_ns;  /* of the last input */
+        uint64_t stale_ns; /* logins that began earlier may have waited out a long stall */
+        uint64_t refutations, refuted_ns; /* COUNTER_refutations, and when it last rose */
+        uint64_t rejoined_ns;            /* when it last regained writes.min_members, or its disk */
         uint64_t stalled_ns, resumed_ns; /* the inputs around the last stall; see will.c */
         uint64_t login_held_ns; /* when a login last had to wait for this, or for isolation.h */
         bool may_be_dead, has_sent_clock;

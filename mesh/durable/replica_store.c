@@ -202,7 +202,6 @@ enum error replica_store_receive(struct durable *durable, struct durable_peer *p
     if (disk_sync_is_failing(durable->env.context) && peer->in.saved.synced < peer->in.index)
         peer->in.is_broken = peer->in.is_full = true; /* so that the host chooses another holder */
     peer->in.probe = chunk.probe;
-    peer->in.received_ms = durable_run_ms(durable);
     if (chunk.clock_ms != 0)
         shared_clock_advance(durable->env.context, chunk.clock_ms);
     peer->in.must_acknowledge = true;

@@ -119,13 +119,12 @@ Test(outdated_copy, a_replica_keeps_them_although_it_has_an_earlier_cancellation
                      (struct subscription){.selector = span_text("news")});
     devices_await(device, KIND_DONE);
     cluster_forget(device);
-    cluster_wait_ms(1500);
     EMIT(emitters_open(HOST), "log", "0", .delivery = 1);
     devices_await(device, KIND_DELIVER);
     struct memory *memory = &cluster_nodes[near].mesh->context.memory;
     uint64_t too_much = 4 * cluster_nodes[near].config.inbox_memory_max;
     cr_assert(memory_reserve(memory, MEMORY_INBOXES, too_much));
-    cluster_cut_off(holder);
+    cluster_stop(holder);
     emitters_request(device, KIND_SUBSCRIBE,
                      (struct subscription){.selector = span_text("jobs/+"), .delivery = 1});
     devices_await(device, KIND_DONE);
@@ -133,9 +132,30 @@ Test(outdated_copy, a_replica_keeps_them_although_it_has_an_earlier_cancellation
     memory_release(memory, MEMORY_INBOXES, too_much);
     uint32_t publisher = emitters_open(near);
     EMIT(publisher, "jobs/a", "1", .delivery = 1);
-    cluster_wait_ms(3000);
-    cluster_heal(holder);
+    cluster_drop_held();
+    cluster_hold(near, holder, CHANNEL_FORWARD);
+    cluster_go_on(holder, true);
+    devices_await_adoption(1);
+    cluster_release_all();
     devices_await(publisher, KIND_EMITTED);
     cluster_wait_ms(10000);
     EXPECT_VALUES(devices_resume(near, DURABLE()), "0 1");
+}
+
+/* The first host's listing has the subscription for half a minute after its crash. */
+Test(outdated_copy, keeps_none_for_a_subscription_that_has_ended_between_two_failovers)
+{
+    SUBSCRIBE(open_session(), "jobs/+", .delivery = 1);
+    cluster_crash(HOST);
+    devices_await_adoption(1);
+    uint32_t device = devices_resume(holder, DURABLE());
+    emitters_request(device, KIND_UNSUBSCRIBE,
+                     (struct subscription){.selector = span_text("jobs/+")});
+    devices_await(device, KIND_DONE);
+    cluster_wait_ms(2000);
+    SUBSCRIBE(devices_open(holder, DURABLE(.name = "valve")), "news", .delivery = 1);
+    cluster_crash(holder);
+    devices_await_adoption(2);
+    devices_emit(emitters_open(near), 1, "1");
+    EXPECT_VALUES(devices_resume(near, DURABLE()), "");
 }
