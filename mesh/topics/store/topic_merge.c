@@ -22,6 +22,7 @@
 #include "mesh/topics/store/grant_store.h"
 #include "mesh/topics/store/history_merge.h"
 #include "mesh/topics/store/topic_quota.h"
+#include "mesh/topics/write/writes.h"
 #include "proto/delta.h"
 
 #define TOMBSTONE_TTL_NS (UINT64_C(3600000000000) * TOMBSTONE_TTL_HOURS)
@@ -394,6 +395,32 @@ static bool is_rival(const struct topics *topics, const struct log_writer *log_w
            topic->position > log_writer->lost_head;
 }
 
+/* Sends a retained message that is about to be superseded here to the path's sequencer, which may
+ * not have received it yet and then never would. The mode lets it replace only an earlier one. */
+static void resubmit_message(struct topics *topics, const struct topic *topic,
+                             const struct topic_parts *parts)
+{
+    struct topic_set set = {.path = topic_tree_path(topic),
+                            .type = topic->value_type,
+                            .mode = TOPIC_SET_UPDATE,
+                            .rights = TOPIC_PERMISSION_UPDATE | TOPIC_PERMISSION_MODIFY,
+                            .ttl_ms = parts->ttl_ms,
+                            .is_emitted = true,
+                            .delivery = parts->delivery,
+                            .headers = parts->headers,
+                            .principal = parts->principal,
+                            .published_ms = parts->published_ms};
+    writes_set_own(topics, &set, topic_tree_value(topic), WRITES_NO_TOKEN);
+}
+
+bool topic_merge_is_outdated(const struct topic *topic, const struct topic_set *set)
+{
+    struct topic_parts last;
+    return set->is_emitted && set->mode == TOPIC_SET_UPDATE &&
+           (!read_emit_parts(topic, &last) || !topic->is_emitted || last.published_ms == 0 ||
+            last.published_ms >= set->published_ms);
+}
+
 /* Versions do not order the two sides of a partition by time, so a device that has changed sides
  * could be left with its older retained value. If the later message has the lower version, the
  * path's sequencer therefore writes it again. No other node may, because it could supersede a write
@@ -407,7 +434,6 @@ void topic_merge_keep_later(struct topics *topics, const struct log_writer *log_
     struct topic_parts own, rival;
     if (!is_rival(topics, log_writer, entry, topic) ||
         topics->context->now_ns - log_writer->returned_ns >= RETAINED_CATCH_UP_MS * MS_NS ||
-        sequencer_map_find(topics, topic->path_hash) != topics->own.instance ||
         !read_emit_parts(topic, &own) || !topic->is_emitted || own.published_ms == 0 ||
         schema_decode(&topic_parts_schema, entry->parts, &rival) != ERROR_OK)
         return;
@@ -423,8 +449,13 @@ void topic_merge_keep_later(struct topics *topics, const struct log_writer *log_
     later.rest = (struct span){0};
     if (entry->term > topics->term)
         topics->term = entry->term;
-    topic_merge_next_version(topics, NULL, &later);
-    (void)topic_merge_write_parts(topics, &later, parts); /* without memory, the versions decide */
+    uint64_t sequencer = sequencer_map_find(topics, topic->path_hash);
+    if (sequencer == topics->own.instance) {
+        topic_merge_next_version(topics, NULL, &later);
+        (void)topic_merge_write_parts(topics, &later, parts); /* otherwise the versions decide */
+    } else if (is_own_later && sequencer == entry->instance && rival.published_ms != 0) {
+        resubmit_message(topics, topic, &own);
+    }
 }
 
 /* Skips a superseded entry, and reports it if it is a rival's write. */

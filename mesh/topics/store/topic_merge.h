@@ -45,6 +45,9 @@ struct topic_entry topic_merge_entry_with_ttl(const struct topics *topics,
 void topic_merge_keep_later(struct topics *topics, const struct log_writer *log_writer,
                             const struct topic_entry *entry);
 
+/* Returns whether the write is a resubmitted retained message that must not replace the topic. */
+bool topic_merge_is_outdated(const struct topic *topic, const struct topic_set *set);
+
 /* Returns the time for a retained message's entry, which is not before that of its predecessor. */
 uint64_t topic_merge_next_published_ms(const struct topics *topics, const struct topic_set *set);
 

@@ -8,6 +8,7 @@
 #include "mesh/sessions/quotas.h"
 #include "mesh/topics/index/log_writers.h"
 #include "mesh/topics/index/sequencer_map.h"
+#include "mesh/topics/write/writes.h"
 #include "mesh/write_timeouts.h"
 #include "proto/kind.h"
 
@@ -235,7 +236,8 @@ void pending_writes_reply(struct topics *topics, struct session *session, uint64
                           const struct topic_result *result)
 {
     if (session == NULL) {
-        topics->observer.written(topics->observer.self, correlation, (enum error)result->code);
+        if (correlation != WRITES_NO_TOKEN)
+            topics->observer.written(topics->observer.self, correlation, (enum error)result->code);
         return;
     }
     struct topic_result fields = *result;

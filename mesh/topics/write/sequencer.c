@@ -248,6 +248,7 @@ static enum error write_entry(struct topics *topics, struct topic_entry *entry,
         parts.delivery = set->delivery;
         parts.headers = set->headers;
         parts.principal = set->principal;
+        parts.is_retry = set->mode == TOPIC_SET_UPDATE; /* no message accompanies it */
         if (set->published_ms != 0)
             parts.published_ms = topic_merge_next_published_ms(topics, set);
     }
@@ -396,7 +397,7 @@ static void execute_set(struct topics *topics, const struct topic_set *set, stru
     if (!is_satisfied(topic, set, body))
         refuse(result, ERROR_UNSATISFIED_CONSTRAINT,
                error_description(ERROR_UNSATISFIED_CONSTRAINT));
-    else if (!exists || set->mode != TOPIC_SET_CREATE)
+    else if (!exists || (set->mode != TOPIC_SET_CREATE && !topic_merge_is_outdated(topic, set)))
         write_value(topics, topic, set, body, result);
     else
         keep_value(topics, topic, result);

@@ -18,7 +18,9 @@
 enum error writes_set_from_session(struct topics *topics, struct session *session,
                                    const struct message *message);
 
-/* Starts a valid SET of this node itself. The observer receives the result. */
+#define WRITES_NO_TOKEN UINT64_MAX
+
+/* Starts a valid SET of this node itself. With a token, the observer receives the result. */
 void writes_set_own(struct topics *topics, struct topic_set *set, struct span value,
                     uint64_t token);
 

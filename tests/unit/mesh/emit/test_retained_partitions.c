@@ -73,6 +73,22 @@ Test(retained_partitions, the_later_message_is_stored_and_is_the_last_that_subsc
     }
 }
 
+/* The sequencer gets the other side's log from its neighbor, which has already discarded the later
+ * message for its lower version. */
+Test(retained_partitions, the_later_message_is_stored_even_if_the_sequencer_never_merges_it)
+{
+    begin_partition();
+    for (char other[] = "a"; other[0] <= 'z'; other[0]++)
+        retain(0, other, "raises the term");
+    retain(0, paths[0], "older");
+    retain(APART, paths[0], "newer");
+    cluster_hold(0, APART, CHANNEL_FORWARD);
+    end_partition();
+    cluster_release_all();
+    cluster_wait_ms(15000);
+    expect_stored(paths[0], "newer");
+}
+
 /* The second message waits for the write of the first, and is stored after the third. */
 Test(retained_partitions, a_message_counts_from_its_arrival_and_not_from_its_write)
 {
