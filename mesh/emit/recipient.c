@@ -783,13 +783,16 @@ void recipient_reassign_last(struct emitter *emitter, struct recipient *recipien
 
 void recipient_reassign_stranded(struct emitter *emitter, struct recipient *recipient)
 {
-    const struct member_query query = {
-        .sender = recipient->session->id, .omits_sender = true, .rank_min = MEMBER_CONNECTED};
+    /* A member that is still busy would refuse the same messages every second. */
+    const struct member_query query = {.sender = recipient->session->id,
+                                       .omits_sender = true,
+                                       .rank_min = recipient->has_returned ? MEMBER_AVAILABLE
+                                                                           : MEMBER_CONNECTED};
     for (struct list_node *at = recipient->subscriptions.first; at != NULL; at = at->next) {
         const struct emit_subscription *member =
             CONTAINER_OF(at, struct emit_subscription, of_recipient);
         if (member->group_bytes > 0 && groups_has_member(emitter, member->id, &query)) {
-            recipient->has_stranded = false;
+            recipient->has_stranded = recipient->has_returned = false;
             recipient_reassign(emitter, recipient, 0, REASSIGN_IF_CONNECTED);
             return;
         }
@@ -832,7 +835,7 @@ void recipient_restart(struct emitter *emitter, struct recipient *recipient)
     recipient->unanswered = 0;
     recipient->fence = ERROR_OK;
     recipient->accepted_seq = 0;
-    recipient->has_stranded = false;
+    recipient->has_stranded = recipient->has_returned = false;
     recipient->admitted = 0; /* its window may differ */
     forget_losses(emitter, recipient);
     holdback_clear(emitter, recipient);

@@ -153,6 +153,7 @@ struct recipient {
     bool is_refusing;       /* addressed messages are refused */
     bool has_refused;       /* one was, for either reason */
     bool has_stranded;      /* entries stayed because their group had no connected member */
+    bool has_returned;      /* other members have refused some of those */
     bool is_tracked;        /* its changes are reported to emitter->on_changed */
     uint64_t version;       /* set there; it counts them */
     uint64_t admitted;      /* its replicas count the entries below this position as in flight */

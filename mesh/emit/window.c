@@ -254,6 +254,8 @@ static void finish_reassignment(struct emitter *emitter, struct recipient *recip
 {
     struct inbox *inbox = &recipient->inbox;
     const struct inbox_entry *reassigned = inbox_at(inbox, entry->position);
+    if (reassigned != NULL && entry->dropped > 0)
+        recipient->has_stranded = recipient->has_returned = true;
     if (reassigned != NULL) /* first, so that a backup still sees the reassignment */
         emit_note_change(emitter, recipient, RECIPIENT_CHANGED_INBOX);
     recipient->reassigning--;

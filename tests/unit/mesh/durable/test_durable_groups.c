@@ -433,3 +433,21 @@ Test(durable_groups, a_first_attempt_that_arrives_after_its_retry_is_dropped)
     cluster_wait_ms(10000);
     EXPECT_VALUES(member, "");
 }
+
+Test(durable_groups, a_job_that_a_full_member_has_refused_goes_there_once_it_has_space)
+{
+    cluster_nodes[0].config.inbox_messages = cluster_nodes[1].config.inbox_messages = 1;
+    devices_start(2);
+    uint32_t publisher = emitters_open(0), other = emitters_open(0);
+    uint32_t worker = devices_open(1, DURABLE());
+    SUBSCRIBE(worker, "jobs/+", .group = span_text("workers"), .delivery = 1);
+    devices_emit(publisher, 1, "1");
+    SUBSCRIBE(other, "jobs/+", .group = span_text("workers"), .delivery = 1);
+    devices_emit(publisher, 1, "2");
+    cluster_disconnect(worker);
+    cluster_wait_ms(5000);
+    EXPECT_VALUES(other, "2");
+    emitters_ack(other, (struct emit_ack){.position = 1});
+    cluster_wait_ms(5000);
+    EXPECT_VALUES(other, "1");
+}
