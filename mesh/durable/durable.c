@@ -139,7 +139,7 @@ static void on_name_registered(void *self, const struct handler *handler)
         return;
     lost_reports_enable(&durable->env);
     orphan_review_name_seen(durable, &key, &entry);
-    name_tombstones_note_login(durable, &key, entry.name.number);
+    name_tombstones_note_login(durable, &key, &entry);
     clock_jump_note_login(durable, entry.instance, entry.name.number);
     if (entry.instance == durable->env.context->instance)
         return;
@@ -658,6 +658,8 @@ static void update_node(struct durable *durable)
         peer_sync_update(durable);
     census_update(durable);
     expiry_update(durable);
+    if (durable->tombstones.are_ignored)
+        name_tombstones_reassert(durable);
     if (durable->tombstones.count > 0)
         name_tombstones_update(durable);
 }

@@ -457,6 +457,7 @@ struct durable {
         uint64_t census, requested_ns; /* the one that is awaited; 0: none */
         uint64_t confirmed_ns;         /* a census that began then or later has passed */
         uint64_t iteration;
+        bool are_ignored; /* a member has listed a session that one of them ends */
     } tombstones;
 
     struct isolation isolation;

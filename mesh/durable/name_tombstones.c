@@ -158,37 +158,64 @@ bool name_tombstones_apply(struct durable *durable, struct named *named, uint64_
 }
 
 void name_tombstones_note_login(struct durable *durable, const struct name_key *key,
-                                uint64_t number)
+                                const struct name_entry *entry)
 {
-    if (durable->tombstones.census != 0 && number <= name_tombstones_find(durable, key))
+    bool is_ended = entry->name.number <= name_tombstones_find(durable, key);
+    if (is_ended)
         durable->tombstones.census = 0;
+    if (is_ended || tombstones_has(&durable->env, entry->session))
+        durable->tombstones.are_ignored = durable->has_work = true;
 }
 
-/* The member with the lowest instance does it. The first entry at the letter follows the cursor. */
-void name_tombstones_inherit(struct durable *durable, uint64_t instance)
+static bool is_first_heir(const struct durable *durable)
+{
+    const struct durable_peer *peer;
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+        if (member_status_is_staying(peer) && peer->instance < durable->env.context->instance &&
+            durable_is_reachable(durable, peer) && !peer->out.has_failed &&
+            features_of_peer(&durable->env.context->features, peer->instance, FEATURE_TOMBSTONES))
+            return false;
+    }
+    return true;
+}
+
+/* Takes over all tombstones of a lost node, or only those of sessions that a member hosts. The
+ * first entry at the letter follows the cursor. */
+static void inherit(struct durable *durable, uint64_t instance, bool takes_all)
 {
     const struct directory_shard *shard = directory_find_shard(durable->env.directory, instance);
     const uint8_t letter = DURABLE_LETTER_TOMBSTONE;
     const struct directory_entry cursor = {.handler_kind = OWNERSHIP_KIND_NAME,
                                            .path = span_of(&letter, 1)};
-    const struct durable_peer *peer;
     const struct handler *handler;
     struct name_key key;
-    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
-        if (member_status_is_staying(peer) && peer->instance < durable->env.context->instance &&
-            durable_is_reachable(durable, peer) && !peer->out.has_failed &&
-            features_of_peer(&durable->env.context->features, peer->instance, FEATURE_TOMBSTONES))
-            return;
-    }
     if (shard == NULL)
         return;
-    tombstones_inherit(&durable->env, shard);
+    tombstones_inherit(&durable->env, shard, takes_all);
     for (struct sorted_position at = handler_index_after(shard, &cursor);
          (handler = sorted_set_get(&shard->registered, at)) != NULL &&
          name_tombstones_parse(handler_index_path(handler), &key);
          at = sorted_set_next(&shard->registered, at)) {
-        if (!put_tombstone(durable, &key, name_tombstones_find(durable, &key), TOMBSTONES_MAX))
+        uint64_t number = name_tombstones_find(durable, &key);
+        const struct name_entry live = name_index_find(durable, &key, handler->session).live;
+        if ((takes_all || (live.instance != 0 && live.name.number <= number)) &&
+            !put_tombstone(durable, &key, number, TOMBSTONES_MAX))
             report_limit(durable->env.context, handler->session);
+    }
+}
+
+void name_tombstones_inherit(struct durable *durable, uint64_t instance)
+{
+    inherit(durable, instance, is_first_heir(durable));
+}
+
+void name_tombstones_reassert(struct durable *durable)
+{
+    const struct durable_peer *peer;
+    durable->tombstones.are_ignored = false;
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+        if (!peer->is_member)
+            inherit(durable, peer->instance, false);
     }
 }
 

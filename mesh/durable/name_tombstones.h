@@ -9,7 +9,7 @@
 #ifndef WEFT_MESH_DURABLE_NAME_TOMBSTONES_H
 #define WEFT_MESH_DURABLE_NAME_TOMBSTONES_H
 
-#include "mesh/durable/durable_state.h"
+#include "mesh/durable/name_index.h"
 
 /* Leaves a tombstone for a session that has ended here, if another copy may need one. */
 void name_tombstones_write(struct durable *durable, const struct named *named);
@@ -30,11 +30,15 @@ bool name_tombstones_apply(struct durable *durable, struct named *named, uint64_
 /* Voids the running census if a member has just listed a login that a tombstone covers. That copy
  * may have left a replica on a member that has already answered. */
 void name_tombstones_note_login(struct durable *durable, const struct name_key *key,
-                                uint64_t number);
+                                const struct name_entry *entry);
 
 /* Takes over the tombstones of a member that is gone, if this node is the one to do so. That
  * includes those of controllers' closes. */
 void name_tombstones_inherit(struct durable *durable, uint64_t instance);
+
+/* Takes over the tombstones of lost nodes that a member evidently lacks, because it hosts their
+ * sessions. The first heir may have missed the end of such a node's log. O(those tombstones). */
+void name_tombstones_reassert(struct durable *durable);
 
 /* Writes a tombstone from the file again, unless this node has one that covers as much. */
 void name_tombstones_restore(struct durable *durable, const struct name_key *key,

@@ -189,7 +189,19 @@ static const uint8_t *find_tombstone(const struct service_env *env, struct sessi
     return span_is_text(*text) ? value.data : NULL;
 }
 
-void tombstones_inherit(const struct service_env *env, const struct directory_shard *shard)
+/* Returns whether another node hosts the session, and no member lists its tombstone. */
+static bool is_ignored(const struct service_env *env, const struct handler *tombstone,
+                       struct session_id id)
+{
+    const struct session_location location = directory_locate(env->directory, id);
+    const struct handler *at = directory_first_name(env->directory, handler_index_path(tombstone));
+    while (at != NULL && at->shard->visibility != SHARD_LIVE)
+        at = handler_index_next_name(at);
+    return at == NULL && location.instance != 0 && !location.is_host_down;
+}
+
+void tombstones_inherit(const struct service_env *env, const struct directory_shard *shard,
+                        bool takes_all)
 {
     const uint8_t letter = LETTER_CLOSED;
     const struct directory_entry cursor = {.handler_kind = OWNERSHIP_KIND_NAME,
@@ -202,7 +214,7 @@ void tombstones_inherit(const struct service_env *env, const struct directory_sh
          tombstones_parse(handler_index_path(handler), &id);
          at = sorted_set_next(&shard->registered, at)) {
         const uint8_t *proof = find_tombstone(env, id, &text);
-        if (proof != NULL)
+        if (proof != NULL && (takes_all || is_ignored(env, handler, id)))
             tombstones_add(env, id, proof, text);
     }
 }

@@ -27,8 +27,10 @@ void tombstones_clear(const struct service_env *env);
 void tombstones_add(const struct service_env *env, struct session_id id, const uint8_t *proof,
                     struct span text);
 
-/* Writes the tombstones of a member that is gone again, so that they outlast its directory. */
-void tombstones_inherit(const struct service_env *env, const struct directory_shard *shard);
+/* Writes the tombstones of a member that is gone again, so that they outlast its directory.
+ * Without takes_all, it writes only those whose sessions have returned on a member. */
+void tombstones_inherit(const struct service_env *env, const struct directory_shard *shard,
+                        bool takes_all);
 
 /* Writes a tombstone from the file again, given the value of its entry. */
 void tombstones_restore(const struct service_env *env, struct session_id id, struct span value);

@@ -284,3 +284,29 @@ Test(named_control, a_change_outlasts_a_merge_into_a_substitute)
     cr_assert_eq(count_matching(controller, "has $Name"), 1);
     cr_assert_eq(count_matching(controller, "has site"), 1);
 }
+
+/* Only one member receives the close, and it is not the one that inherits the host's tombstones. */
+Test(named_control, a_close_outlasts_its_host_whichever_member_has_missed_it)
+{
+    for (uint32_t deaf = 0; deaf < 2; deaf++) {
+        cluster_end();
+        devices_begin();
+        for (uint32_t node = 0; node < CLUSTER_NODES; node++)
+            cluster_nodes[node].config.copies_number = 2;
+        devices_start(3);
+        const struct command close = {.verb = COMMAND_CLOSE,
+                                      .session = cluster_clients[devices_subscriber(2, 1)].session};
+        uint32_t controller = emitters_open(1 - deaf);
+        cluster_hold(2, deaf, CHANNEL_FORWARD);
+        cluster_hold(1 - deaf, deaf, CHANNEL_FORWARD);
+        cluster_say(controller, KIND_COMMAND, 1, &command_schema, &close, (struct span){0});
+        cr_assert_eq(await_result(controller, 1).code, ERROR_OK);
+        cluster_crash(2);
+        cluster_drop_held();
+        cluster_hold(1 - deaf, deaf, CHANNEL_FORWARD);
+        devices_await_adoption(1);
+        cluster_drop_held();
+        cluster_wait_ms(20000);
+        cr_assert_eq(count_matching(controller, "has $Name"), 0, "node %u", deaf);
+    }
+}
