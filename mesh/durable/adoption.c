@@ -204,7 +204,7 @@ static void note_absent_copies(struct durable *durable, struct named *named,
 /* Returns whether an adopted copy keeps all messages for subscriptions that it lacks. One with a
  * cancellation does not, because the listing of a lost host may still have that subscription. The
  * exceptions are likely to be outdated: a file that is not synced, and a replica whose holder was
- * stalled or suspected around the host's failure, and may therefore have been replaced. */
+ * stalled or suspected, and has had no answer from the host since. It may have been replaced. */
 static bool may_accept_unmatched(const struct durable *durable, const struct replica_part *replica,
                                  const struct durable_record *record)
 {
@@ -215,7 +215,8 @@ static bool may_accept_unmatched(const struct durable *durable, const struct rep
     uint64_t silent_ns = durable->sync.refuted_ns > durable->sync.resumed_ns
                              ? durable->sync.refuted_ns
                              : durable->sync.resumed_ns;
-    return silent_ns != 0 && replica->source->lost_ns < silent_ns + DETECTION_TYPICAL_MS * MS_NS;
+    return silent_ns > replica->source->sync.answered_ns + STALL_BACKLOG_MS * MS_NS &&
+           replica->source->lost_ns < silent_ns + DETECTION_TYPICAL_MS * MS_NS;
 }
 
 static void restore_history(struct hosted_part *host, const struct durable_record *record,

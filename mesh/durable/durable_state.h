@@ -269,7 +269,8 @@ struct durable_peer {
 
     struct {
         uint64_t probe, answered; /* see peer_sync.h */
-        uint64_t head, view;      /* as in struct durable_ack */
+        uint64_t answered_ns;
+        uint64_t head, view; /* as in struct durable_ack */
         bool is_busy, is_awaited;
     } sync;
 };

@@ -65,6 +65,7 @@ void peer_sync_answered(struct durable *durable, struct durable_peer *peer,
     if (!is_first && !peer->sync.is_busy)
         return;
     peer->sync.answered = ack->probe;
+    peer->sync.answered_ns = durable_now_ns(durable);
     peer->sync.head = ack->head;
     peer->sync.view = ack->view;
     peer->sync.is_busy = ack->is_busy;

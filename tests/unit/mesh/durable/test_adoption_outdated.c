@@ -142,7 +142,8 @@ Test(outdated_copy, a_replica_keeps_them_although_it_has_an_earlier_cancellation
     EXPECT_VALUES(devices_resume(near, DURABLE()), "0 1");
 }
 
-/* The first host's listing has the subscription for half a minute after its crash. */
+/* The first host's listing has the subscription for half a minute after its crash. A pause of the
+ * holder is no reason to doubt its replica, because the host has answered it since. */
 Test(outdated_copy, keeps_none_for_a_subscription_that_has_ended_between_two_failovers)
 {
     SUBSCRIBE(open_session(), "jobs/+", .delivery = 1);
@@ -152,10 +153,13 @@ Test(outdated_copy, keeps_none_for_a_subscription_that_has_ended_between_two_fai
     emitters_request(device, KIND_UNSUBSCRIBE,
                      (struct subscription){.selector = span_text("jobs/+")});
     devices_await(device, KIND_DONE);
-    cluster_wait_ms(2000);
-    SUBSCRIBE(devices_open(holder, DURABLE(.name = "valve")), "news", .delivery = 1);
+    cluster_stop(near);
+    cluster_wait_ms(1600);
+    cluster_go_on(near, true);
+    cluster_wait_ms(500);
     cluster_crash(holder);
-    devices_await_adoption(2);
+    cluster_refuse(holder);
+    devices_await_adoption(1);
     devices_emit(emitters_open(near), 1, "1");
     EXPECT_VALUES(devices_resume(near, DURABLE()), "");
 }
