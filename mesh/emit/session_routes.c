@@ -198,13 +198,13 @@ static void end_target(struct emitter *emitter, struct target *target)
     window_release(emitter, entry);
 }
 
-/* Passes a group's message to another member. Its publisher waits for that one. */
-static void reassign_target(struct emitter *emitter, const struct target *target)
+/* Passes a group's message to a member other than `omitted`. Its publisher waits for that one. */
+static void reassign_target(struct emitter *emitter, const struct target *target,
+                            struct session_id omitted)
 {
     struct window_entry *entry = target->entry;
     if (entry == NULL) {
-        entry = window_reassign(emitter, target->message, target->group, target->level,
-                                target->route->session);
+        entry = window_reassign(emitter, target->message, target->group, target->level, omitted);
         entry->is_after_overflow = target->refusal == ERROR_LIMIT_REACHED;
         return;
     }
@@ -214,8 +214,8 @@ static void reassign_target(struct emitter *emitter, const struct target *target
         emit_note_refusal(emitter, NULL, entry->message);
         return;
     }
-    struct window_entry *reassigned = window_reassign(emitter, entry->message, target->group,
-                                                      entry->level, target->route->session);
+    struct window_entry *reassigned =
+        window_reassign(emitter, entry->message, target->group, entry->level, omitted);
     reassigned->hops = (uint8_t)(entry->hops + 1);
     reassigned->parent = entry;
     reassigned->is_after_overflow =
@@ -234,7 +234,7 @@ static void end_targets(struct emitter *emitter, struct route *route)
     struct target *target;
     while ((target = first_target(route)) != NULL) {
         if (may_reassign(target))
-            reassign_target(emitter, target);
+            reassign_target(emitter, target, route->session);
         else if (target->group != 0)
             count(emitter->env.context, COUNTER_emit_unreached);
         end_target(emitter, target);
@@ -244,9 +244,12 @@ static void end_targets(struct emitter *emitter, struct route *route)
 /* ---- hints ---- */
 
 /* Passes the messages that a member on a live node can take to that one. Its route may be parked
- * too, and pass them back. They therefore stay well before HOPS_MAX, which would drop them. */
+ * too, and pass them back. They therefore stay well before HOPS_MAX, which would drop them.
+ * It may also have left by the time they are routed, for example if its node has just returned with
+ * an outdated listing. The lost session, which ranks below it, must then get them back. */
 static void reassign_to_live(struct emitter *emitter, struct route *route)
 {
+    const struct session_id nobody = {0};
     const struct member_query query = {
         .sender = route->session, .omits_sender = true, .rank_min = MEMBER_OFFLINE};
     struct target *next, *target = route->is_swept && route->has_group_hints
@@ -258,7 +261,7 @@ static void reassign_to_live(struct emitter *emitter, struct route *route)
             (target->entry == NULL ? window_is_full(emitter) : target->entry->hops >= HOPS_MAX / 2))
             continue;
         if (groups_has_member(emitter, target->group, &query)) {
-            reassign_target(emitter, target);
+            reassign_target(emitter, target, route->instance == 0 ? nobody : route->session);
             end_target(emitter, target);
         } else {
             deserted = target->group;
@@ -662,8 +665,8 @@ void session_routes_acknowledged(struct emitter *emitter, struct transfer *trans
             continue;
         }
         if (target->refusal != ERROR_OK && target->group != 0) {
-            groups_avoid(emitter, target->group, target->route->session);
-            reassign_target(emitter, target);
+            groups_avoid(emitter, target->group, route->session);
+            reassign_target(emitter, target, route->session);
         } else if (target->refusal != ERROR_OK && target->entry == NULL) {
             bool is_full = target->refusal == ERROR_LIMIT_REACHED;
             hints_note_loss(emitter, route->session, is_full ? HINTS_INBOX_FULL : HINTS_UNWANTED,

@@ -451,3 +451,30 @@ Test(durable_groups, a_job_that_a_full_member_has_refused_goes_there_once_it_has
     cluster_wait_ms(5000);
     EXPECT_VALUES(other, "1");
 }
+
+/* The returning node's listing is outdated, and routing is paused until its log has arrived. */
+Test(durable_groups, a_hint_is_not_lost_to_a_member_that_has_left_behind_a_partition)
+{
+    cluster_nodes[1].config.copies_number = cluster_nodes[2].config.copies_number = 0;
+    devices_start(3);
+    cluster_disconnect(devices_open(1, DURABLE(.name = "unreachable")));
+    uint32_t publisher = emitters_open(0), other = emitters_open(1);
+    uint32_t worker = devices_open(2, DURABLE());
+    JOIN(other);
+    JOIN(worker);
+    cluster_disconnect(worker);
+    cluster_cut_off(0);
+    cluster_wait_ms(20000);
+    devices_emit(publisher, 1, "1");
+    devices_goodbye(other, (struct client_goodbye){0});
+    cluster_cut_off(2);
+    cluster_hold(1, 0, CHANNEL_FORWARD);
+    cluster_heal(0);
+    cluster_wait_ms(6000);
+    cluster_release_all();
+    cluster_wait_ms(15000);
+    cr_assert_gt(cluster_count(0, COUNTER_emit_reassigned), 0);
+    cluster_heal(2);
+    cluster_wait_ms(15000);
+    EXPECT_VALUES(devices_resume(2, DURABLE()), "1");
+}
