@@ -394,6 +394,17 @@ static void settle_passed_on(struct emitter *emitter, struct recipient *recipien
     hashmap_clear(&kept);
 }
 
+/* Returns whether a message was for a subscription that only another session of the name has. While
+ * both were listed, later messages have raised this one's mark past it. */
+static bool was_for_other(struct emitter *emitter, const struct recipient *recipient,
+                          const struct emit_message *message)
+{
+    return !marks_have_retry(&recipient->inbox.marks, message->origin, message->seq) &&
+           emit_subscriptions_level(
+               emitter, recipient,
+               interest_index_match(&emitter->index, emit_message_path(message))) < 1;
+}
+
 void merge_replica(struct durable *durable, struct named *into, struct named *replica)
 {
     struct emitter *emitter = durable->emitter;
@@ -429,6 +440,7 @@ void merge_replica(struct durable *durable, struct named *into, struct named *re
         uint64_t group_origin = marks_group_origin(message->origin, entry->group);
         bool was_elsewhere = is_unrelated && !marks_have_retry(marks, group_origin, message->seq);
         if (!marks_lack_of(marks, &from->marks, message->origin, message->seq, entry->group) &&
+            !(is_unrelated && entry->group == 0 && was_for_other(emitter, recipient, message)) &&
             (entry->group == 0 || (entry->level == EMIT_EXACTLY_ONCE && !was_elsewhere) ||
              hashmap_get(&jobs, key_of_job(entry)) != HASHMAP_NONE))
             continue;

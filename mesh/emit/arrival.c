@@ -261,22 +261,6 @@ static enum error deliver(struct arrival *arrival, struct recipient *recipient, 
     return ERROR_OK;
 }
 
-/* Returns the highest level of the session's matching subscriptions outside groups; -1: none. */
-static int find_level(const struct arrival *arrival, const struct recipient *recipient)
-{
-    int level = -1;
-    for (const struct selector_node *node = arrival->matches; node != NULL;
-         node = node->trie.next) {
-        const struct emit_subscription *subscription =
-            node->local == NULL
-                ? NULL
-                : emit_subscription_of(arrival->emitter, recipient, node->local->id);
-        if (subscription != NULL && subscription->level > level)
-            level = subscription->level;
-    }
-    return level;
-}
-
 static enum error deliver_addressed(struct arrival *arrival, struct recipient *recipient,
                                     const struct emit_target *target)
 {
@@ -295,7 +279,7 @@ static enum error deliver_addressed(struct arrival *arrival, struct recipient *r
         arrival->is_recorded = true;
         last_retained_record(arrival->emitter, arrival->fields, arrival->value, false);
     }
-    int level = find_level(arrival, recipient);
+    int level = emit_subscriptions_level(arrival->emitter, recipient, arrival->matches);
     /* An adopted copy can be older than a subscription that the sender knows from the lost host's
      * listing. A merge will bring that subscription, but not the messages that were dropped. Once
      * the client has unsubscribed from anything, only that listing shows which one is meant. */

@@ -49,6 +49,21 @@ void emit_subscriptions_cancel(struct emitter *emitter, struct recipient *recipi
 bool emit_subscriptions_list_unhosted(struct emitter *emitter, struct session_id id,
                                       struct span groups, bool is_listed);
 
+/* Returns the highest level of the session's matching subscriptions outside groups; -1: none. */
+static inline int emit_subscriptions_level(const struct emitter *emitter,
+                                           const struct recipient *recipient,
+                                           const struct selector_node *matches)
+{
+    int level = -1;
+    for (const struct selector_node *node = matches; node != NULL; node = node->trie.next) {
+        const struct emit_subscription *subscription =
+            node->local == NULL ? NULL : emit_subscription_of(emitter, recipient, node->local->id);
+        if (subscription != NULL && subscription->level > level)
+            level = subscription->level;
+    }
+    return level;
+}
+
 /* Returns whether another node lists a subscription of the session at one of a path's `matches`,
  * and this copy has not seen its client end it. */
 bool emit_subscriptions_is_listed(const struct recipient *recipient,

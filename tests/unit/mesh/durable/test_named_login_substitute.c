@@ -57,3 +57,30 @@ Test(substitute_session, is_not_needed_for_a_lost_session_that_has_ended)
     devices_await_adoption(cluster_count(1, COUNTER_sessions_adopted) + 1);
     cr_assert_str_eq(devices_answer(devices_hello(1, DURABLE())), "resumed");
 }
+
+/* Node 0 lists both sessions of the name, and neither host knows of the other's latest login. The
+ * messages for the old session raise its mark past the one that only the new session wants. */
+Test(substitute_session, keeps_its_message_in_a_merge_with_a_session_that_has_had_later_ones)
+{
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++)
+        cluster_nodes[node].config.copies_number = 0;
+    devices_start(3);
+    uint32_t publisher = emitters_open(0);
+    cluster_disconnect(devices_subscriber(2, 1));
+    for (uint32_t node = 0; node < 3; node += 2) {
+        cluster_hold(1, node, CHANNEL_FORWARD);
+        cluster_hold(2 - node, node, CHANNEL_FORWARD);
+    }
+    uint32_t device = devices_open(0, DURABLE(.is_fresh = true));
+    emitters_request(device, KIND_SUBSCRIBE,
+                     (struct subscription){.selector = span_text("news"), .delivery = 1});
+    cluster_disconnect(device);
+    EMIT(publisher, "jobs/a", "1", .delivery = 1);
+    EMIT(publisher, "news", "2", .delivery = 1);
+    EMIT(publisher, "jobs/a", "3", .delivery = 1);
+    device = devices_resume(2, DURABLE());
+    cluster_release_all();
+    cluster_wait_ms(10000);
+    const char *values = devices_values(device);
+    cr_assert(strchr(values, '2') != NULL, "%s", values);
+}
