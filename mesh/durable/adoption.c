@@ -296,6 +296,7 @@ static bool adopt(struct durable *durable, struct named *named, bool is_handover
          * again. */
         host->expires_ns += is_member ? ENDING_MEMBER_MS * MS_NS : 0;
     } else if (!is_handover) {
+        handover_defer_review(durable, named); /* another replica may have passed them on already */
         recipient_reassign(durable->emitter, recipient, 0, REASSIGN_IF_CONNECTED);
     } else if (is_member && named_find_login(durable, &named->key) == NULL) {
         recipient->has_stranded = true;

@@ -478,3 +478,27 @@ Test(durable_groups, a_hint_is_not_lost_to_a_member_that_has_left_behind_a_parti
     cluster_wait_ms(15000);
     EXPECT_VALUES(devices_resume(2, DURABLE()), "1");
 }
+
+/* The first replica adopts the session and passes a job on. The second has one more message. */
+Test(durable_groups, a_newer_replica_does_not_bring_back_a_job_that_was_passed_on)
+{
+    for (uint32_t behind = 0; behind < 2; behind++) {
+        cluster_end();
+        devices_begin();
+        cluster_nodes[2].config.copies_number = 2;
+        devices_start(3);
+        uint32_t worker = devices_open(2, DURABLE(.window = 1)), publisher = emitters_open(2);
+        SUBSCRIBE(worker, "jobs/+", .group = span_text("workers"), .delivery = 2);
+        SUBSCRIBE(worker, "own", .delivery = 1);
+        devices_emit(publisher, 2, "started");
+        devices_emit(publisher, 2, "1");
+        uint32_t other = emitters_open(behind);
+        SUBSCRIBE(other, "jobs/+", .group = span_text("workers"), .delivery = 2);
+        cluster_hold(2, behind, CHANNEL_FORWARD);
+        EMIT(publisher, "own", "2", .delivery = 1);
+        cluster_crash(2);
+        cluster_drop_held();
+        cluster_wait_ms(20000);
+        EXPECT_VALUES(other, "1");
+    }
+}
