@@ -6,6 +6,7 @@
 #include "mesh/topics/index/log_writers.h"
 #include "mesh/topics/index/receipts.h"
 #include "mesh/topics/store/topic_merge.h"
+#include "mesh/topics/write/writes.h"
 
 enum { GROUP_LENGTH_BYTES = 4 };
 
@@ -172,7 +173,7 @@ enum error log_chunk_merge(struct topics *topics, struct log_writer *log_writer,
     enum error error;
     while (topic_entry_next(&entries, &entry, &error)) {
         topics->is_catching_up = log_writers_is_catching_up(topics, log_writer, true);
-        topic_merge_keep_later(topics, log_writer, &entry);
+        writes_keep_later(topics, log_writer, &entry);
         error = topic_merge_entry(topics, log_writer, &entry);
         topics->is_catching_up = false;
         delivery_report_missed(topics);

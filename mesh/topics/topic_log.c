@@ -55,7 +55,7 @@ static uint64_t run_merge(struct topics *topics, struct log_writer *log_writer, 
             continue;
         }
         topics->is_catching_up |= entry.is_retry; /* no message accompanies such a value */
-        topic_merge_keep_later(topics, log_writer, &entry);
+        writes_keep_later(topics, log_writer, &entry);
         *failure = topic_merge_entry(topics, log_writer, &entry);
         if (*failure != ERROR_OK)
             break;

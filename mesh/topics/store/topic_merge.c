@@ -22,7 +22,6 @@
 #include "mesh/topics/store/grant_store.h"
 #include "mesh/topics/store/history_merge.h"
 #include "mesh/topics/store/topic_quota.h"
-#include "mesh/topics/write/writes.h"
 #include "proto/delta.h"
 
 #define TOMBSTONE_TTL_NS (UINT64_C(3600000000000) * TOMBSTONE_TTL_HOURS)
@@ -395,22 +394,20 @@ static bool is_rival(const struct topics *topics, const struct log_writer *log_w
            topic->position > log_writer->lost_head;
 }
 
-/* Sends a retained message that is about to be superseded here to the path's sequencer, which may
- * not have received it yet and then never would. The mode lets it replace only an earlier one. */
-static void resubmit_message(struct topics *topics, const struct topic *topic,
-                             const struct topic_parts *parts)
+/* Returns the write that sends a retained message to the path's sequencer again. The mode lets it
+ * replace only an earlier one. */
+static struct topic_set resubmission_of(const struct topic *topic, const struct topic_parts *parts)
 {
-    struct topic_set set = {.path = topic_tree_path(topic),
-                            .type = topic->value_type,
-                            .mode = TOPIC_SET_UPDATE,
-                            .rights = TOPIC_PERMISSION_UPDATE | TOPIC_PERMISSION_MODIFY,
-                            .ttl_ms = parts->ttl_ms,
-                            .is_emitted = true,
-                            .delivery = parts->delivery,
-                            .headers = parts->headers,
-                            .principal = parts->principal,
-                            .published_ms = parts->published_ms};
-    writes_set_own(topics, &set, topic_tree_value(topic), WRITES_NO_TOKEN);
+    return (struct topic_set){.path = topic_tree_path(topic),
+                              .type = topic->value_type,
+                              .mode = TOPIC_SET_UPDATE,
+                              .rights = TOPIC_PERMISSION_UPDATE | TOPIC_PERMISSION_MODIFY,
+                              .ttl_ms = parts->ttl_ms,
+                              .is_emitted = true,
+                              .delivery = parts->delivery,
+                              .headers = parts->headers,
+                              .principal = parts->principal,
+                              .published_ms = parts->published_ms};
 }
 
 bool topic_merge_is_outdated(const struct topic *topic, const struct topic_set *set)
@@ -425,23 +422,25 @@ bool topic_merge_is_outdated(const struct topic *topic, const struct topic_set *
  * could be left with its older retained value. If the later message has the lower version, the
  * path's sequencer therefore writes it again. No other node may, because it could supersede a write
  * that the sequencer has acknowledged since the partition ended. */
-void topic_merge_keep_later(struct topics *topics, const struct log_writer *log_writer,
-                            const struct topic_entry *entry)
+const struct topic *topic_merge_keep_later(struct topics *topics,
+                                           const struct log_writer *log_writer,
+                                           const struct topic_entry *entry,
+                                           struct topic_set *resubmission)
 {
     if (!entry->is_emitted || !topics->is_catching_up)
-        return;
+        return NULL;
     const struct topic *topic = topic_tree_find(&topics->tree, TOPIC_ENTRY_SET, entry->path);
     struct topic_parts own, rival;
     if (!is_rival(topics, log_writer, entry, topic) ||
         topics->context->now_ns - log_writer->returned_ns >= RETAINED_CATCH_UP_MS * MS_NS ||
         !read_emit_parts(topic, &own) || !topic->is_emitted || own.published_ms == 0 ||
         schema_decode(&topic_parts_schema, entry->parts, &rival) != ERROR_OK)
-        return;
+        return NULL;
     /* A rival without a time was sent before its node noticed the partition. At equal times, the
      * topic may have the rival's previous message, written again here. */
     bool is_own_later = own.published_ms > rival.published_ms;
     if (is_own_later == (compare_entry(entry, topic) < 0))
-        return;
+        return NULL;
     struct topic_entry later = is_own_later ? topic_merge_entry_of(topic) : *entry;
     struct topic_parts *parts = is_own_later ? &own : &rival;
     own.ttl_ms = expiry_index_left_ms(topics, topic);
@@ -454,8 +453,10 @@ void topic_merge_keep_later(struct topics *topics, const struct log_writer *log_
         topic_merge_next_version(topics, NULL, &later);
         (void)topic_merge_write_parts(topics, &later, parts); /* otherwise the versions decide */
     } else if (is_own_later && sequencer == entry->instance && rival.published_ms != 0) {
-        resubmit_message(topics, topic, &own);
+        *resubmission = resubmission_of(topic, &own);
+        return topic;
     }
+    return NULL;
 }
 
 /* Skips a superseded entry, and reports it if it is a rival's write. */

@@ -41,9 +41,12 @@ struct topic_entry topic_merge_entry_with_ttl(const struct topics *topics,
                                               const struct topic *topic,
                                               uint8_t parts[TOPIC_MERGE_TTL_BYTES]);
 
-/* Precedes the merge of a peer's entry, and writes the later of two retained messages again. */
-void topic_merge_keep_later(struct topics *topics, const struct log_writer *log_writer,
-                            const struct topic_entry *entry);
+/* Writes the later of two retained messages again, and returns NULL. If the entry supersedes one
+ * that its sequencer may never receive, returns the topic, whose value the caller must resubmit. */
+const struct topic *topic_merge_keep_later(struct topics *topics,
+                                           const struct log_writer *log_writer,
+                                           const struct topic_entry *entry,
+                                           struct topic_set *resubmission);
 
 /* Returns whether the write is a resubmitted retained message that must not replace the topic. */
 bool topic_merge_is_outdated(const struct topic *topic, const struct topic_set *set);

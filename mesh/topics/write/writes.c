@@ -17,6 +17,7 @@
 #include "mesh/topics/index/log_writers.h"
 #include "mesh/topics/index/sequencer_map.h"
 #include "mesh/topics/store/retention.h"
+#include "mesh/topics/store/topic_merge.h"
 #include "mesh/topics/store/topic_quota.h"
 #include "mesh/topics/write/dedup.h"
 #include "mesh/topics/write/quorum.h"
@@ -272,6 +273,15 @@ void writes_set_own(struct topics *topics, struct topic_set *set, struct span va
         reply_error(topics, NULL, token, ERROR_CLUSTER_REPARTITION, too_many_wait);
     else
         route_set(topics, NULL, set, &message);
+}
+
+void writes_keep_later(struct topics *topics, const struct log_writer *log_writer,
+                       const struct topic_entry *entry)
+{
+    struct topic_set set MEMORY_UNINITIALIZED;
+    const struct topic *topic = topic_merge_keep_later(topics, log_writer, entry, &set);
+    if (topic != NULL)
+        writes_set_own(topics, &set, topic_tree_value(topic), WRITES_NO_TOKEN);
 }
 
 enum error writes_keep_from_session(struct topics *topics, struct session *session,
