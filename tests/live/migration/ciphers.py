@@ -9,8 +9,23 @@ from _brokers import reload, start_node, write
 from _mesh import LIMIT_S, check, run_tests, wait_until
 from _tls import ECDSA, RSA, Pair
 
-MODERN, OLD, DHE = "ECDHE-RSA-AES128-GCM-SHA256", "AES128-SHA256", "DHE-RSA-AES128-SHA"
+MODERN, OLD, SHA_1 = "ECDHE-RSA-AES128-GCM-SHA256", "AES128-SHA256", "AES128-SHA"
+DHE = "DHE-RSA-AES128-SHA"
 TLS_1_3 = None
+
+
+def openssl_suites():
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.set_ciphers("ALL:@SECLEVEL=0")
+    return {suite["name"] for suite in context.get_ciphers()}
+
+
+# Some systems have an OpenSSL without DHE, so neither the node nor the client can offer it there.
+ALL = [MODERN, OLD, SHA_1]
+if DHE in openssl_suites():
+    ALL.append(DHE)
+else:
+    print(f"{DHE} is not checked, because this system's OpenSSL lacks it")
 
 
 def configure(pair, ciphers):
@@ -32,7 +47,7 @@ def accepts(address, suite):
 
 
 def accepted(address):
-    suites = MODERN, OLD, DHE, "eNULL", "aNULL", TLS_1_3
+    suites = *ALL, "eNULL", "aNULL", TLS_1_3
     return [suite for suite in suites if accepts(address, suite)]
 
 
@@ -41,7 +56,7 @@ def a_reload_applies_the_list(mesh):
     mesh.wait_ready(node := start_node(mesh, configure(pair, "")))
     web = "127.0.0.1", int(re.search(r" web=\S+:(\d+)", node.log())[1])
     for ciphers, expected in (("", [MODERN]), ([MODERN, OLD], [MODERN, OLD]), ("none", []),
-                              ("ALL:eNULL:@SECLEVEL=0", [MODERN, OLD, DHE]), ("", [MODERN])):
+                              ("ALL:eNULL:@SECLEVEL=0", ALL), ("", [MODERN])):
         write(mesh, "weft.json", json.dumps(configure(pair, ciphers)))
         reload(node)
         wait_until(lambda: accepted(node.mqtts) == accepted(node.wss) == [*expected, TLS_1_3],
