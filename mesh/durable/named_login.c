@@ -260,6 +260,7 @@ static void resume(struct durable *durable, struct named_login *login, struct na
                "exceed 32 roles or 128 properties");
         return;
     }
+    will_report_revision(durable, named);
     if (name->is_fresh && name->fresh_number == 0)
         name->fresh_number = name->number;
     name->number = next_number(durable, login, highest > name->number ? highest : name->number);

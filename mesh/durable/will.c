@@ -7,6 +7,7 @@
 #include "mesh/durable/peer_stream.h"
 #include "mesh/emit/publish.h"
 #include "mesh/emit/recipient.h"
+#include "mesh/emit/window.h"
 #include "mesh/sessions/session_capacity.h"
 #include "mesh/sessions/session_table.h"
 #include "mesh/sessions/session_terms.h"
@@ -136,7 +137,26 @@ void will_report_to_adopter(struct durable *durable, struct named *named, uint64
 void will_supersede_former_host(struct durable *durable, struct named *named)
 {
     if (named->host.adopted_from != 0)
-        send_oust(durable, named, named->host.name.base_version);
+        send_oust(durable, named,
+                  durable->quorum.is_majority ? UINT64_MAX : named->host.name.base_version);
+}
+
+void will_report_revision(struct durable *durable, struct named *named)
+{
+    const struct hosted_part *host = &named->host;
+    const struct oust oust = {
+        .key = named->key, .number = host->revision.number, .version = host->revision.version};
+    uint64_t last = host->adopted_from;
+    if (!durable->quorum.is_majority || host->name.is_served)
+        return;
+    peer_stream_oust(durable, last, &oust);
+    /* A node of which no key is known cancels its messages when it sees the name (handover.c). */
+    for (struct list_node *at = named_recipient(durable, named)->keys.first; at != NULL;
+         at = at->next) {
+        uint64_t origin = CONTAINER_OF(at, struct window_key, of_recipient)->origin;
+        if (origin != 0 && origin != last)
+            peer_stream_oust(durable, last = origin, &oust);
+    }
 }
 
 static void emit_will(struct durable *durable, struct named *named)

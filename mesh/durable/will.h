@@ -58,4 +58,8 @@ void will_oust_former_host(struct durable *durable, struct named *named);
  * the retry as a duplicate of a message that was never sent. */
 void will_supersede_former_host(struct durable *durable, struct named *named);
 
+/* With a majority, the login's ballot can still find a copy with more keys. Those messages are
+ * therefore cancelled only by this call, when the session is resumed. */
+void will_report_revision(struct durable *durable, struct named *named);
+
 #endif

@@ -391,6 +391,50 @@ Test(quorum, a_returning_host_routes_the_message_whose_retry_is_still_expected)
     EXPECT_VALUES(devices_resume(third, DURABLE()), "1 2 3 4");
 }
 
+static void hold_between(uint32_t first, uint32_t second)
+{
+    cluster_nodes[first].waits_to[second] = cluster_nodes[second].waits_to[first] =
+        1 << CHANNEL_GOSSIP | 1 << CHANNEL_FORWARD;
+}
+
+/* The adopter lacks the key when the client asks for the session. The host then reaches the third
+ * node for a moment, and the ballot of the login finds the key there. */
+Test(quorum, it_routes_it_too_if_the_key_is_found_after_the_login_has_begun)
+{
+    const struct device source = DURABLE(.name = "source");
+    uint32_t publisher = devices_open(HOST, source), other = emitters_open(HOST);
+    find_holder();
+    cluster_disconnect(devices_subscriber(third, 2));
+    devices_emit(other, 1, "1");
+    cluster_wait_ms(2000);
+    cluster_hold(HOST, holder, CHANNEL_FORWARD);
+    cluster_hold(HOST, third, CHANNEL_FORWARD);
+    EMIT(other, "jobs/a", "2", .delivery = 1);
+    EMIT(publisher, "jobs/a", "3", .delivery = 2, .key = 7);
+    cluster_wait_ms(3000);
+    hold_between(HOST, holder);
+    hold_between(HOST, third);
+    devices_await_adoption(1);
+    cluster_wait_ms(5000);
+    cluster_hold(holder, third, CHANNEL_FORWARD);
+    publisher = devices_hello(holder, source);
+    cluster_wait_ms(600);
+    cluster_disconnect(publisher);
+    cluster_nodes[HOST].waits_to[third] = cluster_nodes[third].waits_to[HOST] = 0;
+    cluster_release();
+    hold_between(HOST, third);
+    cluster_nodes[holder].waits_to[third] = 0;
+    cluster_release();
+    cluster_wait_ms(RECOVERY_MS);
+    publisher = devices_resume(holder, source);
+    cluster_release_all();
+    cluster_wait_ms(RECOVERY_MS);
+    devices_emit(emitters_open(HOST), 1, "4");
+    EMIT(publisher, "jobs/a", "3", .delivery = 2, .key = 7);
+    devices_await(publisher, KIND_EMITTED);
+    EXPECT_VALUES(devices_resume(third, DURABLE()), "1 2 3 4");
+}
+
 /* The partition moves from node 2 to node 1. Node 2 has long suspected node 1, and node 0 accepts
  * its verdict, although it has just granted node 1 a lease. */
 Test(quorum, no_subscription_is_confirmed_while_an_excluded_node_has_a_lease)
