@@ -405,6 +405,23 @@ static bool was_for_other(struct emitter *emitter, const struct recipient *recip
                interest_index_match(&emitter->index, emit_message_path(message))) < 1;
 }
 
+/* Keeps the marks of another session from hiding what has yet to arrive for this one. */
+static void list_overtaken(struct emitter *emitter, struct recipient *recipient,
+                           const struct marks *from, struct span subscriptions)
+{
+    struct memory *memory = &emitter->env.context->memory;
+    struct subscription fields;
+    uint64_t stamp;
+    uint32_t shared = 0;
+    while (durable_subscription_next(&subscriptions, &fields, &stamp))
+        shared += emit_subscription_of(emitter, recipient,
+                                       interest_index_id(fields.group, fields.selector)) != NULL;
+    if (shared < recipient->subscriptions.count)
+        marks_list_overtaken(&recipient->inbox.marks, memory, from, false);
+    if (recipient->has_had_group)
+        marks_list_overtaken(&recipient->inbox.marks, memory, from, true);
+}
+
 void merge_replica(struct durable *durable, struct named *into, struct named *replica)
 {
     struct emitter *emitter = durable->emitter;
@@ -454,6 +471,8 @@ void merge_replica(struct durable *durable, struct named *into, struct named *re
                                                    .level = entry->level});
     }
     hashmap_clear(&jobs);
+    if (is_unrelated)
+        list_overtaken(emitter, recipient, &from->marks, record.subscriptions);
     marks_merge(marks, &durable->env.context->memory, &from->marks);
     if (is_unrelated)
         marks_add_retry(marks, &durable->env.context->memory, replica->id.serial, 1);

@@ -113,12 +113,9 @@ static bool is_duplicate(const struct arrival *arrival, struct marks *marks, boo
                          bool is_for_group)
 {
     struct context *context = arrival->emitter->env.context;
-    if (arrival->seq == 0 ||
-        (marks_admit(marks, &context->memory, arrival->origin, arrival->seq, is_continued) &&
-         (is_for_group || is_first_attempt(arrival, marks))))
-        return false;
-    count(context, COUNTER_emit_deduplicated);
-    return true;
+    return arrival->seq != 0 &&
+           !(marks_admit(marks, &context->memory, arrival->origin, arrival->seq, is_continued) &&
+             (is_for_group || is_first_attempt(arrival, marks)));
 }
 
 /* A retained message may fill the whole queue, because its subscribers would keep an old value. */
@@ -401,7 +398,10 @@ static enum error deliver_once(struct arrival *arrival, struct recipient *recipi
         note_link_breaks(emitter, recipient);
     if (arrival->seq == 0 && group == 0 && is_repeated_hint(arrival, marks, target))
         return ERROR_OK;
-    if (is_duplicate(arrival, marks, target->is_continued, group != 0)) {
+    if (is_duplicate(arrival, marks, target->is_continued, group != 0) &&
+        !marks_admit_overtaken(marks, &emitter->env.context->memory, arrival->origin, arrival->seq,
+                               group)) {
+        count(emitter->env.context, COUNTER_emit_deduplicated);
         if (group == 0)
             replay_to_newer(arrival, recipient);
         if (group == 0 || !marks_have_refusal(marks, arrival->origin, arrival->seq, group))
@@ -613,8 +613,10 @@ uint32_t arrival_deliver_node(struct arrival *arrival)
     struct recipient *matches = NULL;
     uint32_t dropped = 0;
     bool is_broadcast = false;
-    if (is_duplicate(arrival, &emitter->marks, false, false))
+    if (is_duplicate(arrival, &emitter->marks, false, false)) {
+        count(emitter->env.context, COUNTER_emit_deduplicated);
         return deliver_to_newer(arrival);
+    }
     if (is_expired(arrival))
         return 0;
     if (arrival->fields->is_retained && !arrival->is_stored)

@@ -379,6 +379,39 @@ void marks_merge(struct marks *into, struct memory *memory, const struct marks *
         marks_add_retry(into, memory, from->retries[at].origin, from->retries[at].seq);
 }
 
+/* These gaps have an origin that no node has, so that hints and later merges ignore them. */
+static uint64_t overtaken_origin(uint64_t origin, bool is_for_groups)
+{
+    return ~origin ^ is_for_groups;
+}
+
+void marks_list_overtaken(struct marks *into, struct memory *memory, const struct marks *from,
+                          bool is_for_groups)
+{
+    struct gap_list list MEMORY_UNINITIALIZED;
+    copy_gaps(into, true, &list);
+    for (uint32_t at = 0; at < from->count; at++) {
+        const struct mark *other = &from->all[at];
+        uint64_t own = seq_of(into, other->origin);
+        uint64_t origin = overtaken_origin(other->origin, is_for_groups);
+        if (own >= other->seq)
+            continue;
+        marks_add_retry(into, memory, origin, ~other->seq); /* a gap needs a replicated mark */
+        add_gap(&list, (struct mark_gap){origin, own, other->seq + 1});
+    }
+    marks_set_gaps(into, memory, list.all, list.count);
+}
+
+bool marks_admit_overtaken(struct marks *marks, struct memory *memory, uint64_t origin,
+                           uint64_t seq, uint64_t group)
+{
+    origin = overtaken_origin(origin, group != 0);
+    if (!is_in_listed_gap(marks, origin, seq) || marks_have_retry(marks, origin ^ group, seq))
+        return false;
+    marks_add_retry(marks, memory, origin ^ group, seq);
+    return true;
+}
+
 struct mark *marks_find(struct marks *marks, uint64_t origin)
 {
     uint32_t at = find_origin(marks, origin);

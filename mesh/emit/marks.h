@@ -123,6 +123,15 @@ void marks_set_gaps(struct marks *marks, struct memory *memory, const struct mar
 /* Adds what that host has received. */
 void marks_merge(struct marks *into, struct memory *memory, const struct marks *from);
 
+/* Precedes the merge of another session of the name. Its marks can pass messages that are on their
+ * way to this session alone: those of groups, or those for a subscription that the other lacks. */
+void marks_list_overtaken(struct marks *into, struct memory *memory, const struct marks *from,
+                          bool is_for_groups);
+
+/* Returns whether such a message arrives for the first time, and records it. */
+bool marks_admit_overtaken(struct marks *marks, struct memory *memory, uint64_t origin,
+                           uint64_t seq, uint64_t group);
+
 /* Returns the origin's record, or NULL. */
 struct mark *marks_find(struct marks *marks, uint64_t origin);
 

@@ -84,3 +84,46 @@ Test(substitute_session, keeps_its_message_in_a_merge_with_a_session_that_has_ha
     const char *values = devices_values(device);
     cr_assert(strchr(values, '2') != NULL, "%s", values);
 }
+
+/* The client starts fresh on node 0, and then returns to its old session, which has not learned of
+ * that. Their merge raises the mark there past a message that is still on its way. */
+static void merge_before_arrival(const char *group)
+{
+    const struct subscription jobs = {
+        .selector = span_text("jobs/a"), .group = span_text(group), .delivery = 1};
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++)
+        cluster_nodes[node].config.copies_number = 0;
+    devices_start(3);
+    uint32_t publisher = emitters_open(1), device = devices_open(2, DURABLE());
+    emitters_request(device, KIND_SUBSCRIBE, jobs);
+    cluster_disconnect(device);
+    cluster_hold(0, 2, CHANNEL_FORWARD);
+    cluster_hold(1, 2, CHANNEL_FORWARD);
+    device = devices_open(0, DURABLE(.is_fresh = true));
+    emitters_request(device, KIND_SUBSCRIBE,
+                     (struct subscription){.selector = span_text("news"), .delivery = 1});
+    cluster_disconnect(device);
+    cluster_hold(2, 0, CHANNEL_FORWARD);
+    cluster_hold(2, 1, CHANNEL_FORWARD);
+    device = devices_resume(2, DURABLE());
+    emitters_request(device, KIND_SUBSCRIBE, jobs);
+    EMIT(publisher, "jobs/a", "1", .delivery = 1);
+    EMIT(publisher, "news", "2", .delivery = 1);
+    cluster_nodes[0].waits_to[2] = cluster_nodes[2].waits_to[0] = 0;
+    cluster_release();
+    cluster_wait_ms(1000);
+    cr_assert_eq(devices_total(COUNTER_sessions_merged), 1);
+    cluster_release_all();
+    cluster_wait_ms(10000);
+    EXPECT_VALUES(device, "2 1");
+}
+
+Test(substitute_session, hides_no_message_that_arrives_for_the_old_one_after_their_merge)
+{
+    merge_before_arrival("");
+}
+
+Test(substitute_session, hides_no_such_message_of_a_group)
+{
+    merge_before_arrival("workers");
+}
