@@ -405,21 +405,26 @@ static bool was_for_other(struct emitter *emitter, const struct recipient *recip
                interest_index_match(&emitter->index, emit_message_path(message))) < 1;
 }
 
-/* Keeps the marks of another session from hiding what has yet to arrive for this one. */
-static void list_overtaken(struct emitter *emitter, struct recipient *recipient,
-                           const struct marks *from, struct span subscriptions)
+/* The marks of an unrelated session must not hide what has yet to arrive for this one. */
+static void merge_marks(struct emitter *emitter, struct recipient *recipient,
+                        const struct named *replica, struct span subscriptions, bool is_unrelated)
 {
     struct memory *memory = &emitter->env.context->memory;
+    struct marks *marks = &recipient->inbox.marks;
+    const struct marks *from = &replica->replica.inbox.marks;
     struct subscription fields;
     uint64_t stamp;
     uint32_t shared = 0;
-    while (durable_subscription_next(&subscriptions, &fields, &stamp))
+    while (is_unrelated && durable_subscription_next(&subscriptions, &fields, &stamp))
         shared += emit_subscription_of(emitter, recipient,
                                        interest_index_id(fields.group, fields.selector)) != NULL;
-    if (shared < recipient->subscriptions.count)
-        marks_list_overtaken(&recipient->inbox.marks, memory, from, false);
-    if (recipient->has_had_group)
-        marks_list_overtaken(&recipient->inbox.marks, memory, from, true);
+    if (is_unrelated && shared < recipient->subscriptions.count)
+        marks_list_overtaken(marks, memory, from, false);
+    if (is_unrelated && recipient->has_had_group)
+        marks_list_overtaken(marks, memory, from, true);
+    marks_merge(marks, memory, from);
+    if (is_unrelated)
+        marks_add_retry(marks, memory, replica->id.serial, 1);
 }
 
 void merge_replica(struct durable *durable, struct named *into, struct named *replica)
@@ -471,11 +476,7 @@ void merge_replica(struct durable *durable, struct named *into, struct named *re
                                                    .level = entry->level});
     }
     hashmap_clear(&jobs);
-    if (is_unrelated)
-        list_overtaken(emitter, recipient, &from->marks, record.subscriptions);
-    marks_merge(marks, &durable->env.context->memory, &from->marks);
-    if (is_unrelated)
-        marks_add_retry(marks, &durable->env.context->memory, replica->id.serial, 1);
+    merge_marks(emitter, recipient, replica, record.subscriptions, is_unrelated);
     unite_subscriptions(durable, into, replica, &record);
     uint32_t epoch = record.epoch;
     merge_overrides(durable, into->session, &record);
