@@ -140,10 +140,16 @@ lane_build() {
     echo done >>"$logs/$lane.results"
 }
 
+# run_sanitized NAME [ctest options] - runs live tests with sanitizers. All of them have run in the
+# release build, so --all repeats only those labelled quick, and --long the others.
+run_sanitized() {
+    WEFT_CTL=$root/build/release/bin/weftctl run_tests dev "$@" -L '^live$' -j5
+}
+
 lane_live() {
     lane=live
     built release && run_tests release live -L '^live$' -j5
-    built dev && WEFT_CTL=$root/build/release/bin/weftctl run_tests dev live -L '^live$' -j5
+    built dev && run_sanitized live -L '^quick$'
     built tsan && run_tests tsan all -LE '^long$' -j4
     echo done >>"$logs/$lane.results"
 }
@@ -179,6 +185,7 @@ quick_offline() {
 lane_long() {
     lane=long
     run_tests release long -L '^long$'
+    run_sanitized live-rest -LE '^quick$'
     run_tests dev long -L '^long$'
     run_tests fuzz long -L '^long$' -j2
     echo done >>"$logs/$lane.results"

@@ -54,6 +54,11 @@ elseif(WEFT_PROFILE STREQUAL "dev")
       library_deltas library_examples library_retry libraries_of_others node_losses
       partitions_sessions partitions_long_sessions partitions_long_majority partitions_writers
       ${released})
+  # CI runs the tests labelled quick in this build. Invalid input is what sanitizers are for.
+  get_directory_property(hostile TESTS)
+  list(FILTER hostile INCLUDE REGEX "attack|hostile")
+  list(FILTER hostile EXCLUDE REGEX "_long_")
+  set_property(TEST ${hostile} APPEND PROPERTY LABELS quick)
 else()
   # Those in which threads meet: the node's with the hasher's, the key handler's and libzmq's;
   # and those of a program that uses libweft.

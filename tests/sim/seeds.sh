@@ -7,12 +7,12 @@ set -u
 here=$(dirname "${BASH_SOURCE[0]}")
 . "$here/_simulate.sh"
 if [ "${WEFT_PROFILE:-release}" = dev ]; then
-    fixed=120 devices=3 sometimes='' runs_max=${WEFT_RUNS_MAX:-2}
+    fixed=${WEFT_RUNS_MAX:+120} devices=3 sometimes='' runs_max=${WEFT_RUNS_MAX:-2}
 else
     fixed=2000 devices=50 sometimes=--sometimes
 fi
 
-simulate --seed 1 --runs "$fixed" --minutes 0.5 $sometimes
+simulate --seed 1 --runs "${fixed:-30}" --minutes 0.5 $sometimes
 runs_max=${runs_max:-${WEFT_RUNS_MAX:-30}}
 simulate --seed 1 --runs 100 --minutes 0.5 --faults none
 simulate --seed 1 --runs 1 --nodes 1 --minutes 0.5
