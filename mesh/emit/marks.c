@@ -402,6 +402,16 @@ void marks_list_overtaken(struct marks *into, struct memory *memory, const struc
     marks_set_gaps(into, memory, list.all, list.count);
 }
 
+uint64_t marks_sender_of(const struct marks *marks, const struct mark *mark)
+{
+    for (int is_for_groups = 0; mark->seq == 0 && is_for_groups < 2; is_for_groups++) {
+        uint64_t origin = overtaken_origin(mark->origin, is_for_groups); /* its own inverse */
+        if (seq_of(marks, origin) != 0)
+            return origin;
+    }
+    return mark->origin;
+}
+
 bool marks_admit_overtaken(struct marks *marks, struct memory *memory, uint64_t origin,
                            uint64_t seq, uint64_t group)
 {

@@ -1,6 +1,7 @@
 /* test_named_login_substitute.c - a client whose session is unreachable gets a new one, the
  * substitute. Logins report that as new until the client has received a WELCOME for it, but no
  * longer: a client that is told so discards its own half of the session. */
+#include "mesh/session_timeouts.h"
 #include "tests/unit/mesh/durable/devices.h"
 
 TestSuite(substitute_session, .init = devices_begin, .fini = cluster_end);
@@ -87,7 +88,7 @@ Test(substitute_session, keeps_its_message_in_a_merge_with_a_session_that_has_ha
 
 /* The client starts fresh on node 0, and then returns to its old session, which has not learned of
  * that. Their merge raises the mark there past a message that is still on its way. */
-static void merge_before_arrival(const char *group)
+static void merge_before_arrival(const char *group, uint32_t delay_ms)
 {
     const struct subscription jobs = {
         .selector = span_text("jobs/a"), .group = span_text(group), .delivery = 1};
@@ -113,17 +114,33 @@ static void merge_before_arrival(const char *group)
     cluster_release();
     cluster_wait_ms(1000);
     cr_assert_eq(devices_total(COUNTER_sessions_merged), 1);
+    if (delay_ms > 0) { /* a silent client would time out */
+        cluster_disconnect(device);
+        cluster_wait_ms(delay_ms);
+    }
     cluster_release_all();
     cluster_wait_ms(10000);
+    if (delay_ms > 0)
+        device = devices_resume(2, DURABLE());
     EXPECT_VALUES(device, "2 1");
 }
 
 Test(substitute_session, hides_no_message_that_arrives_for_the_old_one_after_their_merge)
 {
-    merge_before_arrival("");
+    merge_before_arrival("", 0);
 }
 
 Test(substitute_session, hides_no_such_message_of_a_group)
 {
-    merge_before_arrival("workers");
+    merge_before_arrival("workers", 0);
+}
+
+Test(substitute_session, hides_no_such_message_however_long_its_link_is_blocked)
+{
+    merge_before_arrival("", (MARK_RETRIES_S + 30) * 1000);
+}
+
+Test(substitute_session, hides_no_such_message_of_a_group_however_long_its_link_is_blocked)
+{
+    merge_before_arrival("workers", (MARK_RETRIES_S + 30) * 1000);
 }
