@@ -208,8 +208,11 @@ static enum handover_verdict lose(struct durable *durable, struct named *named,
         !host->is_will_out && !host_state_is_frozen(durable, named))
         return VERDICT_WAITS;
     /* The client is connected to the winner, so this copy's will would overwrite what it has
-     * published there. So would the retries of this copy's retained writes. */
-    will_drop(durable, named);
+     * published there. So would the retries of this copy's retained writes. If the winner was only
+     * adopted for the same login, its merge would take a missing will for one that was emitted. */
+    if (!durable->quorum.is_majority || !is_same || host->life != HOST_OFFLINE ||
+        winner->name.is_served || winner->name.number != host->name.number)
+        will_drop(durable, named);
     if ((host->is_will_out || named_recipient(durable, named)->emitting > 0) &&
         winner->name.number > host->name.number)
         window_withdraw(durable->emitter, named->id);

@@ -504,6 +504,28 @@ Test(quorum, the_will_of_a_session_in_a_file_outlasts_the_loss_of_the_majority)
     cr_assert_eq(devices_total(COUNTER_wills_emitted), 1);
 }
 
+/* The host's file has the later revision. Whichever copy wins, one will must remain. */
+Test(quorum, two_files_that_are_adopted_at_once_keep_their_will)
+{
+    uint32_t device = devices_open(HOST, DURABLE(.has_will = true));
+    SUBSCRIBE(device, "jobs/+", .delivery = 1);
+    find_holder();
+    cluster_wait_ms(3000);
+    cluster_hold(HOST, holder, CHANNEL_FORWARD);
+    emitters_request(device, KIND_SUBSCRIBE,
+                     (struct subscription){.selector = span_text("news"), .delivery = 1});
+    cut_power(HOST);
+    cluster_drop_held();
+    devices_await_adoption(1);
+    cluster_wait_ms(20);
+    cut_power(holder);
+    cluster_wait_ms(800);
+    cluster_disks_restore(holder, third);
+    cluster_disks_restore(HOST, third);
+    cluster_wait_ms(3 * RECOVERY_MS);
+    cr_assert_eq(devices_total(COUNTER_wills_emitted), 1);
+}
+
 Test(quorum, the_grace_period_starts_when_a_stalled_disk_recovers)
 {
     uint32_t device = devices_open(HOST, DURABLE(.has_will = true));
