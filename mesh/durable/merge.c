@@ -362,6 +362,8 @@ static struct hashmap_key key_of_job(const struct inbox_entry *entry)
                                 .low = entry->message->seq};
 }
 
+enum { JOB_IS_HELD, JOB_IS_LEAVING };
+
 /* Collects an inbox's messages of groups. Copies can have the same one at different positions. */
 static void index_jobs(struct emitter *emitter, const struct inbox *inbox, struct hashmap *jobs)
 {
@@ -370,7 +372,8 @@ static void index_jobs(struct emitter *emitter, const struct inbox *inbox, struc
     for (uint64_t at = inbox->first; at < inbox->next; at++) {
         const struct inbox_entry *entry = inbox_at(inbox, at);
         if (entry != NULL && entry->message != NULL && entry->group != 0 &&
-            !hashmap_put(jobs, key_of_job(entry), 0))
+            !hashmap_put(jobs, key_of_job(entry),
+                         entry->is_reassigned ? JOB_IS_LEAVING : JOB_IS_HELD))
             require_memory_failed();
     }
 }
@@ -403,6 +406,29 @@ static bool was_for_other(struct emitter *emitter, const struct recipient *recip
            emit_subscriptions_level(
                emitter, recipient,
                interest_index_match(&emitter->index, emit_message_path(message))) < 1;
+}
+
+/* Returns whether the hosted inbox must take an entry of the other one. */
+static bool is_missing(struct emitter *emitter, const struct recipient *recipient,
+                       const struct hashmap *jobs, const struct inbox *from,
+                       const struct inbox_entry *entry, bool is_unrelated)
+{
+    const struct marks *marks = &recipient->inbox.marks;
+    uint64_t origin = entry->message->origin, seq = entry->message->seq;
+    bool is_lacking = marks_lack_of(marks, &from->marks, origin, seq, entry->group);
+    if (entry->group == 0)
+        return is_lacking || (is_unrelated && was_for_other(emitter, recipient, entry->message));
+    /* Marks record a first attempt and its retry differently, so the inbox itself is asked first.
+     * A job that is leaving it may have come back to the other copy already. */
+    uint32_t job = hashmap_get(jobs, key_of_job(entry));
+    if (job != HASHMAP_NONE)
+        return job == JOB_IS_LEAVING && is_lacking;
+    /* A group's message goes to one session, so another one has had it only if it was passed on,
+     * wherever its mark stands. Marks remember only so many messages that were passed on. At level
+     * 1, such a message is therefore repeated in doubt. */
+    return is_lacking || entry->level != EMIT_EXACTLY_ONCE ||
+           (is_unrelated &&
+            !marks_have_retry(marks, marks_group_origin(origin, entry->group), seq));
 }
 
 /* The marks of an unrelated session must not hide what has yet to arrive for this one. */
@@ -446,7 +472,6 @@ void merge_replica(struct durable *durable, struct named *into, struct named *re
     }
     if (session_id_equal(into->id, replica->id))
         settle_passed_on(emitter, recipient, from);
-    struct marks *marks = &recipient->inbox.marks;
     struct hashmap jobs;
     index_jobs(emitter, &recipient->inbox, &jobs);
     bool is_unrelated = !merge_continues(durable, into, replica) &&
@@ -454,17 +479,8 @@ void merge_replica(struct durable *durable, struct named *into, struct named *re
     for (uint64_t at = from->first; at < from->next; at++) {
         const struct inbox_entry *entry = inbox_at(from, at);
         const struct emit_message *message = entry == NULL ? NULL : entry->message;
-        if (message == NULL || entry->is_replay)
-            continue;
-        /* A group's message goes to one session, so another one has had it only if it was passed
-         * on, wherever its mark stands. Marks remember only so many messages that were passed on.
-         * At level 1, such a message is therefore repeated in doubt. */
-        uint64_t group_origin = marks_group_origin(message->origin, entry->group);
-        bool was_elsewhere = is_unrelated && !marks_have_retry(marks, group_origin, message->seq);
-        if (!marks_lack_of(marks, &from->marks, message->origin, message->seq, entry->group) &&
-            !(is_unrelated && entry->group == 0 && was_for_other(emitter, recipient, message)) &&
-            (entry->group == 0 || (entry->level == EMIT_EXACTLY_ONCE && !was_elsewhere) ||
-             hashmap_get(&jobs, key_of_job(entry)) != HASHMAP_NONE))
+        if (message == NULL || entry->is_replay ||
+            !is_missing(emitter, recipient, &jobs, from, entry, is_unrelated))
             continue;
         if (!inbox_limits_admit(emitter, recipient, message))
             emit_note_refusal(emitter, entry->group == 0 ? into->session : NULL, message);
