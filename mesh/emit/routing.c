@@ -10,6 +10,7 @@
 #include "mesh/emit/routing.h"
 
 #include "mesh/emit/groups.h"
+#include "mesh/emit/recipient.h"
 #include "mesh/emit/retained.h"
 #include "mesh/emit/routing_pause.h"
 #include "mesh/emit/session_routes.h"
@@ -235,19 +236,57 @@ void routing_choose_members(struct emitter *emitter, const struct window_entry *
     for (; node != NULL; node = node->trie.next) {
         struct list_node *at = node->audience == NULL ? NULL : node->audience->groups.first;
         for (; at != NULL; at = at->next) {
-            const struct window_choice choice =
-                choose_member(emitter, entry, interest_group_of(at));
+            struct interest_group *group = interest_group_of(at);
+            if (window_find_choice(key, group->id) != NULL)
+                continue;
+            const struct window_choice choice = choose_member(emitter, entry, group);
             if (!session_id_is_none(choice.member))
                 window_add_choice(emitter, key, choice);
         }
     }
 }
 
+static bool is_first_attempt(const struct emitter *emitter, const struct window_entry *entry)
+{
+    return entry->seq == entry->message->seq &&
+           entry->message->origin == emitter->env.context->instance;
+}
+
+/* Chooses members of the groups that have appeared while an entry waited for its replicas. Returns
+ * whether it must wait again, because a retry could otherwise go to other members. */
+static bool choose_late(struct emitter *emitter, struct window_entry *entry)
+{
+    if (entry->ticket == 0 || emitter->index.groups.count == 0 || entry->is_left_behind)
+        return false;
+    struct window_key *key = window_key_of(emitter, entry);
+    struct recipient *owner = emit_deref(emitter, entry->owner);
+    if (key == NULL || !is_first_attempt(emitter, entry) || recipient_is_frozen(owner))
+        return false;
+    uint32_t earlier = key->choices.count;
+    routing_choose_members(emitter, entry, key);
+    if (key->choices.count == earlier)
+        return false;
+    emit_note_change(emitter, owner, RECIPIENT_CHANGED_KEYS);
+    entry->ticket = owner->ticket > entry->ticket ? owner->ticket : entry->ticket;
+    return true;
+}
+
+/* Returns the entry to route next, or NULL. Those that need late choices share one commit. */
+static struct window_entry *next_entry(struct emitter *emitter)
+{
+    struct window_entry *entry = window_next_routable(emitter);
+    if (entry == NULL || !choose_late(emitter, entry))
+        return entry;
+    for (struct list_node *at = entry->queued.next; at != NULL; at = at->next)
+        (void)choose_late(emitter, CONTAINER_OF(at, struct window_entry, queued));
+    return window_next_routable(emitter);
+}
+
 static void address_member(struct emitter *emitter, struct window_entry *entry,
                            struct interest_group *group)
 {
     const struct window_choice *earlier =
-        group == NULL ? NULL : window_find_choice(emitter, entry, group->id);
+        group == NULL ? NULL : window_find_choice(window_key_of(emitter, entry), group->id);
     const struct window_choice choice =
         earlier != NULL ? *earlier : choose_member(emitter, entry, group);
     if (!session_id_is_none(choice.member)) {
@@ -255,9 +294,7 @@ static void address_member(struct emitter *emitter, struct window_entry *entry,
             emitter->on_assigned(emitter->observer, choice.member, choice.group,
                                  emit_message_value(entry->message), entry->group != 0);
         session_routes_add(emitter, entry, choice.member, choice.group, choice.level,
-                           earlier != NULL &&
-                               (entry->seq != entry->message->seq ||
-                                entry->message->origin != emitter->env.context->instance));
+                           earlier != NULL && !is_first_attempt(emitter, entry));
     } else if (entry->position != 0) {
         entry->dropped++; /* which returns it to its inbox */
     } else if (entry->is_after_overflow) {
@@ -453,7 +490,7 @@ void routing_update(struct emitter *emitter)
     for (;;) {
         while (transfers_first(self) != NULL && transfers_first(self)->ticket <= emitter->committed)
             finish_transfer(emitter, self);
-        struct window_entry *entry = budget == 0 ? NULL : window_next_routable(emitter);
+        struct window_entry *entry = budget == 0 ? NULL : next_entry(emitter);
         if (entry == NULL)
             break;
         begin_entry(emitter, entry);

@@ -139,8 +139,7 @@ static void remove_choices(struct emitter *emitter, struct window_key *key, uint
     }
 }
 
-/* Returns the key of a publisher's entry, unless it has since been used for another message. */
-static struct window_key *key_of(const struct emitter *emitter, const struct window_entry *entry)
+struct window_key *window_key_of(const struct emitter *emitter, const struct window_entry *entry)
 {
     const struct recipient *owner = entry->key == 0 ? NULL : emit_deref(emitter, entry->owner);
     struct window_key *key = owner == NULL ? NULL : window_find_key(emitter, owner, entry->key);
@@ -150,10 +149,8 @@ static struct window_key *key_of(const struct emitter *emitter, const struct win
                : NULL;
 }
 
-const struct window_choice *window_find_choice(const struct emitter *emitter,
-                                               const struct window_entry *entry, uint64_t group)
+const struct window_choice *window_find_choice(const struct window_key *key, uint64_t group)
 {
-    const struct window_key *key = key_of(emitter, entry);
     for (struct list_node *at = key == NULL ? NULL : key->choices.first; at != NULL;
          at = at->next) {
         const struct window_choice *choice = CONTAINER_OF(at, struct window_choice, of_key);
@@ -166,7 +163,7 @@ const struct window_choice *window_find_choice(const struct emitter *emitter,
 void window_revoke_choice(struct emitter *emitter, const struct window_entry *entry, uint64_t group)
 {
     struct recipient *owner = emit_deref(emitter, entry->owner);
-    struct window_key *key = key_of(emitter, entry);
+    struct window_key *key = window_key_of(emitter, entry);
     if (owner == NULL || key == NULL || key->choices.count == 0)
         return;
     remove_choices(emitter, key, group);
@@ -368,16 +365,32 @@ bool window_has_group_messages(const struct emitter *emitter, const struct recip
     return false;
 }
 
+/* Returns to the inbox the level 2 messages that no other member can have yet. */
+static void recall_unrouted(struct emitter *emitter, const struct recipient *recipient)
+{
+    for (struct list_node *next, *at = emitter->window.unrouted.first; at != NULL; at = next) {
+        struct window_entry *entry = CONTAINER_OF(at, struct window_entry, queued);
+        next = at->next;
+        if (entry->owner.number != recipient->number || entry->position == 0 ||
+            entry->level != EMIT_EXACTLY_ONCE)
+            continue;
+        list_remove(&emitter->window.unrouted, at);
+        entry->dropped++;
+        window_release(emitter, entry);
+    }
+}
+
 void window_leave_behind(struct emitter *emitter, struct recipient *recipient)
 {
     uint32_t earlier = emitter->window.left_behind;
     if (recipient->reassigning == 0 && recipient->emitting == 0)
         return;
+    recall_unrouted(emitter, recipient);
     for (struct list_node *at = emitter->window.entries.first; at != NULL; at = at->next) {
         struct window_entry *entry = CONTAINER_OF(at, struct window_entry, of_window);
         if (entry->owner.number != recipient->number || entry->level != EMIT_EXACTLY_ONCE)
             continue;
-        struct window_key *key = key_of(emitter, entry);
+        struct window_key *key = window_key_of(emitter, entry);
         if (key != NULL) /* the next host would not learn of a reassignment */
             remove_choices(emitter, key, 0);
         if (entry->position != 0 && inbox_at(&recipient->inbox, entry->position) != NULL)

@@ -81,13 +81,15 @@ void window_remove_key(struct emitter *emitter, struct recipient *recipient,
 void window_add_choice(struct emitter *emitter, struct window_key *key,
                        struct window_choice choice);
 
-/* Returns the member that the entry's first attempt has chosen, or NULL. */
-const struct window_choice *window_find_choice(const struct emitter *emitter,
-                                               const struct window_entry *entry, uint64_t group);
+/* Returns the member that the first attempt with that key (NULL: none) has chosen, or NULL. */
+const struct window_choice *window_find_choice(const struct window_key *key, uint64_t group);
 
 /* Forgets that member, because the entry goes to another one. */
 void window_revoke_choice(struct emitter *emitter, const struct window_entry *entry,
                           uint64_t group);
+
+/* Returns the key of a publisher's entry, unless it has since been used for another message. */
+struct window_key *window_key_of(const struct emitter *emitter, const struct window_entry *entry);
 
 /* Refuses the recipient's unrouted messages whose keys were added after that version, and its level
  * 1 messages behind them. The client resends those too, and they must not overtake its retries. */

@@ -389,6 +389,28 @@ Test(durable_groups, a_retry_repeats_no_job_and_brings_those_that_were_lost)
     EXPECT_VALUES(second, "4");
 }
 
+Test(durable_groups, a_retry_repeats_no_job_of_a_group_that_began_while_the_job_waited)
+{
+    uint32_t publisher = start_publisher(), holder = 3 - members_node;
+    uint32_t first = emitters_open(members_node), second = emitters_open(members_node);
+    cluster_hold(holder, 0, CHANNEL_FORWARD);
+    emit_jobs(publisher, 1, JOBS);
+    JOIN_ONCE(first, "workers");
+    JOIN_ONCE(second, "workers");
+    cluster_hold(members_node, 0, CHANNEL_FORWARD);
+    cluster_nodes[holder].waits_to[0] = 0;
+    cluster_release();
+    cluster_wait_ms(100);
+    EXPECT_VALUES(first, "1 3 5");
+    EXPECT_VALUES(second, "2 4");
+    cluster_crash(0);
+    cluster_drop_held();
+    cluster_wait_ms(8000);
+    retry_jobs();
+    EXPECT_VALUES(first, "");
+    EXPECT_VALUES(second, "");
+}
+
 /* The member's own subscription takes the retry first, which must not hide the group's. */
 Test(durable_groups, a_retry_reaches_each_group_and_subscription_of_one_member_once)
 {
@@ -501,4 +523,50 @@ Test(durable_groups, a_newer_replica_does_not_bring_back_a_job_that_was_passed_o
         cluster_wait_ms(20000);
         EXPECT_VALUES(other, "1");
     }
+}
+
+Test(durable_groups, a_job_that_no_other_member_can_have_yet_moves_with_its_session)
+{
+    devices_start(3);
+    uint32_t worker = devices_open(1, DURABLE(.window = 1)), publisher = emitters_open(0);
+    JOIN_ONCE(worker, "workers");
+    devices_emit(publisher, 2, "started");
+    devices_emit(publisher, 2, "1");
+    uint32_t other = emitters_open(2);
+    JOIN_ONCE(other, "workers");
+    cluster_nodes[1].mesh->services->emitter->lease_ns = 1; /* it routes nothing from now on */
+    cluster_disconnect(worker);
+    cr_assert_eq(cluster_count(1, COUNTER_emit_reassigned), 1);
+    worker = devices_resume(0, DURABLE());
+    cr_assert_eq(cluster_count(1, COUNTER_emit_left_behind), 0);
+    cluster_crash(1);
+    cluster_wait_ms(8000);
+    EXPECT_VALUES(worker, "started 1");
+    EXPECT_VALUES(other, "");
+}
+
+/* Both replicas adopt the member. One has the job's first attempt, and the other gets its retry. */
+Test(durable_groups, a_merge_does_not_add_the_retry_of_a_job_that_the_inbox_holds)
+{
+    cluster_nodes[2].config.copies_number = 2;
+    devices_start(3);
+    uint32_t worker = devices_open(2, DURABLE());
+    uint32_t publisher = devices_open(2, DURABLE(.name = "publisher"));
+    JOIN_ONCE(worker, "workers");
+    cluster_hold(1, 2, CHANNEL_FORWARD);
+    emit_jobs(publisher, 1, 1);
+    cluster_hold(2, 1, CHANNEL_FORWARD);
+    cluster_nodes[1].waits_to[2] = 0;
+    cluster_release();
+    cluster_wait_ms(100);
+    cluster_crash(2);
+    cluster_drop_held();
+    cluster_cut_off(1);
+    cluster_wait_ms(20000);
+    emit_jobs(devices_resume(1, DURABLE(.name = "publisher")), 1, 1);
+    worker = devices_resume(0, DURABLE());
+    cluster_heal(1);
+    cluster_wait_ms(20000);
+    cr_assert_gt(devices_total(COUNTER_sessions_merged), 0);
+    EXPECT_VALUES(worker, "1");
 }
