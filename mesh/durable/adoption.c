@@ -375,6 +375,16 @@ static bool accept_handover(struct durable *durable, struct named *named)
     return false;
 }
 
+static void end_replaced(struct durable *durable, struct named *hosted)
+{
+    will_drop(durable, hosted);
+    if (hosted->host.life == HOST_CONNECTED)
+        handover_replace(durable, hosted);
+    else
+        hosting_end(durable, hosted, CLOSE_REASON_REPLACED);
+    named_wake(durable, hosted);
+}
+
 /* Drops an orphan that another node has offered, and returns true, if the hosted session lacks none
  * of its messages and subscriptions. That is the usual case, and must not disturb the session. */
 static bool dismiss_offer(struct durable *durable, struct named *named, struct named *hosted)
@@ -415,6 +425,10 @@ void adoption_accept(struct durable *durable, struct named *named, enum durable_
             list_append(&durable->returning, &named->replica.in_returning);
         durable->has_work = true;
         return;
+    }
+    if (kind == DURABLE_MERGE && hosted != NULL && merge_has_later_login(durable, hosted, named)) {
+        end_replaced(durable, hosted);
+        is_able = false; /* its source repeats the offer */
     }
     if (is_able && kind == DURABLE_MERGE && hosted != NULL &&
         !host_state_is_frozen(durable, hosted) && hosted->host.life != HOST_OVER) {
@@ -502,16 +516,6 @@ static bool replaces(const struct durable *durable, const struct named *named,
            (record.is_fresh || hosted->host.life == HOST_ENDING || !hosted->session->is_durable);
 }
 
-static void end_replaced(struct durable *durable, struct named *hosted)
-{
-    will_drop(durable, hosted);
-    if (hosted->host.life == HOST_CONNECTED)
-        handover_replace(durable, hosted);
-    else
-        hosting_end(durable, hosted, CLOSE_REASON_REPLACED);
-    named_wake(durable, hosted);
-}
-
 static void log_overflow(struct durable *durable)
 {
     const struct named *named = EMIT_ITEM(durable->orphans.first, named, replica.in_orphans);
@@ -549,7 +553,7 @@ static bool adopt_orphan(struct durable *durable, struct named *named)
         discard(durable, named);
     } else if (host_state_is_frozen(durable, hosted) || hosted->host.life == HOST_OVER) {
         return false;
-    } else if (replaces(durable, named, hosted)) {
+    } else if (replaces(durable, named, hosted) || merge_has_later_login(durable, hosted, named)) {
         end_replaced(durable, hosted);
         return false;
     } else if (session_id_equal(hosted->id, named->id) ||

@@ -273,6 +273,17 @@ static bool has_later_revision(const struct durable *durable, const struct named
            revision_is_later(revision_of_replica(replica, &record), revision_of_hosted(hosted));
 }
 
+bool merge_has_later_login(const struct durable *durable, const struct named *hosted,
+                           const struct named *replica)
+{
+    if (!durable->quorum.is_majority || hosted->host.life != HOST_CONNECTED ||
+        !session_id_equal(hosted->id, replica->id))
+        return false;
+    const struct durable_record record = state_codec_record(durable, replica);
+    return record.expiry_s > 0 &&
+           revision_of_replica(replica, &record).number > hosted->host.name.number;
+}
+
 static bool has_intent_of(struct span intents, uint64_t origin)
 {
     struct reader rows, row;
@@ -334,7 +345,8 @@ bool merge_would_add(const struct durable *durable, const struct named *hosted,
     const struct inbox *from = &replica->replica.inbox;
     if (host_state_ends_here(durable, hosted))
         return false;
-    if (has_later_revision(durable, hosted, replica))
+    if (has_later_revision(durable, hosted, replica) ||
+        merge_has_later_login(durable, hosted, replica))
         return true;
     for (uint64_t at = from->first; at < from->next; at++) {
         const struct inbox_entry *entry = inbox_at(from, at);

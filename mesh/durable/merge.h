@@ -23,6 +23,11 @@ bool merge_cancel_before(struct durable *durable, struct named *named, uint64_t 
 bool merge_continues(const struct durable *durable, const struct named *hosted,
                      const struct named *replica);
 
+/* Returns whether the client has logged in to the replica's copy after it had connected here. With
+ * a majority, that connection must end before the merge, which cannot replace an inbox in use. */
+bool merge_has_later_login(const struct durable *durable, const struct named *hosted,
+                           const struct named *replica);
+
 /* Returns whether such a replica has a message, a SUBSCRIBE or an UNSUBSCRIBE that the hosted copy
  * has never had, and still needs. */
 bool merge_would_add(const struct durable *durable, const struct named *hosted,

@@ -57,6 +57,28 @@ Test(quorum_freezes, a_host_that_thaws_repeats_nothing_that_its_client_has_recei
     EXPECT_VALUES(device, "");
 }
 
+/* The host thaws with a connection that its client has left, and only a replica knows of the next
+ * login. The key of the client's unreleased message must come from that replica. */
+Test(quorum_freezes, a_host_that_thaws_takes_the_keys_of_a_later_login_whose_node_is_lost)
+{
+    uint32_t witness = emitters_open(0);
+    SUBSCRIBE(witness, "jobs/+", .delivery = 2);
+    (void)devices_subscriber(HOST, 1);
+    cluster_stop(HOST);
+    cluster_wait_ms(FREEZE_MS);
+    uint32_t device = devices_resume(1, DURABLE());
+    EMIT(device, "jobs/a", "1", .delivery = 2, .key = 7);
+    devices_await(device, KIND_EMITTED);
+    cluster_wait_ms(1000);
+    cluster_crash(1);
+    cluster_refuse(1);
+    thaw();
+    device = devices_resume(HOST, DURABLE());
+    EMIT(device, "jobs/a", "1", .delivery = 2, .key = 7);
+    devices_await(device, KIND_EMITTED);
+    EXPECT_VALUES(witness, "1");
+}
+
 /* The client has given up on its node, and repeated the calls elsewhere, followed by newer ones. */
 Test(quorum_freezes, a_node_that_thaws_executes_no_old_message_or_command_of_an_unnamed_session)
 {
