@@ -137,6 +137,8 @@ lane_build() {
     mkdir -p build/tsan/bin && cp build/release/bin/weft{ctl,bench} build/tsan/bin/
     build tsan
     build fuzz && run_tests fuzz all -L '^fuzz$' -j2
+    nicely=(nice -n 19) # not in lane_offline, whose last series of seeds uses only one core
+    built dev && run_tests dev offline -LE '^(long|live)$' -j2
     echo done >>"$logs/$lane.results"
 }
 
@@ -158,7 +160,6 @@ lane_offline() {
     lane=offline
     nicely=(nice -n 19)
     built release && run_tests release offline -LE '^(long|live|text)$' -j2
-    built dev && run_tests dev offline -LE '^(long|live)$' -j2
     echo done >>"$logs/$lane.results"
 }
 

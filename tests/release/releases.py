@@ -22,7 +22,8 @@ SOURCE = HERE.parents[1]
 # topic: the build is told that the flag is unknown.
 OPTIONS = ("-G", "Ninja", "-DWEFT_TESTS=OFF", "-DWEFT_LTO=OFF", "-DWEFT_LINES_ONLY=OFF",
            "-DCMAKE_BUILD_TYPE=None", "-DCMAKE_C_FLAGS=-Og -g",
-           "-DWEFT_HAS_fno_strict_aliasing=OFF")
+           "-DWEFT_HAS_fno_strict_aliasing=OFF",
+           f"-DCMAKE_PROJECT_INCLUDE={HERE / 'no_debug_info.cmake'}")
 # Each target, with the first release that has it.
 TARGETS = {"weftd": "0.1.0", "weftctl": "0.1.0", "weftbench": "0.1.0", "weft_shared": "0.1.0",
            "weft-hooks": "0.3.0"}
