@@ -749,7 +749,9 @@ enum error topic_merge_write_parts(struct topics *topics, struct topic_entry *en
     schema_encode(&topic_parts_schema, parts, &writer);
     require(!writer.is_bad);
     entry->parts = span_of(bytes, sizeof bytes - writer.left);
-    return topic_merge_write(topics, entry);
+    enum error error = topic_merge_write(topics, entry);
+    entry->parts = (struct span){0}; /* they end with this frame */
+    return error;
 }
 
 static enum error write_again(struct topics *topics, const struct topic *topic, bool is_renewed)

@@ -200,7 +200,7 @@ void pending_writes_activate(struct topics *topics, struct pending_write *operat
     if (operation->state == OPERATION_AWAITS_DISK)
         list_remove(&topics->operations->unsynced, &operation->link);
     if (operation->state == OPERATION_AWAITS_PEER)
-        log_writer = &topics->own;
+        list_remove(&topics->own.waiting, &operation->link);
     if (log_writer != NULL)
         list_remove(&log_writer->waiting, &operation->link);
     timer_wheel_cancel(topics->context->deadlines, &operation->deadline);
