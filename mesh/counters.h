@@ -173,6 +173,8 @@
       "Controllers' changes that could not be merged, or kept for a lost node, at a limit.")    \
     X(session_tombstones_evicted,                                                                  \
       "Records of ended sessions that were dropped early or not kept, at their limit.")       \
+    X(unsubscriptions_forgotten,                                                                   \
+      "Unsubscriptions that a session dropped at its limit while a node was absent.")              \
     X(topic_updates, "Topic updates and messages sequenced by this node.")                         \
     X(topic_updates_forwarded, "Topic updates forwarded to their sequencer.")                      \
     X(topic_updates_parked, "Topic updates held in a queue until they could be sequenced.")        \

@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "mesh/queue/outbox.h"
+#include "mesh/service_base/lost_nodes.h"
 #include "proto/durable.h"
 
 static size_t block_bytes(uint32_t capacity)
@@ -53,6 +55,18 @@ void cancellations_remove(struct recipient *recipient, uint64_t id)
         remove_rows(recipient->cancellations, at, 1);
 }
 
+/* Dropping a cancellation is harmless unless an absent node may have a copy that lacks it. */
+static void report_limit(struct emitter *emitter, struct session_id id)
+{
+    static const char why[] = "the session remembers no more unsubscriptions; a node that is "
+                              "absent now could bring its oldest one back as a subscription";
+    if (lost_nodes_first_expected(&emitter->env) == 0)
+        return;
+    count(emitter->env.context, COUNTER_unsubscriptions_forgotten);
+    outbox_notice(emitter->env.context->outbox, NOTICE_COMMAND_FORGOTTEN,
+                  (uint64_t[4]){id.instance, id.serial}, (struct span[3]){span_text(why)});
+}
+
 void cancellations_add(struct emitter *emitter, struct recipient *recipient,
                        struct cancellation added)
 {
@@ -60,6 +74,7 @@ void cancellations_add(struct emitter *emitter, struct recipient *recipient,
     cancellations_remove(recipient, added.id);
     uint32_t at = cancellations_count(recipient);
     if (at == CANCELLATIONS_MAX) {
+        report_limit(emitter, recipient->session->id);
         remove_rows(recipient->cancellations, 0, 1);
         at--;
     } else if (recipient->cancellations == NULL || at == recipient->cancellations->capacity) {

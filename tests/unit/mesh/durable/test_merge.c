@@ -498,4 +498,14 @@ Test(merge, cancellations_do_not_make_a_record_grow_without_bound)
     churn(CANCELLATIONS_MAX + 100);
     cr_assert_gt(largest_record, CANCELLATIONS_MAX * DURABLE_CANCELLATION_BYTES);
     cr_assert_lt(largest_record, CANCELLATIONS_MAX * DURABLE_CANCELLATION_BYTES + 1024);
+    cr_assert_eq(devices_total(COUNTER_unsubscriptions_forgotten), 100);
+    cr_assert(cluster_heard(0, NOTICE_COMMAND_FORGOTTEN) ||
+              cluster_heard(1, NOTICE_COMMAND_FORGOTTEN));
+}
+
+Test(merge, a_whole_cluster_drops_old_cancellations_without_a_report)
+{
+    begin();
+    churn(CANCELLATIONS_MAX + 100);
+    cr_assert_eq(devices_total(COUNTER_unsubscriptions_forgotten), 0);
 }
