@@ -286,8 +286,12 @@ static enum orphan_verdict decide_file(struct durable *durable, const struct rev
         return ORPHAN_IS_USELESS;
     if (is_superseded_by(review, live))
         return linger(durable, review);
-    return has_ended_at_successor(durable, review) ? ORPHAN_IS_USELESS
-                                                   : await_rank(durable, review);
+    /* A member that has passed the session on to a lost host knows nothing of its end. */
+    const struct name_entry *lost = &review->holders.lost;
+    bool is_lost_since = lost->name.is_durable && is_superseded_by(review, lost) &&
+                         !survivors_exist_of(durable, review->orphan, lost->instance);
+    return !is_lost_since && has_ended_at_successor(durable, review) ? ORPHAN_IS_USELESS
+                                                                     : await_rank(durable, review);
 }
 
 /* ---- the comparison of contents ---- */

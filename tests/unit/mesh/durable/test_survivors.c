@@ -555,3 +555,25 @@ Test(file_survivors, nor_does_it_if_the_file_is_older_than_that_replica)
 {
     restart_beside_a_starting_node(false);
 }
+
+/* The restarted node reads in node 1's log that it has hosted the session and no longer does. */
+Test(file_survivors, a_member_that_has_passed_the_session_on_is_no_witness_of_its_end)
+{
+    cluster_nodes[0].config.copies_number = 2;
+    cluster_nodes[2].config.copies_number = 0;
+    devices_start(3);
+    open_fleet(0);
+    cr_assert(cluster_disks_save(0));
+    cluster_crash(0);
+    cluster_refuse(0);
+    devices_await_adoption(FLEET);
+    uint32_t last = 0;
+    for (uint32_t i = 0; i < FLEET; i++)
+        last = devices_resume(2, fleet_member(i));
+    cluster_tell(last, MESH_STOP);
+    cluster_wait_ms(2000);
+    cr_assert(cluster_nodes[2].is_stopped);
+    cluster_disks_restore(0, 1);
+    cluster_wait_ms(RECOVERY_MS);
+    expect_fleet(0);
+}
