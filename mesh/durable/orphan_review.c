@@ -185,6 +185,12 @@ static enum orphan_verdict decide_replica(struct durable *durable, const struct 
         session_id_equal(live->session, review->orphan->id) &&
         live->name.base_epoch == review->record.epoch)
         return adopt_now(durable, review);
+    /* Only the will is left of an ordinary session whose client has logged in again. If that login
+     * ended while this copy awaited its turn, nothing would keep the will from being emitted. */
+    const struct name_entry *running = review->here.instance != 0 ? &review->here : live;
+    if (review->record.expiry_s == 0 && review->orphan->replica.inbox.count == 0 &&
+        running->name.is_served && running->name.number > review->record.number)
+        return adopt_now(durable, review);
     return await_rank(durable, review);
 }
 

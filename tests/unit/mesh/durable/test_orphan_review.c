@@ -293,3 +293,25 @@ Test(outdated_replicas, a_stale_replica_is_kept_while_its_session_is_frozen_with
     cluster_wait_ms(RECOVERY_MS);
     EXPECT_VALUES(devices_resume(holder, DURABLE()), "1 2");
 }
+
+/* The first replica adopts the session and crashes, so the second one awaits its turn. */
+Test(outdated_replicas, a_waiting_replica_emits_no_will_of_a_client_that_has_come_and_gone)
+{
+    cluster_nodes[0].config.copies_number = cluster_nodes[1].config.copies_number = 0;
+    cluster_nodes[2].config.copies_number = 2;
+    devices_start(3);
+    (void)devices_open(2, (struct device){.has_will = true});
+    cluster_wait_ms(1000);
+    cluster_crash(2);
+    cluster_refuse(2);
+    devices_await_adoption(1);
+    uint32_t second = cluster_count(0, COUNTER_sessions_adopted) == 0 ? 0 : 1;
+    cluster_crash(1 - second);
+    cluster_refuse(1 - second);
+    cluster_wait_ms(500);
+    uint32_t device = devices_open(second, (struct device){0});
+    cluster_wait_ms(500);
+    devices_goodbye(device, (struct client_goodbye){0});
+    cluster_wait_ms(60000);
+    cr_assert_eq(cluster_count(second, COUNTER_wills_emitted), 0);
+}
