@@ -179,15 +179,14 @@ static void sweep_marks(struct durable *durable, struct marks *marks)
     durable->mark_expiry.work += marks->count;
     for (uint32_t i = 0; i < marks->count; i++) {
         struct mark *mark = &marks->all[i];
-        uint64_t sender = marks_sender_of(marks, mark);
-        if (is_member(durable, sender)) {
+        if (is_member(durable, mark->origin)) {
             mark->expires_s = 0;
             continue;
         }
         durable->mark_expiry.needs_sweep = true;
         if (mark->expires_s > soon_s)
             continue;
-        if (!may_expire || is_pinned(durable, sender))
+        if (!may_expire || is_pinned(durable, mark->origin))
             mark->expires_s = 0;
         else if (mark->expires_s == 0)
             mark->expires_s = mark->seq == 0 ? now_s(durable) + MARK_RETRIES_S : soon_s;

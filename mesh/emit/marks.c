@@ -104,6 +104,21 @@ static void add_gap(struct gap_list *list, struct mark_gap gap)
     list->all[list->count++] = gap;
 }
 
+/* The gaps of marks_list_overtaken have an origin that no node has, so that hints and later merges
+ * ignore them. This function is its own inverse. */
+static uint64_t overtaken_origin(uint64_t origin, bool is_for_groups)
+{
+    return ~origin ^ is_for_groups;
+}
+
+/* Returns whether the node whose messages a gap lacks still has a mark. */
+static bool has_sender(const struct marks *marks, const struct mark_gap *gap)
+{
+    return find_origin(marks, gap->origin) < marks->count ||
+           find_origin(marks, overtaken_origin(gap->origin, false)) < marks->count ||
+           find_origin(marks, overtaken_origin(gap->origin, true)) < marks->count;
+}
+
 /* Copies the gaps that have an end, or with `all` every one, of the origins that have a mark. */
 static void copy_gaps(const struct marks *marks, bool all, struct gap_list *list)
 {
@@ -111,7 +126,7 @@ static void copy_gaps(const struct marks *marks, bool all, struct gap_list *list
     list->drops_gaps = marks->drops_gaps;
     for (uint32_t at = 0; at < count_gaps(marks); at++) {
         const struct mark_gap *gap = &marks->gaps->all[at];
-        if ((all || gap->to != UINT64_MAX) && find_origin(marks, gap->origin) < marks->count)
+        if ((all || gap->to != UINT64_MAX) && has_sender(marks, gap))
             list->all[list->count++] = *gap;
     }
 }
@@ -379,12 +394,6 @@ void marks_merge(struct marks *into, struct memory *memory, const struct marks *
         marks_add_retry(into, memory, from->retries[at].origin, from->retries[at].seq);
 }
 
-/* These gaps have an origin that no node has, so that hints and later merges ignore them. */
-static uint64_t overtaken_origin(uint64_t origin, bool is_for_groups)
-{
-    return ~origin ^ is_for_groups;
-}
-
 void marks_list_overtaken(struct marks *into, struct memory *memory, const struct marks *from,
                           bool is_for_groups)
 {
@@ -392,24 +401,11 @@ void marks_list_overtaken(struct marks *into, struct memory *memory, const struc
     copy_gaps(into, true, &list);
     for (uint32_t at = 0; at < from->count; at++) {
         const struct mark *other = &from->all[at];
-        uint64_t own = seq_of(into, other->origin);
-        uint64_t origin = overtaken_origin(other->origin, is_for_groups);
-        if (own >= other->seq)
-            continue;
-        marks_add_retry(into, memory, origin, ~other->seq); /* a gap needs a replicated mark */
-        add_gap(&list, (struct mark_gap){origin, own, other->seq + 1});
+        add_gap(&list,
+                (struct mark_gap){overtaken_origin(other->origin, is_for_groups),
+                                  get_mark(into, memory, other->origin)->seq, other->seq + 1});
     }
     marks_set_gaps(into, memory, list.all, list.count);
-}
-
-uint64_t marks_sender_of(const struct marks *marks, const struct mark *mark)
-{
-    for (int is_for_groups = 0; mark->seq == 0 && is_for_groups < 2; is_for_groups++) {
-        uint64_t origin = overtaken_origin(mark->origin, is_for_groups); /* its own inverse */
-        if (seq_of(marks, origin) != 0)
-            return origin;
-    }
-    return mark->origin;
 }
 
 bool marks_admit_overtaken(struct marks *marks, struct memory *memory, uint64_t origin,

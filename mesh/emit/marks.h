@@ -128,9 +128,6 @@ void marks_merge(struct marks *into, struct memory *memory, const struct marks *
 void marks_list_overtaken(struct marks *into, struct memory *memory, const struct marks *from,
                           bool is_for_groups);
 
-/* Returns the node whose messages a mark records. For those ranges, that is not its origin. */
-uint64_t marks_sender_of(const struct marks *marks, const struct mark *mark);
-
 /* Returns whether such a message arrives for the first time, and records it. */
 bool marks_admit_overtaken(struct marks *marks, struct memory *memory, uint64_t origin,
                            uint64_t seq, uint64_t group);

@@ -88,7 +88,7 @@ Test(substitute_session, keeps_its_message_in_a_merge_with_a_session_that_has_ha
 
 /* The client starts fresh on node 0, and then returns to its old session, which has not learned of
  * that. Their merge raises the mark there past a message that is still on its way. */
-static void merge_before_arrival(const char *group, uint32_t delay_ms)
+static void merge_before_arrival(const char *group, uint32_t delay_ms, bool moves)
 {
     const struct subscription jobs = {
         .selector = span_text("jobs/a"), .group = span_text(group), .delivery = 1};
@@ -114,6 +114,10 @@ static void merge_before_arrival(const char *group, uint32_t delay_ms)
     cluster_release();
     cluster_wait_ms(1000);
     cr_assert_eq(devices_total(COUNTER_sessions_merged), 1);
+    if (moves) {
+        cluster_disconnect(device);
+        device = devices_resume(0, DURABLE());
+    }
     if (delay_ms > 0) { /* a silent client would time out */
         cluster_disconnect(device);
         cluster_wait_ms(delay_ms);
@@ -121,26 +125,34 @@ static void merge_before_arrival(const char *group, uint32_t delay_ms)
     cluster_release_all();
     cluster_wait_ms(10000);
     if (delay_ms > 0)
-        device = devices_resume(2, DURABLE());
+        device = devices_resume(moves ? 0 : 2, DURABLE());
     EXPECT_VALUES(device, "2 1");
+}
+
+static void merge_in_all_ways(const char *group, uint32_t delay_ms)
+{
+    merge_before_arrival(group, delay_ms, false);
+    cluster_end();
+    devices_begin();
+    merge_before_arrival(group, delay_ms, true);
 }
 
 Test(substitute_session, hides_no_message_that_arrives_for_the_old_one_after_their_merge)
 {
-    merge_before_arrival("", 0);
+    merge_in_all_ways("", 0);
 }
 
 Test(substitute_session, hides_no_such_message_of_a_group)
 {
-    merge_before_arrival("workers", 0);
+    merge_in_all_ways("workers", 0);
 }
 
 Test(substitute_session, hides_no_such_message_however_long_its_link_is_blocked)
 {
-    merge_before_arrival("", (MARK_RETRIES_S + 30) * 1000);
+    merge_in_all_ways("", (MARK_RETRIES_S + 30) * 1000);
 }
 
 Test(substitute_session, hides_no_such_message_of_a_group_however_long_its_link_is_blocked)
 {
-    merge_before_arrival("workers", (MARK_RETRIES_S + 30) * 1000);
+    merge_in_all_ways("workers", (MARK_RETRIES_S + 30) * 1000);
 }

@@ -47,3 +47,27 @@ Test(marks, a_full_list_loses_no_gap)
     cr_assert_eq(marks.gaps->count, MARKS_GAPS_MAX);
     expect_all_gaps(MARKS_GAPS_MAX / 2, 4);
 }
+
+Test(marks, an_overtaken_message_is_admitted_for_as_long_as_its_origin_has_a_mark)
+{
+    struct marks other = {0};
+    cr_assert(marks_admit(&other, &memory, 1, 10, false));
+    marks_list_overtaken(&marks, &memory, &other, false);
+    marks_list_overtaken(&marks, &memory, &other, true);
+    marks_merge(&marks, &memory, &other);
+    marks_clear(&other, &memory);
+    for (uint64_t seq = 1; seq <= 10000; seq++) /* beyond the limit of retries */
+        marks_add_retry(&marks, &memory, 2, seq);
+    for (uint32_t at = 0; at < marks.count; at++)
+        marks.all[at].expires_s = marks.all[at].origin != 1;
+    marks_expire(&marks, &memory, 1);
+    cr_assert(marks_admit_overtaken(&marks, &memory, 1, 5, 0));
+    cr_assert_not(marks_admit_overtaken(&marks, &memory, 1, 5, 0));
+    cr_assert(marks_admit_overtaken(&marks, &memory, 1, 5, 77));
+    cr_assert_not(marks_admit_overtaken(&marks, &memory, 1, 11, 0));
+
+    for (uint32_t at = 0; at < marks.count; at++)
+        marks.all[at].expires_s = 1;
+    marks_expire(&marks, &memory, 1);
+    cr_assert_eq(marks.gaps->count, 0);
+}
