@@ -11,6 +11,7 @@
 #include "mesh/emit/downgrades.h"
 #include "mesh/emit/emit_subscriptions.h"
 #include "mesh/emit/group_load.h"
+#include "mesh/emit/groups.h"
 #include "mesh/emit/holdback.h"
 #include "mesh/emit/inbox_limits.h"
 #include "mesh/emit/recipient.h"
@@ -258,6 +259,18 @@ static enum error deliver(struct arrival *arrival, struct recipient *recipient, 
     return ERROR_OK;
 }
 
+/* Returns whether an adopted copy may be older than its session's membership in a group that has no
+ * other member. A merge will bring the membership, but not the messages that were refused. */
+static bool may_be_only_member(struct emitter *emitter, const struct recipient *recipient,
+                               uint64_t group)
+{
+    const struct member_query others = {
+        .sender = recipient->session->id, .omits_sender = true, .rank_min = MEMBER_REFUSING};
+    return recipient->may_be_outdated && recipient->session->is_durable &&
+           emit_subscription_of(emitter, recipient, group) == NULL &&
+           cancellations_find(recipient, group) == 0 && !groups_has_member(emitter, group, &others);
+}
+
 static enum error deliver_addressed(struct arrival *arrival, struct recipient *recipient,
                                     const struct emit_target *target)
 {
@@ -270,6 +283,9 @@ static enum error deliver_addressed(struct arrival *arrival, struct recipient *r
     }
     if (target->is_inherited)
         return deliver(arrival, recipient, target->delivery, NULL);
+    if (target->group != 0 && may_be_only_member(arrival->emitter, recipient, target->group))
+        return deliver(arrival, recipient, target->delivery,
+                       &(struct emit_subscription){.id = target->group});
     if (target->group != 0)
         return ERROR_UNHANDLED;
     if (arrival->fields->is_retained && !arrival->is_recorded) {

@@ -359,6 +359,11 @@ static void send_entry(struct emitter *emitter, struct recipient *recipient, uin
     }
     if (message == NULL)
         return;
+    if (entry->group != 0 && entry->tag == 0) { /* it may have come before its subscription */
+        const struct emit_subscription *member =
+            emit_subscription_of(emitter, recipient, entry->group);
+        entry->tag = member == NULL ? 0 : member->tag;
+    }
     const struct emit_delivery own = {.position = position,
                                       .delivery = entry->level,
                                       .age_ms = emit_message_age_ms(message, emit_now_ns(emitter)),

@@ -570,3 +570,35 @@ Test(durable_groups, a_merge_does_not_add_the_retry_of_a_job_that_the_inbox_hold
     cr_assert_gt(devices_total(COUNTER_sessions_merged), 0);
     EXPECT_VALUES(worker, "1");
 }
+
+/* The publisher's node knows of the only member, but that session's replica does not. */
+Test(durable_groups, an_outdated_copy_keeps_the_jobs_of_a_group_that_it_has_not_joined_yet)
+{
+    devices_start(3);
+    uint32_t worker = devices_open(2, DURABLE()), holder = devices_replicas_at(0) > 0 ? 0 : 1;
+    uint32_t publisher = emitters_open(1 - holder);
+    cluster_hold(2, holder, CHANNEL_FORWARD);
+    emitters_request(worker, KIND_SUBSCRIBE,
+                     (struct subscription){.selector = span_text("jobs/+"),
+                                           .group = span_text("workers"),
+                                           .delivery = 2,
+                                           .tag = 7});
+    cluster_wait_ms(200);
+    cluster_cut_off(2);
+    cluster_drop_held();
+    devices_await_adoption(1);
+    cluster_wait_ms(500);
+    devices_emit(publisher, 2, "1");
+    cluster_wait_ms(10000);
+    cluster_heal(2);
+    cluster_wait_ms(15000);
+    struct emit_delivery job = {0};
+    for (size_t i = 0; i < cluster_clients[worker].unacked_count; i++) {
+        const struct message *message = &cluster_clients[worker].letters[i].message;
+        if (message->kind == KIND_DELIVER && message->body.bytes > 0)
+            cr_assert_eq(schema_decode(&emit_delivery_schema, message->fields, &job), ERROR_OK);
+    }
+    cr_assert(job.is_group);
+    cr_assert_eq(job.tag, 7);
+    EXPECT_VALUES(worker, "1");
+}
