@@ -515,12 +515,16 @@ static void deny_impersonation(struct durable *durable, struct named_login *logi
 /* Returns whether the login may have waited in the kernel during a short stall of this node, while
  * its client has logged in elsewhere. Completing it would replace that connection and cause its
  * will. A client that has given up has also closed its socket, so the login waits until this node
- * has read its backlog. */
+ * has read its backlog. One with a will of its own waits in any case, because the later connection
+ * may have ended without a trace. Further stalls do not prolong that. */
 static bool may_be_abandoned(const struct durable *durable, const struct named_login *login)
 {
     if (durable->sync.resumed_ns == 0 ||
         durable_now_ns(durable) >= durable->sync.resumed_ns + STALL_BACKLOG_MS * MS_NS)
         return false;
+    if (login->session->terms->has_will && durable->peers.count > 0 &&
+        durable_now_ns(durable) < login->began_ns + STALL_BACKLOG_MS * MS_NS)
+        return true;
     uint64_t since_ms = (durable_now_ns(durable) - durable->sync.stalled_ns) / MS_NS;
     const struct name_entry live = name_index_find(durable, &login->key, login->id).live;
     return live.instance != 0 && live.name.is_served &&
