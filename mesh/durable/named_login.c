@@ -570,6 +570,7 @@ void named_login_advance(struct durable *durable, struct named_login *login)
     } else {
         if (durable->sync.phase != SYNC_DONE || isolation_holds_login(durable, login))
             durable->sync.login_held_ns = durable_now_ns(durable);
+        login->session->terms->was_login_slow |= may_be_abandoned(durable, login);
         durable_arm(durable, &login->timer, durable_poll_ns(durable, login->began_ns));
     }
 }

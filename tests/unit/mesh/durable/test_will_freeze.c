@@ -168,6 +168,20 @@ Test(frozen_wills, are_not_caused_by_an_abandoned_login_if_the_client_has_come_a
     expect_no_will(witness);
 }
 
+Test(frozen_wills, are_not_caused_by_a_welcome_that_comes_just_as_the_client_gives_up)
+{
+    uint32_t witness = start(3);
+    devices_goodbye(devices_open(2, durable), (struct client_goodbye){.detach = true});
+    freeze(FROZEN);
+    uint32_t late = devices_hello(FROZEN, durable);
+    thaw_at_ms(FROZEN, 3500);
+    cr_assert_str_eq(devices_answer(late), "resumed");
+    cluster_wait_ms(100);
+    cluster_disconnect(late);
+    log_in(2, DURABLE());
+    expect_no_will(witness);
+}
+
 Test(frozen_wills, do_not_keep_a_client_from_returning_to_the_node_that_was_frozen)
 {
     (void)start(3);
