@@ -516,14 +516,17 @@ static void deny_impersonation(struct durable *durable, struct named_login *logi
  * its client has logged in elsewhere. Completing it would replace that connection and cause its
  * will. A client that has given up has also closed its socket, so the login waits until this node
  * has read its backlog. One with a will of its own waits in any case, because the later connection
- * may have ended without a trace. Further stalls do not prolong that. */
+ * may have ended without a trace. It waits only half as long, so that the grace period of the stall
+ * still applies if its WELCOME crosses the client's timeout. Further stalls do not prolong that. */
 static bool may_be_abandoned(const struct durable *durable, const struct named_login *login)
 {
     if (durable->sync.resumed_ns == 0 ||
         durable_now_ns(durable) >= durable->sync.resumed_ns + STALL_BACKLOG_MS * MS_NS)
         return false;
+    uint64_t from_ns =
+        login->began_ns < durable->sync.resumed_ns ? login->began_ns : durable->sync.resumed_ns;
     if (login->session->terms->has_will && durable->peers.count > 0 &&
-        durable_now_ns(durable) < login->began_ns + STALL_BACKLOG_MS * MS_NS)
+        durable_now_ns(durable) < from_ns + STALL_BACKLOG_MS / 2 * MS_NS)
         return true;
     uint64_t since_ms = (durable_now_ns(durable) - durable->sync.stalled_ns) / MS_NS;
     const struct name_entry live = name_index_find(durable, &login->key, login->id).live;
@@ -570,7 +573,6 @@ void named_login_advance(struct durable *durable, struct named_login *login)
     } else {
         if (durable->sync.phase != SYNC_DONE || isolation_holds_login(durable, login))
             durable->sync.login_held_ns = durable_now_ns(durable);
-        login->session->terms->was_login_slow |= may_be_abandoned(durable, login);
         durable_arm(durable, &login->timer, durable_poll_ns(durable, login->began_ns));
     }
 }

@@ -163,7 +163,7 @@ Test(frozen_wills, are_not_caused_by_an_abandoned_login_if_the_client_has_come_a
     wait_until_ms(3000);
     devices_goodbye(devices_open(2, clean), (struct client_goodbye){0});
     thaw_at_ms(FROZEN, 4500);
-    cluster_wait_ms(500);
+    cluster_wait_ms(300);
     cluster_disconnect(abandoned);
     expect_no_will(witness);
 }
@@ -278,15 +278,15 @@ Test(frozen_wills, do_not_wait_if_the_client_asks_for_them_or_has_connected_sinc
 
 Test(frozen_wills, do_not_wait_if_a_connection_from_just_after_the_freeze_has_lasted)
 {
-    uint32_t witness = start(1); /* in a cluster, these logins would wait for the backlog */
-    (void)devices_open(0, DURABLE(.name = "lamp"));
-    freeze(0);
-    thaw_at_ms(0, UNNOTICED_MS);
+    uint32_t witness = start(3);
+    (void)devices_open(FROZEN, DURABLE(.name = "lamp"));
+    freeze(FROZEN);
+    thaw_at_ms(FROZEN, UNNOTICED_MS);
     cluster_wait_ms(100);
-    (void)devices_open(0, durable);
-    uint32_t other = devices_open(0, DURABLE(.name = "fan", .has_will = true));
+    (void)devices_open(FROZEN, durable);
+    uint32_t other = devices_open(FROZEN, DURABLE(.name = "fan", .has_will = true));
     wait_until_ms(UNNOTICED_MS + 1100);
-    (void)devices_resume(0, DURABLE());
+    (void)devices_resume(FROZEN, DURABLE());
     EXPECT_VALUES(witness, "offline");
     cluster_disconnect(other);
     cluster_wait_ms(50);
