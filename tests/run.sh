@@ -2,8 +2,8 @@
 # run.sh - installs missing packages, builds weft and runs its tests.
 #
 #   tests/run.sh          unit tests, lints, simulator seeds and live tests of each main feature
-#   tests/run.sh --all    everything that CI runs: sanitizers, fuzzers, browsers, earlier releases
-#   tests/run.sh --long   --all, then the tests labelled long, which take hours
+#   tests/run.sh --all    everything that CI runs: ASan and UBSan, browsers, earlier releases
+#   tests/run.sh --long   --all, then ThreadSanitizer, fuzzers and the tests labelled long: hours
 #
 # Only --long draws fresh seeds. It ends with the simulator's failure rates and waived obligations.
 # The last line is "N passed, N failed", with ", N skipped" if any were. The exit code is 0 only if
@@ -60,7 +60,7 @@ say() {
 build() {
     local profile=$1 log=$logs/build-$1.log before=$SECONDS targets=()
     shift
-    if [ "$profile" = tsan ]; then # all but what lane_build takes from the release build
+    if [ "$profile" = tsan ]; then # all but what lane_long takes from the release build
         targets=(--target weftd weft_shared unit_daemon runner_planted planted_race tsan_probe)
     fi
     set -- -DWEFT_TESTS=ON -DWEFT_WERROR=ON "$@"
@@ -133,10 +133,6 @@ lane_build() {
         echo "failed install $logs/install.log" >>"$logs/$lane.results"
     fi
     build dev
-    # The daemon alone has threads: who speaks to it under ThreadSanitizer need not be built again.
-    mkdir -p build/tsan/bin && cp build/release/bin/weft{ctl,bench} build/tsan/bin/
-    build tsan
-    build fuzz && run_tests fuzz all -L '^fuzz$' -j2
     nicely=(nice -n 19) # not in lane_offline, whose last series of seeds uses only one core
     built dev && run_tests dev offline -LE '^(long|live)$' -j2
     echo done >>"$logs/$lane.results"
@@ -152,7 +148,6 @@ lane_live() {
     lane=live
     built release && run_tests release live -L '^live$' -j5
     built dev && run_sanitized live -L '^quick$'
-    built tsan && run_tests tsan all -LE '^long$' -j4
     echo done >>"$logs/$lane.results"
 }
 
@@ -185,10 +180,13 @@ quick_offline() {
 
 lane_long() {
     lane=long
+    # The daemon alone has threads: who speaks to it under ThreadSanitizer need not be built again.
+    mkdir -p build/tsan/bin && cp build/release/bin/weft{ctl,bench} build/tsan/bin/
+    build tsan && run_tests tsan all -LE '^long$' -j4
+    build fuzz && run_tests fuzz all -j2
     run_tests release long -L '^long$'
     run_sanitized live-rest -LE '^quick$'
     run_tests dev long -L '^long$'
-    run_tests fuzz long -L '^long$' -j2
     echo done >>"$logs/$lane.results"
 }
 

@@ -16,8 +16,6 @@ else()
   # The depth of the stack depends on its random alignment. As a coverage signal, it would make two
   # runs with the same seed keep different inputs.
   target_compile_options(weft_options INTERFACE -fno-sanitize-coverage=stack-depth)
-  # Most targets use little of the core, and clang compiles it in half the time without optimizing.
-  target_compile_options(weft_mesh_objects PRIVATE -O0)
 endif()
 
 # weft_fuzz_runs(variable name): how many mutations take a target a few seconds. Most inputs take

@@ -29,7 +29,7 @@ endif()
 
 # Format and static analysis: not part of the inner loop.
 if(WEFT_PROFILE STREQUAL "dev")
-  foreach(tool format tidy cppcheck)
+  foreach(tool format tidy)
     weft_test(static_${tool} LABEL static TIMEOUT 1500 COMMAND
       "${WEFT_PYTHON}" -B "${here}/static.py" ${tool} --build "${CMAKE_BINARY_DIR}")
     set_tests_properties(static_${tool} PROPERTIES COST 10) # longer than most others
@@ -43,8 +43,10 @@ if(WEFT_PROFILE STREQUAL "dev")
     tests/install/archive.sh tests/install/first_run.sh)
   weft_test(static_javascript LABEL static TIMEOUT 1500 COMMAND
     "${WEFT_PYTHON}" -B "${here}/javascript.py" --build "${CMAKE_BINARY_DIR}")
-  weft_test(static_analyzer LABEL long TIMEOUT 3600 COMMAND
-    "${WEFT_PYTHON}" -B "${here}/static.py" analyzer --build "${CMAKE_BINARY_DIR}")
+  foreach(tool analyzer cppcheck)
+    weft_test(static_${tool} LABEL long TIMEOUT 3600 COMMAND
+      "${WEFT_PYTHON}" -B "${here}/static.py" ${tool} --build "${CMAKE_BINARY_DIR}")
+  endforeach()
   weft_test(static_planted LABEL static TIMEOUT 120 COMMAND
     "${WEFT_PYTHON}" -B "${here}/static.py" planted --build "${CMAKE_BINARY_DIR}")
 endif()

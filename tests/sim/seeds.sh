@@ -1,18 +1,18 @@
 #!/usr/bin/env bash
-# seeds.sh - fixed series of seeds for each workload. In the first, every fault and every rare
-# branch must occur. CI runs only the start of the others, and long_series.sh the rest. The
+# seeds.sh - fixed series of seeds for each workload. CI runs only the start of each series, and
+# long_series.sh all of it; then every fault and every rare branch must occur in the first. The
 # sanitizer build is ten times slower, so it runs still fewer seeds of each.
 set -u
 
 here=$(dirname "${BASH_SOURCE[0]}")
 . "$here/_simulate.sh"
 if [ "${WEFT_PROFILE:-release}" = dev ]; then
-    fixed=${WEFT_RUNS_MAX:+120} devices=3 sometimes='' runs_max=${WEFT_RUNS_MAX:-2}
+    fixed=${WEFT_RUNS_MAX:+120} devices=3 sometimes='' runs_max=${WEFT_RUNS_MAX:-1}
 else
-    fixed=2000 devices=50 sometimes=--sometimes
+    fixed=${WEFT_RUNS_MAX:-300} devices=50 sometimes=${WEFT_RUNS_MAX:+--sometimes}
 fi
 
-simulate --seed 1 --runs "${fixed:-30}" --minutes 0.5 $sometimes
+runs_max='' simulate --seed 1 --runs "${fixed:-15}" --minutes 0.5 $sometimes
 runs_max=${runs_max:-${WEFT_RUNS_MAX:-30}}
 simulate --seed 1 --runs 100 --minutes 0.5 --faults none
 simulate --seed 1 --runs 1 --nodes 1 --minutes 0.5
