@@ -46,7 +46,10 @@ static enum member_rank rank_member(const struct emitter *emitter,
     bool is_reachable = peer == emitter->peers || emit_link_of(emitter, peer) != NULL;
     if (state != SESSION_ACTIVE || !is_reachable || is_parked(emitter, member->session))
         return MEMBER_OFFLINE;
-    return member->is_busy ? MEMBER_CONNECTED : MEMBER_AVAILABLE;
+    /* If its node has failed, a level 1 message would wait for the verdict, and one of level 2
+     * might have arrived, so that no other member could get it. */
+    bool is_suspected = emitter->env.peers->slots[peer - emitter->peers].is_suspected;
+    return member->is_busy || is_suspected ? MEMBER_CONNECTED : MEMBER_AVAILABLE;
 }
 
 static void move_to_back(struct group_member *member)

@@ -10,7 +10,7 @@ enum member_rank {
     MEMBER_REFUSING,  /* it has just refused one */
     MEMBER_ORPHANED,  /* durable, and its node is lost */
     MEMBER_OFFLINE,   /* it is disconnected, its node's link is down, or its route is parked */
-    MEMBER_CONNECTED, /* but busy; see group_load.h */
+    MEMBER_CONNECTED, /* but busy (group_load.h), or on a node that is suspected */
     MEMBER_AVAILABLE,
 };
 

@@ -190,6 +190,27 @@ Test(groups, after_a_node_is_lost_only_level_1_goes_to_another_member)
     cr_assert_eq(cluster_count(0, COUNTER_emit_unreached), 1);
 }
 
+Test(groups, a_member_on_a_suspected_node_gets_jobs_only_if_there_is_no_other)
+{
+    SUBSCRIBE(first, "own", .group = span_text("workers"), .delivery = 2);
+    JOIN(second);
+    cluster_stop(1);
+    for (int ms = 0; cluster_count(0, COUNTER_suspicions) == 0; ms += 10) {
+        cr_assert_lt(ms, 5000);
+        cluster_wait_ms(10);
+    }
+    EMIT(publisher, "jobs/a", "1", .delivery = 2);
+    EMIT(publisher, "jobs/a", "2", .delivery = 2);
+    EXPECT(second, "jobs/a=1/2@1+group jobs/a=2/2@2+group");
+    EMIT(publisher, "own", "3", .delivery = 2);
+    cluster_go_on(1, true);
+    cluster_wait_ms(1000);
+    EXPECT(first, "own=3/2@1+group");
+    EMIT(publisher, "jobs/a", "4", .delivery = 2);
+    EMIT(publisher, "jobs/a", "5", .delivery = 2);
+    EXPECT(first, "jobs/a=4/2@2+group");
+}
+
 Test(groups, nothing_is_sent_to_a_closed_connection_whose_input_is_held)
 {
     SUBSCRIBE(second, "other", .delivery = 1);
