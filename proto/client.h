@@ -60,7 +60,7 @@ struct client_hello {
     uint16_t window;            /* unacknowledged deliveries allowed; 0: 1,024 */
     bool closes_at_limit;       /* from a front end whose protocol cannot refuse a single message */
     struct session_id previous; /* with a name: the session whose connection was lost */
-    uint16_t keepalive_s;       /* from a front end that enforces it; only for display */
+    uint16_t keepalive_s;       /* from a front end that enforces it */
     uint8_t mqtt_version;       /* from the MQTT front end: the protocol level of CONNECT */
     bool resends_calls; /* it sends the messages after GOODBYE's received_seq to the next node */
 };

@@ -68,6 +68,11 @@ static void wake_congested(struct deadline *due)
     recipient_wake_all(due->owner, RECIPIENT_CONGESTED);
 }
 
+static void wake_slow(struct deadline *due)
+{
+    recipient_wake_all(due->owner, RECIPIENT_SLOW);
+}
+
 static void set_wait(struct emitter *emitter, struct recipient *recipient, enum recipient_wait wait)
 {
     if (recipient->wait == wait)
@@ -79,6 +84,8 @@ static void set_wait(struct emitter *emitter, struct recipient *recipient, enum 
     recipient->wait = wait;
     if (wait == RECIPIENT_CONGESTED)
         emit_wake_in(emitter, EMIT_TIMER_CONGESTED, wake_congested, CONGESTED_MS);
+    if (wait == RECIPIENT_SLOW)
+        emit_wake_in(emitter, EMIT_TIMER_SLOW, wake_slow, SLOW_START_STALL_MS / 4);
 }
 
 static void free_loss(struct emitter *emitter, struct recipient *recipient, struct loss *loss)
@@ -548,10 +555,31 @@ static bool overruns_bridge(const struct recipient *recipient, const struct inbo
            recipient->inbox.in_flight - recipient->inbox.skipped >= BRIDGE_IN_FLIGHT_MAX;
 }
 
+/* Returns whether a client with a keepalive has as many messages as it can process in time.
+ * Otherwise the entry at the cursor is about to be sent. */
+static bool is_at_slow_start_limit(const struct emitter *emitter, struct recipient *recipient)
+{
+    struct slow_start *start = &recipient->slow_start;
+    uint32_t in_flight = recipient->inbox.in_flight - recipient->inbox.skipped;
+    if (in_flight + 1 < SLOW_START_MESSAGES || recipient->session->stats.keepalive_s == 0)
+        return false;
+    uint64_t now_ns = emit_now_ns(emitter);
+    if (in_flight >= slow_start_limit(start) &&
+        now_ns - recipient->progress_ns >= SLOW_START_STALL_MS * MS_NS) {
+        slow_start_note_stall(start);
+        recipient->progress_ns = now_ns;
+    }
+    if (in_flight >= slow_start_limit(start))
+        return true;
+    slow_start_note_sent(start, recipient->inbox.cursor, in_flight + 1, now_ns);
+    return false;
+}
+
 static enum recipient_wait send_waiting(struct emitter *emitter, struct recipient *recipient)
 {
     struct inbox *inbox = &recipient->inbox;
     uint32_t window = recipient_window(recipient);
+    enum recipient_wait rest = RECIPIENT_READY;
     while (inbox->cursor < inbox->next && inbox->in_flight - inbox->skipped < window) {
         if (inbox->cursor - inbox->first >= EMIT_POSITIONS_SPAN) {
             enum recipient_wait wait = release_oldest(emitter, recipient);
@@ -568,7 +596,8 @@ static enum recipient_wait send_waiting(struct emitter *emitter, struct recipien
             continue;
         }
         if (entry != NULL && !entry->is_reassigned) {
-            if (overruns_bridge(recipient, entry))
+            rest = is_at_slow_start_limit(emitter, recipient) ? RECIPIENT_SLOW : RECIPIENT_READY;
+            if (rest == RECIPIENT_SLOW || overruns_bridge(recipient, entry))
                 break;
             if (inbox->cursor >= recipient->admitted && recipient->session->is_durable)
                 admit_entries(emitter, recipient);
@@ -593,11 +622,10 @@ static enum recipient_wait send_waiting(struct emitter *emitter, struct recipien
         inbox_advance(inbox);
     }
     if (holdback_first(recipient) == NULL)
-        return RECIPIENT_READY;
+        return rest;
     bool must_retry = !send_held(emitter, recipient, is_stalled(emitter, recipient));
     const struct held_message *held = holdback_first(recipient);
-    return must_retry || (held != NULL && !held->message->is_retained) ? RECIPIENT_CONGESTED
-                                                                       : RECIPIENT_READY;
+    return must_retry || (held != NULL && !held->message->is_retained) ? RECIPIENT_CONGESTED : rest;
 }
 
 bool recipient_can_send(const struct emitter *emitter, const struct recipient *recipient)
@@ -621,8 +649,9 @@ static enum recipient_wait serve_recipient(struct emitter *emitter, struct recip
     enum recipient_wait others = send_waiting(emitter, recipient);
     if (!has_reported || stubs == RECIPIENT_CONGESTED || others == RECIPIENT_CONGESTED)
         return RECIPIENT_CONGESTED;
-    return stubs == RECIPIENT_READY && others == RECIPIENT_READY ? RECIPIENT_IDLE
-                                                                 : RECIPIENT_COMMITTING;
+    if (stubs != RECIPIENT_READY)
+        return stubs;
+    return others == RECIPIENT_READY ? RECIPIENT_IDLE : others;
 }
 
 void recipient_update(struct emitter *emitter)
@@ -677,6 +706,11 @@ void recipient_acknowledge(struct emitter *emitter, struct recipient *recipient,
     to = to < inbox->next ? to : inbox->next;
     if (to - 1 > recipient->acknowledged)
         recipient->acknowledged = to - 1;
+    if (inbox->cursor < inbox->next)
+        recipient->progress_ns = emit_now_ns(emitter);
+    if (recipient->slow_start.position != 0 && !ack->is_received)
+        slow_start_note_acknowledged(&recipient->slow_start, to - 1,
+                                     recipient->session->stats.keepalive_s, emit_now_ns(emitter));
     bool had_stubs = inbox->stubs_due > 0;
     for (uint64_t at = from; at < to; at++) {
         struct inbox_entry *entry = inbox_at(inbox, at);
@@ -845,6 +879,7 @@ void recipient_restart(struct emitter *emitter, struct recipient *recipient)
     forget_losses(emitter, recipient);
     holdback_clear(emitter, recipient);
     recipient->acknowledged = 0;
+    recipient->slow_start = (struct slow_start){0};
     inbox_rewind(&recipient->inbox);
     recipient_wake(emitter, recipient);
 }

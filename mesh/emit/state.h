@@ -10,6 +10,7 @@
 
 #include "mesh/emit/inbox.h"
 #include "mesh/emit/interest_index.h"
+#include "mesh/emit/slow_start.h"
 #include "mesh/queue/fanout.h"
 #include "mesh/service_base/service_env.h"
 #include "mesh/session_timeouts.h"
@@ -35,6 +36,7 @@ enum emit_timer {
     EMIT_TIMER_WINDOW,    /* emit.timeout */
     EMIT_TIMER_RETAINED,  /* retries writes */
     EMIT_TIMER_CONGESTED, /* retries recipients whose queue was full */
+    EMIT_TIMER_SLOW,      /* retries those that have reached their limit in slow_start.h */
     EMIT_TIMER_SHRINK,    /* frees the rings of empty inboxes */
     EMIT_TIMER_REPLAY,
     EMIT_TIMER_BROADCASTS,
@@ -105,6 +107,7 @@ enum recipient_wait {
     RECIPIENT_READY,
     RECIPIENT_COMMITTING,
     RECIPIENT_CONGESTED,
+    RECIPIENT_SLOW, /* see slow_start.h */
     RECIPIENT_WAITS
 };
 
@@ -189,7 +192,8 @@ struct recipient {
     uint64_t next_scan_ns;             /* for expired messages */
 
     uint64_t acknowledged; /* the highest position that this connection has acknowledged */
-    uint64_t progress_ns;  /* when it was last sent an entry of its inbox */
+    uint64_t progress_ns;  /* of the last entry sent, or acknowledged while others waited */
+    struct slow_start slow_start;
     struct {
         struct list messages;
         uint32_t bytes;

@@ -6,6 +6,7 @@ import queue
 import shutil
 import subprocess
 import sys
+import time
 from typing import Any
 
 sys.path.insert(0, os.path.dirname(__file__))
@@ -92,6 +93,34 @@ def paho_for_python_over_tcp_and_websocket(mesh: Mesh) -> None:
             client.loop_stop()
 
 
+def a_slow_paho_client_works_off_a_backlog_without_timing_out(mesh: Mesh) -> None:
+    """The 400 callbacks take over twice the keepalive, which a PINGRESP must not wait for."""
+    [a] = cluster(mesh, 1)
+    publisher, clients = connect(a), []
+    for qos in (1, 2):
+        seen: dict[str, Any] = {"payloads": [], "ends": 0, "ready": False}
+        client = Paho(userdata=seen)
+        client.on_subscribe = lambda _, own, *__: own.update(ready=True)
+        client.on_disconnect = lambda _, own, __: own.update(ends=own["ends"] + 1)
+        client.on_message = lambda _, own, message: (own["payloads"].append(message.payload),
+                                                     time.sleep(0.04))
+        client.connect(*a.mqtt, keepalive=6)
+        client.subscribe("jobs", qos)
+        client.loop_start()
+        clients.append((client, seen))
+    wait_until(lambda: all(own["ready"] for _, own in clients), "both have subscribed")
+    payloads = [b"%d" % number for number in range(400)]
+    for payload in payloads:
+        publisher.publish("jobs", payload, qos=2)
+    for client, own in clients:
+        wait_until(lambda own=own: own["ends"] or len(own["payloads"]) >= len(payloads),
+                   "the backlog ends", limit_s=120)
+        check(own["ends"] == 0 and own["payloads"] == payloads,
+              f"{own['ends']} disconnections after {len(own['payloads'])} messages")
+        client.disconnect()
+        client.loop_stop()
+
+
 def paho_for_c_over_tcp_and_websocket(mesh: Mesh) -> None:
     [a] = cluster(mesh, 1)
     program = os.path.join(mesh.folder, "paho")
@@ -119,4 +148,5 @@ if not (Paho and shutil.which("mosquitto_sub") and os.path.exists("/usr/include/
     sys.exit(77)
 run_tests([mosquitto_tools_speak_all_three_versions, a_mosquitto_bridge_connects,
            paho_for_python_over_tcp_and_websocket, paho_for_c_over_tcp_and_websocket,
-           curl_publishes_and_subscribes])
+           curl_publishes_and_subscribes],
+          loads=[a_slow_paho_client_works_off_a_backlog_without_timing_out])

@@ -121,7 +121,8 @@ static void connect(struct fleet *fleet, struct device *device, const struct ent
     put_string(writer, span_text("MQTT"));
     writer_u8(writer, is_v5(device) ? 5 : 4);
     writer_u8(writer, (uint8_t)flags);
-    put_be(writer, 0, 2); /* no keep alive */
+    /* Nothing enforces a keepalive here, but it paces the deliveries of a backlog. */
+    put_be(writer, device->index % 2 == 0 ? 0 : 60, 2);
     if (is_v5(device)) {
         uint8_t *length = begin_properties(writer);
         put_property(writer, SESSION_EXPIRY, device->is_durable ? device->expiry_s : 0, 4);
