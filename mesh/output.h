@@ -195,7 +195,7 @@ static inline const char *mesh_denial_text(uint64_t denial)
     X(COMMAND_REFUSED, info, "command-refused", "principal address why session name",              \
       "Too many commands were waiting for other nodes. At most 20 lines per minute.", "")          \
     /* texts: why; values: id */                                                                   \
-    X(COMMAND_FORGOTTEN, info, "command-forgotten", "why session",                                 \
+    X(COMMAND_FORGOTTEN, info, "command-forgotten", "why session principal name address",          \
       "A close or change is no longer kept for lost nodes. At most 20 lines per minute.", "")      \
     /* texts: by */                                                                                \
     X(BACKUP_STARTED, info, "backup-started", "by",                                                \

@@ -3,8 +3,8 @@
 
 #include <string.h>
 
-#include "mesh/queue/outbox.h"
 #include "mesh/service_base/lost_nodes.h"
+#include "mesh/sessions/client_events.h"
 #include "proto/durable.h"
 
 static size_t block_bytes(uint32_t capacity)
@@ -56,15 +56,16 @@ void cancellations_remove(struct recipient *recipient, uint64_t id)
 }
 
 /* Dropping a cancellation is harmless unless an absent node may have a copy that lacks it. */
-static void report_limit(struct emitter *emitter, struct session_id id)
+static void report_limit(struct emitter *emitter, const struct session *session)
 {
     static const char why[] = "the session remembers no more unsubscriptions; a node that is "
                               "absent now could bring its oldest one back as a subscription";
     if (lost_nodes_first_expected(&emitter->env) == 0)
         return;
     count(emitter->env.context, COUNTER_unsubscriptions_forgotten);
-    outbox_notice(emitter->env.context->outbox, NOTICE_COMMAND_FORGOTTEN,
-                  (uint64_t[4]){id.instance, id.serial}, (struct span[3]){span_text(why)});
+    client_events_log(emitter->env.sessions, session, NOTICE_COMMAND_FORGOTTEN,
+                      (uint64_t[4]){session->id.instance, session->id.serial},
+                      (struct span[3]){span_text(why)});
 }
 
 void cancellations_add(struct emitter *emitter, struct recipient *recipient,
@@ -74,7 +75,7 @@ void cancellations_add(struct emitter *emitter, struct recipient *recipient,
     cancellations_remove(recipient, added.id);
     uint32_t at = cancellations_count(recipient);
     if (at == CANCELLATIONS_MAX) {
-        report_limit(emitter, recipient->session->id);
+        report_limit(emitter, recipient->session);
         remove_rows(recipient->cancellations, 0, 1);
         at--;
     } else if (recipient->cancellations == NULL || at == recipient->cancellations->capacity) {
