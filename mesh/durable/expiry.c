@@ -89,6 +89,8 @@ bool expiry_review(struct durable *durable, struct named *named)
         /* The census has not covered a node that has been absent for longer than the window. */
         if (host->name.number < lost_nodes_given_up_ms(&durable->env))
             report_unconfirmed(durable, named);
+        else /* an adopter only guesses when the connection has ended */
+            host->has_expired = host->name.is_served;
         return true;
     }
     if (host->overdue.is_evicted ||

@@ -119,8 +119,15 @@ void name_tombstones_write(struct durable *durable, const struct named *named)
         limit /= is_known ? 1 : 2;
     }
     bool is_alone = durable->env.peers->count == 1 && census_view(durable) != CENSUS_INCOMPLETE;
-    if (number != 0 && !is_alone && !put_tombstone(durable, &named->key, number, limit))
+    if (is_alone)
+        return;
+    if (number != 0 && !put_tombstone(durable, &named->key, number, limit))
         report_limit(durable->env.context, named->id);
+    /* If this node fails now, a replica could miss an expiry that publishers' nodes have seen, and
+     * bring the session back without the messages in between. No node is absent, so that takes a
+     * failure within moments. A mass expiry that exceeds the limit is therefore not reported. */
+    if (host->has_expired)
+        (void)put_tombstone(durable, &named->key, host->name.number, TOMBSTONES_MAX / 4);
 }
 
 bool name_tombstones_apply(struct durable *durable, struct named *named, uint64_t number)

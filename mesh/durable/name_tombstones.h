@@ -1,4 +1,4 @@
-/* name_tombstones.h - keeps a named session ended after its client has discarded or closed it.
+/* name_tombstones.h - keeps a named session ended after it was discarded, closed or has expired.
  *
  * A node that is frozen or cut off may still have a copy of that session. While the client's new
  * session exists, its name shows that the old one was discarded. A tombstone in the directory shows

@@ -234,3 +234,47 @@ Test(name_tombstones, report_the_session_for_which_the_limit_leaves_no_room)
     end_fault(CUT);
     (void)devices_open(ABSENT, DURABLE()); /* the earlier tombstone has stayed */
 }
+
+/* The publisher's node learns of the end, and routes nothing more to the session. If the replica
+ * brought it back, its client would be told that it is present, and never learn of the gap. */
+Test(name_tombstones, end_the_replica_of_an_expired_session_that_has_missed_the_end)
+{
+    start_with_copies(1);
+    uint32_t device = devices_open(0, (struct device){.expiry_s = 2});
+    SUBSCRIBE(device, "jobs/+", .delivery = 1);
+    devices_await_replicas();
+    uint32_t holder = devices_replicas_at(1) > 0 ? 1 : 2, other = 3 - holder;
+    cluster_disconnect(device);
+    cluster_wait_ms(1950);
+    cluster_hold(other, 0, CHANNEL_FORWARD); /* the holder answers the census first */
+    cluster_wait_ms(200);
+    cr_assert_eq(cluster_count(0, COUNTER_sessions_overdue), 1);
+    cluster_hold(0, holder, CHANNEL_FORWARD);
+    cluster_nodes[other].waits_to[0] = 0;
+    cluster_release();
+    cluster_wait_ms(100);
+    cr_assert_eq(cluster_count(0, COUNTER_sessions_offline), 0);
+    cr_assert_eq(devices_replicas_at(holder), 1);
+    cluster_crash(0);
+    cluster_drop_held();
+    devices_emit(emitters_open(other), 1, "unrouted");
+    uint32_t next = devices_hello(holder, DURABLE());
+    cr_assert_str_eq(devices_answer(next), "new");
+}
+
+Test(name_tombstones, of_an_expiry_end_soon_and_spare_the_next_session)
+{
+    start_with_copies(1);
+    uint32_t device = devices_open(0, (struct device){.expiry_s = 1});
+    SUBSCRIBE(device, "jobs/+", .delivery = 1);
+    cluster_disconnect(device);
+    cluster_wait_ms(1200);
+    cr_assert_eq(count_tombstones(), 1);
+    cluster_disconnect(devices_subscriber(1, 1));
+    devices_emit(emitters_open(2), 1, "new");
+    cluster_wait_ms(5000);
+    cr_assert_eq(count_tombstones(), 0);
+    device = devices_resume(0, DURABLE());
+    cluster_wait_ms(100);
+    EXPECT_VALUES(device, "new");
+}
