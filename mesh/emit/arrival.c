@@ -402,6 +402,24 @@ static bool has_group_attempt(const struct arrival *arrival, const struct marks 
             !marks_have_refusal(marks, origin, seq, target->group));
 }
 
+/* Returns whether a job that is passed on still waits in this inbox. A failure can leave it with
+ * several members or copies, which then pass it on within moments of each other. */
+static bool holds_job(const struct arrival *arrival, const struct inbox *inbox, uint64_t group)
+{
+    enum { SEARCHED_MAX = 1024 };
+    uint64_t origin = arrival->fields->origin, seq = arrival->fields->seq;
+    if (!is_retry(arrival) ||
+        !marks_have_retry(&inbox->marks, marks_group_origin(origin, group), seq))
+        return false;
+    for (uint64_t at = inbox->next; at > inbox->first && inbox->next - at < SEARCHED_MAX; at--) {
+        const struct inbox_entry *entry = inbox_at(inbox, at - 1);
+        if (entry != NULL && entry->group == group && entry->message != NULL &&
+            !entry->is_reassigned && entry->message->origin == origin && entry->message->seq == seq)
+            return true;
+    }
+    return false;
+}
+
 /* The sender repeats a target at the session's next host if it lacks the acknowledgement. It must
  * get a group's refusal again, or no other member would receive the message. */
 static enum error deliver_once(struct arrival *arrival, struct recipient *recipient,
@@ -426,7 +444,8 @@ static enum error deliver_once(struct arrival *arrival, struct recipient *recipi
         return member == NULL || member->is_suspended ? ERROR_UNHANDLED : ERROR_LIMIT_REACHED;
     }
     bool is_once = group != 0 && arrival->level == EMIT_EXACTLY_ONCE;
-    if (is_once && has_group_attempt(arrival, marks, target)) {
+    if ((is_once && has_group_attempt(arrival, marks, target)) ||
+        (group != 0 && holds_job(arrival, &recipient->inbox, group))) {
         count(emitter->env.context, COUNTER_emit_deduplicated);
         return ERROR_OK;
     }

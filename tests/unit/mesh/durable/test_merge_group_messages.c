@@ -118,3 +118,27 @@ Test(merged_groups, a_message_that_both_copies_have_at_different_positions_survi
     cluster_wait_ms(100);
     EXPECT_VALUES(device, "job");
 }
+
+/* A node crashes while a job is passing between two of its members. Both adopted sessions have the
+ * job, and pass it to the third member. */
+Test(merged_groups, a_member_does_not_take_a_job_that_it_still_holds)
+{
+    uint32_t members[3];
+    devices_start(2);
+    uint32_t publisher = emitters_open(1);
+    for (uint32_t i = 0; i < 3; i++)
+        members[i] = devices_open(i / 2, DURABLE(.name = (const char *[]){"a", "b", "c"}[i]));
+    SUBSCRIBE(members[0], "jobs/+", .group = span_text("workers"), .delivery = 1);
+    devices_emit(publisher, 1, "job");
+    SUBSCRIBE(members[1], "jobs/+", .group = span_text("workers"), .delivery = 1);
+    cluster_hold(1, 0, CHANNEL_FORWARD);
+    cluster_disconnect(members[0]);
+    cluster_wait_ms(10);
+    cluster_crash(0);
+    cluster_drop_held();
+    devices_await_adoption(2);
+    SUBSCRIBE(members[2], "jobs/+", .group = span_text("workers"), .delivery = 1);
+    cluster_wait_ms(5000);
+    cr_assert_geq(cluster_count(1, COUNTER_emit_reassigned), 2);
+    EXPECT_VALUES(members[2], "job");
+}
