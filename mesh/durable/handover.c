@@ -201,8 +201,10 @@ static enum handover_verdict lose(struct durable *durable, struct named *named,
     bool is_same = session_id_equal(winner->session, named->id);
     /* A winner that has adopted the session from here takes this copy's end for proof that the will
      * was dealt with. This copy therefore stays until the winner has done that (DURABLE_OUSTED).
-     * One that got the session from an earlier copy on this node would never do it. */
-    if (is_same && host->life == HOST_ENDING && winner->name.number == host->name.number &&
+     * One that got the session from an earlier copy on this node would never do it. A login here
+     * cannot wait for the winner's grace period, within which it cancels the will anyway. */
+    if (is_same && host->life == HOST_ENDING && host->taker.instance == 0 &&
+        winner->name.number == host->name.number &&
         winner->name.base_host == durable->env.context->instance &&
         winner->name.base_epoch >= host->name.base_epoch && named->session->terms->has_will &&
         !host->is_will_out && !host_state_is_frozen(durable, named))

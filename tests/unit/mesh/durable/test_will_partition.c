@@ -214,3 +214,27 @@ Test(partitioned_wills, an_ending_copy_gives_way_to_a_host_that_got_the_session_
     cr_assert_eq(devices_closed(device), 0);
     cr_assert_eq(cluster_count(0, COUNTER_sessions_offline), 0);
 }
+
+/* An adopter is cut off while the will awaits its grace period, and another node adopts it again.
+ * The first leaves the will to the second, but must not hold up the client until that is due. */
+Test(partitioned_wills, do_not_block_a_login_at_their_first_adopter)
+{
+    const struct device terms = {.has_will = true, .is_fresh = true};
+    devices_begin();
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++)
+        cluster_nodes[node].config.will_grace_ms = 30000;
+    devices_start(3);
+    (void)devices_open(2, terms);
+    devices_await_replicas();
+    uint32_t adopter = devices_replicas_at(0) > 0 ? 0 : 1;
+    cluster_crash(2);
+    devices_await_adoption(1);
+    devices_await_replicas();
+    cluster_cut_off(adopter);
+    devices_await_adoption(2);
+    cluster_heal(adopter);
+    cluster_wait_ms(3000);
+    cr_assert_str_eq(devices_answer(devices_hello(adopter, terms)), "new");
+    cluster_wait_ms(60000);
+    cr_assert_eq(devices_total(COUNTER_wills_emitted), 0);
+}
