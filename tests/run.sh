@@ -133,8 +133,6 @@ lane_build() {
         echo "failed install $logs/install.log" >>"$logs/$lane.results"
     fi
     build dev
-    nicely=(nice -n 19) # not in lane_offline, whose last series of seeds uses only one core
-    built dev && run_tests dev offline -LE '^(long|live)$' -j2
     echo done >>"$logs/$lane.results"
 }
 
@@ -155,6 +153,7 @@ lane_offline() {
     lane=offline
     nicely=(nice -n 19)
     built release && run_tests release offline -LE '^(long|live|text)$' -j2
+    built dev && run_tests dev offline -LE '^(long|live)$' -j2
     echo done >>"$logs/$lane.results"
 }
 
