@@ -278,6 +278,7 @@ static bool adopt(struct durable *durable, struct named *named, bool is_handover
     if (record.will_limit_ms != 0)
         session->terms->will_limit_ns = durable_now_ns(durable) + record.will_limit_ms * MS_NS;
     start_timers(durable, host, &record, is_handover);
+    uint64_t known_sent = recipient->inbox.sent;
     merge_mark_sent(&recipient->inbox, &record);
     marks_open_gaps(&recipient->inbox.marks);
     if (!is_handover)
@@ -289,6 +290,7 @@ static bool adopt(struct durable *durable, struct named *named, bool is_handover
     named_update_gauge(durable, named);
     replicator_place_later(durable, named);
     durable->hooks.opened(durable->hooks.owner, session);
+    recipient_drop_expired(durable->emitter, recipient, known_sent + 1);
     if (!session->is_durable) {
         hosting_end(durable, named, CLOSE_REASON_CONNECTION_LOST);
         /* Publishers' nodes now repeat what they had sent to this member of a group. Only its marks

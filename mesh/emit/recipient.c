@@ -313,6 +313,23 @@ void recipient_drop_message(struct emitter *emitter, struct recipient *recipient
     entry->ticket = recipient->ticket;
 }
 
+void recipient_drop_expired(struct emitter *emitter, struct recipient *recipient, uint64_t from)
+{
+    const struct inbox *inbox = &recipient->inbox;
+    for (uint64_t at = from > inbox->first ? from : inbox->first; at <= inbox->sent; at++) {
+        const struct inbox_entry *entry = inbox_at(inbox, at);
+        if (entry == NULL || entry->message == NULL ||
+            !emit_message_is_expired(entry->message, emit_now_ns(emitter)))
+            continue;
+        count(emitter->env.context, COUNTER_emit_expired);
+        recipient_note_drop(emitter, recipient, DROP_EXPIRED, emit_message_path(entry->message));
+        if (entry->level == EMIT_EXACTLY_ONCE)
+            recipient_drop_message(emitter, recipient, at);
+        else
+            recipient_settle(emitter, recipient, at);
+    }
+}
+
 static void trace_entry(const struct emitter *emitter, const struct recipient *recipient,
                         const char *event, uint64_t position)
 {

@@ -126,6 +126,10 @@ void recipient_settle(struct emitter *emitter, struct recipient *recipient, uint
 void recipient_drop_message(struct emitter *emitter, struct recipient *recipient,
                             uint64_t position);
 
+/* Drops the expired messages from that position on that an adopter only presumes to have been sent.
+ * Their host may have dropped them and sent later ones, which they must not follow. O(window). */
+void recipient_drop_expired(struct emitter *emitter, struct recipient *recipient, uint64_t from);
+
 /* Applies the positions of an ACK. */
 void recipient_acknowledge(struct emitter *emitter, struct recipient *recipient,
                            const struct emit_ack *ack);

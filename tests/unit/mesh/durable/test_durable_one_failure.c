@@ -226,3 +226,27 @@ Test(one_failure, an_idle_node_does_not_count_as_frozen)
     cluster_wait_ms(20000);
     (void)devices_open(0, DURABLE());
 }
+
+/* The host drops two expired messages and sends a later one, of which its replica learns nothing.
+ * The client may hold the one at level 2, as far as the adopter knows, so that becomes a stub. */
+Test(one_failure, expired_messages_do_not_follow_a_later_one_after_a_crash)
+{
+    devices_start(2);
+    uint32_t device = devices_subscriber(0, 2), publisher = emitters_open(0);
+    devices_await_replicas();
+    cluster_hold(1, 0, CHANNEL_FORWARD);
+    EMIT(publisher, "jobs/a", "1", .delivery = 1, .ttl_ms = 1000);
+    EMIT(publisher, "jobs/a", "2", .delivery = 2, .ttl_ms = 1000);
+    EMIT(publisher, "jobs/a", "3", .delivery = 1, .ttl_ms = 60000);
+    cluster_wait_ms(1200);
+    cluster_hold(0, 1, CHANNEL_FORWARD);
+    stop_holding(1, 0);
+    EXPECT(device, "jobs/a=3/1@3");
+    cluster_crash(0);
+    cluster_drop_held();
+    devices_await_adoption(1);
+    device = devices_resume(1, DURABLE());
+    cluster_wait_ms(100);
+    EXPECT(device, "stub@2 jobs/a=3/1@3+again");
+    cr_assert_eq(cluster_count(1, COUNTER_emit_expired), 2);
+}
