@@ -236,6 +236,15 @@ static bool is_will_outdated(const struct durable *durable, const struct session
            !(durable->quorum.is_majority && session->is_durable);
 }
 
+static void restore_will(const struct durable *durable, struct session *session,
+                         const struct durable_record *record, bool is_from_file)
+{
+    if (is_from_file && is_will_outdated(durable, session))
+        session->terms->has_will = false;
+    if (record->will_limit_ms != 0)
+        session->terms->will_limit_ns = durable_now_ns(durable) + record->will_limit_ms * MS_NS;
+}
+
 /* Hosts a replica as an offline session, in place of one that it continues. Returns false, and
  * keeps the replica, at a limit. */
 static bool adopt(struct durable *durable, struct named *named, bool is_handover)
@@ -273,10 +282,7 @@ static bool adopt(struct durable *durable, struct named *named, bool is_handover
     host->login_census = session->is_durable ? census_next(durable) : 0;
     host->is_stored = true;
     restore_history(host, &record, is_handover);
-    if (source == NULL && is_will_outdated(durable, session))
-        session->terms->has_will = false;
-    if (record.will_limit_ms != 0)
-        session->terms->will_limit_ns = durable_now_ns(durable) + record.will_limit_ms * MS_NS;
+    restore_will(durable, session, &record, source == NULL);
     start_timers(durable, host, &record, is_handover);
     uint64_t known_sent = recipient->inbox.sent;
     merge_mark_sent(&recipient->inbox, &record);

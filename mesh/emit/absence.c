@@ -8,7 +8,62 @@
 #include "mesh/topics/retained_values.h"
 #include "mesh/topics/topics.h"
 
-enum { REVIEW_MS = 250 };
+enum {
+    REVIEW_MS = 250,
+    ABSENCE_MS = 1000,       /* the members that return within this time cause one report */
+    REPORTS_MS = 5000,       /* and those within this time tell which side was absent */
+    REPORTED_AT_ONCE = 1024, /* subscriptions */
+};
+
+/* Reports a possible loss to a slice of the subscriptions that no publisher's node waits for. */
+static void notify_slice(struct deadline *due)
+{
+    struct emitter *emitter = due->owner;
+    for (uint32_t i = 0; i < REPORTED_AT_ONCE; i++) {
+        const struct emit_subscription *subscription =
+            slots_next(&emitter->subscriptions.slots, &emitter->absence.cursor);
+        if (subscription == NULL)
+            return;
+        struct recipient *recipient = subscription->recipient;
+        if (subscription->level == 0 || recipient->session->is_durable)
+            continue;
+        recipient_report_missed(emitter, recipient, emit_selector_text(subscription->selector),
+                                true);
+        if (recipient->session->transport == MESH_TRANSPORT_MQTT &&
+            recipient->number <= emitter->absence.recipients)
+            emitter->on_missed(emitter->owner, recipient->session);
+    }
+    emit_wake_in(emitter, EMIT_TIMER_ABSENCE, notify_slice, 1);
+}
+
+/* Sends MISSED to the subscriptions of level 1 and 2 of ordinary sessions, within a second. */
+static void notify_subscribers(struct emitter *emitter)
+{
+    emitter->absence.cursor = 0;
+    emit_wake_in(emitter, EMIT_TIMER_ABSENCE, notify_slice, ABSENCE_MS);
+}
+
+/* Does that because a member has considered this node dead. MQTT has no such message, so its
+ * clients must reconnect, if at least half of the nodes have reported. */
+static void note_report(struct emitter *emitter, struct emit_peer *reporter)
+{
+    uint32_t reports = 0;
+    uint64_t recipients = reporter->report.recipients = emitter->recipients_made;
+    reporter->report.received_ns = emit_now_ns(emitter);
+    for (uint32_t slot = 1; slot < emitter->env.peers->used; slot++) {
+        const struct emit_peer *peer = &emitter->peers[slot];
+        if (peer->instance == 0 || peer->report.received_ns == 0 ||
+            emit_now_ns(emitter) - peer->report.received_ns >= REPORTS_MS * MS_NS)
+            continue;
+        reports++;
+        recipients = peer->report.recipients < recipients ? peer->report.recipients : recipients;
+    }
+    /* A node that was cut off reports all others. If their clients had to reconnect too, one
+     * failed link would disconnect the whole fleet. */
+    if (2 * reports >= emitter->env.peers->count)
+        emitter->absence.recipients = recipients;
+    notify_subscribers(emitter);
+}
 
 static bool send_barrier(struct emitter *emitter, const struct emit_peer *peer, enum kind kind,
                          uint64_t correlation, const struct emit_barrier *fields)
@@ -35,7 +90,7 @@ static void review_absences(struct deadline *due)
     emitter->absence.silent = lost_nodes_count_unreachable(&emitter->env);
     /* Fewer than writes.min_members nodes have refused the messages of levels 1 and 2. */
     if (emitter->absence.silent < earlier && earlier >= emitter->env.context->config->min_members)
-        recipient_report_absence(emitter);
+        notify_subscribers(emitter);
     bool is_pending = emitter->absence.silent > 0;
     for (uint32_t slot = 1; slot < emitter->env.peers->used; slot++) {
         struct emit_peer *peer = &emitter->peers[slot];
@@ -98,6 +153,6 @@ void absence_receive(struct emitter *emitter, struct emit_peer *peer, const stru
         routing_pause_begin(emitter, emit_now_ns(emitter));
     if (fields->was_absent)
         retained_values_note_absence(emitter->env.topics, peer->instance);
-    recipient_note_absence(emitter, peer);
+    note_report(emitter, peer);
     topics_death_reported(emitter->env.topics, peer->instance);
 }

@@ -34,11 +34,8 @@ enum {
     /* A session that fails over gets an empty inbox. Its positions begin above the old ones, which
      * late ACKs may still name. */
     EPOCH_POSITION_BITS = 36,
-    STALLED_MS = 1000,       /* a client that acknowledges nothing for this long may never do so */
-    SHARED_AT_ONCE = 2048,   /* entries that recipient_share_backlog visits */
-    ABSENCE_MS = 1000,       /* the members that return within this time cause one report */
-    REPORTS_MS = 5000,       /* and those within this time tell which side was absent */
-    REPORTED_AT_ONCE = 1024, /* subscriptions */
+    STALLED_MS = 1000,     /* a client that acknowledges nothing for this long may never do so */
+    SHARED_AT_ONCE = 2048, /* entries that recipient_share_backlog visits */
 };
 
 struct loss {
@@ -194,53 +191,6 @@ void recipient_note_loss(struct emitter *emitter, struct recipient *recipient, s
     recipient_report_missed(emitter, recipient, path, false);
     count(emitter->env.context, COUNTER_emit_dropped_queue);
     recipient_note_drop(emitter, recipient, DROP_QUEUE_FULL, path);
-}
-
-/* Reports a possible loss to a slice of the subscriptions that no publisher's node waits for. */
-static void report_absence(struct deadline *due)
-{
-    struct emitter *emitter = due->owner;
-    for (uint32_t i = 0; i < REPORTED_AT_ONCE; i++) {
-        const struct emit_subscription *subscription =
-            slots_next(&emitter->subscriptions.slots, &emitter->absence.cursor);
-        if (subscription == NULL)
-            return;
-        struct recipient *recipient = subscription->recipient;
-        if (subscription->level == 0 || recipient->session->is_durable)
-            continue;
-        recipient_report_missed(emitter, recipient, emit_selector_text(subscription->selector),
-                                true);
-        if (recipient->session->transport == MESH_TRANSPORT_MQTT &&
-            recipient->number <= emitter->absence.recipients)
-            emitter->on_missed(emitter->owner, recipient->session);
-    }
-    emit_wake_in(emitter, EMIT_TIMER_ABSENCE, report_absence, 1);
-}
-
-void recipient_report_absence(struct emitter *emitter)
-{
-    emitter->absence.cursor = 0;
-    emit_wake_in(emitter, EMIT_TIMER_ABSENCE, report_absence, ABSENCE_MS);
-}
-
-void recipient_note_absence(struct emitter *emitter, struct emit_peer *reporter)
-{
-    uint32_t reports = 0;
-    uint64_t recipients = reporter->report.recipients = emitter->recipients_made;
-    reporter->report.received_ns = emit_now_ns(emitter);
-    for (uint32_t slot = 1; slot < emitter->env.peers->used; slot++) {
-        const struct emit_peer *peer = &emitter->peers[slot];
-        if (peer->instance == 0 || peer->report.received_ns == 0 ||
-            emit_now_ns(emitter) - peer->report.received_ns >= REPORTS_MS * MS_NS)
-            continue;
-        reports++;
-        recipients = peer->report.recipients < recipients ? peer->report.recipients : recipients;
-    }
-    /* A node that was cut off reports all others. If their clients had to reconnect too, one
-     * failed link would disconnect the whole fleet. */
-    if (2 * reports >= emitter->env.peers->count)
-        emitter->absence.recipients = recipients;
-    recipient_report_absence(emitter);
 }
 
 /* Sends MISSED, and returns false if some remain. It may go a little beyond half of the queue,

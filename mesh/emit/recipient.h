@@ -102,13 +102,6 @@ static inline void recipient_note_drop(const struct emitter *emitter,
 void recipient_report_missed(struct emitter *emitter, struct recipient *recipient, struct span path,
                              bool is_selector);
 
-/* Sends MISSED to the subscriptions of level 1 and 2 of ordinary sessions, within a second. */
-void recipient_report_absence(struct emitter *emitter);
-
-/* Does that because a member has considered this node dead. MQTT has no such message, so its
- * clients must reconnect, if at least half of the nodes have reported. */
-void recipient_note_absence(struct emitter *emitter, struct emit_peer *reporter);
-
 /* Counts and reports a dropped level 0 message. */
 void recipient_note_loss(struct emitter *emitter, struct recipient *recipient, struct span path);
 
