@@ -41,10 +41,11 @@ endif()
 
 if(TARGET weftsim AND WEFT_PROFILE MATCHES "^(dev|release)$")
   # The limit only ends what hangs. In a whole run they get what builds leave of the cores.
-  set(without "")
-  if(NOT TARGET weftsim_bugs)
-    set(without WITHOUT reports)
+  if(TARGET weftsim_bugs)
+    weft_scripts(sim TIMEOUT 3600)
+    set_tests_properties(sim_seeds PROPERTIES COST 100) # begun last, it would end alone
+  else() # with sanitizers, only long_series.sh runs seeds.sh
+    weft_scripts(sim TIMEOUT 3600 WITHOUT reports seeds)
   endif()
-  weft_scripts(sim TIMEOUT 3600 ${without})
-  set_tests_properties(sim_seeds sim_smoke PROPERTIES COST 100) # begun last, they would end alone
+  set_tests_properties(sim_smoke PROPERTIES COST 100)
 endif()

@@ -1,19 +1,19 @@
 #!/usr/bin/env bash
 # seeds.sh - fixed series of seeds for each workload. CI runs only the start of each series, and
 # long_series.sh all of it; then every fault and every rare branch must occur in the first. The
-# sanitizer build is ten times slower, so it runs still fewer seeds of each.
+# sanitizer build is ten times slower, so it runs fewer seeds, and only in long_series.sh.
 set -u
 
 here=$(dirname "${BASH_SOURCE[0]}")
 . "$here/_simulate.sh"
 if [ "${WEFT_PROFILE:-release}" = dev ]; then
-    fixed=${WEFT_RUNS_MAX:+120} devices=3 sometimes='' runs_max=${WEFT_RUNS_MAX:-1}
+    fixed=120 devices=3 sometimes=''
 else
     fixed=${WEFT_RUNS_MAX:-300} devices=50 sometimes=${WEFT_RUNS_MAX:+--sometimes}
 fi
 
-runs_max='' simulate --seed 1 --runs "${fixed:-15}" --minutes 0.5 $sometimes
-runs_max=${runs_max:-${WEFT_RUNS_MAX:-30}}
+simulate --seed 1 --runs "$fixed" --minutes 0.5 $sometimes
+runs_max=${WEFT_RUNS_MAX:-30}
 simulate --seed 1 --runs 100 --minutes 0.5 --faults none
 simulate --seed 1 --runs 1 --nodes 1 --minutes 0.5
 simulate --seed 1 --runs 20 --nodes 2 --minutes 0.5
