@@ -112,7 +112,7 @@ struct hosted_part {
     enum host_life life;
     enum close_reason reason; /* why it is ending or over */
     bool is_discarded;        /* its client ends it or its user is barred, so other copies end */
-    bool has_expired;         /* a census has confirmed that, and its last login was here */
+    bool has_expired;         /* by proof, and on the node of its last login */
     bool is_substitute;       /* as in struct durable_record */
     bool must_release;        /* likewise */
     bool is_stored;           /* it is replicated and persisted */
