@@ -6,6 +6,9 @@
  *       \--> dialed back --link up--> member, receives the table
  *                       \--timeout--> refused: not reachable
  *
+ * A new node must be reachable at its forward port too. As a member without it, it would keep every
+ * node that starts later from synchronizing.
+ *
  * The nonce is a timestamp and a keyed hash of the timestamp, the joiner and its connection, so the
  * challenge is stateless. The timestamp also decides whether a name is in use: its holder must have
  * answered a probe that began later. When two meshes merge after a partition, each may have a live
@@ -250,12 +253,29 @@ static void joiner_end(struct membership *membership, uint32_t index)
     arm_timer(membership);
 }
 
-void join_accept_link_up(struct membership *membership, uint32_t link)
+/* Closes the connection that was only a test, so that the services see the channel come up after
+ * the join. It stays open if another member has admitted the joiner meanwhile. */
+static void end_forward_test(struct membership *membership, struct joiner *joiner,
+                             struct link *link)
+{
+    if (joiner->awaits_forward && link != NULL && link->forward_open &&
+        members_find(&membership->members, link->instance) == MEMBER_NONE)
+        links_close_forward(membership->context->links, link);
+    joiner->awaits_forward = false;
+}
+
+void join_accept_link_up(struct membership *membership, uint32_t number)
 {
     for (uint32_t i = membership->join_in.count; i > 0; i--) {
-        if (membership->join_in.list[i - 1].link != link)
+        struct joiner *joiner = &membership->join_in.list[i - 1];
+        struct link *link = links_find(membership->context->links, number);
+        if (joiner->link != number || link == NULL)
             continue;
-        admit_joiner(membership, &membership->join_in.list[i - 1]);
+        if (link->forward_up)
+            end_forward_test(membership, joiner, link);
+        if (joiner->awaits_forward || !link->gossip_up)
+            continue;
+        admit_joiner(membership, joiner);
         joiner_end(membership, i - 1);
     }
 }
@@ -264,14 +284,18 @@ void join_accept_due(struct deadline *due)
 {
     struct membership *membership = due->owner;
     for (uint32_t i = membership->join_in.count; i > 0; i--) {
-        const struct joiner *joiner = &membership->join_in.list[i - 1];
+        struct joiner *joiner = &membership->join_in.list[i - 1];
         if (joiner->ends_ns > membership->context->now_ns)
             continue;
         const struct descriptor *descriptor = descriptors_at(membership->descriptors, joiner->slot);
+        struct link *link = links_find(membership->context->links, joiner->link);
+        bool has_gossip = link != NULL && link->gossip_up;
         struct strbuf reason;
+        end_forward_test(membership, joiner, link);
         strbuf_start(&reason, "no connection to the advertised address ");
-        strbuf_add(&reason, descriptor->gossip_address);
-        strbuf_add(&reason, " within 2 s; check advertise and the gossip port");
+        strbuf_add(&reason, has_gossip ? descriptor->forward_address : descriptor->gossip_address);
+        strbuf_add(&reason, " within 2 s; check advertise and the ");
+        strbuf_add(&reason, has_gossip ? "forward port" : "gossip port");
         const struct envelope envelope = {
             .mesh = membership->context->mesh_hash,
             .sender = joiner->instance,
@@ -338,8 +362,10 @@ static enum error dial_joiner(struct membership *membership, const struct join_o
         .connection = origin->connection,
         .members = join->members,
     };
-    if (link->gossip_up)
-        join_accept_link_up(membership, link->number);
+    if (join->members <= 1 && member_links_is_full_mesh(membership) &&
+        members_find(&membership->members, record->instance) == MEMBER_NONE)
+        joiner->awaits_forward = links_open_forward(links, link, record->forward_address);
+    join_accept_link_up(membership, link->number);
     arm_timer(membership);
     return ERROR_OK;
 }

@@ -56,6 +56,7 @@ struct joiner {
     uint32_t slot; /* its descriptor; holds a reference */
     uint32_t link, connection;
     uint32_t members;
+    bool awaits_forward; /* its forward port is being tested */
 };
 
 struct join_in {
@@ -67,7 +68,7 @@ struct join_in {
 
 void join_accept_init(struct membership *membership);
 void join_accept_clear(struct membership *membership);
-void join_accept_link_up(struct membership *membership, uint32_t link);
+void join_accept_link_up(struct membership *membership, uint32_t number);
 void join_accept_due(struct deadline *due);
 
 /* Handles a JOIN from any node. */

@@ -221,6 +221,12 @@ struct link *links_open_seed(struct links *links, struct span gossip_address, ui
     return open_link(links, gossip_address, (struct span){0}, redial_ms);
 }
 
+void links_close_forward(struct links *links, struct link *link)
+{
+    channel_close(links, link, CHANNEL_FORWARD);
+    link->forward_open = link->forward_up = false;
+}
+
 bool links_open_forward(struct links *links, struct link *link, struct span forward_address)
 {
     if (!is_address(forward_address))
@@ -228,8 +234,7 @@ bool links_open_forward(struct links *links, struct link *link, struct span forw
     if (link->forward_open) {
         if (span_equal(span_text(link->forward_address), forward_address))
             return true;
-        channel_close(links, link, CHANNEL_FORWARD);
-        link->forward_up = false;
+        links_close_forward(links, link);
     }
     text_copy(link->forward_address, forward_address);
     link->forward_open = true;

@@ -63,6 +63,9 @@ void links_set_name(struct link *link, struct span name);
  * queued. Returns false and changes nothing if the address is empty or too long. */
 bool links_open_forward(struct links *links, struct link *link, struct span forward_address);
 
+/* Closes an open forward channel, and drops what was queued. */
+void links_close_forward(struct links *links, struct link *link);
+
 /* Binds the link to an instance (not 0), which all later frames name as their receiver. No other
  * link may be bound to it: check first. */
 void links_bind(struct links *links, struct link *link, uint64_t instance);

@@ -5,6 +5,7 @@ import signal
 import socket
 
 import _web
+from _cuts import Way
 from _keys import Keys
 from _mesh import check, run_tests, wait_until
 from _mqtt import connect
@@ -60,6 +61,20 @@ def a_seed_that_cannot_connect_back_is_named_at_once(mesh):
     wait_until(lambda: _web.ask(b, "/readyz") == REFUSED, "/readyz names the refusal")
 
 
+def a_joiner_with_a_closed_forward_port_holds_up_no_other_node(mesh):
+    a = mesh.start("a")
+    mesh.wait_ready(a)
+    b = _web.start(mesh, "b", "--advertise", "127.0.0.3", seeds=[a])
+    ways = [Way("127.0.0.3", [b.port("gossip")])]
+    b.wait_log(rf" warn refused by=.*127.0.0.3:{b.port('forward')} .* forward port")
+    c = mesh.start("c", seeds=[a])
+    mesh.wait_ready(c)
+    expect_state(b, REFUSED)
+    ways.append(Way("127.0.0.3", [b.port("forward")]))
+    mesh.wait_agreed(a, b, c)
+    mesh.wait_ready(b)
+
+
 def a_frozen_seed_is_no_refusal(mesh):
     keys = Keys(mesh, "a", "b")
     a = keys.start("a")
@@ -104,5 +119,6 @@ def a_strict_node_serves_alone_only_with_data(mesh):
 _web.need_port()
 run_tests([a_strict_node_serves_alone_only_with_data,
            a_seed_that_cannot_connect_back_is_named_at_once,
+           a_joiner_with_a_closed_forward_port_holds_up_no_other_node,
            # These come last, because Keys sets WEFT_KEY.
            every_kind_of_refusal_keeps_a_node_unready, a_frozen_seed_is_no_refusal])

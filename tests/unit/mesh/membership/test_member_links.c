@@ -93,12 +93,12 @@ Test(member_links, a_cut_in_a_mesh_that_asks_by_rounds_is_said_once_on_both_side
 Test(member_links, a_shut_forward_port_is_a_failed_link_to_all_others)
 {
     struct world *world = world_new(4, 5);
-    world->nodes[2].is_forward_shut = true;
+    world->nodes[0].is_forward_shut = true; /* the seed, because a joiner would be refused */
     world_start_all(world);
     cr_assert(world_run_until(world, world_agrees, 3000));
     world_run_ms(world, ENOUGH_MS);
     for (uint32_t i = 0; i < 4; i++)
-        cr_assert_eq(said(world, i, NOTICE_LINK_FAILED), i == 2 ? 3 : 1);
+        cr_assert_eq(said(world, i, NOTICE_LINK_FAILED), i == 0 ? 3 : 1);
     world_destroy(&world);
 }
 

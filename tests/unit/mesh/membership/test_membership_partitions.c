@@ -201,14 +201,14 @@ Test(partitions, frames_that_arrive_twice_change_nothing)
 Test(partitions, a_shut_forward_port_is_published_and_is_no_death)
 {
     struct world *world = world_new(4, 16);
-    world->nodes[2].is_forward_shut = true;
+    world->nodes[0].is_forward_shut = true; /* the seed, because a joiner would be refused */
     world_start_all(world);
     cr_assert(world_run_until(world, world_agrees, 3000));
     world_run_ms(world, 10000);
     cr_assert_eq(world_told_anywhere(world, MEMBER_EVENT_FAILED), 0);
     const struct member *seen =
-        membership_find(world->nodes[2].membership, world_instance(world, 1));
-    cr_assert(!seen->forward_up); /* n1 says that its forward link to n2 is down */
+        membership_find(world->nodes[0].membership, world_instance(world, 1));
+    cr_assert(!seen->forward_up); /* n1 says that its forward link to n0 is down */
     seen = membership_find(world->nodes[3].membership, world_instance(world, 1));
     cr_assert(seen->forward_up);
     world_destroy(&world);
@@ -222,6 +222,20 @@ Test(partitions, a_shut_gossip_port_keeps_a_joiner_out_and_is_named)
     world_run_ms(world, 10000);
     cr_assert_eq(membership_alive(world->nodes[0].membership), 2);
     cr_assert_not_null(strstr(world->nodes[2].last_refusal, "10.0.0.2:7311"));
+    world_destroy(&world);
+}
+
+Test(partitions, a_shut_forward_port_keeps_a_joiner_out_until_it_opens)
+{
+    struct world *world = world_new(3, 17);
+    world->nodes[2].is_forward_shut = true;
+    world_start_all(world);
+    world_run_ms(world, 10000);
+    cr_assert_eq(membership_alive(world->nodes[0].membership), 2);
+    cr_assert_eq(membership_alive(world->nodes[1].membership), 2);
+    cr_assert_not_null(strstr(world->nodes[2].last_refusal, "10.0.0.2:7312"));
+    world->nodes[2].is_forward_shut = false;
+    cr_assert(world_run_until(world, world_agrees, 30000));
     world_destroy(&world);
 }
 
