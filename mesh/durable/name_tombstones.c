@@ -96,7 +96,7 @@ static bool put_tombstone(struct durable *durable, const struct name_key *key, u
 static void report_limit(struct context *context, struct session_id id)
 {
     static const char why[] = "this node remembers no more ended sessions; a node that is absent "
-                              "now could bring this one back";
+                              "or fails now could bring this one back";
     count(context, COUNTER_session_tombstones_evicted);
     outbox_notice(context->outbox, NOTICE_COMMAND_FORGOTTEN, (uint64_t[4]){id.instance, id.serial},
                   (struct span[3]){span_text(why)});
@@ -124,10 +124,10 @@ void name_tombstones_write(struct durable *durable, const struct named *named)
     if (number != 0 && !put_tombstone(durable, &named->key, number, limit))
         report_limit(durable->env.context, named->id);
     /* If this node fails now, a replica could miss an expiry that publishers' nodes have seen, and
-     * bring the session back without the messages in between. No node is absent, so that takes a
-     * failure within moments. A mass expiry that exceeds the limit is therefore not reported. */
-    if (host->has_expired)
-        (void)put_tombstone(durable, &named->key, host->name.number, TOMBSTONES_MAX / 4);
+     * bring the session back without the messages in between. */
+    if (host->has_expired &&
+        !put_tombstone(durable, &named->key, host->name.number, TOMBSTONES_MAX / 4))
+        report_limit(durable->env.context, named->id);
 }
 
 bool name_tombstones_apply(struct durable *durable, struct named *named, uint64_t number)

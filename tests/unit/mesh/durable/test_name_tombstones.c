@@ -235,6 +235,21 @@ Test(name_tombstones, report_the_session_for_which_the_limit_leaves_no_room)
     (void)devices_open(ABSENT, DURABLE()); /* the earlier tombstone has stayed */
 }
 
+Test(name_tombstones, report_an_expired_session_beyond_a_quarter_of_the_limit)
+{
+    const uint32_t share = 262144 / 4 / 3;
+    start_with_copies(1);
+    uint32_t *count = &cluster_nodes[0].mesh->services->durable->tombstones.count;
+    uint32_t device = devices_open(0, (struct device){.expiry_s = 1});
+    SUBSCRIBE(device, "jobs/+", .delivery = 1);
+    cluster_disconnect(device);
+    *count += share;
+    cluster_wait_ms(1200);
+    *count -= share;
+    cr_assert_eq(cluster_count(0, COUNTER_session_tombstones_evicted), 1);
+    cr_assert(cluster_heard(0, NOTICE_COMMAND_FORGOTTEN));
+}
+
 /* The publisher's node learns of the end, and routes nothing more to the session. If the replica
  * brought it back, its client would be told that it is present, and never learn of the gap. */
 Test(name_tombstones, end_the_replica_of_an_expired_session_that_has_missed_the_end)
