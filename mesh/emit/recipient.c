@@ -524,7 +524,7 @@ static bool overruns_bridge(const struct recipient *recipient, const struct inbo
 
 /* Returns whether a client with a keepalive has as many messages as it can process in time.
  * Otherwise the entry at the cursor is about to be sent. */
-static bool is_at_slow_start_limit(const struct emitter *emitter, struct recipient *recipient)
+static bool is_at_slow_start_limit(struct emitter *emitter, struct recipient *recipient)
 {
     struct slow_start *start = &recipient->slow_start;
     uint32_t in_flight = recipient->inbox.in_flight - recipient->inbox.skipped;
@@ -536,10 +536,18 @@ static bool is_at_slow_start_limit(const struct emitter *emitter, struct recipie
         slow_start_note_stall(start);
         recipient->progress_ns = now_ns;
     }
-    if (in_flight >= slow_start_limit(start))
-        return true;
-    slow_start_note_sent(start, recipient->inbox.cursor, in_flight + 1, now_ns);
-    return false;
+    if (in_flight < slow_start_limit(start)) {
+        slow_start_note_sent(start, recipient->inbox.cursor, in_flight + 1, now_ns);
+        return false;
+    }
+    if (start->is_slow && !start->is_reported) {
+        start->is_reported = true;
+        count(emitter->env.context, COUNTER_emit_slow_clients);
+        sessions_log_congested(emitter->env.sessions, recipient->session,
+                               "it acknowledges slowly, so it gets only as many messages as it can "
+                               "process in a third of its keepalive");
+    }
+    return true;
 }
 
 static enum recipient_wait send_waiting(struct emitter *emitter, struct recipient *recipient)
@@ -590,7 +598,9 @@ static enum recipient_wait send_waiting(struct emitter *emitter, struct recipien
     }
     if (holdback_first(recipient) == NULL)
         return rest;
-    bool must_retry = !send_held(emitter, recipient, is_stalled(emitter, recipient));
+    /* A stall raises the limit of the slow start, so level 0 need not overtake yet. */
+    bool may_overtake = rest != RECIPIENT_SLOW && is_stalled(emitter, recipient);
+    bool must_retry = !send_held(emitter, recipient, may_overtake);
     const struct held_message *held = holdback_first(recipient);
     return must_retry || (held != NULL && !held->message->is_retained) ? RECIPIENT_CONGESTED : rest;
 }

@@ -34,7 +34,8 @@ void slow_start_note_acknowledged(struct slow_start *start, uint64_t position, u
     uint64_t took_ms = (uint64_t)(ms_of(now_ns) - start->sent_ms) + 1;
     uint64_t measured = (uint64_t)start->in_flight * keepalive_s * 1000 / 3 / took_ms;
     uint64_t highest = (uint64_t)GROWTH_MAX * slow_start_limit(start);
-    measured = measured < highest ? measured : highest;
+    start->is_slow = measured < highest;
+    measured = start->is_slow ? measured : highest;
     start->measured = measured < UINT16_MAX ? (uint16_t)measured : UINT16_MAX;
     start->position = 0;
 }

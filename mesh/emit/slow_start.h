@@ -7,6 +7,7 @@
 #ifndef WEFT_MESH_EMIT_SLOW_START_H
 #define WEFT_MESH_EMIT_SLOW_START_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 enum {
@@ -21,6 +22,8 @@ struct slow_start {
     uint16_t in_flight; /* when it was sent, including itself */
     uint16_t measured;  /* what the client can process in a third of its keepalive */
     uint8_t stalls;
+    bool is_slow;     /* `measured` follows from its pace, and not from the limit on growth */
+    bool is_reported; /* in the log and in emit_slow_clients */
 };
 
 /* Returns how many messages may be unacknowledged. */

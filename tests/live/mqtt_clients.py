@@ -119,6 +119,7 @@ def a_slow_paho_client_works_off_a_backlog_without_timing_out(mesh: Mesh) -> Non
               f"{own['ends']} disconnections after {len(own['payloads'])} messages")
         client.disconnect()
         client.loop_stop()
+    a.wait_log(r" queue-congested .*acknowledges slowly")
 
 
 def paho_for_c_over_tcp_and_websocket(mesh: Mesh) -> None:

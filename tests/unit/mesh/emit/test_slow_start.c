@@ -50,6 +50,7 @@ Test(slow_start, the_limit_of_a_fast_client_quadruples_in_each_round_trip)
         cr_assert_eq(in_flight(), limit);
         acknowledge(limit);
     }
+    cr_assert_eq(cluster_count(0, COUNTER_emit_slow_clients), 0);
 }
 
 enum { KEEPALIVE_S = 3, MESSAGE_MS = 25, IN_A_THIRD = KEEPALIVE_S * 1000 / 3 / MESSAGE_MS };
@@ -76,6 +77,8 @@ Test(slow_start, a_slow_client_has_a_third_of_its_keepalive_of_work)
         uint64_t most = most_in_flight(400, is_in_bursts);
         cr_assert(most > 20 && most <= IN_A_THIRD + 2, "%d", (int)most);
     }
+    cr_assert_eq(cluster_count(0, COUNTER_emit_slow_clients), 1);
+    cr_assert(cluster_heard(0, NOTICE_QUEUE_CONGESTED));
 }
 
 Test(slow_start, the_limit_falls_when_a_fast_client_becomes_slow)
@@ -100,4 +103,15 @@ Test(slow_start, a_client_that_collects_a_batch_gets_it_and_then_waits_no_more)
     cluster_wait_ms(10000);
     queue_messages(300);
     cr_assert_eq(in_flight(), 300);
+}
+
+Test(slow_start, level_0_does_not_overtake_messages_that_wait_for_the_limit)
+{
+    open_reader(60);
+    queue_messages(30);
+    EMIT(publisher, "a", "last", .delivery = 0);
+    cluster_wait_ms(1500);
+    cr_assert_eq(in_flight(), 20);
+    cluster_wait_ms(1500);
+    cr_assert_eq(in_flight(), 31);
 }
