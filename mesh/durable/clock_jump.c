@@ -6,6 +6,8 @@
 #include "mesh/durable/named.h"
 #include "mesh/durable/peer_sync.h"
 #include "mesh/emit/cancellations.h"
+#include "mesh/sessions/session_overrides.h"
+#include "mesh/topics/read/pushed_subscriptions.h"
 
 void clock_jump_note_login(struct durable *durable, uint64_t instance, uint64_t number)
 {
@@ -23,11 +25,9 @@ void clock_jump_note_login(struct durable *durable, uint64_t instance, uint64_t 
 /* Moves a number or a stamp, if it was issued while this node served, and before the jump. */
 static void shift(struct context *context, uint64_t jump_ms, uint64_t *value, uint64_t units_per_ms)
 {
-    /* Logins and handovers in one millisecond get successive numbers, and so run slightly ahead. */
-    uint64_t ms = *value / units_per_ms + jump_ms;
-    if (ms >= context->clock.issued_ms && ms <= shared_clock_ms(context) + DURABLE_TICK_MS &&
-        ms < DURABLE_STAMP_MAX / STAMPS_PER_MS)
-        *value += jump_ms * units_per_ms;
+    uint64_t ms = *value / units_per_ms;
+    if (ms + jump_ms < DURABLE_STAMP_MAX / STAMPS_PER_MS)
+        *value += shared_clock_error_ms(context, ms, jump_ms) * units_per_ms;
 }
 
 void clock_jump_apply(struct durable *durable, struct named *named)
@@ -50,6 +50,8 @@ void clock_jump_apply(struct durable *durable, struct named *named)
               STAMPS_PER_MS);
     for (uint32_t i = 0; i < cancellations_count(recipient); i++)
         shift(context, ms, &recipient->cancellations->all[i].stamp, STAMPS_PER_MS);
+    session_overrides_shift(context, named->session, ms);
+    pushed_subscriptions_shift(context, named->session, ms);
     (void)name_index_register(durable, named, &host->name); /* without memory, it ranks lower */
     named_rewrite(durable, named);
 }

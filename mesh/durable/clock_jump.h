@@ -1,4 +1,4 @@
-/* clock_jump.h - keeps the order of logins when this node's shared clock turns out to be wrong.
+/* clock_jump.h - keeps the order of requests when this node's shared clock turns out to be wrong.
  *
  * A machine that boots without a network has neither members nor a time server. If its clock is
  * wrong, the numbers of its logins cannot be compared with those of the cluster: an earlier Clean

@@ -8,6 +8,7 @@ enum {
     /* A larger step is followed once it has lasted so long, because a cluster that has started with
      * wrong clocks must eventually agree with a node that starts alone with the right one. */
     STEP_LASTING_MS = 3600000,
+    AHEAD_MS_MAX = 500, /* requests in one millisecond get successive numbers, and so run ahead */
 };
 
 static void set_clock(struct context *context, uint64_t ms)
@@ -68,6 +69,23 @@ bool shared_clock_join(struct context *context, uint64_t ms)
     context->clock.state = SHARED_CLOCK_JOINED;
     set_clock(context, ms); /* if the wall clock is only slightly ahead, that is a step */
     return (ms > own_ms ? ms - own_ms : own_ms - ms) > SHARED_CLOCK_STEP_MS_MAX;
+}
+
+uint64_t shared_clock_error_ms(struct context *context, uint64_t reading_ms, uint64_t jump_ms)
+{
+    uint64_t ms = reading_ms + jump_ms;
+    return ms >= context->clock.issued_ms && ms <= shared_clock_ms(context) + AHEAD_MS_MAX ? jump_ms
+                                                                                           : 0;
+}
+
+void shared_clock_correct(struct context *context, uint8_t *reading, uint64_t jump_ms)
+{
+    struct reader reader;
+    struct writer writer;
+    reader_init(&reader, span_of(reading, sizeof jump_ms));
+    writer_init(&writer, reading, sizeof jump_ms);
+    uint64_t ms = reader_u64(&reader);
+    writer_u64(&writer, ms + shared_clock_error_ms(context, ms, jump_ms));
 }
 
 bool shared_clock_take_step(struct context *context)

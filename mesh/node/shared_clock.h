@@ -53,6 +53,13 @@ void shared_clock_advance(struct context *context, uint64_t ms);
  * node that has not served any client may do so. Returns whether its own time was wrong. */
 bool shared_clock_join(struct context *context, uint64_t ms);
 
+/* Returns by how much a reading was too low: jump_ms, which is a part of jumped_ms, if it was taken
+ * while this node served and before that jump, and otherwise 0. */
+uint64_t shared_clock_error_ms(struct context *context, uint64_t reading_ms, uint64_t jump_ms);
+
+/* Corrects a reading that is stored as a u64 of the wire format in the same way. */
+void shared_clock_correct(struct context *context, uint8_t *reading, uint64_t jump_ms);
+
 /* Returns true once after the wall clock has stepped ahead. The caller then probes its members, so
  * that their clocks agree again before a partition can separate them. */
 bool shared_clock_take_step(struct context *context);

@@ -396,3 +396,10 @@ void session_overrides_close_unmerged(struct sessions *sessions, struct session 
                       (uint64_t[4]){session->id.instance, session->id.serial}, texts);
     sessions_close(sessions, session, CLOSE_REASON_CLOSED_BY_CONTROLLER, why);
 }
+
+void session_overrides_shift(struct context *context, struct session *session, uint64_t jump_ms)
+{
+    uint8_t *rows = (uint8_t *)(uintptr_t)session->overrides.data;
+    for (size_t at = 0; at < session->overrides.bytes; at += HEAD_BYTES + rows[at + HEAD_BYTES - 1])
+        shared_clock_correct(context, rows + at, jump_ms);
+}

@@ -57,6 +57,9 @@ bool session_overrides_load(struct sessions *sessions, struct session *session, 
 bool session_overrides_merge(struct sessions *sessions, struct session *session, struct span packed,
                              const struct properties *values);
 
+/* Corrects the timestamps after the shared clock has jumped by that much. */
+void session_overrides_shift(struct context *context, struct session *session, uint64_t jump_ms);
+
 /* Closes an open session that could not take over another copy's changes. They were confirmed, so
  * it must not continue without them. */
 void session_overrides_close_unmerged(struct sessions *sessions, struct session *session);

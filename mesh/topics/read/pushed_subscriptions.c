@@ -261,3 +261,11 @@ void pushed_subscriptions_restore(struct topics *topics, struct session *session
             apply_row(topics, session, &row);
     }
 }
+
+void pushed_subscriptions_shift(struct context *context, struct session *session, uint64_t jump_ms)
+{
+    struct row row;
+    for (struct span rest = session->pushed; read_row(&rest, &row);)
+        shared_clock_correct(context, (uint8_t *)(uintptr_t)row.selector.data - HEAD_BYTES,
+                             jump_ms);
+}

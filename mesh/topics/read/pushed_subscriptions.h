@@ -61,4 +61,7 @@ void pushed_subscriptions_restore(struct topics *topics, struct session *session
  * current subscriptions. */
 void pushed_subscriptions_merge(struct topics *topics, struct session *session, struct span packed);
 
+/* Corrects the timestamps after the shared clock has jumped by that much. */
+void pushed_subscriptions_shift(struct context *context, struct session *session, uint64_t jump_ms);
+
 #endif

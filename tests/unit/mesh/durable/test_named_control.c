@@ -4,6 +4,7 @@
 
 #include "mesh/core.h"
 #include "mesh/sessions/session_overrides.h"
+#include "mesh/topics/read/pushed_subscriptions.h"
 #include "tests/unit/mesh/durable/devices.h"
 
 TestSuite(named_control, .init = devices_begin, .fini = cluster_end);
@@ -264,6 +265,43 @@ Test(named_control, the_later_change_wins_although_the_other_side_has_a_fast_clo
     cluster_heal(2);
     cluster_wait_ms(20000);
     cr_assert_eq(count_matching(near, "site is 'south'"), 1);
+}
+
+/* Sets the site, and makes or ends a subscription. */
+static void change_site(uint32_t node, const char *site, uint8_t verb)
+{
+    uint32_t controller = emitters_open(node);
+    const struct command command = NAMED(.verb = verb, .selector = span_text("site"));
+    send_tag(controller, 1, NAMED(), SITE(site));
+    cr_assert_eq(await_result(controller, 1).applied, 1);
+    cluster_say(controller, KIND_COMMAND, 2, &command_schema, &command, (struct span){0});
+    cr_assert_eq(await_result(controller, 2).applied, 1);
+    cluster_wait_ms(1000);
+}
+
+Test(named_control, the_later_change_wins_after_a_node_has_started_alone_with_a_wrong_clock)
+{
+    for (uint32_t i = 0; i < 8; i++) {
+        const uint32_t first_login = i & 2, first_change = i >> 1 & 2; /* node 0 or node 2 */
+        devices_start(2);
+        cluster_nodes[2].wall_offset_ms = (i & 1) != 0 ? 86400000 : -86400000;
+        cluster_nodes[2].is_cut_off = true;
+        devices_restart(2, 0);
+        cluster_disconnect(devices_open(first_login, DURABLE()));
+        cluster_wait_ms(1000);
+        cluster_disconnect(devices_open(2 - first_login, DURABLE()));
+        change_site(first_change, "north", COMMAND_UNSUBSCRIBE);
+        change_site(2 - first_change, "south", COMMAND_SUBSCRIBE);
+        cluster_heal(2);
+        cluster_wait_ms(20000);
+        cr_expect_eq(count_matching(emitters_open(1), "site is 'south'"), 1, "case %u", i);
+        uint32_t device = devices_resume(1, DURABLE());
+        const struct session *session =
+            sessions_find(cluster_nodes[1].mesh->sessions, cluster_clients[device].session);
+        cr_expect(pushed_subscriptions_is(session, span_text("site"), PUSHED_ACTIVE), "case %u", i);
+        cluster_end();
+        devices_begin();
+    }
 }
 
 /* The client's side has no copy, so it gets a new session there, into which the old one merges. */
