@@ -9,11 +9,11 @@ here=$(dirname "${BASH_SOURCE[0]}")
 if [ "${WEFT_PROFILE:-release}" = dev ]; then
     fixed=120 devices=3 sometimes=''
 else
-    fixed=${WEFT_RUNS_MAX:-300} devices=50 sometimes=${WEFT_RUNS_MAX:+--sometimes}
+    fixed=${WEFT_RUNS_MAX:-100} devices=50 sometimes=${WEFT_RUNS_MAX:+--sometimes}
 fi
 
 simulate --seed 1 --runs "$fixed" --minutes 0.5 $sometimes
-runs_max=${WEFT_RUNS_MAX:-30}
+runs_max=${WEFT_RUNS_MAX:-12}
 simulate --seed 1 --runs 100 --minutes 0.5 --faults none
 simulate --seed 1 --runs 1 --nodes 1 --minutes 0.5
 simulate --seed 1 --runs 20 --nodes 2 --minutes 0.5

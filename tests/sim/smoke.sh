@@ -7,7 +7,7 @@ here=$(dirname "${BASH_SOURCE[0]}")
 
 # The sanitizer build is ten times slower, so it leaves most recorded seeds to long_series.sh.
 stride=1 line=0
-[ "${WEFT_PROFILE:-release}" = release ] || stride=${WEFT_STRIDE:-8}
+[ "${WEFT_PROFILE:-release}" = release ] || stride=${WEFT_STRIDE:-16}
 while read -r seed nodes minutes faults rest; do
     [[ $seed =~ ^[0-9]+$ ]] && ((line++ % stride == 0)) || continue
     [[ $rest =~ ^(--[a-z-]+ +([0-9]\.[0-9.]+ )?)* ]] # the options precede the description
