@@ -572,7 +572,9 @@ static void review_parked(struct emitter *emitter, struct route *route,
     store_hints(emitter, route, at);
     if (!may_wait)
         drop_targets(emitter, route, now_ns < route->expires_ns ? HINTS_NO_MEMORY : HINTS_EXPIRED);
-    if (route->hints == route->targets.count) /* nobody waits for it, so the sweep is enough */
+    /* Nobody waits for hints, so the sweep is enough. A refusal ends within moments, however, and
+     * the session then accepts what their publishers have sent through other nodes since. */
+    if (route->hints == route->targets.count && !may_wait)
         move_route(route, NULL);
 }
 

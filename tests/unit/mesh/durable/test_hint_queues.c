@@ -323,3 +323,29 @@ Test(hint_queues, a_late_member_does_not_hide_the_copy_of_a_silent_one)
     cluster_wait_ms(20000);
     expect_resumed("1");
 }
+
+/* A session accepts other publishers' messages as soon as its move ends. Each end of the move
+ * meets another phase of the sweep, which would deliver the hints too, but up to 250 ms later. */
+Test(hint_queues, that_a_moving_session_has_refused_follow_it_at_once)
+{
+    for (uint64_t delay_ms = 0; delay_ms <= 200; delay_ms += 100) {
+        devices_start(3);
+        cluster_disconnect(devices_subscriber(0, 1));
+        publisher = emitters_open(1);
+        cluster_hold(1, 0, CHANNEL_FORWARD);
+        EMIT(publisher, "jobs/a", "1", .delivery = 1);
+        cluster_wait_ms(11000);
+        cr_assert_eq(cluster_count(1, COUNTER_hints), 1);
+        cluster_hold(0, FAR, CHANNEL_FORWARD);
+        uint32_t device = devices_hello(FAR, DURABLE());
+        cluster_nodes[1].waits_to[0] = 0;
+        cluster_release();
+        cluster_wait_ms(50 + delay_ms);
+        cr_assert_eq(cluster_count(1, COUNTER_hints), 1);
+        cluster_release_all();
+        cluster_wait_ms(20);
+        EXPECT_VALUES(device, "1");
+        cluster_end();
+        begin();
+    }
+}
