@@ -84,6 +84,10 @@ class Feed(Generic[Item]):
         """Whether nothing waits for the callback."""
         return not self._queue
 
+    def backlog(self) -> int:
+        """Returns how many items the callback has yet to finish."""
+        return len(self._queue) + (self._task is not None)
+
     def is_current(self) -> bool:
         """Whether the caller is the callback itself."""
         return self._task is not None and self._task is asyncio.current_task()

@@ -32,6 +32,7 @@ _KEY = re.compile(r"""[^\s"'()\[\],]{1,128}""")
 _ROLE = re.compile(r"""(?!\*$)[^\s"'\\()\[\],]{1,64}""")
 PROPERTIES_MAX, ROLES_MAX = 120, 32
 MISSING_RETRIES = 5  # limited, because the client does not learn that a subscriber has left
+CONCURRENCY_MAX = 1024  # of missing-topic callbacks; each notice compares all their queues
 CLAIMS_BYTES_MAX = 60000  # encoded; this only keeps the message's fields under 64 KiB
 
 
@@ -144,11 +145,14 @@ class Logins(Requests):
         must_be_callable(decide)
         return await self._serve(TO_LOGIN, name, decide)
 
-    async def handle_missing(self, path: str, callback: Callable[[Missing], Any]) -> Stop:
+    async def handle_missing(self, path: str, callback: Callable[[Missing], Any], *,
+                             concurrency: int = 1) -> Stop:
         """Calls callback(missing) for each subscription at or below the path that matches no topic.
         If several handlers match, one with the longest path is called. A callback that raises is
-        retried for 31 s. Returns an async function that unregisters the handler."""
+        retried for 31 s. Returns an async function that unregisters the handler.
+        concurrency: how many calls of an async callback may run at once"""
         def put(missing: Missing, size: int, failures: int = 0) -> None:
+            feed = min(feeds, key=Feed.backlog)
             if not feed.stopped.done():
                 feed.put((missing, size, failures), size)
 
@@ -157,21 +161,29 @@ class Logins(Requests):
             if failures < MISSING_RETRIES:
                 self._session.loop.call_later(2 ** failures, put, missing, size, failures + 1)
 
+        def stop_feeds() -> None:
+            for feed in feeds:
+                feed.stop()
+
         must_be_callable(callback)
+        if not isinstance(concurrency, int) or not 1 <= concurrency <= CONCURRENCY_MAX:
+            raise Error(Code.INVALID_ARGUMENT, f"concurrency is {concurrency!r}, but must be an "
+                        f"integer from 1 to {CONCURRENCY_MAX}")
         path = normal_path(path)
-        feed: Feed[tuple[Missing, int, int]] = Feed(
-            self._session, lambda item: callback(item[0]), f"missing topics below {path}", retry)
+        feeds: list[Feed[tuple[Missing, int, int]]] = [
+            Feed(self._session, lambda item: callback(item[0]), f"missing topics below {path}",
+                 retry) for _ in range(concurrency)]
         try:
             end = await self._serve(TO_MISSING, path, put)
         except BaseException:
-            feed.stop()
+            stop_feeds()
             raise
 
         async def stop() -> None:
             try:
                 await end()
             finally:
-                feed.stop()
+                stop_feeds()
 
         return stop
 

@@ -100,6 +100,27 @@ class Decisions(ClientTest):
                                                ("a", "b"))])
         self.assertEqual(node.count(Kind.UNREGISTER), 1)
 
+    async def test_missing_topic_callbacks_overlap_up_to_their_concurrency(self):
+        async def create(missing):
+            begun.append(missing.selector)
+            await asyncio.sleep(10)
+
+        for options, at_once in (({}, 1), ({"concurrency": 3}, 3)):
+            begun, selectors = [], [f"prices/{number}" for number in range(10)]
+            stop = await self.client.handle_missing("prices", create, **options)
+            for selector in selectors:
+                self.nodes[0].say(Kind.MISSING_TOPIC, "missing_topic", selector=selector,
+                                  session=self.client.session)
+            await asyncio.sleep(5)
+            self.assertEqual(begun, selectors[:at_once])
+            await asyncio.sleep(10)
+            await stop()
+            await asyncio.sleep(100)
+            self.assertCountEqual(begun, selectors[:2 * at_once])
+        for concurrency in (0, 1025, 2.5, None):
+            with self.assertRaisesRegex(weft.Error, "concurrency"):
+                await self.client.handle_missing("prices", create, concurrency=concurrency)
+
     async def test_a_missing_topic_callback_that_raises_is_retried(self):
         def fail(missing):
             calls.append(missing.selector)
