@@ -22,8 +22,10 @@ static void notify_slice(struct deadline *due)
     for (uint32_t i = 0; i < REPORTED_AT_ONCE; i++) {
         const struct emit_subscription *subscription =
             slots_next(&emitter->subscriptions.slots, &emitter->absence.cursor);
-        if (subscription == NULL)
+        if (subscription == NULL) {
+            emitter->absence.recipients = 0;
             return;
+        }
         struct recipient *recipient = subscription->recipient;
         if (subscription->level == 0 || recipient->session->is_durable)
             continue;

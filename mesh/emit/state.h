@@ -539,7 +539,7 @@ struct emitter {
 
     struct {
         uint32_t cursor;     /* the next subscription for EMIT_TIMER_ABSENCE */
-        uint64_t recipients; /* recipients_made when this node last returned as the absent one */
+        uint64_t recipients; /* recipients_made at this node's return, until that is reported */
         uint32_t silent;     /* lost nodes that may only be cut off */
     } absence;
 };

@@ -173,6 +173,14 @@ static void run_mqtt_story(enum obstacle obstacle)
     cr_assert_eq(devices_closed(durable), 0);
     cr_assert_eq(devices_closed(nearby), 0);
     EXPECT_VALUES(witness, "");
+
+    /* Another node's absence must not end a connection that has outlasted this node's own. */
+    SUBSCRIBE(casual, "other", .delivery = 1);
+    cluster_cut_off(1);
+    cluster_wait_ms(15000);
+    cluster_heal(1);
+    cluster_wait_ms(15000);
+    cr_assert_eq(devices_closed(casual), 0);
     cluster_end();
 }
 
