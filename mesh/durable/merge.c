@@ -284,15 +284,41 @@ bool merge_has_later_login(const struct durable *durable, const struct named *ho
            revision_of_replica(replica, &record).number > hosted->host.name.number;
 }
 
-static bool has_intent_of(struct span intents, uint64_t origin)
+/* Reads a row of intents, and returns the session's key with that number, or NULL. */
+static struct window_key *read_key(struct emitter *emitter, const struct recipient *recipient,
+                                   struct reader *rows, bool *is_same_attempt)
 {
-    struct reader rows, row;
+    struct reader row;
+    reader_init(&row, reader_span(rows, DURABLE_INTENT_BYTES));
+    struct window_key *key = window_find_key(emitter, recipient, reader_u64(&row));
+    *is_same_attempt = key != NULL && reader_u64(&row) == key->origin &&
+                       key->origin == emitter->env.context->instance &&
+                       reader_u64(&row) == key->seq;
+    return key;
+}
+
+/* Takes over the level 2 keys of a later revision. A message that has not been routed is cancelled,
+ * because its client retries it, unless that revision knows it: its retry would then look like a
+ * duplicate. The keys of routed messages stay, so that their retries are still recognized. */
+static void take_keys(struct durable *durable, struct recipient *recipient, struct span intents)
+{
+    struct emitter *emitter = durable->emitter;
+    struct window_key *key;
+    struct reader rows;
+    bool is_same_attempt;
     for (reader_init(&rows, intents); rows.left > 0;) {
-        reader_init(&row, reader_span(&rows, DURABLE_INTENT_BYTES));
-        if (reader_u64(&row) != 0 && reader_u64(&row) == origin)
-            return true;
+        if ((key = read_key(emitter, recipient, &rows, &is_same_attempt)) != NULL &&
+            is_same_attempt)
+            key->version = 0;
     }
-    return false;
+    window_cancel_unrouted(emitter, recipient, 0);
+    for (reader_init(&rows, intents); rows.left > 0;) {
+        if ((key = read_key(emitter, recipient, &rows, &is_same_attempt)) != NULL)
+            window_remove_key(emitter, recipient, key);
+    }
+    for (struct list_node *at = recipient->keys.first; at != NULL; at = at->next)
+        CONTAINER_OF(at, struct window_key, of_recipient)->may_be_released = true;
+    state_codec_restore_intents(durable, recipient, intents, false);
 }
 
 /* Exchanges the two inboxes, so that the merge appends the hosted one to the replica's. Otherwise
@@ -312,12 +338,7 @@ static void take_revision(struct durable *durable, struct named *into, struct na
     marks_list_gaps(&recipient->inbox.marks, &durable->env.context->memory);
     recipient_restart(emitter, recipient);
     recipient->has_stranded = true;
-    if (!has_intent_of(replica->replica.intents, durable->env.context->instance))
-        window_cancel_unrouted(emitter, recipient, 0);
-    while (recipient->keys.first != NULL)
-        window_remove_key(emitter, recipient,
-                          CONTAINER_OF(recipient->keys.first, struct window_key, of_recipient));
-    state_codec_restore_intents(durable, recipient, replica->replica.intents, false);
+    take_keys(durable, recipient, replica->replica.intents);
     if (record->will.bytes == 0 || host->name.is_served)
         will_drop(durable, into);
     host->revision = revision_of_replica(replica, record);

@@ -463,6 +463,60 @@ Test(quorum, no_subscription_is_confirmed_while_an_excluded_node_has_a_lease)
     }
 }
 
+enum later_login { HAS_RETRIED, WAS_IDLE, IS_FOUND_LATE };
+
+/* The replica has the first message's key, but not the second's. The client logs in elsewhere, and
+ * that node crashes, so only a replica tells the returning host of that login. If the crashed node
+ * restarts at once, the host routes both messages before it learns of the login. */
+static const char *return_after_later_login(enum later_login login, bool is_new_message)
+{
+    const struct device source = DURABLE(.name = "source");
+    uint32_t publisher = devices_open(HOST, source);
+    find_holder();
+    cluster_disconnect(devices_subscriber(holder, 2));
+    cluster_wait_ms(1000);
+    cluster_hold(holder, HOST, CHANNEL_FORWARD);
+    EMIT(publisher, "jobs/a", "1", .delivery = 2, .key = 7);
+    cluster_hold(HOST, holder, CHANNEL_FORWARD);
+    EMIT(publisher, "jobs/a", "2", .delivery = 2, .key = 8);
+    cluster_cut_off(HOST);
+    cluster_drop_held();
+    cluster_wait_ms(RECOVERY_MS);
+    publisher = devices_resume(third, source);
+    if (login == HAS_RETRIED) {
+        EMIT(publisher, "jobs/a", "1", .delivery = 2, .key = 7);
+        EMIT(publisher, "jobs/a", "2", .delivery = 2, .key = 8);
+    }
+    cluster_wait_ms(1000);
+    cluster_crash(third);
+    cluster_wait_ms(login == IS_FOUND_LATE ? 4 : RECOVERY_MS);
+    cluster_heal(HOST);
+    if (login == IS_FOUND_LATE)
+        devices_restart(third, HOST);
+    cluster_wait_ms(RECOVERY_MS);
+    publisher = devices_resume(holder, source);
+    EMIT(publisher, "jobs/a", "1", .delivery = 2, .key = 7);
+    EMIT(publisher, "jobs/a", "2", .delivery = 2, .key = 8, .is_first = is_new_message);
+    cluster_wait_ms(RECOVERY_MS);
+    return devices_values(devices_resume(holder, DURABLE()));
+}
+
+Test(quorum, a_later_login_on_a_crashed_node_repeats_no_message_of_the_returning_host)
+{
+    for (enum later_login login = HAS_RETRIED; login <= IS_FOUND_LATE; login++) {
+        const char *values = return_after_later_login(login, false);
+        cr_expect_str_eq(values, "1 2", "case %d: %s", (int)login, values);
+        end();
+        begin();
+    }
+}
+
+Test(quorum, a_later_login_may_have_released_the_key_of_a_message_that_was_routed)
+{
+    const char *values = return_after_later_login(IS_FOUND_LATE, true);
+    cr_assert_str_eq(values, "1 2 2");
+}
+
 /* ---- wills ---- */
 
 Test(quorum, a_minority_sends_its_clients_away_in_time)
