@@ -98,6 +98,12 @@ static void on_missed(void *owner, struct session *session)
     will_force_reconnect(owner, session, "other nodes considered this one lost; connect again");
 }
 
+static void on_refusing(void *owner, struct session *session)
+{
+    struct durable *durable = owner;
+    named_wake(durable, durable->by_slot[session->slot]);
+}
+
 static bool may_lack_logins(const void *owner)
 {
     return durable_holds_input(owner);
@@ -209,6 +215,7 @@ struct durable *durable_new(const struct service_env *env, struct emitter *emitt
     emitter->on_changed = on_changed;
     emitter->on_finished = on_finished;
     emitter->on_missed = on_missed;
+    emitter->on_refusing = on_refusing;
     emitter->may_lack_logins = may_lack_logins;
     emitter->on_name_registered = on_name_registered;
     durable->by_slot = memory_new(memory, MEMORY_TABLES, by_slot_bytes(durable));

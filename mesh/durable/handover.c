@@ -351,6 +351,17 @@ static bool awaits_former_host(struct durable *durable, struct named *named)
     return true;
 }
 
+/* Returns whether the session has got a message that it has no subscription for, and this node may
+ * still lack the entries of a copy that has one. */
+static bool awaits_logs(struct durable *durable, struct named *named)
+{
+    struct recipient *recipient = named_recipient(durable, named);
+    recipient->awaits_logs = recipient->awaits_logs && routing_pause_is_active(durable->emitter);
+    if (recipient->awaits_logs)
+        durable_arm(durable, &named->timer, durable_now_ns(durable) + 100 * MS_NS);
+    return recipient->awaits_logs;
+}
+
 enum handover_verdict handover_review(struct durable *durable, struct named *named)
 {
     struct hosted_part *host = &named->host;
@@ -398,7 +409,7 @@ enum handover_verdict handover_review(struct durable *durable, struct named *nam
      * them ahead of the earlier ones that a merge brings, or drop those for a subscription that
      * only the other copy has. A merge that is overdue ends the refusal, because publishers' nodes
      * would give up. */
-    if (host->arriving > 0 || awaits_former_host(durable, named) ||
+    if (awaits_logs(durable, named) || host->arriving > 0 || awaits_former_host(durable, named) ||
         (holders.has_same_session && now_ns - host->contested_ns < HANDOVER_RELEASE_MS * MS_NS))
         recipient->is_refusing = true;
     else if (recipient->is_refusing || holders.has_same_session)

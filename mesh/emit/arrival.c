@@ -16,6 +16,7 @@
 #include "mesh/emit/inbox_limits.h"
 #include "mesh/emit/recipient.h"
 #include "mesh/emit/replay.h"
+#include "mesh/emit/routing_pause.h"
 #include "mesh/queue/outbox.h"
 #include "mesh/sessions/large_messages.h"
 #include "proto/hash.h"
@@ -259,16 +260,19 @@ static enum error deliver(struct arrival *arrival, struct recipient *recipient, 
     return ERROR_OK;
 }
 
-/* Returns whether an adopted copy may be older than its session's membership in a group that has no
- * other member. A merge will bring the membership, but not the messages that were refused. */
+/* Returns whether this copy may be older than its session's membership in a group that has no other
+ * member. A merge will bring the membership, but not the messages that were refused. */
 static bool may_be_only_member(struct emitter *emitter, const struct recipient *recipient,
                                uint64_t group)
 {
     const struct member_query others = {
         .sender = recipient->session->id, .omits_sender = true, .rank_min = MEMBER_REFUSING};
-    return recipient->may_be_outdated && recipient->session->is_durable &&
+    const struct member_query any = {.rank_min = MEMBER_REFUSING}; /* another copy, then */
+    return recipient->session->is_durable &&
            emit_subscription_of(emitter, recipient, group) == NULL &&
-           cancellations_find(recipient, group) == 0 && !groups_has_member(emitter, group, &others);
+           cancellations_find(recipient, group) == 0 &&
+           !groups_has_member(emitter, group, &others) &&
+           (recipient->may_be_outdated || groups_has_member(emitter, group, &any));
 }
 
 static enum error deliver_addressed(struct arrival *arrival, struct recipient *recipient,
@@ -468,6 +472,19 @@ static struct mark *find_mark(const struct arrival *arrival, struct recipient *r
     return mark != NULL && mark->seq == arrival->seq ? mark : NULL;
 }
 
+/* Returns whether the sender may know a subscription of the session that this node has yet to
+ * learn. After a partition, it can reach both copies before they reach each other. */
+static bool may_be_for_other_copy(const struct arrival *arrival, struct recipient *recipient,
+                                  const struct emit_target *target)
+{
+    struct emitter *emitter = arrival->emitter;
+    if (!routing_pause_is_active(emitter) || !recipient->is_tracked ||
+        !recipient->session->is_durable || recipient->may_be_outdated || target->is_inherited)
+        return false;
+    return target->group != 0 ? emit_subscription_of(emitter, recipient, target->group) == NULL
+                              : emit_subscriptions_level(emitter, recipient, arrival->matches) < 0;
+}
+
 enum error arrival_deliver_target(struct arrival *arrival, const struct emit_target *target)
 {
     struct emitter *emitter = arrival->emitter;
@@ -483,6 +500,10 @@ enum error arrival_deliver_target(struct arrival *arrival, const struct emit_tar
     if ((target->group != 0 || recipient->has_had_group) && session->is_durable &&
         emitter->may_lack_logins != NULL && emitter->may_lack_logins(emitter->owner))
         recipient->is_refusing = true;
+    if (!recipient->awaits_logs && may_be_for_other_copy(arrival, recipient, target)) {
+        recipient->is_refusing = recipient->awaits_logs = true;
+        emitter->on_refusing(emitter->owner, session);
+    }
     if (recipient_is_frozen(recipient) || recipient->is_refusing) {
         recipient->has_refused = true;
         return ERROR_MOVED;

@@ -201,7 +201,7 @@ void routing_pause_begin(struct emitter *emitter, uint64_t lost_ns)
         lost_ns > PAUSE_PARTITION_MS * MS_NS ? lost_ns - PAUSE_PARTITION_MS * MS_NS : 0;
     if (!routing_pause_is_active(emitter) || divided_ns < emitter->pause.divided_ns)
         emitter->pause.divided_ns = divided_ns;
-    if (!routing_pause_is_active(emitter) && emitter->index.count == 0)
+    if (!routing_pause_is_active(emitter) && emitter->index.count == 0 && !emitter->lost.has_names)
         return;
     if (!routing_pause_is_active(emitter)) {
         emitter->pause.survey_ns = emit_now_ns(emitter) + PAUSE_REJOIN_MS * MS_NS;

@@ -143,6 +143,7 @@ struct recipient {
     uint64_t releases_until; /* a stub precedes new level 2 deliveries below it: recipient.c (R4) */
     uint32_t subscriptions_bytes;
     bool may_be_outdated; /* it was adopted, and another copy may have further subscriptions */
+    bool awaits_logs;     /* it refuses messages until the end of the pause in routing_pause.h */
     bool has_had_group;   /* at level 1 or 2 */
     uint8_t hangup;       /* enum recipient_hangup */
     uint32_t subscribes;  /* counts its SUBSCRIBEs */
@@ -404,6 +405,7 @@ struct emitter {
     /* Reports bits of enum recipient_change, and may raise the recipient's ticket. */
     void (*on_changed)(void *owner, struct recipient *recipient, unsigned change);
     bool (*may_lack_logins)(const void *owner); /* after a stall, until peers have answered */
+    void (*on_refusing)(void *owner, struct session *session); /* it has set awaits_logs */
     /* Reports a session that may have missed acknowledged messages, and cannot receive MISSED. */
     void (*on_missed)(void *owner, struct session *session);
     /* Reports a directory entry of OWNERSHIP_KIND_NAME; may be NULL. */

@@ -163,3 +163,53 @@ Test(outdated_copy, keeps_none_for_a_subscription_that_has_ended_between_two_fai
     devices_emit(emitters_open(near), 1, "1");
     EXPECT_VALUES(devices_resume(near, DURABLE()), "");
 }
+
+/* The client subscribes on one side of a partition, and ends another subscription on the other.
+ * Afterwards a publisher's node reaches both copies, while they do not reach each other yet. The
+ * adopter's request for the host's log has timed out by then, so the message arrives before it. */
+static void publish_before_the_merge(const char *group, bool has_others, bool has_ended,
+                                     uint64_t merge_ms)
+{
+    const struct subscription jobs = {
+        .selector = span_text("jobs/+"), .group = span_text(group), .delivery = 1};
+    uint32_t device = open_session();
+    if (has_others)
+        SUBSCRIBE(device, "log", .delivery = 1);
+    cluster_cut_off(holder);
+    cluster_wait_ms(15000);
+    emitters_request(device, KIND_SUBSCRIBE, jobs);
+    devices_await(device, KIND_DONE);
+    cluster_disconnect(device);
+    device = devices_resume(holder, DURABLE());
+    const struct subscription ended =
+        has_ended ? jobs : (struct subscription){.selector = span_text("news"), .delivery = 1};
+    for (int i = 0; i < 2; i++) {
+        emitters_request(device, i == 0 ? KIND_SUBSCRIBE : KIND_UNSUBSCRIBE, ended);
+        devices_await(device, KIND_DONE);
+        cluster_forget(device);
+    }
+    cluster_hold(HOST, holder, CHANNEL_FORWARD);
+    cluster_hold(near, holder, CHANNEL_FORWARD);
+    cluster_heal(holder);
+    cluster_wait_ms(9000);
+    uint32_t publisher = emitters_open(near);
+    pubsub_release(near, holder);
+    EMIT(publisher, "jobs/a", "1", .delivery = 1);
+    cluster_wait_ms(merge_ms);
+    cluster_release_all();
+    devices_await(publisher, KIND_EMITTED);
+    cluster_wait_ms(10000);
+    const char *values = devices_values(device);
+    cr_expect_str_eq(values, has_ended ? "" : "1", "group '%s', others %d, %d ms: %s", group,
+                     has_others, (int)merge_ms, values);
+}
+
+Test(outdated_copy, drops_no_message_before_it_has_learned_of_the_other_sides_subscriptions)
+{
+    for (uint32_t i = 0; i < 16; i++) {
+        publish_before_the_merge((i & 1) != 0 ? "workers" : "", (i & 2) != 0, (i & 4) != 0,
+                                 (i & 8) != 0 ? 20000 : 100);
+        end();
+        begin();
+    }
+}
