@@ -267,7 +267,8 @@ static bool may_be_only_member(struct emitter *emitter, const struct recipient *
 {
     const struct member_query others = {
         .sender = recipient->session->id, .omits_sender = true, .rank_min = MEMBER_REFUSING};
-    const struct member_query any = {.rank_min = MEMBER_REFUSING}; /* another copy, then */
+    /* If no other session is a member, any member that is listed is another copy of this one. */
+    const struct member_query any = {.rank_min = MEMBER_REFUSING};
     return recipient->session->is_durable &&
            emit_subscription_of(emitter, recipient, group) == NULL &&
            cancellations_find(recipient, group) == 0 &&

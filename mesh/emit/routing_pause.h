@@ -6,6 +6,10 @@
  * which logs they have (a *survey*). It resumes once it has every log as far as they have it. That
  * includes the log of a B that has not returned, whose sessions then get hints.
  *
+ * A durable session on this node may also have a copy whose subscriptions this node has yet to
+ * learn. If it gets a message without a matching subscription, it therefore refuses that one and
+ * all later ones until the pause ends, and their publishers' nodes keep them.
+ *
  * No timeout ends the pause, so publishers may get OUTCOME_UNKNOWN while it lasts. */
 #ifndef WEFT_MESH_EMIT_ROUTING_PAUSE_H
 #define WEFT_MESH_EMIT_ROUTING_PAUSE_H

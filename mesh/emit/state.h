@@ -405,7 +405,8 @@ struct emitter {
     /* Reports bits of enum recipient_change, and may raise the recipient's ticket. */
     void (*on_changed)(void *owner, struct recipient *recipient, unsigned change);
     bool (*may_lack_logins)(const void *owner); /* after a stall, until peers have answered */
-    void (*on_refusing)(void *owner, struct session *session); /* it has set awaits_logs */
+    /* Reports a session whose awaits_logs was just set. The owner must end its refusal later. */
+    void (*on_refusing)(void *owner, struct session *session);
     /* Reports a session that may have missed acknowledged messages, and cannot receive MISSED. */
     void (*on_missed)(void *owner, struct session *session);
     /* Reports a directory entry of OWNERSHIP_KIND_NAME; may be NULL. */
