@@ -241,19 +241,23 @@ static void login_deny(struct auth *auth, struct login *login, enum mesh_denial 
     login_fail(auth, login, is_temporary ? LOGIN_POSTPONED : LOGIN_DENIED);
 }
 
+static bool may_register(const struct auth *auth, struct span principal, struct span roles)
+{
+    const struct permissions *permissions = auth->env.sessions->permissions;
+    struct permission_set set = permissions_resolve(permissions, roles, principal);
+    bool is_allowed =
+        permissions_allow(permissions, &set, PERMISSION_AUTHENTICATE, (struct span){0});
+    permissions_set_clear(&set);
+    return is_allowed;
+}
+
 /* Returns whether a login that a later step allows may stand (AU5). A program that logs in through
  * a step after its own handler's could otherwise never register again. */
 static bool may_admit(const struct auth *auth, const struct login *login, struct span principal,
                       struct span roles)
 {
-    if (login->lost_rules == 0)
-        return true;
-    const struct permissions *permissions = auth->env.sessions->permissions;
-    struct permission_set set = permissions_resolve(permissions, roles, principal);
-    bool may_register =
-        permissions_allow(permissions, &set, PERMISSION_AUTHENTICATE, (struct span){0});
-    permissions_set_clear(&set);
-    return may_register && auth_handlers_is_lost_principal(auth, principal);
+    return login->lost_rules == 0 || (may_register(auth, principal, roles) &&
+                                      auth_handlers_is_lost_principal(auth, principal));
 }
 
 static void login_admit(struct auth *auth, struct login *login, struct login_result *result)
@@ -354,18 +358,25 @@ static bool skip_rule(struct auth *auth, struct login *login, enum authenticator
     return true;
 }
 
-/* Returns what the chain decides on. */
-static struct auth_chain_input proof_of(const struct claim *claim)
+/* Returns what the chain decides on. After a handler's step was skipped, credentials may be a token
+ * for that handler, and their user must not silently become a guest. If guests may register
+ * handlers, however, this may be the handler's program, which could otherwise never start. */
+static struct auth_chain_input proof_of(struct auth *auth, const struct claim *claim,
+                                        bool is_undecided)
 {
+    bool needs_handler =
+        is_undecided && claim->principal.bytes == 0 &&
+        !may_register(auth, claim->principal, verdict_unverified_roles(auth, claim));
     const struct session *session = claim->session;
     bool is_cookie = session->has_cookie && (claim->is_opening || claim->renewal.is_resumed);
+    const struct transport_traits *traits = transport_traits_of(session->transport);
     return (struct auth_chain_input){
         .principal = claim->principal,
         .credentials = claim->credentials,
         .owner = claim->owner,
-        .is_certified = transport_traits_of(session->transport)->has_certificates,
+        .is_certified = traits->has_certificates,
         .needs_verification = claim->credentials.bytes > 0 && !is_cookie &&
-                              transport_traits_of(session->transport)->requires_valid_credentials,
+                              (needs_handler || traits->requires_valid_credentials),
     };
 }
 
@@ -373,7 +384,7 @@ static struct auth_chain_input proof_of(const struct claim *claim)
 static bool is_last_chance(struct auth *auth, const struct login *login)
 {
     const struct claim claim = pending_logins_claim(auth->logins, login);
-    const struct auth_chain_input proof = proof_of(&claim);
+    const struct auth_chain_input proof = proof_of(auth, &claim, login->is_undecided);
     uint32_t rule = login->rule + 1;
     return auth_chain_evaluate(sessions_chain(auth->env.sessions), &proof, &rule) ==
            AUTH_CHAIN_DENIED;
@@ -383,8 +394,8 @@ void auth_continue(struct auth *auth, struct login *login)
 {
     const struct auth_chain *chain = sessions_chain(auth->env.sessions);
     const struct claim claim = pending_logins_claim(auth->logins, login);
-    const struct auth_chain_input proof = proof_of(&claim);
     for (;;) {
+        const struct auth_chain_input proof = proof_of(auth, &claim, login->is_undecided);
         switch (auth_chain_evaluate(chain, &proof, &login->rule)) {
         case AUTH_CHAIN_ALLOWED:
             login_admit_unverified(auth, login);
@@ -433,7 +444,7 @@ static void begin_login(struct auth *auth, const struct claim *claim, bool is_li
     count(auth->env.context, COUNTER_authentications_begun);
     returning_clients_record(&auth->returning, claim->session, RETURNING_BEGAN);
     const struct auth_chain *chain = sessions_chain(auth->env.sessions);
-    const struct auth_chain_input proof = proof_of(claim);
+    const struct auth_chain_input proof = proof_of(auth, claim, false);
     enum auth_chain_verdict verdict = auth_chain_evaluate(chain, &proof, &at);
     bool must_wait =
         verdict != AUTH_CHAIN_ALLOWED && !claim->renewal.is_uncounted &&

@@ -255,3 +255,38 @@ Test(auth_handlers, that_a_new_configuration_excludes_are_asked_no_more)
         cr_assert_eq(visitors_answer(logins[i]), ERROR_NOT_READY, "login %zu", i);
     cr_assert_geq(cluster_letters(handlers[2], KIND_AUTHENTICATE), LOGINS);
 }
+
+enum handler_state { IS_MISSING, IS_SILENT, ABSTAINS, HANDLER_STATES };
+
+/* Guests of node 1 may register handlers, and those of node 0 may not. */
+static enum error log_in_without_principal(enum handler_state state, uint32_t node,
+                                           const char *credentials)
+{
+    static const struct mesh_permission entries[] = {{"gate", "authenticate"}};
+    cluster_end();
+    cluster_begin();
+    for (uint32_t i = 0; i < 2; i++) {
+        cluster_nodes[i].config.permissions = entries;
+        cluster_nodes[i].config.permissions_count = 1;
+        cluster_nodes[i].config.anonymous_roles = i == 0 ? "guest" : "gate";
+        cluster_nodes[i].config.auth_timeout_abstains = true;
+    }
+    visitors_city(2, "handler:corp,anonymous");
+    uint32_t handler = state == IS_MISSING ? 0 : visitors_handler(1, "corp");
+    uint32_t client = visitors_hello(node, "", credentials);
+    if (state == ABSTAINS)
+        visitors_decide(handler, DECISION_ABSTAIN);
+    cluster_wait_ms(2500);
+    return visitors_answer(client);
+}
+
+Test(auth_handlers, a_token_that_no_handler_has_decided_on_does_not_make_a_guest)
+{
+    for (enum handler_state state = IS_MISSING; state < HANDLER_STATES; state++) {
+        cr_assert_eq(log_in_without_principal(state, 0, ""), ERROR_OK, "state %d", state);
+        cr_assert_eq(log_in_without_principal(state, 1, "token"), ERROR_OK, "state %d", state);
+        cr_assert_eq(log_in_without_principal(state, 0, "token"),
+                     state == ABSTAINS ? ERROR_OK : ERROR_ACCESS_DENIED, "state %d", state);
+        cr_assert_eq(cluster_count(0, COUNTER_authentications_undecided), state != ABSTAINS);
+    }
+}
