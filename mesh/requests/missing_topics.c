@@ -393,6 +393,14 @@ static void remember_report(struct requests *requests, const struct session *sub
                                       .path_bytes = choice->path.bytes});
 }
 
+void missing_topics_note_owner(struct requests *requests, struct session_id session)
+{
+    struct topic_owner *owner = topic_owners_find(requests->env.topics, session);
+    for (const struct handler *at = directory_first_of_session(requests->env.directory, session);
+         at != NULL && !owner->had_handler; at = handler_index_next_of_session(at))
+        owner->had_handler = at->kind == HANDLER_MISSING_TOPIC;
+}
+
 void missing_topics_watch(struct requests *requests, const struct session *subscriber,
                           struct span selector)
 {
@@ -404,10 +412,8 @@ void missing_topics_watch(struct requests *requests, const struct session *subsc
     if (owner == NULL)
         return;
     /* The owner's node may be lost. A handler that is moving has no registration at all. */
-    const struct handler *at = directory_first_of_session(requests->env.directory, owner->session);
-    while (at != NULL && at->kind != HANDLER_MISSING_TOPIC)
-        at = handler_index_next_of_session(at);
-    if (at != NULL || find_move(requests, selector) != NULL)
+    missing_topics_note_owner(requests, owner->session);
+    if (owner->had_handler || find_move(requests, selector) != NULL)
         add_to_report(requests->missing, subscription, (struct report){.handler = owner->session});
 }
 

@@ -20,6 +20,11 @@ enum { MISSING_MAX = 1024 };
 struct missing_topics *missing_topics_new(struct requests *requests); /* NULL: no memory */
 void missing_topics_destroy(struct missing_topics **missing);
 
+/* Records whether a session that owns topics has a missing-topic handler. A program that stops
+ * unregisters first, and its topics end only later. Subscriptions that find them in between must
+ * still be reported to the next handler. */
+void missing_topics_note_owner(struct requests *requests, struct session_id session);
+
 /* Treats a subscription as reported to the handler with whose session its first topic ends, if
  * there is one, so that it is reported when that handler is lost. */
 void missing_topics_watch(struct requests *requests, const struct session *subscriber,

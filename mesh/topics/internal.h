@@ -103,6 +103,7 @@ struct topic_owner {
     uint32_t epoch;    /* in which it was last seen on a live node */
     bool is_gone;      /* it has ended, and its topics are to be removed */
     bool is_inherited; /* may belong to a node that this one never reached, or lost as a minority */
+    bool had_handler;  /* for missing topics, which it may have unregistered since */
     uint64_t missing_ns; /* when the directory lost it, or its node was lost; 0: neither */
 };
 

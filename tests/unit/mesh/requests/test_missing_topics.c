@@ -328,15 +328,20 @@ Test(missing_topics, a_subscription_that_found_the_topic_is_reported_when_it_end
     static const char *const selectors[] = {"menu/tea", "menu/+"};
     const struct topic_set set = {
         .path = span_text("menu/tea"), .type = VALUE_STRING, .remove_with_session = true};
-    for (uint32_t i = 0; i < 8; i++) {
-        bool is_of_handler = i < 4;
+    const struct registration fields = {.kind = HANDLER_MISSING_TOPIC, .path = span_text("menu")};
+    for (uint32_t i = 0; i < 12; i++) {
+        bool is_of_handler = i < 8, has_unregistered = i < 4;
         cluster_end();
         cluster_begin();
         cluster_pair();
         uint32_t owner = is_of_handler ? handler_at(0, "menu") : cluster_open(0, NULL, NULL);
         uint32_t next = handler_at(1, "menu");
         cluster_say(owner, KIND_SET, 6, &topic_set_schema, &set, span_text("v1"));
-        cluster_wait_ms(100);
+        cluster_wait_ms(has_unregistered ? 500 : 100);
+        if (has_unregistered) {
+            cluster_say(owner, KIND_UNREGISTER, 7, &registration_schema, &fields, (struct span){0});
+            cluster_wait_ms(100);
+        }
         subscribe_lastingly(cluster_open(i % 2, NULL, NULL), selectors[i / 2 % 2]);
         stay_alive(next, 3000);
         cr_assert_eq(cluster_letters(next, KIND_MISSING_TOPIC), 0, "story %u", i);
