@@ -409,11 +409,10 @@ void missing_topics_watch(struct requests *requests, const struct session *subsc
     const struct topic *topic =
         subscription == NULL ? NULL : subscribers_first_topic(requests->env.topics, subscription);
     const struct topic_owner *owner = topic == NULL ? NULL : topic_owners_of(topic);
-    if (owner == NULL)
-        return;
+    if (owner != NULL)
+        missing_topics_note_owner(requests, owner->session);
     /* The owner's node may be lost. A handler that is moving has no registration at all. */
-    missing_topics_note_owner(requests, owner->session);
-    if (owner->had_handler || find_move(requests, selector) != NULL)
+    if (owner != NULL && (owner->had_handler || find_move(requests, selector) != NULL))
         add_to_report(requests->missing, subscription, (struct report){.handler = owner->session});
 }
 
@@ -865,19 +864,17 @@ enum error missing_topics_from_node(struct requests *requests, const struct node
                                     const struct message *message)
 {
     struct missing_topic notice;
-    struct span selector;
-    struct choice choice = {0};
     struct strbuf nodes;
     enum error error = schema_decode(&missing_topic_schema, message->fields, &notice);
-    if (error != ERROR_OK || selector_parse(notice.selector, &selector) != ERROR_OK)
+    if (error != ERROR_OK || selector_parse(notice.selector, &notice.selector) != ERROR_OK)
         return ERROR_INVALID_MESSAGE;
-    notice.selector = selector;
+    const struct span selector = notice.selector;
     if (notice.is_returned) {
         defer_notice(requests, &notice);
         return ERROR_OK;
     }
     struct span prefix = selector_prefix(selector);
-    choice.session = notice.handler;
+    struct choice choice = {.session = notice.handler};
     bool is_there = sessions_find(requests->env.sessions, notice.handler) != NULL &&
                     directory_session_serves(requests->env.directory, HANDLER_MISSING_TOPIC, prefix,
                                              notice.handler);
