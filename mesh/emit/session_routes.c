@@ -541,8 +541,10 @@ static void follow_fate(struct emitter *emitter, struct route *route,
     /* With a majority, the old session had ended before the new one began. A file has only brought
      * its listing back, and the new one gets the message for its own subscriptions. */
     bool is_outdated = emitter->lease_ns != 0 && route->hints == 0 && !heir.name.is_heir;
+    /* The fresh session that discarded it may have ended too, and left only a tombstone. */
     if (has_heir && !is_outdated && !durable_name_discards(&heir.name, addressee.name.number) &&
-        fate != FATE_DISCARDED) {
+        fate != FATE_DISCARDED &&
+        session_names_find_tombstone(directory, addressee.key, 0) < addressee.name.number) {
         reassign_to_live(emitter, route);
         pass_to_heir(emitter, route, &heir);
     } else if (has_heir || fate != FATE_UNREACHABLE ||

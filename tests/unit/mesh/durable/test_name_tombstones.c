@@ -293,3 +293,26 @@ Test(name_tombstones, of_an_expiry_end_soon_and_spare_the_next_session)
     cluster_wait_ms(100);
     EXPECT_VALUES(device, "new");
 }
+
+/* The stranded session returns, and refuses a message while it tries to merge. Only a tombstone
+ * shows that a fresh login has discarded it, and the client's third session has that message. */
+Test(name_tombstones, keep_a_later_session_from_inheriting_messages)
+{
+    for (uint32_t copies = 0; copies < 2; copies++) {
+        cluster_end();
+        devices_begin();
+        start_with_copies(copies);
+        strand_session(CUT);
+        (void)devices_open(0, (struct device){.is_fresh = true});
+        uint32_t device = devices_subscriber(1, 2), publisher = emitters_open(0);
+        cluster_hold(0, ABSENT, CHANNEL_FORWARD);
+        cluster_hold(ABSENT, 0, CHANNEL_FORWARD);
+        cluster_heal(ABSENT);
+        cluster_wait_ms(30);
+        EMIT(publisher, "jobs/a", "new", .delivery = 2, .key = 7);
+        cluster_wait_ms(100);
+        cluster_release_all();
+        cluster_wait_ms(MERGE_MS);
+        EXPECT_VALUES(device, "new");
+    }
+}
