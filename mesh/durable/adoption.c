@@ -212,6 +212,8 @@ static bool may_accept_unmatched(const struct durable *durable, const struct rep
         return true;
     if (replica->source == NULL)
         return !durable->env.context->config->syncs_always;
+    if (durable->quorum.is_majority) /* a ballot or a merge gives it the latest revision */
+        return false;
     uint64_t silent_ns = durable->sync.refuted_ns > durable->sync.resumed_ns
                              ? durable->sync.refuted_ns
                              : durable->sync.resumed_ns;

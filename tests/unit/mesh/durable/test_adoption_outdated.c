@@ -164,6 +164,28 @@ Test(outdated_copy, keeps_none_for_a_subscription_that_has_ended_between_two_fai
     EXPECT_VALUES(devices_resume(near, DURABLE()), "");
 }
 
+/* The holder pauses just before the host fails, and the publisher's node has missed the end of the
+ * subscription. With a majority, the replica cannot lack a confirmed request all the same. */
+Test(outdated_copy, with_a_majority_keeps_none_after_its_holder_has_paused)
+{
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++)
+        cluster_nodes[node].config.min_members = 2;
+    uint32_t device = open_session();
+    SUBSCRIBE(device, "jobs/+", .delivery = 1);
+    cluster_hold(HOST, near, CHANNEL_FORWARD);
+    emitters_request(device, KIND_UNSUBSCRIBE,
+                     (struct subscription){.selector = span_text("jobs/+")});
+    devices_await(device, KIND_DONE);
+    cluster_stop(holder);
+    cluster_wait_ms(1600);
+    cluster_crash(HOST);
+    cluster_drop_held();
+    cluster_go_on(holder, true);
+    devices_await_adoption(1);
+    devices_emit(emitters_open(near), 1, "1");
+    EXPECT_VALUES(devices_resume(near, DURABLE()), "");
+}
+
 /* The client subscribes on one side of a partition, and ends another subscription on the other.
  * Afterwards a publisher's node reaches both copies, while they do not reach each other yet. The
  * adopter's request for the host's log has timed out by then, so the message arrives before it. */
