@@ -300,6 +300,8 @@ static bool adopt(struct durable *durable, struct named *named, bool is_handover
     durable->hooks.opened(durable->hooks.owner, session);
     recipient_drop_expired(durable->emitter, recipient, known_sent + 1);
     if (!session->is_durable) {
+        host->is_member = true; /* its replicas must learn which messages it passes on */
+        merge_settle_passed_on(durable, named); /* it ends without a merge */
         hosting_end(durable, named, CLOSE_REASON_CONNECTION_LOST);
         /* Publishers' nodes now repeat what they had sent to this member of a group. Only its marks
          * show which of that it had received, so if it ended sooner, other members would get those

@@ -412,22 +412,33 @@ static void index_jobs(struct emitter *emitter, const struct inbox *inbox, struc
 }
 
 /* Removes the messages of groups that another copy of the session has had, and has since passed to
- * another member. This one would otherwise pass them on a second time. */
+ * another member. This one would otherwise pass them on a second time. Those in flight stay,
+ * because the client counts them toward its window. */
 static void settle_passed_on(struct emitter *emitter, struct recipient *recipient,
                              const struct inbox *from)
 {
     const struct inbox *inbox = &recipient->inbox;
     struct hashmap kept;
     index_jobs(emitter, from, &kept);
-    for (uint64_t at = inbox->first; at < inbox->next && at < from->next; at++) {
+    for (uint64_t at = inbox->cursor; at < inbox->next && at < from->next; at++) {
         const struct inbox_entry *entry = inbox_at(inbox, at);
-        if (entry != NULL && !entry->was_sent && recipient_may_reassign(entry) &&
-            inbox_at(from, at) == NULL && hashmap_get(&kept, key_of_job(entry)) == HASHMAP_NONE &&
+        if (entry != NULL && recipient_may_reassign(entry) && inbox_at(from, at) == NULL &&
+            hashmap_get(&kept, key_of_job(entry)) == HASHMAP_NONE &&
             !marks_lack_of(&from->marks, &inbox->marks, entry->message->origin, entry->message->seq,
                            entry->group))
             recipient_settle(emitter, recipient, at);
     }
     hashmap_clear(&kept);
+}
+
+void merge_settle_passed_on(struct durable *durable, struct named *hosted)
+{
+    for (const struct named *other = named_first_replica(durable, &hosted->key); other != NULL;
+         other = other->replica.next) {
+        if (session_id_equal(other->id, hosted->id))
+            settle_passed_on(durable->emitter, named_recipient(durable, hosted),
+                             &other->replica.inbox);
+    }
 }
 
 /* Returns whether a message was for a subscription that only another session of the name has. While

@@ -33,6 +33,10 @@ bool merge_has_later_login(const struct durable *durable, const struct named *ho
 bool merge_would_add(const struct durable *durable, const struct named *hosted,
                      const struct named *replica, enum durable_offer offer);
 
+/* Removes the messages of groups that an earlier adopter has passed to other members, as far as
+ * this node's replicas of the session show that. */
+void merge_settle_passed_on(struct durable *durable, struct named *hosted);
+
 /* Gives a session the later changes that controllers have made to another copy of it. */
 void merge_overrides(struct durable *durable, struct session *session,
                      const struct durable_record *record);

@@ -504,24 +504,28 @@ Test(durable_groups, a_hint_is_not_lost_to_a_member_that_has_left_behind_a_parti
 /* The first replica adopts the session and passes a job on. The second has one more message. */
 Test(durable_groups, a_newer_replica_does_not_bring_back_a_job_that_was_passed_on)
 {
-    for (uint32_t behind = 0; behind < 2; behind++) {
+    for (uint32_t i = 0; i < 8; i++) {
+        uint32_t behind = i % 2;
+        uint8_t level = 1 + i / 2 % 2;
+        const struct device terms = {.expiry_s = i < 4 ? DEVICES_HOUR_S : 0, .window = 1};
         cluster_end();
         devices_begin();
         cluster_nodes[2].config.copies_number = 2;
         devices_start(3);
-        uint32_t worker = devices_open(2, DURABLE(.window = 1)), publisher = emitters_open(2);
-        SUBSCRIBE(worker, "jobs/+", .group = span_text("workers"), .delivery = 2);
+        uint32_t worker = devices_open(2, terms), publisher = emitters_open(2);
+        SUBSCRIBE(worker, "jobs/+", .group = span_text("workers"), .delivery = level);
         SUBSCRIBE(worker, "own", .delivery = 1);
-        devices_emit(publisher, 2, "started");
-        devices_emit(publisher, 2, "1");
+        devices_emit(publisher, level, "started");
+        devices_emit(publisher, level, "1");
         uint32_t other = emitters_open(behind);
-        SUBSCRIBE(other, "jobs/+", .group = span_text("workers"), .delivery = 2);
+        SUBSCRIBE(other, "jobs/+", .group = span_text("workers"), .delivery = level);
         cluster_hold(2, behind, CHANNEL_FORWARD);
         EMIT(publisher, "own", "2", .delivery = 1);
         cluster_crash(2);
         cluster_drop_held();
         cluster_wait_ms(20000);
-        EXPECT_VALUES(other, "1");
+        const char *values = devices_values(other);
+        cr_expect_str_eq(values, level == 1 ? "started 1" : "1", "story %u: %s", i, values);
     }
 }
 
