@@ -334,6 +334,7 @@ static enum error publish_in_window(struct emitter *emitter, struct session *ses
 
     struct emit_delivery fields = accept_message(emitter, session, emit);
     emitter->lost.has_accepted |= emit->delivery > 0;
+    recipient->has_published = true;
     if (emit->delivery == EMIT_AT_LEAST_ONCE && !emit->retain &&
         publish_directly(emitter, session, message, &fields))
         return ERROR_OK;

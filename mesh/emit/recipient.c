@@ -532,10 +532,10 @@ static bool is_at_slow_start_limit(struct emitter *emitter, struct recipient *re
         return false;
     uint64_t now_ns = emit_now_ns(emitter);
     if (in_flight >= slow_start_limit(start) &&
-        now_ns - recipient->progress_ns >= SLOW_START_STALL_MS * MS_NS) {
-        slow_start_note_stall(start);
+        slow_start_note_silence(start, (now_ns - recipient->progress_ns) / MS_NS,
+                                recipient->session->stats.keepalive_s,
+                                recipient->acknowledged != 0 || recipient->has_published))
         recipient->progress_ns = now_ns;
-    }
     if (in_flight < slow_start_limit(start)) {
         slow_start_note_sent(start, recipient->inbox.cursor, in_flight + 1, now_ns);
         return false;

@@ -3,6 +3,7 @@
 enum {
     STALLS_MAX = 6, /* each quadruples the lowest limit, which then exceeds any window */
     GROWTH_MAX = 4, /* per round trip, because the first messages may only have filled a queue */
+    WORKING_MS_MAX = 30000, /* half of the usual keepalive; longer ones would delay batches more */
 };
 
 static uint32_t ms_of(uint64_t ns)
@@ -40,8 +41,12 @@ void slow_start_note_acknowledged(struct slow_start *start, uint64_t position, u
     start->position = 0;
 }
 
-void slow_start_note_stall(struct slow_start *start)
+bool slow_start_note_silence(struct slow_start *start, uint64_t silent_ms, uint16_t keepalive_s,
+                             bool may_be_working)
 {
-    if (start->stalls < STALLS_MAX)
-        start->stalls++;
+    uint64_t working_ms = may_be_working ? (uint64_t)keepalive_s * 1000 / 2 : 0;
+    if (silent_ms < SLOW_START_STALL_MS || (silent_ms < working_ms && silent_ms < WORKING_MS_MAX))
+        return false;
+    start->stalls = may_be_working || start->stalls == STALLS_MAX ? STALLS_MAX : start->stalls + 1;
+    return true;
 }

@@ -105,6 +105,32 @@ Test(slow_start, a_client_that_collects_a_batch_gets_it_and_then_waits_no_more)
     cr_assert_eq(in_flight(), 300);
 }
 
+/* It processes all messages in flight before it writes, for 11 s at first and then for 20 s. */
+Test(slow_start, a_slow_publisher_that_acknowledges_in_bursts_is_not_taken_to_collect_a_batch)
+{
+    open_reader(60);
+    EMIT(reader, "status", "online", .delivery = 1);
+    queue_messages(400);
+    for (int burst = 0; burst < 4; burst++) {
+        uint64_t count = in_flight();
+        cr_assert(count >= 20 && count <= 37, "%d", (int)count);
+        cluster_wait_ms(count * 550);
+        cr_assert_eq(in_flight(), count);
+        acknowledge(count);
+    }
+}
+
+Test(slow_start, a_publisher_that_collects_a_batch_gets_it_after_half_of_its_keepalive)
+{
+    open_reader(20);
+    EMIT(reader, "status", "online", .delivery = 1);
+    queue_messages(500);
+    cluster_wait_ms(9000);
+    cr_assert_eq(in_flight(), 20);
+    cluster_wait_ms(2000);
+    cr_assert_eq(in_flight(), 500);
+}
+
 Test(slow_start, level_0_does_not_overtake_messages_that_wait_for_the_limit)
 {
     open_reader(60);
