@@ -57,8 +57,7 @@ struct waitlist {
     bool is_for_move; /* `handler` is the pseudo-session of an announcement (moving_handlers.h) */
 };
 
-/* The subscriptions that were reported to one registration. With number 0, it has ended, and they
- * have topics that may end with its session. */
+/* The subscriptions that were reported to one registration. */
 struct report {
     struct list_node node;
     struct session_id handler;
@@ -100,17 +99,9 @@ struct missing_topics {
 
 static deadline_fn retry_waiting, relieve_stalled, check_reports;
 
-/* Moves all subscriptions of a list to another one; NULL: to none. */
-static void move_subscriptions(struct list *from, struct list *to)
-{
-    while (from->first != NULL)
-        subscribers_set_waitlist(CONTAINER_OF(from->first, struct subscription_entry, in_waitlist),
-                                 to);
-}
-
 static void free_report(struct missing_topics *missing, struct report *report)
 {
-    move_subscriptions(&report->subscriptions, NULL);
+    subscription_index_move_waitlist(&report->subscriptions, NULL);
     list_remove(&missing->reports, &report->node);
     memory_free(&missing->context->memory, MEMORY_TABLES, report, sizeof *report);
 }
@@ -168,12 +159,12 @@ void missing_topics_destroy(struct missing_topics **missing)
     timer_wheel_cancel(self->context->deadlines, &self->deadline);
     timer_wheel_cancel(self->context->deadlines, &self->stall_check);
     timer_wheel_cancel(self->context->deadlines, &self->loss_check);
-    move_subscriptions(&self->unreported, NULL);
+    subscription_index_move_waitlist(&self->unreported, NULL);
     while (self->reports.first != NULL)
         free_report(self, CONTAINER_OF(self->reports.first, struct report, node));
     while (self->waitlists.count > 0) {
         struct waitlist *waitlist = pop_waitlist(self);
-        move_subscriptions(&waitlist->subscriptions, NULL);
+        subscription_index_move_waitlist(&waitlist->subscriptions, NULL);
         memory_free(memory, MEMORY_TABLES, waitlist, sizeof *waitlist);
     }
     hashmap_clear(&self->by_selector);
@@ -229,7 +220,7 @@ static void keep_unreported(struct missing_topics *missing, struct subscription_
 {
     if (subscription == NULL)
         return;
-    subscribers_set_waitlist(subscription, &missing->unreported);
+    subscription_index_set_waitlist(subscription, &missing->unreported);
     arm_timer(missing->context, &missing->loss_check, LOSS_CHECK_NS);
 }
 
@@ -376,7 +367,7 @@ static void add_to_report(struct missing_topics *missing, struct subscription_en
         report->since_ns = missing->context->now_ns;
         list_prepend(&missing->reports, &report->node);
     }
-    subscribers_set_waitlist(subscription, &report->subscriptions);
+    subscription_index_set_waitlist(subscription, &report->subscriptions);
     arm_timer(missing->context, &missing->loss_check, LOSS_CHECK_NS);
 }
 
@@ -393,14 +384,6 @@ static void remember_report(struct requests *requests, const struct session *sub
                                       .path_bytes = choice->path.bytes});
 }
 
-void missing_topics_note_owner(struct requests *requests, struct session_id session)
-{
-    struct topic_owner *owner = topic_owners_find(requests->env.topics, session);
-    for (const struct handler *at = directory_first_of_session(requests->env.directory, session);
-         at != NULL && !owner->had_handler; at = handler_index_next_of_session(at))
-        owner->had_handler = at->kind == HANDLER_MISSING_TOPIC;
-}
-
 void missing_topics_watch(struct requests *requests, const struct session *subscriber,
                           struct span selector)
 {
@@ -408,12 +391,8 @@ void missing_topics_watch(struct requests *requests, const struct session *subsc
         subscribers_find(requests->env.topics, subscriber, selector);
     const struct topic *topic =
         subscription == NULL ? NULL : subscribers_first_topic(requests->env.topics, subscription);
-    const struct topic_owner *owner = topic == NULL ? NULL : topic_owners_of(topic);
-    if (owner != NULL)
-        missing_topics_note_owner(requests, owner->session);
-    /* The owner's node may be lost. A handler that is moving has no registration at all. */
-    if (owner != NULL && (owner->had_handler || find_move(requests, selector) != NULL))
-        add_to_report(requests->missing, subscription, (struct report){.handler = owner->session});
+    if (topic != NULL && topic_owners_of(topic) != NULL)
+        subscription_index_set_waitlist(subscription, &topic->owner->watchers);
 }
 
 /* Sends the notice to the chosen handler or its node. Returns false if it must wait. */
@@ -477,11 +456,7 @@ static bool retry_subscription(struct requests *requests, const struct waitlist 
     if (subscriber->phase != SESSION_PHASE_OPEN)
         return true;
     if (subscribers_first_topic(requests->env.topics, subscription) != NULL) {
-        if (topic_owners_find(requests->env.topics, waitlist->handler) != NULL)
-            add_to_report(requests->missing, subscription,
-                          (struct report){.handler = waitlist->handler});
-        else
-            missing_topics_watch(requests, subscriber, selector);
+        missing_topics_watch(requests, subscriber, selector);
         return true;
     }
     if (!may_report(requests, subscriber, selector)) {
@@ -536,7 +511,7 @@ static void defer_notice(struct requests *requests, const struct missing_topic *
     waitlist->is_for_move = move != NULL;
     if (notice->is_returned)
         waitlist->paused_until_ns = context->now_ns + PAUSE_NS;
-    subscribers_set_waitlist(subscription, &waitlist->subscriptions);
+    subscription_index_set_waitlist(subscription, &waitlist->subscriptions);
     count(context, move != NULL ? COUNTER_handler_move_waits : COUNTER_missing_topics_deferred);
 }
 
@@ -556,8 +531,8 @@ static void review_unreported(struct requests *requests)
         bool is_reportable = choose_handler(requests, selector, &choice) != ERROR_NO_HANDLER &&
                              may_report(requests, subscriber, selector);
         struct waitlist *waitlist = is_reportable ? get_waitlist(missing, choice.session) : NULL;
-        subscribers_set_waitlist(first, waitlist != NULL ? &waitlist->subscriptions
-                                                         : &missing->unreported);
+        subscription_index_set_waitlist(first, waitlist != NULL ? &waitlist->subscriptions
+                                                                : &missing->unreported);
         missing->unreviewed--;
     }
 }
@@ -580,7 +555,7 @@ static void retry_waiting(struct deadline *due)
         while (budget > 0 && (first = first_waiting(waitlist)) != NULL &&
                retry_subscription(requests, waitlist, first)) {
             if (first == first_waiting(waitlist)) /* otherwise it is in another list now */
-                subscribers_set_waitlist(first, NULL);
+                subscription_index_set_waitlist(first, NULL);
             budget--;
         }
     }
@@ -637,8 +612,6 @@ static void return_coalesced(struct requests *requests, struct recent_selector *
  * client is disconnected, and a connected handler can take them; or a partition has ended. */
 static bool check_report(struct requests *requests, struct report *report)
 {
-    if (report->number == 0)
-        return topic_owners_find(requests->env.topics, report->handler) == NULL;
     uint64_t now_ns = requests->env.context->now_ns;
     const struct subscription_entry *first =
         CONTAINER_OF(report->subscriptions.first, struct subscription_entry, in_waitlist);
@@ -674,7 +647,7 @@ static void check_reports(struct deadline *due)
             free_report(missing, report);
         else if (check_report(requests, report) &&
                  (waitlist = get_waitlist(missing, report->handler)) != NULL)
-            move_subscriptions(&report->subscriptions, &waitlist->subscriptions);
+            subscription_index_move_waitlist(&report->subscriptions, &waitlist->subscriptions);
     }
     for (uint32_t i = 0; i < MISSING_MAX && missing->recent[i].bytes > 0; i++) {
         struct recent_selector *recent = &missing->recent[i];
@@ -692,6 +665,15 @@ static void check_reports(struct deadline *due)
     }
     if (missing->reports.first != NULL || missing->unreported.count > 0)
         arm_timer(missing->context, due, LOSS_CHECK_NS);
+}
+
+void missing_topics_report_unwatched(struct requests *requests)
+{
+    struct list *unwatched = &requests->env.topics->unwatched;
+    struct waitlist *waitlist =
+        unwatched->count == 0 ? NULL : get_waitlist(requests->missing, (struct session_id){0});
+    if (waitlist != NULL)
+        subscription_index_move_waitlist(unwatched, &waitlist->subscriptions);
 }
 
 void missing_topics_review(struct requests *requests)

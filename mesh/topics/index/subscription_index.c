@@ -146,6 +146,22 @@ struct subscription_node *subscription_index_of_path(struct subscription_index *
     return selector_trie_match(&index->trie, path, false);
 }
 
+void subscription_index_set_waitlist(struct subscription_entry *subscription, struct list *waitlist)
+{
+    if (subscription->waitlist != NULL)
+        list_remove(subscription->waitlist, &subscription->in_waitlist);
+    subscription->waitlist = waitlist;
+    if (waitlist != NULL)
+        list_append(waitlist, &subscription->in_waitlist);
+}
+
+void subscription_index_move_waitlist(struct list *from, struct list *to)
+{
+    while (from->first != NULL)
+        subscription_index_set_waitlist(
+            CONTAINER_OF(from->first, struct subscription_entry, in_waitlist), to);
+}
+
 void subscription_index_clear(struct subscription_index *index)
 {
     struct subscription_entry *subscription;

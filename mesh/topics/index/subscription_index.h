@@ -35,7 +35,7 @@ struct subscription_entry {
     struct subscription_entry *next_of_session, *previous_of_session;
     /* Links it into a fan-out group (mesh/queue/fanout.h) instead of the trie node's list. */
     struct follower follower;
-    struct list *waitlist; /* of mesh/requests/missing_topics.c; NULL: none */
+    struct list *waitlist; /* see mesh/requests/missing_topics.c; NULL: none */
     struct list_node in_waitlist;
     uint16_t bytes;
     uint8_t text[]; /* the selector */
@@ -98,5 +98,11 @@ subscription_index_of_follower(const struct follower *follower)
 struct span subscription_index_text(const struct subscription_entry *subscription);
 
 void subscription_index_check(const struct subscription_index *index);
+
+/* Move one subscription, or all of a list, to the end of a list in which they wait to be reported
+ * to a missing-topic handler, or out of it (NULL). A subscription that ends leaves its list. */
+void subscription_index_set_waitlist(struct subscription_entry *subscription,
+                                     struct list *waitlist);
+void subscription_index_move_waitlist(struct list *from, struct list *to);
 
 #endif

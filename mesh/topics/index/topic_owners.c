@@ -83,6 +83,7 @@ static void free_if_unused(struct topics *topics, struct topic_owner *owner)
 {
     if (owner->topics > 0)
         return;
+    subscription_index_move_waitlist(&owner->watchers, &topics->unwatched);
     hashmap_remove(&topics->owners_by_id, hashmap_key_of_id(owner->session));
     slots_remove(&topics->owners_slots, owner->slot);
     free_owner(topics, owner);

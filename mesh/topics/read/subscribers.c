@@ -64,19 +64,10 @@ const struct topic *subscribers_first_topic(const struct topics *topics,
     return NULL;
 }
 
-void subscribers_set_waitlist(struct subscription_entry *subscription, struct list *waitlist)
-{
-    if (subscription->waitlist != NULL)
-        list_remove(subscription->waitlist, &subscription->in_waitlist);
-    subscription->waitlist = waitlist;
-    if (waitlist != NULL)
-        list_append(waitlist, &subscription->in_waitlist);
-}
-
 static void remove_subscription(struct topics *topics, struct subscriber *subscriber,
                                 struct subscription_entry *subscription)
 {
-    subscribers_set_waitlist(subscription, NULL);
+    subscription_index_set_waitlist(subscription, NULL);
     subscriber_state_unfollow(subscriber);
     if (subscriber->in_snapshot == subscription)
         snapshot_delivery_stop(topics, subscriber);

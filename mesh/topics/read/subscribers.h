@@ -29,10 +29,6 @@ struct subscription_entry *subscribers_find(const struct topics *topics,
 const struct topic *subscribers_first_topic(const struct topics *topics,
                                             const struct subscription_entry *subscription);
 
-/* Moves a subscription to the end of a list in which it waits for a missing-topic handler, or out
- * of it (NULL). A subscription that ends leaves its list. */
-void subscribers_set_waitlist(struct subscription_entry *subscription, struct list *waitlist);
-
 /* Handles queue overflows between inputs: starts catch-up for skipped messages, and sends
  * UNSUBSCRIBED for topics dropped by backpressure. */
 void subscribers_end_dropped(struct topics *topics);

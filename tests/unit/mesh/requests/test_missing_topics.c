@@ -322,8 +322,9 @@ Test(missing_topics, a_frozen_handler_without_a_substitute_keeps_its_path)
     cr_assert_eq(cluster_letters(above, KIND_MISSING_TOPIC), 0);
 }
 
-/* The subscriber for which the topic was created may be gone by then. */
-Test(missing_topics, a_subscription_that_found_the_topic_is_reported_when_it_ends_with_its_handler)
+/* The subscriber for which the topic was created may be gone by then. A node that has restarted
+ * sees a former handler's session as it sees any other. */
+Test(missing_topics, a_subscription_that_found_the_topic_is_reported_when_it_ends_with_its_session)
 {
     static const char *const selectors[] = {"menu/tea", "menu/+"};
     const struct topic_set set = {
@@ -347,7 +348,7 @@ Test(missing_topics, a_subscription_that_found_the_topic_is_reported_when_it_end
         cr_assert_eq(cluster_letters(next, KIND_MISSING_TOPIC), 0, "story %u", i);
         cluster_disconnect(owner);
         stay_alive(next, 5000);
-        cr_assert_eq(cluster_letters(next, KIND_MISSING_TOPIC), is_of_handler, "story %u", i);
+        cr_assert_eq(cluster_letters(next, KIND_MISSING_TOPIC), 1, "story %u", i);
     }
 }
 
