@@ -351,37 +351,40 @@ static const struct handler *find_registration(const struct requests *requests,
     return newest;
 }
 
-/* Adds a subscription to the report with the handler and number of `key`. Without memory, the
- * subscription is not reported again. */
-static void add_to_report(struct missing_topics *missing, struct subscription_entry *subscription,
-                          struct report key)
+/* Adds a subscription to the report of the chosen registration. Without memory, the subscription is
+ * not reported again. */
+static void remember_report(struct requests *requests, const struct session *subscriber,
+                            struct span selector, const struct choice *choice)
 {
+    struct missing_topics *missing = requests->missing;
+    struct subscription_entry *subscription =
+        subscribers_find(requests->env.topics, subscriber, selector);
+    const struct handler *handler = find_registration(requests, choice->session, choice->path, 0);
+    if (subscription == NULL || handler == NULL)
+        return;
     struct report *report = LIST_ITEM(missing->reports.first, struct report, node);
-    while (report != NULL &&
-           (report->number != key.number || !session_id_equal(report->handler, key.handler)))
+    while (report != NULL && (report->number != handler->number ||
+                              !session_id_equal(report->handler, choice->session)))
         report = LIST_ITEM(report->node.next, struct report, node);
     if (report == NULL) {
         if ((report = memory_new(&missing->context->memory, MEMORY_TABLES, sizeof *report)) == NULL)
             return;
-        *report = key;
-        report->since_ns = missing->context->now_ns;
+        *report = (struct report){.handler = choice->session,
+                                  .number = handler->number,
+                                  .path_bytes = choice->path.bytes,
+                                  .since_ns = missing->context->now_ns};
         list_prepend(&missing->reports, &report->node);
     }
     subscription_index_set_waitlist(subscription, &report->subscriptions);
     arm_timer(missing->context, &missing->loss_check, LOSS_CHECK_NS);
 }
 
-static void remember_report(struct requests *requests, const struct session *subscriber,
-                            struct span selector, const struct choice *choice)
+/* Returns the session with which a subscription's first topic ends; NULL: there is none. */
+static struct topic_owner *find_owner(const struct requests *requests,
+                                      const struct subscription_entry *subscription)
 {
-    struct subscription_entry *subscription =
-        subscribers_find(requests->env.topics, subscriber, selector);
-    const struct handler *handler = find_registration(requests, choice->session, choice->path, 0);
-    if (subscription != NULL && handler != NULL)
-        add_to_report(requests->missing, subscription,
-                      (struct report){.handler = choice->session,
-                                      .number = handler->number,
-                                      .path_bytes = choice->path.bytes});
+    const struct topic *topic = subscribers_first_topic(requests->env.topics, subscription);
+    return topic != NULL && topic_owners_of(topic) != NULL ? topic->owner : NULL;
 }
 
 void missing_topics_watch(struct requests *requests, const struct session *subscriber,
@@ -389,10 +392,9 @@ void missing_topics_watch(struct requests *requests, const struct session *subsc
 {
     struct subscription_entry *subscription =
         subscribers_find(requests->env.topics, subscriber, selector);
-    const struct topic *topic =
-        subscription == NULL ? NULL : subscribers_first_topic(requests->env.topics, subscription);
-    if (topic != NULL && topic_owners_of(topic) != NULL)
-        subscription_index_set_waitlist(subscription, &topic->owner->watchers);
+    struct topic_owner *owner = subscription == NULL ? NULL : find_owner(requests, subscription);
+    if (owner != NULL)
+        subscription_index_set_waitlist(subscription, &owner->watchers);
 }
 
 /* Sends the notice to the chosen handler or its node. Returns false if it must wait. */
@@ -634,6 +636,21 @@ static bool check_report(struct requests *requests, struct report *report)
     return now_ns >= report->repeat_ns && has_other_handler(requests, (struct session_id){0}, path);
 }
 
+/* Looks at a report's next subscriptions, in turn. Handlers on several nodes can create a topic at
+ * once, so it may end with another session than the one to which a subscription was reported. */
+static void watch_other_owners(struct requests *requests, struct report *report)
+{
+    uint32_t share = 1 + RETRY_NOTICES / requests->missing->reports.count;
+    for (uint32_t i = 0; i < share && i < report->subscriptions.count; i++) {
+        struct subscription_entry *first =
+            CONTAINER_OF(report->subscriptions.first, struct subscription_entry, in_waitlist);
+        struct topic_owner *owner = find_owner(requests, first);
+        bool is_other = owner != NULL && !session_id_equal(owner->session, report->handler);
+        subscription_index_set_waitlist(first,
+                                        is_other ? &owner->watchers : &report->subscriptions);
+    }
+}
+
 static void check_reports(struct deadline *due)
 {
     struct requests *requests = due->owner;
@@ -643,6 +660,7 @@ static void check_reports(struct deadline *due)
         struct report *report = CONTAINER_OF(at, struct report, node);
         next = at->next;
         struct waitlist *waitlist;
+        watch_other_owners(requests, report);
         if (report->subscriptions.first == NULL)
             free_report(missing, report);
         else if (check_report(requests, report) &&

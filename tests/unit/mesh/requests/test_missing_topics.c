@@ -290,6 +290,21 @@ Test(missing_topics, a_topic_that_ends_with_its_handler_is_reported_to_the_next_
     cr_assert_eq(cluster_letters(next, KIND_MISSING_TOPIC), 1);
 }
 
+Test(missing_topics, a_topic_that_another_handler_has_created_is_reported_again_when_it_ends)
+{
+    const struct topic_set set = {
+        .path = span_text("menu/tea"), .type = VALUE_STRING, .remove_with_session = true};
+    cluster_pair();
+    uint32_t other = handler_at(0, "menu"), notified = handler_at(1, "menu");
+    subscribe_lastingly(cluster_open(1, NULL, NULL), "menu/tea");
+    cluster_say(other, KIND_SET, 6, &topic_set_schema, &set, span_text("v1"));
+    stay_alive(notified, 3000);
+    cr_assert_eq(cluster_letters(notified, KIND_MISSING_TOPIC), 1);
+    cluster_disconnect(other);
+    stay_alive(notified, 5000);
+    cr_assert_eq(cluster_letters(notified, KIND_MISSING_TOPIC), 2);
+}
+
 Test(missing_topics, a_frozen_handler_is_replaced_until_it_answers_again)
 {
     cluster_pair();
