@@ -365,7 +365,7 @@ static struct auth_chain_input proof_of(struct auth *auth, const struct claim *c
                                         bool is_undecided)
 {
     bool needs_handler =
-        is_undecided && claim->principal.bytes == 0 &&
+        is_undecided && claim->principal.bytes == 0 && claim->credentials.bytes > 0 &&
         !may_register(auth, claim->principal, verdict_unverified_roles(auth, claim));
     const struct session *session = claim->session;
     bool is_cookie = session->has_cookie && (claim->is_opening || claim->renewal.is_resumed);

@@ -37,8 +37,8 @@ void slow_start_note_sent(struct slow_start *start, uint64_t position, uint32_t 
 void slow_start_note_acknowledged(struct slow_start *start, uint64_t position, uint16_t keepalive_s,
                                   uint64_t now_ns);
 
-/* Raises the lowest limit for the rest of the connection, and returns true, if a client at its limit
- * has acknowledged nothing for so long that it must be collecting a larger batch.
+/* Raises the lowest limit for the rest of the connection, and returns true, if a client at its
+ * limit has acknowledged nothing for so long that it must be collecting a larger batch.
  *   may_be_working  it has acknowledged or published before. Paho then reads as many messages as it
  *                   has publishes in flight before it writes, so a slow client is silent for long.
  *                   It gets half of its keepalive instead of SLOW_START_STALL_MS. */

@@ -103,9 +103,8 @@ struct topic_owner {
     uint32_t epoch;    /* in which it was last seen on a live node */
     bool is_gone;      /* it has ended, and its topics are to be removed */
     bool is_inherited; /* may belong to a node that this one never reached, or lost as a minority */
-    uint64_t missing_ns; /* when the directory lost it, or its node was lost; 0: neither */
-    struct list
-        watchers; /* local subscriptions that have found one of its topics, and no lasting one */
+    uint64_t missing_ns;  /* when the directory lost it, or its node was lost; 0: neither */
+    struct list watchers; /* local subscriptions whose first topic is one of its own */
 };
 
 /* This node's state as a sequencer; sequencer_takeover.h has the transitions. */
