@@ -633,8 +633,8 @@ static uint32_t deliver_to_newer(struct arrival *arrival)
         broadcasts_catch_up(emitter, matches);
         if (is_origin_lost && matches->number > emitter->retained.recipients_at_loss)
             dropped += deliver(arrival, matches, matches->level, NULL) == ERROR_LIMIT_REACHED;
-        else if (is_outdated)
-            replay_duplicate(arrival, matches, false);
+        else if (is_outdated || (is_origin_lost && arrival->value.bytes > 0))
+            replay_duplicate(arrival, matches, !is_outdated);
     }
     return dropped;
 }

@@ -38,10 +38,12 @@ Test(retries, reach_a_node_that_was_considered_dead_at_the_first_attempt)
     EXPECT_VALUES(reader, "retried");
 }
 
-Test(retries, bring_a_retained_value_to_sessions_that_opened_after_the_first_attempt)
+Test(retries, bring_a_retained_value_to_subscriptions_made_after_the_first_attempt)
 {
     uint32_t early = emitters_open(1), device = devices_open(0, DURABLE());
+    uint32_t idle = emitters_open(1);
     SUBSCRIBE(early, "**", .delivery = 2);
+    SUBSCRIBE(idle, "other", .delivery = 2);
     cluster_hold(0, 2, CHANNEL_FORWARD);
     EMIT(device, path, "retried", .delivery = 2, .key = 1, .retain = true);
     devices_await(early, KIND_DELIVER);
@@ -49,11 +51,14 @@ Test(retries, bring_a_retained_value_to_sessions_that_opened_after_the_first_att
     device = devices_resume(2, DURABLE());
     uint32_t late = emitters_open(1);
     SUBSCRIBE(late, "**", .delivery = 2);
+    SUBSCRIBE(idle, "**", .delivery = 2);
     EXPECT_VALUES(late, "");
+    EXPECT_VALUES(idle, "");
     EMIT(device, path, "retried", .delivery = 2, .key = 1, .retain = true);
     devices_await(device, KIND_EMITTED);
     EXPECT_VALUES(early, "retried");
     EXPECT_VALUES(late, "retried");
+    EXPECT_VALUES(idle, "retried");
 }
 
 /* The reader lacks the first attempt of the older message only, so only that retry is new to it. */
