@@ -263,9 +263,7 @@ static void notify_missing_topics(struct mesh *mesh)
     struct topics_missing missing;
     while (topics_next_missing(mesh->topics, &missing)) {
         const struct session *session = sessions_find(mesh->sessions, missing.session);
-        if (session != NULL && missing.has_topic)
-            missing_topics_watch(&mesh->services->requests, session, missing.selector);
-        else if (session != NULL)
+        if (session != NULL)
             missing_topics_subscribed(&mesh->services->requests, session, missing.selector);
     }
 }

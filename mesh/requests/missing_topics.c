@@ -29,7 +29,7 @@
 #include "mesh/requests/registrations.h"
 #include "mesh/service_base/lost_nodes.h"
 #include "mesh/sessions/client_events.h"
-#include "mesh/topics/index/topic_owners.h"
+#include "mesh/topics/internal.h"
 #include "mesh/topics/read/subscribers.h"
 #include "proto/missing.h"
 #include "proto/path.h"
@@ -379,24 +379,6 @@ static void remember_report(struct requests *requests, const struct session *sub
     arm_timer(missing->context, &missing->loss_check, LOSS_CHECK_NS);
 }
 
-/* Returns the session with which a subscription's first topic ends; NULL: there is none. */
-static struct topic_owner *find_owner(const struct requests *requests,
-                                      const struct subscription_entry *subscription)
-{
-    const struct topic *topic = subscribers_first_topic(requests->env.topics, subscription);
-    return topic != NULL && topic_owners_of(topic) != NULL ? topic->owner : NULL;
-}
-
-void missing_topics_watch(struct requests *requests, const struct session *subscriber,
-                          struct span selector)
-{
-    struct subscription_entry *subscription =
-        subscribers_find(requests->env.topics, subscriber, selector);
-    struct topic_owner *owner = subscription == NULL ? NULL : find_owner(requests, subscription);
-    if (owner != NULL)
-        subscription_index_set_waitlist(subscription, &owner->watchers);
-}
-
 /* Sends the notice to the chosen handler or its node. Returns false if it must wait. */
 static bool offer_notice(struct requests *requests, const struct session *subscriber,
                          struct span selector, const struct choice *choice)
@@ -450,17 +432,14 @@ static bool may_report(const struct requests *requests, const struct session *su
 
 /* Reports a waiting subscription if that is still necessary. Returns false if it must wait on. */
 static bool retry_subscription(struct requests *requests, const struct waitlist *waitlist,
-                               struct subscription_entry *subscription)
+                               struct subscription_entry *subscription, struct topic_search *search)
 {
     const struct session *subscriber = sessions_at(requests->env.sessions, subscription->session);
     struct span selector = subscription_index_text(subscription);
     struct choice choice, other;
-    if (subscriber->phase != SESSION_PHASE_OPEN)
+    if (subscriber->phase != SESSION_PHASE_OPEN ||
+        subscribers_has_topic(requests->env.topics, subscription, search))
         return true;
-    if (subscribers_first_topic(requests->env.topics, subscription) != NULL) {
-        missing_topics_watch(requests, subscriber, selector);
-        return true;
-    }
     if (!may_report(requests, subscriber, selector)) {
         keep_unreported(requests->missing, subscription);
         return true;
@@ -546,6 +525,7 @@ static void retry_waiting(struct deadline *due)
     struct missing_topics *missing = requests->missing;
     struct context *context = requests->env.context;
     uint32_t budget = RETRY_NOTICES;
+    struct topic_search search = {.steps = 0};
     for (uint32_t left = missing->waitlists.count; left > 0 && budget > 0; left--) {
         struct waitlist *waitlist = pop_waitlist(missing);
         struct subscription_entry *first;
@@ -555,10 +535,10 @@ static void retry_waiting(struct deadline *due)
         }
         list_append(&missing->waitlists, &waitlist->node);
         while (budget > 0 && (first = first_waiting(waitlist)) != NULL &&
-               retry_subscription(requests, waitlist, first)) {
+               retry_subscription(requests, waitlist, first, &search)) {
             if (first == first_waiting(waitlist)) /* otherwise it is in another list now */
                 subscription_index_set_waitlist(first, NULL);
-            budget--;
+            budget = search.steps < TOPIC_SEARCH_STEPS_MAX ? budget - 1 : 0;
         }
     }
     review_unreported(requests);
@@ -636,21 +616,6 @@ static bool check_report(struct requests *requests, struct report *report)
     return now_ns >= report->repeat_ns && has_other_handler(requests, (struct session_id){0}, path);
 }
 
-/* Looks at a report's next subscriptions, in turn. Handlers on several nodes can create a topic at
- * once, so it may end with another session than the one to which a subscription was reported. */
-static void watch_other_owners(struct requests *requests, struct report *report)
-{
-    uint32_t share = 1 + RETRY_NOTICES / requests->missing->reports.count;
-    for (uint32_t i = 0; i < share && i < report->subscriptions.count; i++) {
-        struct subscription_entry *first =
-            CONTAINER_OF(report->subscriptions.first, struct subscription_entry, in_waitlist);
-        struct topic_owner *owner = find_owner(requests, first);
-        bool is_other = owner != NULL && !session_id_equal(owner->session, report->handler);
-        subscription_index_set_waitlist(first,
-                                        is_other ? &owner->watchers : &report->subscriptions);
-    }
-}
-
 static void check_reports(struct deadline *due)
 {
     struct requests *requests = due->owner;
@@ -660,7 +625,6 @@ static void check_reports(struct deadline *due)
         struct report *report = CONTAINER_OF(at, struct report, node);
         next = at->next;
         struct waitlist *waitlist;
-        watch_other_owners(requests, report);
         if (report->subscriptions.first == NULL)
             free_report(missing, report);
         else if (check_report(requests, report) &&
@@ -685,13 +649,13 @@ static void check_reports(struct deadline *due)
         arm_timer(missing->context, due, LOSS_CHECK_NS);
 }
 
-void missing_topics_report_unwatched(struct requests *requests)
+void missing_topics_report_orphaned(struct requests *requests)
 {
-    struct list *unwatched = &requests->env.topics->unwatched;
+    struct subscription_index *index = &requests->env.topics->subscriptions;
     struct waitlist *waitlist =
-        unwatched->count == 0 ? NULL : get_waitlist(requests->missing, (struct session_id){0});
+        index->orphaned.count == 0 ? NULL : get_waitlist(requests->missing, (struct session_id){0});
     if (waitlist != NULL)
-        subscription_index_move_waitlist(unwatched, &waitlist->subscriptions);
+        subscription_index_take_orphaned(index, &waitlist->subscriptions);
 }
 
 void missing_topics_review(struct requests *requests)

@@ -20,14 +20,10 @@ enum { MISSING_MAX = 1024 };
 struct missing_topics *missing_topics_new(struct requests *requests); /* NULL: no memory */
 void missing_topics_destroy(struct missing_topics **missing);
 
-/* If a subscription's first topic ends with a session, checks the subscription again once that
- * session has no topics left. Any session counts, because a node that has restarted cannot know
- * which ones were handlers. */
-void missing_topics_watch(struct requests *requests, const struct session *subscriber,
-                          struct span selector);
-
-/* Begins those checks. Call it periodically while topics have owners, and once afterwards. */
-void missing_topics_report_unwatched(struct requests *requests);
+/* Reports the subscriptions whose last topic has ended with its session. Any session counts,
+ * because a node that has restarted cannot know which ones were handlers. Call it periodically
+ * while topics have owners, and once afterwards. */
+void missing_topics_report_orphaned(struct requests *requests);
 
 /* Notifies a handler of a local session's selector, normalized by selector_parse, as soon as
  * there is one, and the session may read something that the selector can match. */

@@ -103,8 +103,7 @@ struct topic_owner {
     uint32_t epoch;    /* in which it was last seen on a live node */
     bool is_gone;      /* it has ended, and its topics are to be removed */
     bool is_inherited; /* may belong to a node that this one never reached, or lost as a minority */
-    uint64_t missing_ns;  /* when the directory lost it, or its node was lost; 0: neither */
-    struct list watchers; /* local subscriptions whose first topic is one of its own */
+    uint64_t missing_ns; /* when the directory lost it, or its node was lost; 0: neither */
 };
 
 /* This node's state as a sequencer; sequencer_takeover.h has the transitions. */
@@ -359,7 +358,6 @@ struct topics {
     struct hashmap owners_by_id;
     struct slots owners_slots;
     struct deadline owners_deadline;
-    struct list unwatched;       /* the watchers of owners that have no topics left */
     deadline_fn *on_write_timer; /* of each pending write */
     struct sequencers sequencers;
     struct views views;

@@ -90,12 +90,11 @@ struct subscription_entry;
 bool topics_next_selector(const struct topics *topics, const struct session *session,
                           const struct subscription_entry **at, struct span *selector);
 
-/* Pops the next selector that matched no lasting topic when it was subscribed; false if there is
+/* Pops the next selector that matched no topic when it was subscribed; false if there is
  * none. The result is valid until the outbox pull ends. */
 struct topics_missing {
     struct session_id session;
     struct span selector;
-    bool has_topic; /* it matched only topics that end with a session */
 };
 bool topics_next_missing(struct topics *topics, struct topics_missing *missing);
 

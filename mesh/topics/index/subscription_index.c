@@ -137,6 +137,8 @@ void subscription_index_remove(struct subscription_index *index,
     hashmap_remove(&index->by_owner, owner_key(node, subscription->session));
     record_free(index, subscription);
     index->count--;
+    if (!has_subscriptions(node))
+        list_remove(&index->orphaned, &node->in_orphaned);
     selector_trie_prune(&index->trie, node);
 }
 
@@ -160,6 +162,30 @@ void subscription_index_move_waitlist(struct list *from, struct list *to)
     while (from->first != NULL)
         subscription_index_set_waitlist(
             CONTAINER_OF(from->first, struct subscription_entry, in_waitlist), to);
+}
+
+void subscription_index_mark_orphaned(struct subscription_index *index, struct span path)
+{
+    struct subscription_node *node = subscription_index_of_path(index, path);
+    for (; node != NULL; node = node->trie.next) {
+        if (!list_has(&index->orphaned, &node->in_orphaned))
+            list_append(&index->orphaned, &node->in_orphaned);
+    }
+}
+
+void subscription_index_take_orphaned(struct subscription_index *index, struct list *waitlist)
+{
+    while (index->orphaned.first != NULL) {
+        struct subscription_node *node =
+            CONTAINER_OF(index->orphaned.first, struct subscription_node, in_orphaned);
+        list_remove(&index->orphaned, &node->in_orphaned);
+        for (struct subscription_entry *at = node->listed; at != NULL; at = at->next_here)
+            subscription_index_set_waitlist(at, waitlist);
+        for (const struct follower *at = node->groups.ready.followers; at != NULL; at = at->next)
+            subscription_index_set_waitlist(subscription_index_of_follower(at), waitlist);
+        for (const struct follower *at = node->groups.slow.followers; at != NULL; at = at->next)
+            subscription_index_set_waitlist(subscription_index_of_follower(at), waitlist);
+    }
 }
 
 void subscription_index_clear(struct subscription_index *index)

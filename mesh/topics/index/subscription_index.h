@@ -27,7 +27,6 @@ struct subscription_entry {
     bool is_resubscribed;   /* the client may know topics from an earlier snapshot */
     bool is_own;            /* the client has sent SUBSCRIBE for it to this node */
     bool has_matched;       /* the snapshot has found a topic */
-    bool has_lasting;       /* and one that does not end with a session */
     uint32_t subscribe_seq; /* of the session's last SUBSCRIBE for this selector */
     uint32_t last;          /* as in struct subscription; 0: only what is published from now on */
     uint64_t subscribed_at; /* subscribers.changes at SUBSCRIBE, or at a repeat while COMPLETE */
@@ -45,6 +44,7 @@ struct subscription_node {
     struct trie_node trie;
     struct subscription_entry *listed; /* the subscriptions that are in no fan-out group */
     struct groups groups;
+    struct list_node in_orphaned;
 };
 
 struct subscription_index {
@@ -52,6 +52,7 @@ struct subscription_index {
     struct selector_trie trie;
     struct slots records;
     struct hashmap by_owner;
+    struct list orphaned; /* trie nodes that match a topic which has ended with its session */
     uint32_t count;
 };
 
@@ -104,5 +105,10 @@ void subscription_index_check(const struct subscription_index *index);
 void subscription_index_set_waitlist(struct subscription_entry *subscription,
                                      struct list *waitlist);
 void subscription_index_move_waitlist(struct list *from, struct list *to);
+
+/* Mark the selectors that match a path, and later move all their subscriptions to a waitlist. A
+ * session that ends with many topics thus costs each subscription one step. */
+void subscription_index_mark_orphaned(struct subscription_index *index, struct span path);
+void subscription_index_take_orphaned(struct subscription_index *index, struct list *waitlist);
 
 #endif

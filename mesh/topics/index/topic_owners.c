@@ -83,7 +83,6 @@ static void free_if_unused(struct topics *topics, struct topic_owner *owner)
 {
     if (owner->topics > 0)
         return;
-    subscription_index_move_waitlist(&owner->watchers, &topics->unwatched);
     hashmap_remove(&topics->owners_by_id, hashmap_key_of_id(owner->session));
     slots_remove(&topics->owners_slots, owner->slot);
     free_owner(topics, owner);
@@ -95,6 +94,16 @@ void topic_owners_release(struct topics *topics, struct topic_owner *owner)
         return;
     owner->topics--;
     free_if_unused(topics, owner);
+}
+
+void topic_owners_note_removal(struct topics *topics, const struct topic *topic)
+{
+    const struct topic_owner *owner = topic_owners_of(topic);
+    /* An entry does not state its cause. But a sequencer waits for MISSING_NS, so this node has
+     * noticed the session's end too, unless it was cut off or stalled. */
+    if (owner != NULL && (owner->missing_ns != 0 || owner->is_inherited || topics->is_catching_up ||
+                          topics->context->late_ns >= MISSING_NS - 2 * CHECK_NS))
+        subscription_index_mark_orphaned(&topics->subscriptions, topic_tree_path(topic));
 }
 
 bool topic_owners_update(struct topics *topics, struct topic_owner *owner,

@@ -24,6 +24,10 @@ struct topic_owner *topic_owners_next(const struct topics *topics, uint32_t *cur
 
 struct topic_owner *topic_owners_find(const struct topics *topics, struct session_id session);
 
+/* Marks the subscriptions to a topic that is about to be removed, if its owner's end is the cause.
+ * A missing-topic handler may then create it again, but must not undo a client's removal. */
+void topic_owners_note_removal(struct topics *topics, const struct topic *topic);
+
 /* Records the result of a directory lookup. Returns true if the session has just ended. */
 bool topic_owners_update(struct topics *topics, struct topic_owner *owner,
                          enum topic_owner_state state, uint32_t epoch, bool is_minority);

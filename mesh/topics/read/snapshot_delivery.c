@@ -8,7 +8,6 @@
 #include "mesh/topics/delivery/catch_up.h"
 #include "mesh/topics/delivery/delivery.h"
 #include "mesh/topics/index/history.h"
-#include "mesh/topics/index/topic_owners.h"
 #include "mesh/topics/read/permission_recheck.h"
 #include "proto/kind.h"
 
@@ -86,7 +85,7 @@ static bool begin_snapshot(struct topics *topics, struct subscriber *subscriber)
         return false;
     subscriber->in_snapshot = subscription;
     subscription->snapshot = SNAPSHOT_SENDING;
-    subscription->has_matched = subscription->has_lasting = false;
+    subscription->has_matched = false;
     return true;
 }
 
@@ -120,9 +119,7 @@ static bool send_slice(struct topics *topics, struct subscriber *subscriber,
         set_cursor(subscriber, topic_tree_path(topic));
         if (!is_match || (!topic_tree_has_value(topic) && history == NULL))
             continue;
-        bool exists = history == NULL || history_exists(history);
-        subscription->has_matched |= exists;
-        subscription->has_lasting |= exists && topic_owners_of(topic) == NULL;
+        subscription->has_matched |= history == NULL || history_exists(history);
         left->topics--;
         if (!subscriber_state_may_read(topics, session, topic_tree_path(topic)))
             continue;
@@ -143,16 +140,14 @@ struct missing_selector {
 
 /* Queues a selector for the missing-topic handlers, in the scratch arena. Without memory the
  * notification is lost. */
-static void note_missing(struct topics *topics, const struct session *session, struct span selector,
-                         bool has_topic)
+static void note_missing(struct topics *topics, const struct session *session, struct span selector)
 {
     struct arena *scratch = &topics->context->scratch;
     struct missing_selector *entry = arena_new(scratch, sizeof *entry);
     struct span kept = arena_copy(scratch, selector);
     if (entry == NULL || kept.data == NULL)
         return;
-    entry->value =
-        (struct topics_missing){.session = session->id, .selector = kept, .has_topic = has_topic};
+    entry->value = (struct topics_missing){.session = session->id, .selector = kept};
     entry->next = topics->missing;
     topics->missing = entry;
 }
@@ -173,9 +168,8 @@ static void end_snapshot(struct topics *topics, struct subscriber *subscriber,
     subscription->snapshot = SNAPSHOT_COMPLETE;
     subscriber->waiting = subscription->next_of_session;
     subscription->is_resubscribed = false;
-    if (!subscription->has_lasting)
-        note_missing(topics, session, subscription_index_text(subscription),
-                     subscription->has_matched);
+    if (!subscription->has_matched)
+        note_missing(topics, session, subscription_index_text(subscription));
     snapshot_delivery_stop(topics, subscriber);
 }
 

@@ -48,20 +48,22 @@ struct subscription_entry *subscribers_find(const struct topics *topics,
     return subscription_index_find(&topics->subscriptions, session->slot, selector);
 }
 
-const struct topic *subscribers_first_topic(const struct topics *topics,
-                                            const struct subscription_entry *subscription)
+bool subscribers_has_topic(struct topics *topics, const struct subscription_entry *subscription,
+                           struct topic_search *search)
 {
-    enum { SCANS_MAX = 16 }; /* a path needs two; a `+` may need one for every topic */
+    if (search->node == subscription->node)
+        return search->is_found;
+    *search = (struct topic_search){.node = subscription->node, .steps = search->steps};
     struct span selector = subscription_index_text(subscription);
     struct topic *next, *topic = topic_tree_first(&topics->tree, TOPIC_ENTRY_SET);
-    for (int scans = 0; topic != NULL && scans < SCANS_MAX; scans++, topic = next) {
-        if (!topic_tree_is_selected(&topics->tree, selector, topic, &next))
-            continue;
+    uint32_t end = search->steps + TOPIC_SEARCH_STEPS_MAX;
+    for (; topic != NULL && !search->is_found && search->steps++ < end; topic = next) {
         const struct history *history = history_at(topic);
-        if (history == NULL ? topic_tree_has_value(topic) : history_exists(history))
-            return topic;
+        if (topic_tree_step_indexed(&topics->tree, selector, topic, &next))
+            search->is_found =
+                history == NULL ? topic_tree_has_value(topic) : history_exists(history);
     }
-    return NULL;
+    return search->is_found;
 }
 
 static void remove_subscription(struct topics *topics, struct subscriber *subscriber,

@@ -24,10 +24,21 @@ void subscribers_send_ended(struct topics *topics, struct session *session, stru
 struct subscription_entry *subscribers_find(const struct topics *topics,
                                             const struct session *session, struct span selector);
 
-/* Returns the first topic that the subscription matches. The search is short, so the result may be
- * NULL although a selector with wildcards has a match. */
-const struct topic *subscribers_first_topic(const struct topics *topics,
-                                            const struct subscription_entry *subscription);
+/* A path takes two steps, but wildcards can take one for every topic or tombstone. These take a
+ * few milliseconds. */
+enum { TOPIC_SEARCH_STEPS_MAX = 16384 };
+
+/* A series of searches while no topic changes, zeroed at first. It remembers the last result,
+ * because many subscriptions can have one selector. */
+struct topic_search {
+    const struct subscription_node *node;
+    uint32_t steps; /* of all of them */
+    bool is_found;
+};
+
+/* Returns whether the subscription matches a topic, or false after TOPIC_SEARCH_STEPS_MAX. */
+bool subscribers_has_topic(struct topics *topics, const struct subscription_entry *subscription,
+                           struct topic_search *search);
 
 /* Handles queue overflows between inputs: starts catch-up for skipped messages, and sends
  * UNSUBSCRIBED for topics dropped by backpressure. */

@@ -521,6 +521,8 @@ enum error topic_merge_entry(struct topics *topics, struct log_writer *log_write
         return ERROR_OK;
     }
     bool is_resync = existed ? !is_successor(&topic->version, entry) : entry->n != 1;
+    if (existed && entry->type == TOPIC_ENTRY_REMOVED)
+        topic_owners_note_removal(topics, topic);
     if (history_at(topic) != NULL)
         history_merge_end(topics, topic, entry);
     else if (topic->log_writer != NULL)

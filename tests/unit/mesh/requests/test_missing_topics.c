@@ -403,3 +403,83 @@ Test(missing_topics, a_notice_is_repeated_if_its_handler_resumes_on_another_node
     stay_alive(handler.connection, 5000);
     cr_assert_eq(cluster_letters(handler.connection, KIND_MISSING_TOPIC), 1);
 }
+
+static void set_value(uint32_t client, const char *path, bool is_ephemeral, uint64_t ttl_ms)
+{
+    const struct topic_set set = {.path = span_text(path),
+                                  .type = VALUE_STRING,
+                                  .ttl_ms = ttl_ms,
+                                  .remove_with_session = is_ephemeral};
+    cluster_say(client, KIND_SET, 6, &topic_set_schema, &set, span_text("v1"));
+    cluster_wait_ms(20);
+    cluster_forget(client);
+}
+
+/* The handler would create the topic again. Neither the owner's other topics nor its later end
+ * may change that. */
+Test(missing_topics, a_removal_or_a_ttl_causes_no_notice)
+{
+    const struct topic_remove removal = {.selector = span_text("menu/tea")};
+    for (uint32_t i = 0; i < 16; i++) {
+        bool has_ttl = (i & 2) != 0, has_other_topic = (i & 4) != 0, ends = (i & 8) != 0;
+        cluster_end();
+        cluster_begin();
+        cluster_pair();
+        uint32_t handler = handler_at(1, "menu"), owner = cluster_open(0, NULL, NULL);
+        uint32_t subscriber = cluster_open(i % 2, NULL, NULL);
+        if (has_other_topic)
+            set_value(owner, "menu/milk", true, 0);
+        set_value(owner, "menu/tea", true, has_ttl ? 1000 : 0);
+        subscribe_lastingly(subscriber, "menu/tea");
+        stay_alive(handler, 2500);
+        if (!has_ttl)
+            cluster_say(owner, KIND_REMOVE, 7, &topic_remove_schema, &removal, (struct span){0});
+        cluster_wait_ms(20);
+        cr_assert_eq(cluster_letters(subscriber, KIND_UNSUBSCRIBED), 1, "story %u", i);
+        if (ends)
+            cluster_disconnect(owner);
+        stay_alive(handler, 5000);
+        cr_assert_eq(cluster_letters(handler, KIND_MISSING_TOPIC), 0, "story %u", i);
+    }
+}
+
+Test(missing_topics, a_wildcard_among_many_other_topics_is_reported_when_its_last_one_ends)
+{
+    cluster_pair();
+    uint32_t handler = handler_at(1, "menu"), subscriber = cluster_open(1, NULL, NULL);
+    uint32_t first = cluster_open(0, NULL, NULL), second = cluster_open(0, NULL, NULL);
+    for (uint32_t i = 0; i < 100; i++) {
+        char path[32];
+        (void)snprintf(path, sizeof path, "menu/%u/name", i);
+        set_value(first, path, false, 0);
+    }
+    set_value(first, "menu/0/price", true, 0);
+    set_value(second, "menu/tea/price", true, 0);
+    subscribe_lastingly(subscriber, "menu/+/price");
+    cluster_disconnect(first);
+    stay_alive(handler, 3000);
+    cr_assert_eq(cluster_letters(handler, KIND_MISSING_TOPIC), 0);
+    cluster_disconnect(second);
+    stay_alive(handler, 3000);
+    cr_assert_eq(cluster_letters(handler, KIND_MISSING_TOPIC), 1);
+}
+
+/* The node reads the session's end and the removal at once. The topics have either sequencer. */
+Test(missing_topics, a_subscription_is_reported_if_its_topic_ends_while_its_node_is_stalled)
+{
+    static const char *const paths[] = {"menu/a", "menu/b", "menu/c", "menu/d", "menu/e", "menu/f"};
+    cluster_pair();
+    uint32_t handler = handler_at(0, "menu"), owner = cluster_open(0, NULL, NULL);
+    uint32_t subscriber = cluster_open(1, NULL, NULL);
+    for (uint32_t i = 0; i < 6; i++) {
+        set_value(owner, paths[i], true, 0);
+        subscribe_lastingly(subscriber, paths[i]);
+    }
+    stay_alive(handler, 1000);
+    cluster_stop(1);
+    cluster_disconnect(owner);
+    stay_alive(handler, 1500);
+    cluster_go_on(1, true);
+    stay_alive(handler, 4000);
+    cr_assert_eq(cluster_letters(handler, KIND_MISSING_TOPIC), 6);
+}
