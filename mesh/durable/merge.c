@@ -248,6 +248,41 @@ static bool inherit_positions(struct emitter *emitter, struct recipient *recipie
     return is_taken;
 }
 
+/* Returns whether an entry of the other inbox is, or was, another message than this one. */
+static bool is_other_message(const struct inbox *inbox, const struct inbox_entry *own,
+                             const struct inbox *from, const struct inbox_entry *other)
+{
+    const struct emit_message *message = own->message;
+    uint64_t origin = message->origin, seq = message->seq; /* a replayed value has no origin */
+    if (other->message != NULL)
+        return other->message->origin != origin || (origin != 0 && other->message->seq != seq);
+    return origin != 0 && marks_lack_of(&from->marks, &inbox->marks, origin, seq, 0) &&
+           marks_lack_of(&from->marks, &inbox->marks, origin, seq, own->group);
+}
+
+/* If the sides of a partition have sent different level 2 messages at one position, the client may
+ * hold it for the other side's, and would discard the redelivery of this side's. That message moves
+ * to a new position, at the risk of a repeat. Returns whether there was one.
+ *   sent  the other inbox's last position that was really sent */
+static bool move_contested(struct emitter *emitter, struct recipient *recipient,
+                           const struct inbox *from, uint64_t sent)
+{
+    struct inbox *inbox = &recipient->inbox;
+    const uint64_t end = inbox->next;
+    for (uint64_t at = inbox->first; at < end && at <= sent; at++) {
+        const struct inbox_entry *own = inbox_at(inbox, at), *other = inbox_at(from, at);
+        if (own == NULL || own->message == NULL || !own->was_sent || own->is_reassigned ||
+            other == NULL || own->level != EMIT_EXACTLY_ONCE || other->level != own->level ||
+            !is_other_message(inbox, own, from, other))
+            continue;
+        struct inbox_entry moved = *own;
+        moved.was_sent = false;
+        recipient_append(emitter, recipient, &moved);
+        recipient_drop_message(emitter, recipient, at);
+    }
+    return inbox->next > end;
+}
+
 static bool is_new_message(const struct durable *durable, struct marks *marks,
                            const struct inbox *from, const struct inbox_entry *entry,
                            enum durable_offer offer)
@@ -503,13 +538,19 @@ void merge_replica(struct durable *durable, struct named *into, struct named *re
     struct recipient *recipient = named_recipient(durable, into);
     const struct inbox *from = &replica->replica.inbox;
     const struct durable_record record = state_codec_record(durable, replica);
+    const uint64_t sent = from->sent;
     merge_mark_sent(&replica->replica.inbox, &record);
     if (has_later_revision(durable, into, replica)) {
         expiry_merge(durable, into, &record);
         take_revision(durable, into, replica, &record);
     }
-    if (!session_id_equal(into->id, replica->id) || inherit_positions(emitter, recipient, from) ||
-        record.must_release) {
+    bool must_release = !session_id_equal(into->id, replica->id) ||
+                        inherit_positions(emitter, recipient, from) || record.must_release;
+    /* A crash alone must repeat nothing. With a majority, only one side has sent messages. */
+    if (!durable->quorum.is_majority && durable->reunion_ns != 0 &&
+        durable_now_ns(durable) - durable->reunion_ns < PEER_LOST_MS * MS_NS)
+        must_release |= move_contested(emitter, recipient, from, sent);
+    if (must_release) {
         release_positions(recipient);
         into->host.must_release = true;
         named_changed(durable, into, RECIPIENT_CHANGED_RECORD);

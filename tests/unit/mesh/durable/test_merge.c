@@ -247,6 +247,36 @@ Test(merge, releases_a_position_that_both_copies_have_used_while_the_client_was_
     EXPECT(device, "stub@1 jobs/a=second/2@1");
 }
 
+/* The second message and its release went to a connection that was already broken. The client still
+ * holds the position for the first one, and would discard a redelivery at it. */
+static void send_at_one_position(bool is_first_received, const char *expected)
+{
+    devices_start(3);
+    device = devices_subscriber(0, 2);
+    devices_await_replicas();
+    split();
+    devices_emit(emitters_open(0), 2, "first");
+    if (is_first_received)
+        emitters_ack(device, (struct emit_ack){.position = 1, .is_received = true});
+    move_to(1, "resumed");
+    devices_emit(emitters_open(1), 2, "second");
+    cluster_wait_ms(100);
+    cluster_disconnect(device);
+    heal();
+    device = devices_resume(2, DURABLE());
+    EXPECT(device, expected);
+}
+
+Test(merge, moves_a_message_from_a_position_at_which_the_other_copy_has_sent_another)
+{
+    send_at_one_position(false, "stub@1 stub@2 jobs/a=second/2@2 stub@3 jobs/a=first/2@3");
+}
+
+Test(merge, moves_it_too_if_the_other_copy_has_only_a_stub_left)
+{
+    send_at_one_position(true, "stub@1 stub@2 jobs/a=second/2@2");
+}
+
 /* The copy that the client has used is gone for good, and the cluster is whole again. */
 Test(merge, releases_a_position_that_a_crashed_copy_may_have_used)
 {
