@@ -94,6 +94,12 @@ void peer_stream_send(struct durable *durable, uint64_t instance, const struct d
 void peer_stream_oust(struct durable *durable, uint64_t instance, const struct oust *oust)
 {
     struct durable_peer *peer = durable_peer_of(durable, instance);
+    /* After a restart, this node knows an absent one only from its file or from other members. */
+    if (peer == NULL && lost_nodes_may_return(&durable->env, instance) &&
+        (peer = peer_stream_get(durable, instance)) != NULL) {
+        peer->lost_ns = durable_now_ns(durable);
+        peer->had_replicas = true;
+    }
     if (peer == NULL || peer->is_gone)
         return;
     struct oust *stored = chain_push(&durable->emitter->chains, &peer->out.ousts,

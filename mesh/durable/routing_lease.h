@@ -6,6 +6,7 @@
  * subscriptions. It therefore routes levels 1 and 2 only under a lease, which is shorter than any
  * failure detection. writes.min_members nodes with the same members grant it. One that accepts
  * another's verdict on the holder sooner takes part in no barrier until the lease has ended.
+ * Nor does any node after a verdict that rests on refused connections.
  *
  * After a start or an outage, some subscriptions exist only in files and orphans. Members grant the
  * first lease once all theirs have a host, and a barrier then brings the hosts' entries. */

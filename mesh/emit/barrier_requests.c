@@ -8,7 +8,8 @@ uint64_t barrier_request(struct emitter *emitter)
 
 bool barrier_is_confirmed(const struct emitter *emitter, uint64_t number)
 {
-    if (!barrier_has_passed(emitter, number))
+    if (!barrier_has_passed(emitter, number) ||
+        emit_now_ns(emitter) < emitter->barrier.held_until_ns)
         return false;
     for (uint32_t slot = 1; slot < emitter->env.peers->used; slot++) {
         const struct emit_peer *peer = &emitter->peers[slot];

@@ -15,8 +15,8 @@ static inline bool barrier_has_passed(const struct emitter *emitter, uint64_t nu
     return number <= emitter->barrier.passed;
 }
 
-/* Returns whether it has passed, and all live members have answered it or a later one.
- * O(members). */
+/* Returns whether it has passed, all live members have answered it or a later one, and no lost node
+ * can still have a routing lease. O(members). */
 bool barrier_is_confirmed(const struct emitter *emitter, uint64_t number);
 
 /* Requests another barrier for a caller that polls barrier_is_confirmed, at most every 100 ms. */

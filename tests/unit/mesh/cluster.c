@@ -201,7 +201,9 @@ static void probe_port(uint32_t from, uint32_t link)
     const struct mesh_input refused = {.type = MESH_LINK_REFUSED, .link = link};
     cr_assert_lt(link, CLUSTER_LINKS);
     uint32_t to = cluster_nodes[from].links[link].to[CHANNEL_GOSSIP];
-    if (cluster_nodes[to].mesh == NULL && cluster_nodes[to].is_refusing && is_connected(from, to))
+    bool is_closed =
+        cluster_nodes[to].mesh == NULL ? is_connected(from, to) : cluster_nodes[to].is_cut_off;
+    if (cluster_nodes[to].is_refusing && is_closed)
         post(from, &refused, NULL, 0);
 }
 
@@ -517,6 +519,7 @@ void cluster_wait_ms(uint64_t ms)
 
 void cluster_launch(uint32_t node)
 {
+    cluster_nodes[node].is_refusing = false;
     cluster_nodes[node].mesh = mesh_new(&cluster_nodes[node].config);
     cr_assert_not_null(cluster_nodes[node].mesh);
     tell(node, (struct mesh_input){.type = MESH_TICK});
@@ -579,7 +582,7 @@ void cluster_crash(uint32_t node)
 
 void cluster_refuse(uint32_t node)
 {
-    cr_assert_null(cluster_nodes[node].mesh);
+    cr_assert(cluster_nodes[node].mesh == NULL || cluster_nodes[node].is_cut_off);
     cluster_nodes[node].is_refusing = true;
     for (uint32_t i = 0; i < CLUSTER_NODES; i++)
         links_break(i, node, CHANNEL_GOSSIP, MESH_LINK_REFUSED);

@@ -111,7 +111,8 @@ void cluster_pair(void);
 void cluster_crash(uint32_t node);
 
 /* Lets the port of a crashed node refuse connections until it restarts, as it does when only the
- * process has failed. Otherwise the other nodes cannot tell the crash from a partition. */
+ * process has failed. Otherwise the other nodes cannot tell the crash from a partition. For a node
+ * that is cut off, this is a firewall that rejects. */
 void cluster_refuse(uint32_t node);
 
 /* Break the forward link from one node to another, and bring it up again. */

@@ -463,6 +463,77 @@ Test(quorum, no_subscription_is_confirmed_while_an_excluded_node_has_a_lease)
     }
 }
 
+/* Refused connections make the others declare node 1 dead long before its lease has ended. Node 0
+ * has received nothing from it for unheard_ms. If that is not 0, only node 2 has granted the lease,
+ * and after a second the subscription's barrier has skipped node 1. */
+static void subscribe_across_rejecting_firewall(uint32_t unheard_ms)
+{
+    uint32_t device = devices_open(0, DURABLE()), publisher = emitters_open(1);
+    devices_await_replicas();
+    devices_emit(publisher, 1, "0");
+    cluster_wait_ms(unheard_ms == 0 ? 0 : 4 * ROUTING_LEASE_MS);
+    cluster_hold(0, 1, CHANNEL_FORWARD);
+    cluster_hold(1, 0, CHANNEL_FORWARD);
+    emitters_request(device, KIND_SUBSCRIBE,
+                     (struct subscription){.selector = span_text("jobs/+"),
+                                           .delivery = 1,
+                                           .replay = TOPIC_REPLAY_NEVER});
+    cluster_wait_ms(unheard_ms);
+    devices_emit(publisher, 1, "0");
+    cluster_cut_off(1);
+    cluster_drop_held();
+    cluster_refuse(1);
+    devices_await(device, KIND_DONE);
+    cluster_forget(publisher);
+    EMIT(publisher, "jobs/a", "1", .delivery = 1);
+    cluster_wait_ms(100);
+    cr_assert_eq(cluster_letters(publisher, KIND_EMITTED), 0);
+}
+
+Test(quorum, a_rejecting_firewall_does_not_shorten_a_lease)
+{
+    subscribe_across_rejecting_firewall(0);
+}
+
+Test(quorum, nor_one_that_another_member_has_granted)
+{
+    subscribe_across_rejecting_firewall(20);
+}
+
+Test(quorum, nor_one_of_a_node_that_the_barrier_has_skipped)
+{
+    subscribe_across_rejecting_firewall(1100);
+}
+
+/* The file has the first message's key, but not the second's. The nodes that restart have never met
+ * the host, and must still report to it from which revision the client has continued. */
+Test(quorum, a_returning_host_drops_a_retried_message_if_its_session_continued_from_a_file)
+{
+    const struct device source = DURABLE(.name = "source");
+    uint32_t publisher = devices_open(HOST, source);
+    find_holder();
+    cluster_disconnect(devices_subscriber(third, 2));
+    cluster_wait_ms(1000);
+    cluster_hold(holder, HOST, CHANNEL_FORWARD);
+    cluster_hold(third, HOST, CHANNEL_FORWARD);
+    EMIT(publisher, "jobs/a", "1", .delivery = 2, .key = 7);
+    cluster_hold(HOST, holder, CHANNEL_FORWARD);
+    EMIT(publisher, "jobs/a", "2", .delivery = 2, .key = 8);
+    cluster_cut_off(HOST);
+    cluster_drop_held();
+    cut_power(holder);
+    cut_power(third);
+    restore_pair(holder, third);
+    publisher = devices_resume(holder, source);
+    cluster_heal(HOST);
+    cluster_wait_ms(2 * RECOVERY_MS);
+    EMIT(publisher, "jobs/a", "1", .delivery = 2, .key = 7);
+    EMIT(publisher, "jobs/a", "2", .delivery = 2, .key = 8);
+    cluster_wait_ms(1000);
+    cr_assert_eq(cluster_letters(publisher, KIND_EMITTED), 2);
+    EXPECT_VALUES(devices_resume(third, DURABLE()), "1 2");
+}
+
 enum later_login { HAS_RETRIED, WAS_IDLE, IS_FOUND_LATE };
 
 /* The replica has the first message's key, but not the second's. The client logs in elsewhere, and
