@@ -1,5 +1,5 @@
 """A subscription outlasts the feed that has created its topic on demand, however that feed ends,
-and whatever the subscriber's node has seen of it."""
+and whatever the subscriber's node has seen of it. A removal on purpose is not undone."""
 
 import asyncio
 import contextlib
@@ -64,4 +64,34 @@ def the_next_feed_creates_the_topic_again(mesh):
     asyncio.run(run_all())
 
 
-run_tests([the_next_feed_creates_the_topic_again])
+async def remove_on_purpose(node, remover, has_other_topic):
+    """The end of a second session's topic is the marker. Its notice comes no earlier than any
+    that the removal could have caused."""
+    prefix, notices = f"{remover}-{has_other_topic}", []
+    async with contextlib.AsyncExitStack() as stack:
+        owner, marker, user = [await stack.enter_async_context(weft.Client(node.clients))
+                               for _ in range(3)]
+        await user.handle_missing(prefix, lambda missing: notices.append(missing.selector))
+        await owner.set(f"{prefix}/other", 1, remove_with_session=has_other_topic)
+        for client, path in ((owner, f"{prefix}/removed"), (marker, f"{prefix}/ended")):
+            seen = []
+            await client.set(path, 1, remove_with_session=True)
+            await user.subscribe(path, seen.append)
+            await until(lambda: seen, f"{path} has a value")
+        await (owner if remover == "owner" else user).remove(f"{prefix}/removed")
+        await owner.close()
+        await marker.close()
+        await until(lambda: f"{prefix}/ended" in notices, f"{prefix}: the marker is reported")
+        assert notices == [f"{prefix}/ended"], notices
+
+
+def a_removal_is_not_reported(mesh):
+    node = mesh.start("a")
+
+    async def run_all():
+        await asyncio.gather(*(remove_on_purpose(node, *story)
+                               for story in itertools.product(("owner", "user"), (False, True))))
+    asyncio.run(run_all())
+
+
+run_tests([the_next_feed_creates_the_topic_again, a_removal_is_not_reported])
