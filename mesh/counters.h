@@ -326,6 +326,7 @@
     X(mqtt_keepalive_timeouts, "MQTT connections closed because their keepalive expired.")         \
     X(messages_too_large, "Messages above 1 MiB that the cluster or a receiver could not take.")   \
     X(emit_ack_overdue, "Deliveries that were still unacknowledged 65,535 messages later.")        \
+    X(emit_limits_raised, "Times that a client was sent more messages after acknowledging none.") \
     X(emit_slow_clients, "Connections whose messages in flight were limited to their pace.")       \
     X(mqtt_bytes_received, "Bytes of packets received from MQTT clients.")                         \
     X(mqtt_bytes_sent, "Bytes of packets sent to MQTT clients.")                                   \

@@ -534,8 +534,13 @@ static bool is_at_slow_start_limit(struct emitter *emitter, struct recipient *re
     if (in_flight >= slow_start_limit(start) &&
         slow_start_note_silence(start, (now_ns - recipient->progress_ns) / MS_NS,
                                 recipient->session->stats.keepalive_s,
-                                recipient->acknowledged != 0 || recipient->has_published))
+                                recipient->acknowledged != 0 || recipient->has_published)) {
         recipient->progress_ns = now_ns;
+        count(emitter->env.context, COUNTER_emit_limits_raised);
+        sessions_log_congested(emitter->env.sessions, recipient->session,
+                               "it has acknowledged none of its messages in flight, so it gets "
+                               "more in case it collects a batch");
+    }
     if (in_flight < slow_start_limit(start)) {
         slow_start_note_sent(start, recipient->inbox.cursor, in_flight + 1, now_ns);
         return false;

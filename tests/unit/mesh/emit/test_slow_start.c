@@ -129,6 +129,8 @@ Test(slow_start, a_publisher_that_collects_a_batch_gets_it_after_half_of_its_kee
     cr_assert_eq(in_flight(), 20);
     cluster_wait_ms(2000);
     cr_assert_eq(in_flight(), 500);
+    cr_assert_eq(cluster_count(0, COUNTER_emit_limits_raised), 1);
+    cr_assert(cluster_heard(0, NOTICE_QUEUE_CONGESTED));
 }
 
 Test(slow_start, level_0_does_not_overtake_messages_that_wait_for_the_limit)
