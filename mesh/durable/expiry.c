@@ -21,13 +21,13 @@ static struct named *first_overdue(const struct durable *durable)
 }
 
 /* Returns whether the expiry of this copy could lose anything that was confirmed to a client. Its
- * unanswered messages count too: the client may have retried them through another copy, and only a
- * meeting with that one keeps them from being delivered twice. */
+ * unanswered messages and level 2 keys count too: the client may retry through another copy, and
+ * only a meeting with that one keeps those messages from being delivered twice. */
 static bool needs_proof(const struct durable *durable, const struct named *named)
 {
     const struct recipient *recipient = named_recipient(durable, named);
     return (recipient->inbox.count > 0 || recipient->subscriptions.count > 0 ||
-            recipient->emitting > 0) &&
+            recipient->emitting > 0 || recipient->keys.count > 0) &&
            durable->env.context->config->hint_window_ms != 0;
 }
 

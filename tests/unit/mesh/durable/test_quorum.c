@@ -534,6 +534,33 @@ Test(quorum, a_returning_host_drops_a_retried_message_if_its_session_continued_f
     EXPECT_VALUES(devices_resume(third, DURABLE()), "1 2");
 }
 
+/* The old host's copy has a subscription, so it waits for the absent nodes. If the copy with the key
+ * expired meanwhile, the client would resume the old one, and its retry would count as new. */
+Test(quorum, a_copy_with_a_level_2_key_does_not_expire_before_an_older_one)
+{
+    const struct device source = {.name = "source", .expiry_s = 30};
+    uint32_t publisher = devices_open(HOST, source);
+    SUBSCRIBE(publisher, "other", .delivery = 1);
+    find_holder();
+    cluster_disconnect(devices_subscriber(third, 2));
+    cluster_cut_off(HOST);
+    cluster_wait_ms(RECOVERY_MS);
+    publisher = devices_resume(third, source);
+    emitters_request(publisher, KIND_UNSUBSCRIBE,
+                     (struct subscription){.selector = span_text("other")});
+    EMIT(publisher, "jobs/a", "1", .delivery = 2, .key = 7);
+    devices_await(publisher, KIND_EMITTED);
+    cluster_disconnect(publisher);
+    cluster_wait_ms(2 * RECOVERY_MS);
+    cluster_crash(holder);
+    cluster_heal(HOST);
+    cluster_wait_ms(2 * RECOVERY_MS);
+    publisher = devices_resume(HOST, source);
+    EMIT(publisher, "jobs/a", "1", .delivery = 2, .key = 7);
+    devices_await(publisher, KIND_EMITTED);
+    EXPECT_VALUES(devices_resume(third, DURABLE()), "1");
+}
+
 enum later_login { HAS_RETRIED, WAS_IDLE, IS_FOUND_LATE };
 
 /* The replica has the first message's key, but not the second's. The client logs in elsewhere, and
