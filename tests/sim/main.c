@@ -247,6 +247,8 @@ static void check_combination(struct argp_state *state, const struct arguments *
         argp_error(state, "--logins takes at least 2 nodes");
     if (arguments->run.outlasts_hints && arguments->run.subject < SUBJECT_EMIT)
         argp_error(state, "--outlast goes with --emit, --mqtt, --control or --splits");
+    if (arguments->run.is_safe && arguments->run.subject == SUBJECT_EMIT)
+        argp_error(state, "--safety needs durable sessions: --mqtt, --control or --splits");
     if (arguments->run.subject >= SUBJECT_EMIT && arguments->run.nodes >= INCIDENTS_NODES_MAX)
         argp_error(state, "--emit and --mqtt take at most %d nodes", INCIDENTS_NODES_MAX - 1);
 }
