@@ -76,8 +76,11 @@ void hosting_end(struct durable *durable, struct named *named, enum close_reason
     if (host->life >= HOST_ENDING)
         return;
     /* Once the session has gone, nothing would show that its client has retried these on the other
-     * side of a partition, as it does in handover.c. They were not acknowledged. */
-    if (durable->quorum.replicas > 0 && host->is_discarded && recipient->emitting > 0 &&
+     * side of a partition, as it does in handover.c. They were not acknowledged. After an eviction,
+     * the other copy may still expect their retries, which would then look like duplicates. */
+    bool has_timed_out = host->overdue.since_ns != 0 && !host->overdue.is_evicted;
+    if (durable->quorum.replicas > 0 && (host->is_discarded || has_timed_out) &&
+        recipient->emitting > 0 &&
         (named_commit_is_blocked(durable) || reason == CLOSE_REASON_REPLACED))
         window_cancel_unrouted(durable->emitter, recipient, 0);
     /* Nor would anything show that the client has stored newer values through the majority. */

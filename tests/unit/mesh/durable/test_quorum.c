@@ -317,7 +317,7 @@ Test(quorum, it_does_so_too_if_its_own_copy_has_ended)
 }
 
 /* The publisher has neither subscriptions nor an inbox, so nothing else keeps its session. */
-Test(quorum, it_does_so_too_if_its_own_copy_is_overdue)
+static void retry_while_overdue(uint32_t apart_ms)
 {
     const struct device source = {.name = "source", .expiry_s = 10};
     uint32_t publisher = devices_open(HOST, source);
@@ -332,10 +332,22 @@ Test(quorum, it_does_so_too_if_its_own_copy_is_overdue)
     publisher = devices_resume(third, source);
     EMIT(publisher, "jobs/a", "1", .delivery = 2, .key = 7);
     devices_await(publisher, KIND_EMITTED);
-    cluster_wait_ms(2 * RECOVERY_MS);
+    cluster_wait_ms(apart_ms);
     cluster_heal(HOST);
     cluster_wait_ms(RECOVERY_MS);
     EXPECT_VALUES(devices_resume(third, DURABLE()), "1");
+}
+
+Test(quorum, it_does_so_too_if_its_own_copy_is_overdue)
+{
+    retry_while_overdue(2 * RECOVERY_MS);
+}
+
+Test(quorum, it_does_so_too_if_its_own_copy_has_expired_after_the_hint_window)
+{
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++)
+        cluster_nodes[node].config.hint_window_ms = RECOVERY_MS;
+    retry_while_overdue(5 * RECOVERY_MS);
 }
 
 /* The session still expects a retry, but for the identity that the crashed adopter has given it. */
