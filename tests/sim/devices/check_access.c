@@ -16,6 +16,10 @@ void check_access_write(struct fleet *fleet, struct device *device, bool is_gran
     struct writer writer;
     if (observer == UINT32_MAX)
         return;
+    /* A revoked member has left its group, so this is like a subscription across a partition. */
+    if (is_granted && !device->is_granted && device->state == DEVICE_OPEN)
+        device->slots[SLOT_SECRET_GROUP].unaware |=
+            incidents_unaware_of(&fleet->incidents, device->node);
     device->is_granted = is_granted;
     device->revision++;
     device->grant_node = observer;
