@@ -221,6 +221,12 @@ static void close_lost_sessions(struct mesh *mesh)
         struct session *session = sessions_find(mesh->sessions, id);
         if (session == NULL || session->terms != NULL) /* mesh/durable ranks those by name */
             continue;
+        /* It has ended there already. That ends it here too if its client was just moving there,
+         * but an old claim from behind a partition must not end a session that is in use. */
+        if (directory_locate(mesh->directory, id).instance == mesh->context.instance &&
+            (session->handover.instance != winner ||
+             session->handover.until_ns <= mesh->context.now_ns))
+            continue;
         auth_session_moved(&mesh->services->auth, session);
         if (!lifecycle_drain_retain(mesh, session))
             sessions_close(mesh->sessions, session, CLOSE_REASON_MOVED,

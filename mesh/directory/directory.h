@@ -27,7 +27,7 @@ enum error directory_session_claimed(struct directory *directory, struct session
                                      uint32_t epoch);
 
 /* Returns the next local session that another live node has won, after a healed partition or a
- * handover. The caller must close it. Returns false if there is none. */
+ * handover. It may have ended there since. Returns false if there is none. */
 bool directory_next_lost(struct directory *directory, struct session_id *session, uint64_t *winner);
 
 /* Returns whether there may be such a session. */

@@ -43,7 +43,10 @@ struct directory_index {
     uint32_t shards_created;           /* number of shards ever made */
     const struct directory_shard *own; /* this node's shard; NULL until it is made */
     struct directory_scan scan;
-    struct session_id named[DIRECTORY_NAMED_MAX]; /* own sessions that others may have won */
+    struct directory_loss {
+        struct session_id session;
+        uint64_t winner;
+    } named[DIRECTORY_NAMED_MAX]; /* own sessions that others have won */
     uint32_t named_count;
     bool may_be_incomplete; /* see directory_is_incomplete */
 };

@@ -56,8 +56,11 @@ void directory_takeovers_entry_applied(struct directory_index *index, struct ses
 {
     if (directory_shard_session(index->own, session).state == 0)
         return;
+    const struct directory_shard *best = directory_takeovers_find(index, session);
+    if (best == index->own)
+        return;
     if (index->named_count < DIRECTORY_NAMED_MAX)
-        index->named[index->named_count++] = session;
+        index->named[index->named_count++] = (struct directory_loss){session, best->writer};
     else
         schedule_scan(index);
 }
@@ -103,12 +106,10 @@ static bool named_next_lost(struct directory_index *index, struct session_id *se
                             uint64_t *winner)
 {
     while (index->named_count > 0) {
-        *session = index->named[--index->named_count];
-        const struct directory_shard *best = directory_takeovers_find(index, *session);
-        if (best == index->own || directory_shard_session(index->own, *session).state == 0)
-            continue;
-        *winner = best->writer;
-        return true;
+        *session = index->named[--index->named_count].session;
+        *winner = index->named[index->named_count].winner;
+        if (directory_shard_session(index->own, *session).state != 0)
+            return true;
     }
     return false;
 }

@@ -137,6 +137,22 @@ Test(failover_drain, ends_the_old_connection_when_the_session_is_closed)
     cr_assert_eq(goodbye(former), CLOSE_REASON_MOVED);
 }
 
+/* The claim and the end of the session reach the old node in one message. */
+Test(failover_drain, keeps_no_session_that_its_client_closes_on_arrival)
+{
+    uint32_t former = client.connection;
+    drain(0);
+    returners_hello(&client, 1);
+    cr_assert_eq(returners_answer(&client), ERROR_OK);
+    cluster_say(client.connection, KIND_GOODBYE, 0, &client_goodbye_schema,
+                &(struct client_goodbye){.reason = CLOSE_REASON_CLOSED_BY_CLIENT},
+                (struct span){0});
+    cluster_disconnect(former);
+    cluster_wait_ms(8000);
+    cr_assert_null(returners_property(caller, &client, "desk"));
+    cr_assert_eq(cluster_count(0, COUNTER_sessions_migrated), 0);
+}
+
 Test(failover_drain, leaves_no_gap_between_two_handlers)
 {
     uint32_t former = client.connection, by_former = 0, by_new = 0;
