@@ -19,6 +19,7 @@
 #include "mesh/emit/routing_pause.h"
 #include "mesh/queue/outbox.h"
 #include "mesh/sessions/large_messages.h"
+#include "mesh/sessions/session_terms.h"
 #include "proto/hash.h"
 
 struct shared_message *arrival_share(struct arrival *arrival)
@@ -276,6 +277,18 @@ static bool may_be_only_member(struct emitter *emitter, const struct recipient *
            (recipient->may_be_outdated || groups_has_member(emitter, group, &any));
 }
 
+/* Returns whether a message that matches none of a session's subscriptions may be for one that
+ * another copy has. A merge will bring that subscription, but not the messages that were dropped.
+ * If the client has never unsubscribed, nothing else explains why the sender has addressed it. */
+static bool may_lack_subscription(const struct arrival *arrival, const struct recipient *recipient)
+{
+    if (recipient->may_be_outdated)
+        return true;
+    if (cancellations_count(recipient) == 0)
+        return recipient->session->is_durable && recipient->session->terms->expiry_s > 0;
+    return emit_subscriptions_is_listed(recipient, arrival->matches, arrival->fields->path);
+}
+
 static enum error deliver_addressed(struct arrival *arrival, struct recipient *recipient,
                                     const struct emit_target *target)
 {
@@ -298,12 +311,7 @@ static enum error deliver_addressed(struct arrival *arrival, struct recipient *r
         last_retained_record(arrival->emitter, arrival->fields, arrival->value, false);
     }
     int level = emit_subscriptions_level(arrival->emitter, recipient, arrival->matches);
-    /* An adopted copy can be older than a subscription that the sender knows from the lost host's
-     * listing. A merge will bring that subscription, but not the messages that were dropped. Once
-     * the client has unsubscribed from anything, only that listing shows which one is meant. */
-    if (level < 0 && !recipient->may_be_outdated &&
-        !(cancellations_count(recipient) > 0 &&
-          emit_subscriptions_is_listed(recipient, arrival->matches, arrival->fields->path)))
+    if (level < 0 && !may_lack_subscription(arrival, recipient))
         return ERROR_UNHANDLED;
     if (level < 0)
         return deliver(arrival, recipient, target->delivery, NULL);

@@ -546,7 +546,7 @@ Test(quorum, a_returning_host_drops_a_retried_message_if_its_session_continued_f
     EXPECT_VALUES(devices_resume(third, DURABLE()), "1 2");
 }
 
-/* The old host's copy has a subscription, so it waits for the absent nodes. If the copy with the key
+/* The old host's copy has a subscription, so it waits for absent nodes. If the copy with the key
  * expired meanwhile, the client would resume the old one, and its retry would count as new. */
 Test(quorum, a_copy_with_a_level_2_key_does_not_expire_before_an_older_one)
 {
@@ -571,6 +571,50 @@ Test(quorum, a_copy_with_a_level_2_key_does_not_expire_before_an_older_one)
     EMIT(publisher, "jobs/a", "1", .delivery = 2, .key = 7);
     devices_await(publisher, KIND_EMITTED);
     EXPECT_VALUES(devices_resume(third, DURABLE()), "1");
+}
+
+/* The adopter crashes as the partition ends. Until its replica has merged, the returning host has a
+ * copy without the subscription, and may get the messages for it. */
+Test(quorum, a_returning_host_keeps_the_messages_for_a_subscription_that_it_has_missed)
+{
+    for (uint32_t crashed_ms = 0; crashed_ms <= 3000; crashed_ms += 250) {
+        end();
+        begin();
+        for (uint32_t node = 0; node < CLUSTER_NODES; node++)
+            cluster_nodes[node].config.hint_window_ms = RECOVERY_MS;
+        (void)devices_open(HOST, DURABLE());
+        find_holder();
+        cluster_cut_off(HOST);
+        cluster_wait_ms(RECOVERY_MS);
+        uint32_t device = devices_resume(holder, DURABLE());
+        SUBSCRIBE(device, "jobs/+", .delivery = 1);
+        cluster_disconnect(device);
+        cluster_wait_ms(3 * RECOVERY_MS);
+        uint32_t publisher = emitters_open(third);
+        size_t acknowledged = 0, sent = 0;
+        hold_between(HOST, holder);
+        cluster_heal(HOST);
+        for (uint32_t ms = 0; ms < RECOVERY_MS; ms += 10) {
+            if (ms == crashed_ms)
+                cluster_crash(holder);
+            if (ms < 6000 && sent < acknowledged + 50) {
+                EMIT(publisher, "jobs/a", "1", .delivery = 1);
+                sent++;
+            }
+            cluster_wait_ms(10);
+            acknowledged += cluster_letters(publisher, KIND_EMITTED);
+            cluster_forget(publisher);
+        }
+        cluster_drop_held();
+        cr_assert_gt(acknowledged, 0, "after %u ms", crashed_ms);
+        uint64_t before = devices_total(COUNTER_emit_delivered);
+        device = devices_hello(third, DURABLE());
+        cluster_clients[device].discards = true;
+        cluster_wait_ms(3000);
+        uint64_t delivered = devices_total(COUNTER_emit_delivered) - before;
+        cr_assert_geq(delivered, acknowledged, "after %u ms: %d of %d", crashed_ms, (int)delivered,
+                      (int)acknowledged);
+    }
 }
 
 enum later_login { HAS_RETRIED, WAS_IDLE, IS_FOUND_LATE };
