@@ -353,7 +353,9 @@ static void end_session(struct services *services, struct session *session, bool
 
 void services_session_ended(struct services *services, struct session *session)
 {
-    if (session->arrived != 0 && session->reason == CLOSE_REASON_CLOSED_BY_CLIENT)
+    /* A lost node that it came from may still list it, and lookups would find it unreachable. */
+    if (session->arrived != 0 && session->reason == CLOSE_REASON_CLOSED_BY_CLIENT &&
+        directory_locate(services->env.directory, session->id).is_host_down)
         tombstones_note_end(&services->env, session->id);
     end_session(services, session, true);
 }

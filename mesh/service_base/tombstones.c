@@ -160,8 +160,7 @@ void tombstones_note_end(const struct service_env *env, struct session_id id)
     uint8_t path[PATH_BYTES];
     const struct directory_entry entry = entry_of(env, id, LETTER_ENDED, path);
     /* Without the entry, an answer is only late, so it must not displace a controller's close. */
-    if (env->tombstones->count < TOMBSTONES_MAX / 2 &&
-        directory_locate(env->directory, id).is_host_down)
+    if (env->tombstones->count < TOMBSTONES_MAX / 2)
         (void)write_entry(env, id, &entry);
 }
 

@@ -37,9 +37,8 @@ void tombstones_restore(const struct service_env *env, struct session_id id, str
 
 bool tombstones_has(const struct service_env *env, struct session_id id);
 
-/* Records that a client has closed its session, if a lost node that it came from still lists it.
- * Lookups would otherwise find it unreachable again until that listing expires. Such an entry
- * closes no copy, and only tombstones_has_ended sees it, besides the controllers' closes. */
+/* Records a session's end for nodes that would otherwise expect its failover. Such an entry closes
+ * no copy, and only tombstones_has_ended sees it, besides the controllers' closes. */
 void tombstones_note_end(const struct service_env *env, struct session_id id);
 bool tombstones_has_ended(const struct service_env *env, struct session_id id);
 

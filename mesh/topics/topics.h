@@ -105,12 +105,19 @@ bool topics_has_owned(const struct topics *topics, const struct session *session
  * looks each up in the directory and reports the result to topics_update_owner. */
 bool topics_next_owner(const struct topics *topics, uint32_t *cursor, struct session_id *session);
 
-enum topic_owner_state { TOPIC_OWNER_PRESENT, TOPIC_OWNER_NODE_LOST, TOPIC_OWNER_GONE };
+/* GONE: no node lists the session. ENDED: a node that knew it has also recorded its end. */
+enum topic_owner_state {
+    TOPIC_OWNER_PRESENT,
+    TOPIC_OWNER_NODE_LOST,
+    TOPIC_OWNER_GONE,
+    TOPIC_OWNER_ENDED
+};
 
 /* With is_minority, more nodes are silently absent than are members. This node is then probably the
- * one that is cut off, and keeps the topics of their sessions. */
-void topics_update_owner(struct topics *topics, struct session_id session,
-                         enum topic_owner_state state, uint32_t epoch, bool is_minority);
+ * one that is cut off, and keeps the topics of their sessions. Returns since when the session has
+ * been missing if its topics are due for removal, and otherwise 0. */
+uint64_t topics_update_owner(struct topics *topics, struct session_id session,
+                             enum topic_owner_state state, uint32_t epoch, bool is_minority);
 
 /* Resumes work that the last input unblocked. Called between inputs. */
 void topics_advance(struct topics *topics);
