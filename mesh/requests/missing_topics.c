@@ -10,7 +10,7 @@
  *         MISSING_TOPIC, after PAUSE_NS      ------>   queued for the handler
  *
  * Notices have no answer, so the subscriber's node remembers to which registration it has reported
- * each subscription. If that is lost, they join a waitlist, which skips those that have a topic.
+ * each subscription, until a value arrives. If that registration is lost, they join a waitlist.
  *
  * The handler may fail to create the topic, or the topic may be removed at once. Its node therefore
  * also returns the last notice that it has coalesced, when the quiet second is over.

@@ -437,6 +437,9 @@ void delivery_fanout(struct topics *topics, struct topic_message *message)
     if (message->append != NULL)
         topic_append_mark_late(topics, message->append);
     for (; found != NULL; found = found->trie.next) {
+        /* They have their topic. If they were reported again, a handler could undo its removal. */
+        if (found->waiting > 0 && message->history == NULL && message->outgoing.kind == KIND_UPDATE)
+            subscription_index_move_selector(found, NULL);
         send_to_list(topics, found->listed, message);
         send_to_groups(topics, &found->groups, message);
     }

@@ -150,6 +150,8 @@ struct subscription_node *subscription_index_of_path(struct subscription_index *
 
 void subscription_index_set_waitlist(struct subscription_entry *subscription, struct list *waitlist)
 {
+    subscription->node->waiting += waitlist != NULL;
+    subscription->node->waiting -= subscription->waitlist != NULL;
     if (subscription->waitlist != NULL)
         list_remove(subscription->waitlist, &subscription->in_waitlist);
     subscription->waitlist = waitlist;
@@ -162,6 +164,16 @@ void subscription_index_move_waitlist(struct list *from, struct list *to)
     while (from->first != NULL)
         subscription_index_set_waitlist(
             CONTAINER_OF(from->first, struct subscription_entry, in_waitlist), to);
+}
+
+void subscription_index_move_selector(struct subscription_node *node, struct list *waitlist)
+{
+    for (struct subscription_entry *at = node->listed; at != NULL; at = at->next_here)
+        subscription_index_set_waitlist(at, waitlist);
+    for (const struct follower *at = node->groups.ready.followers; at != NULL; at = at->next)
+        subscription_index_set_waitlist(subscription_index_of_follower(at), waitlist);
+    for (const struct follower *at = node->groups.slow.followers; at != NULL; at = at->next)
+        subscription_index_set_waitlist(subscription_index_of_follower(at), waitlist);
 }
 
 void subscription_index_mark_orphaned(struct subscription_index *index, struct span path)
@@ -179,12 +191,7 @@ void subscription_index_take_orphaned(struct subscription_index *index, struct l
         struct subscription_node *node =
             CONTAINER_OF(index->orphaned.first, struct subscription_node, in_orphaned);
         list_remove(&index->orphaned, &node->in_orphaned);
-        for (struct subscription_entry *at = node->listed; at != NULL; at = at->next_here)
-            subscription_index_set_waitlist(at, waitlist);
-        for (const struct follower *at = node->groups.ready.followers; at != NULL; at = at->next)
-            subscription_index_set_waitlist(subscription_index_of_follower(at), waitlist);
-        for (const struct follower *at = node->groups.slow.followers; at != NULL; at = at->next)
-            subscription_index_set_waitlist(subscription_index_of_follower(at), waitlist);
+        subscription_index_move_selector(node, waitlist);
     }
 }
 

@@ -45,6 +45,7 @@ struct subscription_node {
     struct subscription_entry *listed; /* the subscriptions that are in no fan-out group */
     struct groups groups;
     struct list_node in_orphaned;
+    uint32_t waiting; /* its subscriptions that are in a waitlist */
 };
 
 struct subscription_index {
@@ -105,6 +106,9 @@ void subscription_index_check(const struct subscription_index *index);
 void subscription_index_set_waitlist(struct subscription_entry *subscription,
                                      struct list *waitlist);
 void subscription_index_move_waitlist(struct list *from, struct list *to);
+
+/* Does the same with all subscriptions of one selector. */
+void subscription_index_move_selector(struct subscription_node *node, struct list *waitlist);
 
 /* Mark the selectors that match a path, and later move all their subscriptions to a waitlist. A
  * session that ends with many topics thus costs each subscription one step. */

@@ -483,3 +483,43 @@ Test(missing_topics, a_subscription_is_reported_if_its_topic_ends_while_its_node
     stay_alive(handler, 4000);
     cr_assert_eq(cluster_letters(handler, KIND_MISSING_TOPIC), 6);
 }
+
+Test(missing_topics, the_next_handler_does_not_undo_the_removal_of_a_topic_that_was_requested)
+{
+    const struct topic_remove removal = {.selector = span_text("menu/tea")};
+    for (uint32_t i = 0; i < 8; i++) {
+        cluster_end();
+        cluster_begin();
+        cluster_pair();
+        uint32_t first = handler_at(0, "menu"), subscriber = cluster_open(i % 2, NULL, NULL);
+        subscribe_lastingly(subscriber, (i & 2) != 0 ? "menu/+" : "menu/tea");
+        cr_assert_eq(cluster_letters(first, KIND_MISSING_TOPIC), 1);
+        set_value(first, "menu/tea", (i & 4) != 0, 0);
+        cluster_say(first, KIND_REMOVE, 7, &topic_remove_schema, &removal, (struct span){0});
+        uint32_t next = handler_at(1, "menu");
+        cluster_disconnect(first);
+        stay_alive(next, 5000);
+        cr_assert_eq(cluster_letters(next, KIND_MISSING_TOPIC), 0, "story %u", i);
+    }
+}
+
+/* The new node sequences some of the topics, and has never seen their owner in the directory. */
+Test(missing_topics, a_node_that_joins_just_after_a_close_does_not_delay_the_notices)
+{
+    enum { PATHS = 12 };
+    cluster_pair();
+    uint32_t handler = handler_at(0, "menu"), owner = cluster_open(0, NULL, NULL);
+    uint32_t subscriber = cluster_open(1, NULL, NULL);
+    for (uint32_t i = 0; i < PATHS; i++) {
+        char path[32];
+        (void)snprintf(path, sizeof path, "menu/%u", i);
+        set_value(owner, path, true, 0);
+        subscribe_lastingly(subscriber, path);
+    }
+    stay_alive(handler, 1000);
+    cluster_disconnect(owner);
+    cluster_wait_ms(50);
+    cluster_start(2);
+    stay_alive(handler, 4000);
+    cr_assert_eq(cluster_letters(handler, KIND_MISSING_TOPIC), PATHS);
+}
