@@ -99,6 +99,7 @@ nav:
       - internals/named-sessions.md
       - internals/sessions.md
       - internals/queues.md
+      - internals/storage.md
       - internals/daemon.md
       - internals/workarounds.md
       - internals/testing.md
