@@ -141,8 +141,7 @@ static void replace_set(struct jwks *jwks, const struct core_input *core, struct
 /* Applies a finished fetch, unless the URL has changed since. Returns false if there is none. */
 static bool finish_fetch(struct jwks *jwks, struct core_input *core)
 {
-    bool is_done = false;
-    struct jwks_job *job = jwks->is_fetching ? worker_next_done(&jwks->worker, &is_done) : NULL;
+    struct jwks_job *job = jwks->is_fetching ? worker_next_done(&jwks->worker) : NULL;
     if (job == NULL)
         return false;
     jwks->is_fetching = false;

@@ -302,20 +302,18 @@ static void await_fetch(struct jwt_verifier *verifier, struct jwt_job *job, stru
                      0, 0);
 }
 
-static void job_finish(struct jwt_verifier *verifier, struct jwt_job *job, bool is_done,
-                       struct core_input *core, struct input_batch *batch)
+static void job_finish(struct jwt_verifier *verifier, struct jwt_job *job, struct core_input *core,
+                       struct input_batch *batch)
 {
     const struct jwks_set *set = jwks_valid_set(&verifier->jwks, core->now_ns);
-    bool needs_key = is_done && job->verdict.needs_key;
+    bool needs_key = job->verdict.needs_key;
     bool is_outdated = job->fetched != set;
     job_release(job);
     if (needs_key && is_outdated) {
         job_start(verifier, job, core);
         return;
     }
-    if (!is_done)
-        report_unchecked(core, job->request.number);
-    else if (needs_key && (set == NULL || set->fetch <= job->request.fetches))
+    if (needs_key && (set == NULL || set->fetch <= job->request.fetches))
         await_fetch(verifier, job, core, batch);
     else
         report_verdict(verifier, job, core, batch);
@@ -349,13 +347,11 @@ static bool resume_waiting(struct jwt_verifier *verifier, struct core_input *cor
 void jwt_verifier_on_complete(struct jwt_verifier *verifier, struct core_input *core,
                               struct input_batch *batch, const struct jwt_local_principals *locals)
 {
-    bool is_done = false;
     struct jwt_job *job;
     do {
-        while ((job = worker_next_done(&verifier->worker, &is_done)) != NULL) {
-            if (is_done)
-                jwt_verifier_deny_local(locals, &job->verdict);
-            job_finish(verifier, job, is_done, core, batch);
+        while ((job = worker_next_done(&verifier->worker)) != NULL) {
+            jwt_verifier_deny_local(locals, &job->verdict);
+            job_finish(verifier, job, core, batch);
         }
     } while (resume_waiting(verifier, core, jwks_poll(&verifier->jwks, core)));
 }

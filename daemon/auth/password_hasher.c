@@ -141,14 +141,14 @@ void password_hasher_submit(struct password_hasher *hasher, struct core_input *c
     core_input_password(core, output->number, result, span_text(login.roles), digest.user);
 }
 
-static void report_result(const struct password_job *job, bool is_done, struct core_input *core,
+static void report_result(const struct password_job *job, struct core_input *core,
                           struct input_batch *batch)
 {
     enum mesh_password password = !job->has_user    ? MESH_PASSWORD_UNKNOWN
                                   : job->is_correct ? MESH_PASSWORD_VALID
                                                     : MESH_PASSWORD_WRONG;
     struct span roles = core_input_batch_copy(batch, span_text(job->roles));
-    if (!is_done || job->is_unchecked ||
+    if (job->is_unchecked ||
         roles.bytes != strlen(job->roles)) /* out of space: never log in with fewer roles */
         password = MESH_PASSWORD_UNCHECKED;
     core_input_password(core, job->number, password, roles, job->digest.user);
@@ -157,13 +157,12 @@ static void report_result(const struct password_job *job, bool is_done, struct c
 void password_hasher_on_complete(struct password_hasher *hasher, struct core_input *core,
                                  struct input_batch *batch)
 {
-    bool is_done = false;
     const struct password_job *job;
     for (uint32_t i = 0; i < hasher->threads; i++) {
-        while ((job = worker_next_done(&hasher->workers[i], &is_done)) != NULL) {
-            if (is_done && job->is_correct)
+        while ((job = worker_next_done(&hasher->workers[i])) != NULL) {
+            if (job->is_correct)
                 password_cache_add(hasher->cache, &job->digest);
-            report_result(job, is_done, core, batch);
+            report_result(job, core, batch);
         }
     }
 }

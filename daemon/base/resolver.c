@@ -114,9 +114,8 @@ static void resolver_warn(struct resolver *resolver, uint32_t seed, const char *
 void resolver_on_complete(struct resolver *resolver, struct core_input *core,
                           struct input_batch *batch)
 {
-    bool is_done = false;
     const struct resolver_job *job;
-    while ((job = worker_next_done(&resolver->worker, &is_done)) != NULL) {
+    while ((job = worker_next_done(&resolver->worker)) != NULL) {
         resolver->pending--;
         if (job->addresses[0] == '\0')
             resolver_warn(resolver, job->seed, job->errmsg);

@@ -8,27 +8,32 @@
  * a loaded machine logins time out before their password is hashed. */
 enum { WORKER_NICENESS = 3 };
 
+/* A message in the pipe is one byte: a job's index, or this. */
+enum { WORKER_STOP = WORKER_JOBS_MAX };
+
+static bool send_index(void *pipe, uint8_t index)
+{
+    return TEMP_FAILURE_RETRY(zmq_send(zsock_resolve(pipe), &index, 1, 0)) == 1;
+}
+
+static bool receive_index(void *pipe, uint8_t *index, int flags)
+{
+    return TEMP_FAILURE_RETRY(zmq_recv(zsock_resolve(pipe), index, 1, flags)) == 1;
+}
+
 /* Runs in the thread: receives a job's index, runs the job, and sends the index back. */
 static void *worker_run(void *worker_in)
 {
     struct worker *worker = worker_in;
-    zsock_t *pipe = worker->thread_pipe;
+    uint8_t index = 0;
     if (worker->is_nice)
         (void)setpriority(PRIO_PROCESS, 0, WORKER_NICENESS); /* of this thread alone, on Linux */
-    zsock_signal(pipe, 0);
-    for (;;) {
-        char *command = NULL;
-        uint32_t number = 0;
-        int taken = (int)TEMP_FAILURE_RETRY(zsock_recv(pipe, "s4", &command, &number));
-        bool is_job = taken == 0 && command != NULL && streq(command, "WORK");
-        zstr_free(&command);
-        if (!is_job)
-            break;
-        if (atomic_load_explicit(&worker->is_submitted[number], memory_order_acquire)) {
-            worker->work(worker->jobs + number * worker->bytes);
-            atomic_store_explicit(&worker->is_submitted[number], false, memory_order_release);
-        }
-        zsock_send(pipe, "4", number);
+    zsock_signal(worker->thread_pipe, 0);
+    while (receive_index(worker->thread_pipe, &index, 0) && index != WORKER_STOP) {
+        worker->handoffs++;
+        worker->work(worker->jobs + index * worker->bytes);
+        worker->handoffs++;
+        (void)send_index(worker->thread_pipe, index);
     }
     return NULL;
 }
@@ -62,7 +67,7 @@ void worker_clear(struct worker *worker)
 {
     if (worker->pipe == NULL)
         return;
-    (void)TEMP_FAILURE_RETRY(zstr_send(worker->pipe, "STOP"));
+    (void)send_index(worker->pipe, WORKER_STOP);
     (void)pthread_join(worker->thread, NULL);
     close_pipe(worker);
 }
@@ -81,31 +86,27 @@ void *worker_idle_job(struct worker *worker)
 
 bool worker_submit(struct worker *worker, const void *job)
 {
-    uint32_t number = (uint32_t)((size_t)((const uint8_t *)job - worker->jobs) / worker->bytes);
-    atomic_store_explicit(&worker->is_submitted[number], true, memory_order_release);
-    worker->is_in_progress[number] = zsock_send(worker->pipe, "s4", "WORK", number) == 0;
-    return worker->is_in_progress[number];
+    uint8_t index = (uint8_t)((size_t)((const uint8_t *)job - worker->jobs) / worker->bytes);
+    worker->handoffs++;
+    return worker->is_in_progress[index] = send_index(worker->pipe, index);
 }
 
-void *worker_next_done(struct worker *worker, bool *is_done)
+void *worker_next_done(struct worker *worker)
 {
-    uint32_t number = 0;
-    while ((poller_socket_events(zsock_resolve(worker->pipe)) & ZMQ_POLLIN) != 0) {
-        if (zsock_recv(worker->pipe, "4", &number) != 0)
-            continue;
-        worker->is_in_progress[number] = false;
-        *is_done = !atomic_load_explicit(&worker->is_submitted[number], memory_order_acquire);
-        return worker->jobs + number * worker->bytes;
-    }
-    return NULL;
+    uint8_t index = 0;
+    if (!receive_index(worker->pipe, &index, ZMQ_DONTWAIT))
+        return NULL;
+    worker->handoffs++;
+    worker->is_in_progress[index] = false;
+    return worker->jobs + index * worker->bytes;
 }
 
-void *worker_await(struct worker *worker, uint32_t ms, bool *is_done)
+void *worker_await(struct worker *worker, uint32_t ms)
 {
-    void *job = worker_next_done(worker, is_done);
+    void *job = worker_next_done(worker);
     for (uint32_t waited = 0; job == NULL && waited < ms; waited++) {
         (void)usleep(1000);
-        job = worker_next_done(worker, is_done);
+        job = worker_next_done(worker);
     }
     return job;
 }

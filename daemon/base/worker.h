@@ -20,9 +20,9 @@ struct worker {
     uint32_t count;
     bool is_nice; /* runs at a low priority */
     bool is_in_progress[WORKER_JOBS_MAX];
-    /* Set by the loop, cleared by the thread. The pipe orders their accesses too, but sanitizers
-     * cannot see that. */
-    atomic_bool is_submitted[WORKER_JOBS_MAX];
+    /* Each side increments it when it gives or takes a job. The pipe orders their accesses too, but
+     * sanitizers cannot see that. */
+    atomic_uint handoffs;
 };
 
 /* Starts the thread; work, bytes, count and is_nice must be set. Call it before any port is open:
@@ -40,10 +40,10 @@ void *worker_idle_job(struct worker *worker);
  * false if the job could not be sent. */
 bool worker_submit(struct worker *worker, const void *job);
 
-/* Returns the next finished job, or NULL. *is_done is false if it did not run. */
-void *worker_next_done(struct worker *worker, bool *is_done);
+/* Returns the next finished job, or NULL. */
+void *worker_next_done(struct worker *worker);
 
 /* Like worker_next_done, but waits up to `ms`. NULL means that the thread hangs. */
-void *worker_await(struct worker *worker, uint32_t ms, bool *is_done);
+void *worker_await(struct worker *worker, uint32_t ms);
 
 #endif

@@ -210,9 +210,8 @@ static uint64_t shared_writer_unsaved_s(const struct shared_writer *writer, uint
 void shared_file_writer_on_complete(struct shared_writer *writer, struct core_input *core,
                                     struct input_batch *batch)
 {
-    bool is_done = false;
     const struct shared_writer_job *job;
-    while ((job = worker_next_done(&writer->worker, &is_done)) != NULL) {
+    while ((job = worker_next_done(&writer->worker)) != NULL) {
         struct span errmsg = {0};
         if (job->reason != 0)
             errmsg = core_input_batch_copy(batch, span_text(strerror(job->reason)));
@@ -246,12 +245,10 @@ void shared_file_writer_retry(struct shared_writer *writer, struct core_input *c
 
 bool shared_file_writer_clear(struct shared_writer *writer)
 {
-    bool is_done = false;
     if (writer->job == NULL)
         return true;
     if (writer->is_in_progress) {
-        writer->is_unsaved =
-            worker_await(&writer->worker, SHARED_WRITER_SHUTDOWN_MS, &is_done) == NULL;
+        writer->is_unsaved = worker_await(&writer->worker, SHARED_WRITER_SHUTDOWN_MS) == NULL;
         if (writer->is_unsaved)
             return false;
         shared_writer_ended(writer, 0);

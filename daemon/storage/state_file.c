@@ -115,8 +115,7 @@ void state_file_persist(struct state_file *file, struct core_input *core, struct
 
 void state_file_on_complete(struct state_file *file, uint64_t now_ns, struct logger *logger)
 {
-    bool is_done;
-    while (file->is_in_progress && worker_next_done(&file->worker, &is_done) != NULL)
+    while (file->is_in_progress && worker_next_done(&file->worker) != NULL)
         finish_write(file, now_ns, logger);
 }
 
@@ -232,9 +231,7 @@ void state_file_restore(struct state_file *file, struct config *config,
 /* Waits for the thread. Returns false if it hangs. */
 static bool await_write(struct state_file *file, struct logger *logger)
 {
-    bool is_done;
-    if (file->is_in_progress &&
-        worker_await(&file->worker, STATE_FILE_SHUTDOWN_MS, &is_done) != NULL)
+    if (file->is_in_progress && worker_await(&file->worker, STATE_FILE_SHUTDOWN_MS) != NULL)
         finish_write(file, clock_now_ns(), logger);
     return !file->is_in_progress;
 }

@@ -749,8 +749,7 @@ static void finish_job(struct topics_file *file, struct logger *logger, uint64_t
 void topics_file_on_complete(struct topics_file *file, struct core_input *core,
                              struct logger *logger)
 {
-    bool is_done;
-    while (file->is_in_progress && worker_next_done(&file->worker, &is_done) != NULL) {
+    while (file->is_in_progress && worker_next_done(&file->worker) != NULL) {
         finish_job(file, logger, core->now_ns);
         report_synced(file, core);
     }
@@ -783,9 +782,7 @@ uint32_t topics_file_copies(const struct topics_file *file)
 /* Waits for the thread. Returns false if it hangs. */
 static bool topics_file_await(struct topics_file *file, struct logger *logger)
 {
-    bool is_done;
-    if (file->is_in_progress &&
-        worker_await(&file->worker, TOPICS_FILE_SHUTDOWN_MS, &is_done) != NULL)
+    if (file->is_in_progress && worker_await(&file->worker, TOPICS_FILE_SHUTDOWN_MS) != NULL)
         finish_job(file, logger, clock_now_ns());
     return !file->is_in_progress;
 }
