@@ -732,15 +732,15 @@ void durable_flush(struct durable *durable)
 {
     if (!durable->has_output)
         return;
-    bool has_waiters =
-        durable->urgent.count + durable->placing.count > 0 || durable->awaited == durable->ticket;
     hint_queues_flush(durable);
     replicator_flush(durable);
+    bool is_taken = durable->taken == durable->ticket;
+    durable->ticket += is_taken;
     track_saved_tickets(durable);
     peer_stream_flush(durable);
     durable->has_output = false;
     /* No acknowledgment will come for a ticket that needed no holder. */
-    if (has_waiters && peer_stream_committed(durable) > durable->emitter->committed &&
+    if (is_taken && peer_stream_committed(durable) > durable->emitter->committed &&
         !named_commit_is_blocked(durable))
         durable_tick_in(durable, 0);
 }
@@ -822,8 +822,7 @@ void durable_refuse_logins(struct durable *durable)
 void durable_stop(struct durable *durable)
 {
     enter_stage(durable, DURABLE_STOPPING);
-    durable->stop_ticket = durable->ticket;
-    durable->has_output = true;
+    durable->stop_ticket = durable_take_ticket(durable);
 }
 
 void durable_leave(struct durable *durable)

@@ -379,7 +379,7 @@ struct durable {
     bool reports_buckets; /* it has a file, and has had a session */
 
     uint64_t ticket;     /* covers the changes since the last flush */
-    uint64_t awaited;    /* the last ticket for which a command waits */
+    uint64_t taken;      /* the last ticket that durable_take_ticket has returned */
     struct list urgent;  /* sessions with changes that something waits for */
     struct list lazy;    /* with others, which are written by lazy_ns */
     struct list placing; /* whose holders differ from their targets */
@@ -497,6 +497,14 @@ struct durable {
 static inline uint64_t durable_now_ns(const struct durable *durable)
 {
     return durable->env.context->now_ns;
+}
+
+/* Returns the ticket that covers all changes so far, and requests the flush that closes it. A
+ * ticket that nobody has taken stays open, because closing it would cost a tick or an fsync. */
+static inline uint64_t durable_take_ticket(struct durable *durable)
+{
+    durable->has_output = true;
+    return durable->taken = durable->ticket;
 }
 
 /* Returns a clock that continues across restarts with the file, and stands still in between. */

@@ -127,8 +127,7 @@ static void mark_dirty(struct durable *durable, struct hint_queue *queue)
 {
     if (!list_has(&durable->hints.dirty, &queue->in_dirty))
         list_append(&durable->hints.dirty, &queue->in_dirty);
-    durable->awaited = durable->hints.ticket = queue->ticket = durable->ticket;
-    durable->has_output = true;
+    durable->hints.ticket = queue->ticket = durable_take_ticket(durable);
 }
 
 static uint64_t add_hint(void *self, struct target *target, struct emit_message *address,
@@ -264,7 +263,7 @@ static void write_queue(struct durable *durable, struct hint_queue *queue,
             continue;
         queue->holders[queue->holder_count++] =
             (struct queue_holder){peer->instance, peer->out.stream};
-        queue->placed = durable->ticket;
+        queue->placed = durable_take_ticket(durable);
     }
     update_record(durable, queue);
     for (uint32_t i = 0; i < queue->holder_count; i++)
@@ -369,8 +368,7 @@ static void adopt_queue(struct durable *durable, struct named *named)
     session_backup_preserve(durable, named);
     if (replica->source != NULL || !survivors_include(durable, named, &record, 0))
         adopt_hints(durable, &replica->inbox);
-    replica->adopted_ticket = durable->awaited = durable->ticket;
-    durable->has_output = true;
+    replica->adopted_ticket = durable_take_ticket(durable);
     if (replica->source != NULL) /* if it returns, it must send the whole queue again */
         replica->source->in.is_broken = true;
 }

@@ -363,8 +363,7 @@ void named_changed(struct durable *durable, struct named *named, unsigned change
     if ((change & RECIPIENT_CHANGED_LAZILY) == 0) {
         if (host->dirty != &durable->urgent)
             set_dirty(named, &durable->urgent);
-        recipient->ticket = durable->ticket;
-        durable->has_output = true;
+        recipient->ticket = durable_take_ticket(durable);
     } else if (host->dirty == NULL) {
         if (durable->lazy.count == 0) {
             durable->lazy_ns = durable_now_ns(durable) + REPLICA_LAZY_MS * MS_NS;

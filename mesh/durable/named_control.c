@@ -120,8 +120,7 @@ bool named_control_changed(struct durable *durable, const struct session *sessio
 
 uint64_t named_control_ticket(struct durable *durable)
 {
-    durable->has_output = true;
-    return durable->awaited = durable->ticket;
+    return durable_take_ticket(durable);
 }
 
 bool named_control_has_committed(const struct durable *durable, uint64_t ticket)

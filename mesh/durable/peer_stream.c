@@ -79,7 +79,7 @@ struct op_writer *peer_stream_writer(struct durable *durable, struct durable_pee
         if (!peer->out.has_failed)
             peer->out.ping_ns = peer->out.progress_ns + PING_MS * MS_NS;
     }
-    peer->out.ops.ticket = gates_commit && !peer->out.has_failed ? durable->ticket : 0;
+    peer->out.ops.ticket = gates_commit && !peer->out.has_failed ? durable_take_ticket(durable) : 0;
     peer_stream_activate(durable, peer);
     return &peer->out.ops;
 }

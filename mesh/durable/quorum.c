@@ -30,6 +30,5 @@ void quorum_update(struct durable *durable)
     /* The scan has queued the waiting sessions, so this ticket's flush sends the last of them. */
     hint_queues_resend(durable);
     durable->quorum.is_repairing = false;
-    durable->quorum.ticket = durable->awaited = durable->ticket;
-    durable->has_output = true;
+    durable->quorum.ticket = durable_take_ticket(durable);
 }

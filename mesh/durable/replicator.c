@@ -348,8 +348,9 @@ static void place(struct durable *durable, struct named *named)
     }
     named->record_count++;
     named_mark_unsaved(durable, named);
-    named_await(durable, &durable->committing,
-                &(struct settlement){.ticket = durable->ticket, .handle = named->handle});
+    named_await(
+        durable, &durable->committing,
+        &(struct settlement){.ticket = durable_take_ticket(durable), .handle = named->handle});
 }
 
 /* ---- writing ---- */
@@ -373,7 +374,7 @@ static void write_changes(struct durable *durable, struct named *named)
         state_codec_write(durable, named, peer_stream_writer(durable, holder->peer, true),
                           holder->ticket == 0 ? &nothing : &host->replicated, (uint8_t)rank,
                           DURABLE_STAYS);
-        holder->ticket = holder->ticket != 0 ? holder->ticket : durable->ticket;
+        holder->ticket = holder->ticket != 0 ? holder->ticket : durable_take_ticket(durable);
     }
     host->replicated = state_codec_cursor(durable, named);
     if (has_record)
@@ -505,5 +506,4 @@ void replicator_flush(struct durable *durable)
     if (durable->survived.is_due && !durable_is_placing(durable) && durable->unhosted == 0 &&
         !durable->replica_scan.is_running)
         pass_on_survived(durable);
-    durable->ticket++;
 }

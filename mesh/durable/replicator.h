@@ -35,7 +35,7 @@ void replicator_forget(struct durable *durable, struct named *named);
 void replicator_transfer(struct durable *durable, struct named *named, struct durable_peer *peer,
                          enum durable_transfer kind);
 
-/* Writes the changes to the streams, and begins the next ticket. */
+/* Writes the changes to the streams. */
 void replicator_flush(struct durable *durable);
 
 /* Ranks the members that can take a bucket's hint queues. Returns how many. */
