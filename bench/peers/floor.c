@@ -3,6 +3,7 @@
  *
  *     floor two|local drain|coalesce BYTES OUTSTANDING SECONDS
  *     floor fan drain BYTES OUTSTANDING SECONDS
+ *     floor two direct BYTES 1 SECONDS
  *
  *     two     client -> node A -> node B -> handler, and back
  *     local   client -> node -> handler, and back
@@ -12,10 +13,13 @@
  *             all that is there before it sleeps
  *     coalesce  a message carries all the records that one turn of a node had for one receiver;
  *             their way back is in a header of 16 bytes each
+ *     direct  clients use plain TCP, which the nodes' main threads serve; only the hop between the
+ *             nodes uses libzmq. No server that forwards with libzmq needs fewer wake-ups
  *
  * It has no checks, sessions or limits, so it shows what weft's promises cost. */
 #include <errno.h>
 #include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -78,7 +82,8 @@ static void *open_socket(int type)
     return socket;
 }
 
-static bool is_free(int port)
+/* Returns a TCP socket after bind or connect, or -1 if that call fails. */
+static int open_tcp(int port, bool is_server)
 {
     const struct sockaddr_in address = {.sin_family = AF_INET,
                                         .sin_port = htons((uint16_t)port),
@@ -87,9 +92,17 @@ static bool is_free(int port)
     if (tcp < 0)
         peer_fail("socket");
     (void)setsockopt(tcp, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof yes);
-    bool is_taken = bind(tcp, (const struct sockaddr *)&address, sizeof address) != 0;
+    (void)setsockopt(tcp, IPPROTO_TCP, TCP_NODELAY, &yes, sizeof yes);
+    if ((is_server ? bind : connect)(tcp, (const struct sockaddr *)&address, sizeof address) == 0)
+        return tcp;
     (void)close(tcp);
-    return !is_taken;
+    return -1;
+}
+
+static bool is_free(int port)
+{
+    int tcp = open_tcp(port, true);
+    return tcp >= 0 && close(tcp) == 0;
 }
 
 /* Nodes of weft listen somewhere here, too. */
@@ -419,6 +432,66 @@ static void run_client(const struct peer_run *run)
     free(client.out);
 }
 
+/* ---- direct: a lone request, with libzmq only between the nodes ------------------------------*/
+
+static char *direct_bytes; /* one request */
+
+static void receive_tcp(int tcp, const struct peer_run *run)
+{
+    if (recv(tcp, direct_bytes, run->size_bytes, MSG_WAITALL) != run->size_bytes)
+        peer_fail("recv");
+}
+
+static int connect_to_node(int node)
+{
+    int tcp = -1;
+    for (int tries = 0; tries < 500 && (tcp = open_tcp(plan.port + node, false)) < 0; tries++)
+        (void)usleep(10000);
+    return tcp;
+}
+
+/* Runs node 0 or 1, which passes its one client's messages to the other node, and back. */
+static void run_direct_node(const struct peer_run *run)
+{
+    int node = (int)run->nodes_count, listener = open_tcp(plan.port + node, true), signals = -1;
+    void *in = serve(2 + node), *out = dial(3 - node, NULL);
+    int epoll = epoll_create1(0), tcp = listen(listener, 1) == 0 ? accept(listener, 0, 0) : -1;
+    (void)zmq_getsockopt(in, ZMQ_FD, &signals, &(size_t){sizeof signals});
+    (void)epoll_ctl(epoll, EPOLL_CTL_ADD, tcp, &(struct epoll_event){EPOLLIN, {.fd = tcp}});
+    (void)epoll_ctl(epoll, EPOLL_CTL_ADD, signals, &(struct epoll_event){EPOLLIN, {.fd = signals}});
+    for (struct epoll_event event = {.data.fd = signals};; (void)epoll_wait(epoll, &event, 1, -1)) {
+        if (event.data.fd == tcp) {
+            receive_tcp(tcp, run);
+            (void)zmq_send(out, direct_bytes, run->size_bytes, 0);
+            continue;
+        }
+        while (zmq_recv(in, direct_bytes, ID_BYTES, ZMQ_DONTWAIT) >= 0 &&
+               zmq_recv(in, direct_bytes, run->size_bytes, 0) >= 0)
+            (void)send(tcp, direct_bytes, run->size_bytes, 0);
+    }
+}
+
+static void be_direct_handler(const struct peer_run *run)
+{
+    for (int tcp = connect_to_node(1);; (void)send(tcp, direct_bytes, run->size_bytes, 0))
+        receive_tcp(tcp, run);
+}
+
+static void begin_direct(struct peer_run *run)
+{
+    if ((direct_bytes = calloc(1, run->size_bytes)) == NULL)
+        peer_fail("calloc");
+    for (; run->nodes_count < 2; run->nodes_count++)
+        run->nodes[run->nodes_count] = peer_fork(run_direct_node, run);
+    (void)peer_fork(be_direct_handler, run);
+    int tcp = connect_to_node(0);
+    do {
+        peer_stamp(direct_bytes);
+        (void)send(tcp, direct_bytes, run->size_bytes, 0);
+        receive_tcp(tcp, run);
+    } while (!peer_answered(run, direct_bytes));
+}
+
 /* ---- fan-out ---------------------------------------------------------------------------------*/
 
 /* Sends a copy of the message. */
@@ -581,7 +654,8 @@ int main(int count, char **words)
 {
     struct peer_run run = {.nodes_count = 0};
     if (count != 6 || !peer_parse(&run, words + 3)) {
-        fprintf(stderr, "usage: floor two|local|fan drain|coalesce BYTES OUTSTANDING SECONDS\n");
+        fprintf(stderr,
+                "usage: floor two|local|fan drain|coalesce|direct BYTES OUTSTANDING SECONDS\n");
         return 2;
     }
     plan.is_two = strcmp(words[1], "two") == 0;
@@ -589,6 +663,8 @@ int main(int count, char **words)
     plan.port = free_ports();
     if (strcmp(words[1], "fan") == 0)
         begin_fan(&run);
+    else if (strcmp(words[2], "direct") == 0)
+        begin_direct(&run);
     else
         begin_requests(&run);
     peer_finish(&run);

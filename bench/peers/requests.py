@@ -12,12 +12,13 @@ of weft and three servers of NATS stand all the while, idle but for their turns.
     weft       weftbench req or pubsub, --check: a run with a violation ends everything
     drain      libzmq by hand, a message a request or receiver, drained in batches (floor.c)
     coalesce   libzmq by hand, all records that go one way in a message (floor.c); not of fan
+    direct     libzmq only between the nodes, and plain TCP to clients; lone requests on two nodes
     asap       NATS with its C library, each message written at once (nats.c)
     buffered   NATS with its C library, flushed by its thread: the library's default
 
 of many only, beside weft:
 
-    websocket  weft, with all sessions over WebSocket
+    websocket  weft, with all sessions over WebSocket; also of lone requests
     nats       NATS over TCP; all connections in one thread (many.c)
     nats-ws    the same over WebSocket
 
@@ -52,7 +53,8 @@ SHAPES = ("two:64:1,two:64:64,two:64:256,two:64:1024,two:1024:1,two:1024:64,two:
           "local:64:1,local:64:64,local:64:1024,local:1024:1,local:1024:64,local:1024:1024,"
           "many:64:10,many:64:100,many:64:1000")
 SUBSCRIBERS = 100
-SYSTEMS = ("weft", "drain", "coalesce", "asap", "buffered", "websocket", "nats", "nats-ws")
+SYSTEMS = ("weft", "drain", "coalesce", "direct", "asap", "buffered", "websocket", "nats",
+           "nats-ws")
 OF_MANY = ("weft", "websocket", "nats", "nats-ws")
 
 Shape = collections.namedtuple("Shape", "way size outstanding rate")  # rate: None, or as "200/s"
@@ -140,17 +142,21 @@ def ratios(rounds, shape, figure, system, own="weft"):
                              for one in rounds])
 
 
-def show(rounds, shapes, figure, title, systems):
-    """One table: a line a shape, weft's own median and its ratio to each of the systems."""
-    systems = [system for system in systems if system in rounds[0][shapes[0]]]
-    print(f"\n{title}\n\n| | bytes | outstanding | weft | "
-          + " | ".join(f"weft : {system}" for system in systems) + " |")
+def show(rounds, shapes, figure, title, systems, own="weft"):
+    """One table: a line a shape, the median of `own` and its ratio to each of the systems."""
+    shapes = [shape for shape in shapes if own in rounds[0][shape]]
+    if not shapes:
+        return
+    systems = [system for system in systems if system in rounds[0][shapes[0]] and system != own]
+    print(f"\n{title}\n\n| | bytes | outstanding | {own} | "
+          + " | ".join(f"{own} : {system}" for system in systems) + " |")
     print("|---|---|---|---|" + "---|" * len(systems))
     for shape in shapes:
         way = {"two": "two nodes", "local": "one node", "fan": "1 to 100 subscribers"}[shape.way]
-        own = statistics.median(one[shape]["weft"][figure] for one in rounds)
-        cells = [ratios(rounds, shape, figure, system) for system in systems]
-        shown = f"{own:,.0f}" if own >= 100 else f"{own:.2f}"
+        median = statistics.median(one[shape][own][figure] for one in rounds)
+        cells = [ratios(rounds, shape, figure, system, own) if system in rounds[0][shape] else "-"
+                 for system in systems]
+        shown = f"{median:,.0f}" if median >= 100 else f"{median:.2f}"
         print(f"| {way} | {shape.size} | {shape.rate or shape.outstanding} | {shown} | "
               + " | ".join(cells) + " |")
 
@@ -192,15 +198,17 @@ def show_all(rounds, shapes, options):
             (fans, "p99_us", "From publishing to each subscriber, p99 in us; lower is better"),
             (fans, "nodes_cpu_us", "CPU of the nodes an update and subscriber, in us; lower is "
                                    "better")):
-        if chosen:
-            show(rounds, chosen, figure, title, others)
+        for own in ("weft", "websocket", "direct") if chosen is alone else ("weft",):
+            show(rounds, chosen, figure, title, others, own)
 
 
 def takes_part(system, shape):
+    if system in {"direct", "websocket"} and shape.way in {"two", "local"}:
+        return shape.outstanding == 1 and (shape.way == "two" or system == "websocket")
     if shape.way == "many" or system in OF_MANY[1:]:
         return shape.way == "many" and system in OF_MANY
-    return system not in {"drain", "coalesce"} if shape.rate else \
-        shape.way != "fan" or system != "coalesce"
+    return system not in {"drain", "coalesce", "direct"} if shape.rate else \
+        shape.way != "fan" or system not in {"coalesce", "direct"}
 
 
 def one_round(number, drivers, shapes, options):
@@ -273,8 +281,9 @@ def main():
     with tempfile.TemporaryDirectory(prefix="weft-peers-") as folder:
         weft = Weft(folder, options)
         drivers = {"weft": weft, "websocket": weft}
-        if {"drain", "coalesce"} & set(options.systems):
-            drivers["drain"] = drivers["coalesce"] = Floor(folder, options)
+        of_floor = {"drain", "coalesce", "direct"} & set(options.systems)
+        if of_floor:
+            drivers |= dict.fromkeys(of_floor, Floor(folder, options))
         if of_nats:
             drivers |= dict.fromkeys(of_nats, Nats(folder, options))
         load = os.getloadavg()[0]

@@ -342,6 +342,8 @@ def run_tests(tests, loads=()):
     have to meet."""
     failed = 0
     chosen = sys.argv[1:]
+    if chosen and not any(test.__name__ in chosen for test in [*tests, *loads]):
+        sys.exit(f"{sys.argv[0]} has no test named {' or '.join(chosen)}")
     is_slow = os.environ.get("WEFT_PROFILE") == "dev"
     if IS_LONG:
         print(f"WEFT_SEED={SEED}", flush=True)

@@ -1,4 +1,4 @@
-/* test_replication_cost.c - a synced message costs each node one fsync, and each replica one
+/* test_replica_store_syncs.c - a synced message costs each node one fsync, and each replica one
  * acknowledgment. */
 #include "mesh/session_timeouts.h"
 #include "tests/unit/mesh/cluster_disks.h"
@@ -49,9 +49,9 @@ static void end(void)
     cluster_end();
 }
 
-TestSuite(replication_cost, .init = begin, .fini = end);
+TestSuite(replica_store_syncs, .init = begin, .fini = end);
 
-Test(replication_cost, a_replica_acknowledges_once_after_its_fsync)
+Test(replica_store_syncs, a_replica_acknowledges_once_after_its_fsync)
 {
     cr_assert_eq(acknowledgments, 0);
     sync_nodes(3);
@@ -59,7 +59,7 @@ Test(replication_cost, a_replica_acknowledges_once_after_its_fsync)
     EXPECT_VALUES(device, "1");
 }
 
-Test(replication_cost, sending_or_receiving_an_acknowledgment_requests_no_fsync)
+Test(replica_store_syncs, sending_or_receiving_an_acknowledgment_requests_no_fsync)
 {
     sync_nodes(3);
     EXPECT_VALUES(device, "1");
@@ -68,7 +68,7 @@ Test(replication_cost, sending_or_receiving_an_acknowledgment_requests_no_fsync)
 }
 
 /* Its answers to pings show that it only waits for its disk. */
-Test(replication_cost, a_replica_with_a_slow_disk_is_not_given_up)
+Test(replica_store_syncs, a_replica_with_a_slow_disk_is_not_given_up)
 {
     sync_nodes(2);
     cluster_wait_ms(2 * REPLICA_TIMEOUT_MS);
