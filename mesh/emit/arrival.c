@@ -572,26 +572,54 @@ static bool is_addressed_to(const struct arrival *arrival, struct recipient *rec
     return false;
 }
 
+static inline void collect_one(const struct arrival *arrival,
+                               const struct emit_subscription *subscription,
+                               struct recipient **matches)
+{
+    const struct emitter *emitter = arrival->emitter;
+    struct recipient *recipient = subscription->recipient;
+    uint8_t level = emit_lower_level(arrival->level, subscription->level);
+    if (subscription->skip_own && session_id_equal(recipient->session->id, arrival->sender))
+        return;
+    if (arrival->is_stored && last_retained_covers(emitter, arrival->receipt, subscription))
+        return;
+    if (subscription->is_addressed && arrival->level > 0) { /* (A2) */
+        if ((level > 0 && subscription->raised_until <= emitter->barrier.passed) ||
+            is_addressed_to(arrival, recipient))
+            return;
+        level = 0;
+    }
+    add_match(emitter, matches, recipient, level);
+}
+
 static void collect_listed(const struct arrival *arrival, const struct local_selector *selector,
                            struct recipient **matches)
 {
+    for (struct list_node *at = selector->listed.last; at != NULL; at = at->previous)
+        collect_one(arrival, CONTAINER_OF(at, struct emit_subscription, of_selector), matches);
+}
+
+/* Collects the subscriptions of large selectors that cannot wait for a broadcast above level 0:
+ * those of durable sessions, because (A3) depends on the moment of arrival, and those of sessions
+ * that are served at once, because they may raise the level. */
+static void collect_unsliced(const struct arrival *arrival, struct recipient **matches)
+{
     const struct emitter *emitter = arrival->emitter;
-    for (struct list_node *at = selector->listed.last; at != NULL; at = at->previous) {
-        const struct emit_subscription *subscription =
-            CONTAINER_OF(at, struct emit_subscription, of_selector);
-        struct recipient *recipient = subscription->recipient;
-        uint8_t level = emit_lower_level(arrival->level, subscription->level);
-        if (subscription->skip_own && session_id_equal(recipient->session->id, arrival->sender))
+    const struct emit_subscription *own;
+    const struct selector_node *node;
+    for (node = arrival->matches; node != NULL; node = node->trie.next) {
+        if (node->local == NULL || node->local->references == node->local->node_references)
             continue;
-        if (arrival->is_stored && last_retained_covers(emitter, arrival->receipt, subscription))
-            continue;
-        if (subscription->is_addressed && arrival->level > 0) { /* (A2) */
-            if ((level > 0 && subscription->raised_until <= emitter->barrier.passed) ||
-                is_addressed_to(arrival, recipient))
-                continue;
-            level = 0;
+        for (struct list_node *at = node->local->listed.last; at != NULL; at = at->previous) {
+            if ((own = CONTAINER_OF(at, struct emit_subscription, of_selector))->is_addressed)
+                collect_one(arrival, own, matches);
         }
-        add_match(emitter, matches, recipient, level);
+    }
+    for (node = arrival->matches; node != NULL; node = node->trie.next) {
+        for (struct recipient *at = *matches; node->local != NULL && at != NULL; at = at->next) {
+            if ((own = emit_subscription_of(emitter, at, node->local->id)) != NULL)
+                collect_one(arrival, own, matches);
+        }
     }
 }
 
@@ -648,14 +676,15 @@ static uint32_t deliver_to_newer(struct arrival *arrival)
 }
 
 static void deliver_broadcast(struct emitter *emitter, struct broadcast *broadcast,
-                              struct recipient *recipient)
+                              struct recipient *recipient, uint8_t level)
 {
     struct emit_delivery fields;
     struct arrival arrival = arrival_of_message(emitter, broadcast->message, &fields);
+    arrival.level = broadcast->level;
     arrival.is_stored = broadcast->is_stored;
     arrival.is_uncharged = broadcast->is_uncharged;
     arrival.shared = broadcast->shared;
-    (void)deliver(&arrival, recipient, 0, NULL);
+    broadcast->dropped += deliver(&arrival, recipient, level, NULL) == ERROR_LIMIT_REACHED;
     broadcast->shared = arrival.shared;
     broadcast->is_uncharged = arrival.is_uncharged;
 }
@@ -666,10 +695,13 @@ static void begin_broadcast(struct arrival *arrival, struct recipient *served)
                                   .message = emit_message_hold(hold_message(arrival)),
                                   .sender = arrival->sender,
                                   .is_stored = arrival->is_stored,
-                                  .is_uncharged = true};
+                                  .is_uncharged = true,
+                                  .level = arrival->level,
+                                  .origin = arrival->origin,
+                                  .ticket = arrival->ticket};
     if (arrival->is_stored)
         broadcast.receipt = *arrival->receipt;
-    broadcasts_add(arrival->emitter, broadcast, arrival->matches, served);
+    arrival->ticket = broadcasts_add(arrival->emitter, broadcast, arrival->matches, served);
 }
 
 uint32_t arrival_deliver_node(struct arrival *arrival)
@@ -691,7 +723,7 @@ uint32_t arrival_deliver_node(struct arrival *arrival)
          node = node->trie.next) {
         if (node->local == NULL)
             continue;
-        if (broadcasts_is_large(emitter, node->local) && arrival->level == 0)
+        if (broadcasts_is_large(emitter, node->local))
             is_broadcast = true;
         else
             collect_listed(arrival, node->local, &matches);
@@ -704,6 +736,8 @@ uint32_t arrival_deliver_node(struct arrival *arrival)
         else
             send_to_followers(arrival, node->local);
     }
+    if (is_broadcast && arrival->level > 0)
+        collect_unsliced(arrival, &matches);
     for (struct recipient *at = matches; at != NULL; at = at->next) {
         broadcasts_catch_up(emitter, at);
         dropped += deliver(arrival, at, at->level, NULL) == ERROR_LIMIT_REACHED;

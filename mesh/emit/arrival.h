@@ -52,7 +52,7 @@ struct shared_message *arrival_share(struct arrival *arrival);
 enum error arrival_deliver_target(struct arrival *arrival, const struct emit_target *target);
 
 /* Delivers to the subscriptions that need no address, after all targets. Returns how many sessions
- * had a full inbox. */
+ * had a full inbox. A broadcast counts the others later, and changes `ticket` (broadcasts.h). */
 uint32_t arrival_deliver_node(struct arrival *arrival);
 
 /* Releases the encoded forms. */

@@ -5,6 +5,8 @@
  * (B2) Its subscriptions have not changed since any of the later ones arrived. */
 #include "mesh/emit/broadcasts.h"
 
+#include "mesh/emit/link_receiver.h"
+#include "mesh/emit/recipient.h"
 #include "mesh/queue/outbox.h"
 
 enum { PENDING_MAX = 64, PENDING_BYTES_MAX = 16 * 1024 * 1024 };
@@ -31,16 +33,28 @@ void broadcasts_clear(struct emitter *emitter)
         free_broadcast(emitter, oldest);
 }
 
-static void serve_subscription(struct emitter *emitter, struct broadcast *broadcast,
-                               const struct emit_subscription *subscription)
+/* Delivers the message once, at the highest level among the session's subscriptions.
+ *   reached  one of those, which spares a lookup; may be NULL */
+static void serve_recipient(struct emitter *emitter, struct broadcast *broadcast,
+                            struct recipient *recipient, const struct emit_subscription *reached)
 {
-    struct recipient *recipient = subscription->recipient;
-    if (recipient->broadcast >= broadcast->number ||
-        (subscription->skip_own && session_id_equal(recipient->session->id, broadcast->sender)) ||
-        (broadcast->is_stored && last_retained_covers(emitter, &broadcast->receipt, subscription)))
+    int level = -1;
+    if (recipient->broadcast >= broadcast->number)
         return;
+    for (uint32_t i = 0; i < broadcast->selectors_count && level < broadcast->level; i++) {
+        const struct emit_subscription *own =
+            reached != NULL && reached->id == broadcast->selectors[i]
+                ? reached
+                : emit_subscription_of(emitter, recipient, broadcast->selectors[i]);
+        if (own != NULL && own->level > level && !(own->is_addressed && broadcast->level > 0) &&
+            !(own->skip_own && session_id_equal(recipient->session->id, broadcast->sender)) &&
+            !(broadcast->is_stored && last_retained_covers(emitter, &broadcast->receipt, own)))
+            level = own->level;
+    }
     recipient->broadcast = broadcast->number;
-    broadcast->deliver(emitter, broadcast, recipient);
+    if (level >= 0)
+        broadcast->deliver(emitter, broadcast, recipient,
+                           emit_lower_level(broadcast->level, (uint8_t)level));
 }
 
 void broadcasts_deliver_pending(struct emitter *emitter, struct recipient *recipient)
@@ -48,16 +62,36 @@ void broadcasts_deliver_pending(struct emitter *emitter, struct recipient *recip
     /* A follower has had the messages in batches, and an offline session has missed them. */
     bool is_due = recipient->broadcast < emitter->broadcasts.made &&
                   recipient->follower.groups == NULL && !recipient->is_unlisted;
+    uint64_t position = recipient->inbox.next;
     for (struct broadcast *at = broadcast_at(emitter->broadcasts.pending.first);
-         is_due && at != NULL; at = broadcast_at(at->link.next)) {
-        for (uint32_t i = 0; i < at->selectors_count && recipient->broadcast < at->number; i++) {
-            const struct emit_subscription *subscription =
-                emit_subscription_of(emitter, recipient, at->selectors[i]);
-            if (subscription != NULL)
-                serve_subscription(emitter, at, subscription);
+         is_due && at != NULL; at = broadcast_at(at->link.next))
+        serve_recipient(emitter, at, recipient, NULL);
+    recipient->broadcast = emitter->broadcasts.made;
+    if (recipient->inbox.next != position) /* or the caller's reply or value would overtake them */
+        recipient_update(emitter);
+}
+
+static uint64_t ticket_of(const struct broadcast *broadcast)
+{
+    return broadcast->level > 0 ? UINT64_MAX - broadcast->number : broadcast->ticket;
+}
+
+/* Releases the acknowledgement, unless its sender is gone. */
+static void acknowledge_broadcast(struct emitter *emitter, const struct broadcast *broadcast)
+{
+    struct emit_peer *peer = emit_peer_of(emitter, broadcast->origin);
+    if (peer != NULL && peer != emitter->peers)
+        link_receiver_release(emitter, peer, ticket_of(broadcast), broadcast->ticket,
+                              broadcast->dropped);
+    struct list_node *at = peer == emitter->peers ? peer->out.transfers.first : NULL;
+    for (; at != NULL; at = at->next) {
+        struct transfer *transfer = CONTAINER_OF(at, struct transfer, of_peer);
+        if (transfer->ticket == ticket_of(broadcast)) {
+            transfer->ticket = broadcast->ticket;
+            transfer->dropped += broadcast->dropped;
+            return;
         }
     }
-    recipient->broadcast = emitter->broadcasts.made;
 }
 
 /* Returns the selector that the oldest message has reached; NULL if it no longer exists. */
@@ -81,15 +115,19 @@ static uint32_t advance_oldest(struct emitter *emitter, uint32_t budget)
     uint32_t listed = selector == NULL ? 0 : selector->listed.count;
     if (*left == 0 || *left > listed)
         *left = listed;
-    for (; selector != NULL && *left > 0 && budget > 0; --*left, budget--) {
-        struct list_node *next = selector->listed.first;
-        list_remove(&selector->listed, next);
-        list_append(&selector->listed, next);
-        serve_subscription(emitter, oldest,
-                           CONTAINER_OF(next, struct emit_subscription, of_selector));
+    uint32_t cost = oldest->level > 0 ? BROADCASTS_INBOX_COST : 1;
+    for (; selector != NULL && *left > 0 && budget > 0; --*left) {
+        struct emit_subscription *next =
+            CONTAINER_OF(selector->listed.first, struct emit_subscription, of_selector);
+        list_remove(&selector->listed, &next->of_selector);
+        list_append(&selector->listed, &next->of_selector);
+        serve_recipient(emitter, oldest, next->recipient, next);
+        budget -= cost < budget ? cost : budget;
     }
     if (*left == 0 && ++emitter->broadcasts.selector == oldest->selectors_count) {
         emitter->broadcasts.selector = 0;
+        if (oldest->level > 0)
+            acknowledge_broadcast(emitter, oldest);
         free_broadcast(emitter, oldest);
     }
     return budget;
@@ -119,8 +157,8 @@ static void list_selectors(struct emitter *emitter, struct broadcast *broadcast,
     require(broadcast->selectors_count > 0);
 }
 
-void broadcasts_add(struct emitter *emitter, struct broadcast broadcast,
-                    const struct selector_node *matches, struct recipient *served)
+uint64_t broadcasts_add(struct emitter *emitter, struct broadcast broadcast,
+                        const struct selector_node *matches, struct recipient *served)
 {
     struct list *pending = &emitter->broadcasts.pending;
     struct broadcast *added = emit_message_pool_take(&emitter->store.pool, sizeof *added);
@@ -136,4 +174,5 @@ void broadcasts_add(struct emitter *emitter, struct broadcast broadcast,
     list_append(pending, &added->link);
     emitter->broadcasts.bytes += added->message->bytes;
     emit_wake_in(emitter, EMIT_TIMER_BROADCASTS, deliver_slice, 0);
+    return ticket_of(added);
 }

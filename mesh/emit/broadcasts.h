@@ -1,8 +1,9 @@
-/* broadcasts.h - delivers a level 0 message in slices if it has very many local subscribers that
- * cannot share batches (following.h), such as devices that also have a topic of their own.
+/* broadcasts.h - delivers a message in slices if it has very many local subscribers that neither
+ * share batches (following.h) nor get it by address, such as devices with clean sessions.
  *
- * Other traffic does not wait for a broadcast. Instead, a session is served out of turn before it
+ * Other messages do not wait for a broadcast. Instead, a session is served out of turn before it
  * receives anything else or its subscriptions change, so it sees the same order as without slices.
+ * Above level 0, the acknowledgement follows the last slice, because it counts the full inboxes.
  * Memory: a record in MEMORY_INBOXES per pending message, and a reference to it. */
 #ifndef WEFT_MESH_EMIT_BROADCASTS_H
 #define WEFT_MESH_EMIT_BROADCASTS_H
@@ -13,20 +14,25 @@ struct broadcast {
     struct list_node link;
     uint64_t number;
     void (*deliver)(struct emitter *emitter, struct broadcast *broadcast,
-                    struct recipient *recipient);
+                    struct recipient *recipient, uint8_t level);
     struct emit_message *message;    /* holds a reference */
     struct shared_message *shared;   /* likewise; NULL until `deliver` needs it */
     struct session_id sender;        /* as in struct arrival */
     bool is_stored, is_uncharged;    /* likewise */
     struct retained_receipt receipt; /* likewise */
+    uint8_t level;                   /* likewise */
+    uint64_t origin, ticket;         /* likewise */
+    uint32_t dropped;                /* sessions whose inbox was full */
     uint32_t selectors_count;
     uint64_t *selectors; /* the ids of the large ones that matched */
 };
 
-/* Returns the deliveries per slice. Each costs a fraction of an addressed one. */
+enum { BROADCASTS_INBOX_COST = 4 }; /* of a delivery above level 0, in those of level 0 */
+
+/* Returns the level 0 deliveries per slice. */
 static inline uint32_t broadcasts_slice(const struct emitter *emitter)
 {
-    return 4 * emitter->env.context->config->emit_slice;
+    return BROADCASTS_INBOX_COST * emitter->env.context->config->emit_slice;
 }
 
 static inline bool broadcasts_is_large(const struct emitter *emitter,
@@ -37,9 +43,11 @@ static inline bool broadcasts_is_large(const struct emitter *emitter,
 
 /* Queues a message for the listed subscribers of the large selectors among the matches of its path.
  * If too many are pending, the oldest is completed at once, which slows the publishers down.
+ * Returns the ticket for the acknowledgement: above level 0, a placeholder that never commits, and
+ * that the last slice replaces by the broadcast's own.
  *   served  those that already have it, linked by `next` */
-void broadcasts_add(struct emitter *emitter, struct broadcast broadcast,
-                    const struct selector_node *matches, struct recipient *served);
+uint64_t broadcasts_add(struct emitter *emitter, struct broadcast broadcast,
+                        const struct selector_node *matches, struct recipient *served);
 
 void broadcasts_deliver_pending(struct emitter *emitter, struct recipient *recipient);
 

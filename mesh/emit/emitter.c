@@ -511,6 +511,7 @@ bool emitter_drain_inbox(struct emitter *emitter, struct session *session)
     struct recipient *recipient = recipient_find(emitter, session);
     if (recipient == NULL)
         return session->leaving.is_drained = true;
+    broadcasts_catch_up(emitter, recipient);
     const struct inbox *inbox = &recipient->inbox;
     if (recipient->drain.end == 0)
         recipient->drain.end = inbox->next;

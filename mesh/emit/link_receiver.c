@@ -123,8 +123,9 @@ static void deliver(struct emitter *emitter, struct emit_peer *peer,
                                                   .group = target.group,
                                                   .code = (uint16_t)code});
     }
+    uint64_t ticket = arrival->ticket;
     uint32_t dropped = forward->is_addressed ? 0 : arrival_deliver_node(arrival);
-    if (dropped > 0)
+    if (dropped > 0 || arrival->ticket != ticket) /* a broadcast fills in its count later */
         add_exception(emitter, peer,
                       (struct emit_exception){.link_seq = forward->link_seq, .dropped = dropped});
     arrival_clear(arrival);
@@ -185,6 +186,24 @@ void link_receiver_committed(struct emitter *emitter)
             schedule_ack(emitter, peer);
         }
     }
+}
+
+void link_receiver_release(struct emitter *emitter, struct emit_peer *peer, uint64_t placeholder,
+                           uint64_t ticket, uint32_t dropped)
+{
+    struct chain_cursor commits = {0}, exceptions = {0};
+    struct emit_exception *exception;
+    struct commit *commit;
+    do {
+        if ((commit = chain_next(&peer->in.commits, &commits)) == NULL)
+            return; /* the member was considered dead meanwhile */
+    } while (commit->ticket != placeholder);
+    commit->ticket = ticket;
+    while (dropped > 0 && (exception = chain_next(&peer->in.exceptions, &exceptions)) != NULL) {
+        if (exception->link_seq == commit->link_seq && session_id_is_none(exception->session))
+            exception->dropped += dropped;
+    }
+    link_receiver_committed(emitter);
 }
 
 /* Sends one acknowledgement, with the exceptions that fill up to half of the scratch buffer. */

@@ -13,6 +13,11 @@ enum error link_receiver_receive(struct emitter *emitter, struct emit_peer *peer
 /* Makes the messages whose tickets have committed due for acknowledgement. O(members). */
 void link_receiver_committed(struct emitter *emitter);
 
+/* Replaces the placeholder ticket of a message whose broadcast has ended (broadcasts.h), and adds
+ * the full inboxes to its acknowledgement. */
+void link_receiver_release(struct emitter *emitter, struct emit_peer *peer, uint64_t placeholder,
+                           uint64_t ticket, uint32_t dropped);
+
 /* Sends the acknowledgements that are due. */
 void link_receiver_flush(struct emitter *emitter);
 

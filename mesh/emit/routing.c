@@ -9,6 +9,7 @@
  *   3. The nodes receive it for their ordinary subscriptions, which must come last (arrival.c). */
 #include "mesh/emit/routing.h"
 
+#include "mesh/emit/broadcasts.h"
 #include "mesh/emit/groups.h"
 #include "mesh/emit/recipient.h"
 #include "mesh/emit/retained.h"
@@ -184,8 +185,10 @@ bool routing_deliver_directly(struct emitter *emitter, struct arrival *arrival, 
     for (const struct selector_node *node = arrival->matches; node != NULL;
          node = node->trie.next) {
         const struct interest *sole = node->sole;
-        if (node->audience != NULL || (sole != NULL && (!session_id_is_none(sole->session) ||
-                                                        sole->shard->writer != arrival->origin)))
+        if (node->audience != NULL ||
+            (sole != NULL &&
+             (!session_id_is_none(sole->session) || sole->shard->writer != arrival->origin)) ||
+            (node->local != NULL && broadcasts_is_large(emitter, node->local)))
             return false;
         is_wanted =
             is_wanted || sole != NULL || (has_local(node) && node->local->node_references > 0);

@@ -11,7 +11,8 @@
 void routing_send_once(struct emitter *emitter, struct arrival *arrival);
 
 /* Delivers a level 1 message without the window, if nothing has to be awaited: no earlier message
- * is pending, and only ordinary subscriptions of this node match. Otherwise returns false.
+ * is pending, and only ordinary subscriptions of this node match, too few for slices. Otherwise
+ * returns false.
  *   dropped  receives the number of full inboxes */
 bool routing_deliver_directly(struct emitter *emitter, struct arrival *arrival, uint32_t *dropped);
 

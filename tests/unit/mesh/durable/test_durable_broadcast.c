@@ -219,3 +219,19 @@ Test(broadcast, a_retained_value_does_not_overtake_its_message)
     cluster_wait_ms(20000);
     cr_assert_not_null(strstr(emitters_received(ordinary), "all=1"));
 }
+
+Test(broadcast, level_1_reaches_durable_and_clean_sessions_of_one_selector_once)
+{
+    uint32_t clean[] = {emitters_open(0), emitters_open(1)};
+    for (uint32_t i = 0; i < 2; i++) {
+        SUBSCRIBE(clean[i], "all", .delivery = 1);
+        SUBSCRIBE(clients[i], "all", .delivery = 0);
+    }
+    EMIT(publisher, "all", "1", .delivery = 1);
+    cluster_wait_ms(1000);
+    EXPECT(publisher, "ok");
+    for (uint32_t i = 0; i < DEVICES; i++)
+        EXPECT(clients[i], i < 2 ? "all=1" : "all=1/1@1");
+    for (uint32_t i = 0; i < 2; i++)
+        EXPECT(clean[i], "all=1/1@1");
+}
