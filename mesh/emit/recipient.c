@@ -117,8 +117,7 @@ void recipient_free(struct emitter *emitter, struct recipient *recipient)
 
 bool recipient_is_paused(const struct emitter *emitter, const struct recipient *recipient)
 {
-    return recipient->session->permissions.uses_grants &&
-           emitter->env.sessions->are_grants_suspended;
+    return sessions_permission_set(emitter->env.sessions, recipient->session)->awaits_grants;
 }
 
 void recipient_wake(struct emitter *emitter, struct recipient *recipient)

@@ -11,18 +11,23 @@ void session_grants_set_source(struct sessions *sessions, struct grant_source so
     sessions->grant_source = source;
 }
 
+/* A resumption is reported even if the record is now empty, because subscriptions have paused. */
 static void replace_grants(struct sessions *sessions, struct session *session,
-                           struct value_set *grants, bool is_forced)
+                           struct value_set *grants)
 {
-    if (!session->permissions.uses_grants || (session->permissions.grants == grants && !is_forced))
+    struct permission_set *set = &session->permissions;
+    bool resumes = set->awaits_grants && !sessions->are_grants_suspended;
+    set->awaits_grants = set->uses_grants && sessions->are_grants_suspended;
+    if (!set->uses_grants || (set->grants == grants && !resumes))
         return;
-    value_set_release(&session->permissions.grants);
-    session->permissions.grants = value_set_retain(grants);
+    value_set_release(&set->grants);
+    set->grants = value_set_retain(grants);
     sessions_changed(sessions, session, SESSION_CHANGED_GRANTS);
-    sessions->grant_source.changed(sessions->grant_source.self, session);
+    if (session->phase == SESSION_PHASE_OPEN)
+        sessions->grant_source.changed(sessions->grant_source.self, session);
 }
 
-static void update_principal(struct sessions *sessions, struct span principal, bool is_forced)
+void session_grants_changed(struct sessions *sessions, struct span principal)
 {
     struct session *session = session_table_principals_next(sessions, principal, NULL);
     while (session != NULL && !session->permissions.uses_grants)
@@ -32,30 +37,48 @@ static void update_principal(struct sessions *sessions, struct span principal, b
     struct value_set *grants = session_table_read_grants(sessions, principal);
     while (session != NULL) {
         struct session *next = session_table_principals_next(sessions, principal, session);
-        replace_grants(sessions, session, grants, is_forced);
+        replace_grants(sessions, session, grants);
         session = next;
     }
     value_set_release(&grants);
 }
 
-void session_grants_changed(struct sessions *sessions, struct span principal)
+static void resume_slice(struct deadline *due)
 {
-    update_principal(sessions, principal, false);
+    enum { RESUMED_AT_ONCE = 512 }; /* each reads a record: about 2 ms */
+    struct sessions *sessions = due->owner;
+    for (uint32_t i = 0; i < RESUMED_AT_ONCE && sessions->grants_slot < sessions->used; i++) {
+        struct session *session = &sessions->slots[sessions->grants_slot++];
+        if (session->phase == SESSION_PHASE_FREE || !session->permissions.awaits_grants)
+            continue;
+        struct value_set *grants =
+            session_table_share_grants(sessions, session_table_principal(session));
+        replace_grants(sessions, session, grants);
+        value_set_release(&grants);
+    }
+    if (sessions->grants_slot < sessions->used)
+        context_set_timer(sessions->context, due, 0);
 }
 
-/* A resumption is reported even if the record is now empty, because subscriptions have paused. */
 void session_grants_suspend(struct sessions *sessions, bool is_suspended)
 {
     if (sessions->are_grants_suspended == is_suspended)
         return;
     sessions->are_grants_suspended = is_suspended;
-    for (struct session *session = sessions_next(sessions, NULL), *next; session != NULL;
-         session = next) {
-        next = sessions_next(sessions, session);
-        struct span principal = session_table_principal(session);
-        if (session_table_principals_next(sessions, principal, NULL) == session)
-            update_principal(sessions, principal, !is_suspended);
+    timer_wheel_cancel(sessions->context->deadlines, &sessions->grants_timer);
+    sessions->grants_timer = deadline_make(resume_slice, sessions);
+    sessions->grants_slot = 0;
+    if (!is_suspended)
+        resume_slice(&sessions->grants_timer);
+    for (uint32_t slot = 0; is_suspended && slot < sessions->used; slot++) {
+        if (sessions->slots[slot].phase != SESSION_PHASE_FREE)
+            replace_grants(sessions, &sessions->slots[slot], NULL);
     }
+}
+
+bool session_grants_are_withheld(const struct sessions *sessions)
+{
+    return sessions->are_grants_suspended || timer_wheel_is_set(&sessions->grants_timer);
 }
 
 void session_grants_set_minority(struct sessions *sessions, bool is_minority)

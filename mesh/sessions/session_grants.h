@@ -21,8 +21,13 @@ void session_grants_set_source(struct sessions *sessions, struct grant_source so
 /* Applies a principal's new record to its sessions. O(1) if it has none, else O(record). */
 void session_grants_changed(struct sessions *sessions, struct span principal);
 
-/* Suspends or resumes grants. While suspended, every record counts as empty. O(sessions). */
+/* Suspends or resumes grants. While suspended, every record counts as empty. A suspension takes
+ * effect at once, in O(sessions). A resumption has to read the records, so it reaches the sessions
+ * in slices, and each keeps `awaits_grants` until then. */
 void session_grants_suspend(struct sessions *sessions, bool is_suspended);
+
+/* Returns whether grants are suspended, or their resumption has yet to reach some sessions. */
+bool session_grants_are_withheld(const struct sessions *sessions);
 
 /* Describes the state of a principal's record, as in "revision 7". O(record). */
 void session_grants_describe(const struct sessions *sessions, struct span principal,

@@ -227,9 +227,7 @@ struct value_set *session_table_read_grants(const struct sessions *sessions, str
                          source->self, principal);
 }
 
-/* Returns a new reference to the principal's grants, shared with another of its sessions if
- * possible: (G1) of session_grants.c. */
-static struct value_set *share_grants(struct sessions *sessions, struct span principal)
+struct value_set *session_table_share_grants(struct sessions *sessions, struct span principal)
 {
     /* Bounds the search among the sessions of a principal whose roles mostly use no grants. */
     enum { CANDIDATES_MAX = 8 };
@@ -252,7 +250,8 @@ struct permission_set session_table_resolve(struct sessions *sessions, struct sp
         set.claims = value_set_new(&sessions->context->memory, sessions->by_id.salt, claims_read,
                                    NULL, claims);
     if (set.uses_grants)
-        set.grants = share_grants(sessions, principal);
+        set.grants = session_table_share_grants(sessions, principal);
+    set.awaits_grants = set.uses_grants && sessions->are_grants_suspended;
     return set;
 }
 

@@ -68,6 +68,8 @@ struct sessions {
     struct permissions *permissions;
     struct quotas quotas;
     struct grant_source grant_source;
+    struct deadline grants_timer; /* between two slices of a resumption of grants .. */
+    uint32_t grants_slot;         /* .. which has reached this slot */
     bool are_grants_suspended;
     bool is_minority;             /* see session_grants_refusal */
     struct log_limiter congested; /* for sessions_log_congested */
@@ -128,6 +130,9 @@ void sessions_send_goodbye(struct session *session);
 
 /* Returns a new reference to the values of the principal's grant record. O(record). */
 struct value_set *session_table_read_grants(const struct sessions *sessions, struct span principal);
+
+/* Does the same, but shares those of another of its sessions if it can: session_grants.c (G1). */
+struct value_set *session_table_share_grants(struct sessions *sessions, struct span principal);
 
 /* Returns the permissions of a login with these texts of $Principal, $Roles and $Claims. Without
  * memory, variables have no values. The caller clears the set. */

@@ -54,8 +54,7 @@ void permission_recheck_schedule(struct topics *topics, struct session *session)
     enum permission_difference difference = permissions_compare(
         &past->permissions, &subscriber->permissions, sessions_permissions(topics->sessions),
         &session->permissions, PERMISSION_READ_TOPIC);
-    if (difference == PERMISSIONS_OTHER_VALUES && topics->grants.is_suspended &&
-        session->permissions.uses_grants) {
+    if (difference == PERMISSIONS_OTHER_VALUES && session->permissions.awaits_grants) {
         pause_subscriber(subscriber, session);
         return;
     }

@@ -56,7 +56,7 @@ bool grant_store_enforces(const struct topics *topics, const struct topic_entry 
     const struct topic *topic = topic_tree_find(&topics->tree, TOPIC_ENTRY_GRANT, entry->path);
     const struct topic_version version = {
         .term = entry->term, .instance = entry->instance, .n = entry->n};
-    return topic != NULL && !topics->grants.is_suspended &&
+    return topic != NULL && !grant_store_is_suspended(topics) &&
            topic_version_compare(&topic->version, &version) >= 0;
 }
 
@@ -80,7 +80,7 @@ const char *grant_store_admit(const struct topics *topics, uint32_t added, uint6
 
 bool grant_store_is_suspended(const struct topics *topics)
 {
-    return topics->grants.is_suspended;
+    return session_grants_are_withheld(topics->sessions);
 }
 
 static void update_gauges(struct topics *topics)

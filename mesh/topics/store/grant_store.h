@@ -46,6 +46,7 @@ uint64_t grant_store_cost(const struct stored_grants *record);
 const char *grant_store_admit(const struct topics *topics, uint32_t added, uint64_t before,
                               uint64_t after);
 
+/* Returns true until the end of a suspension has reached every session. */
 bool grant_store_is_suspended(const struct topics *topics);
 
 /* The rest is for mesh/topics. */

@@ -81,7 +81,7 @@ static uint8_t write_permissions(const struct topics *topics, const struct sessi
 static bool awaits_grants(const struct topics *topics, const struct session *session,
                           const struct topic_set *set)
 {
-    return topics->grants.is_suspended && session != NULL &&
+    return session != NULL && session->permissions.awaits_grants &&
            (sessions_awaits_grants(topics->sessions, session, PERMISSION_UPDATE_TOPIC, set->path) ||
             sessions_awaits_grants(topics->sessions, session, PERMISSION_MODIFY_TOPIC, set->path));
 }
