@@ -1,6 +1,7 @@
 /* event_pump.c - the order in which modules receive member and session events. */
 #include "mesh/event_pump.h"
 
+#include "mesh/auth/auth_handlers.h"
 #include "mesh/emit/system_events.h"
 #include "mesh/emit/window.h"
 #include "mesh/presence/room_members.h"
@@ -137,8 +138,10 @@ static void dispatch_session_change(struct mesh *mesh, struct session *session, 
     if ((changes & SESSION_CHANGED_STATE) != 0 && state != SESSION_CLOSED)
         directory_session_changed(mesh->directory, session->id, state);
     if ((changes & (SESSION_CHANGED_ROLES | SESSION_CHANGED_GRANTS)) != 0 &&
-        state != SESSION_CLOSED)
+        state != SESSION_CLOSED) {
         event_pump_permissions_changed(mesh, session);
+        auth_handlers_permissions_changed(&mesh->services->auth, session);
+    }
     services_session_changed(mesh->services, session, changes);
 }
 

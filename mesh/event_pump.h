@@ -20,7 +20,7 @@ bool event_pump_run_if_pending(struct mesh *mesh);
 /* Lets topics and services reclaim what was not sent on the forward link, and fail the rest. */
 void event_pump_link_lost(struct mesh *mesh, uint64_t instance);
 
-/* Makes topics and services recheck the permissions of a session; NULL: of all unparked ones. */
+/* Makes topics and services recheck the permissions of a session. */
 void event_pump_permissions_changed(struct mesh *mesh, struct session *session);
 
 #endif

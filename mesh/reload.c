@@ -1,8 +1,12 @@
 #include "mesh/reload.h"
 
 #include "mesh/auth/auth.h"
+#include "mesh/auth/auth_handlers.h"
 #include "mesh/core.h"
+#include "mesh/emit/recipient.h"
 #include "mesh/event_pump.h"
+#include "mesh/presence/room_members.h"
+#include "mesh/requests/missing_topics.h"
 #include "mesh/sessions/reauth.h"
 #include "mesh/sessions/session_table.h"
 #include "mesh/sessions/session_terms.h"
@@ -49,6 +53,25 @@ static void tally_log(struct mesh *mesh, struct reload_tally *tally, enum mesh_n
                       (struct span[3]){strbuf_span(&tally->principal)});
 }
 
+static void recheck_session(struct mesh *mesh, struct session *session)
+{
+    session_table_update_permissions(mesh->sessions, session);
+    event_pump_permissions_changed(mesh, session);
+}
+
+/* Returns whether an unparked session can wait for the sweep; see reload.h. */
+static bool is_checked_per_message(const struct mesh *mesh, const struct session *session)
+{
+    const struct recipient *recipient = recipient_find(mesh->services->emitter, session);
+    const struct subscription_entry *at = NULL;
+    struct span selector;
+    return session->transport == MESH_TRANSPORT_MQTT && session->restoration.registrations == 0 &&
+           !room_members_has_everyone(&mesh->services->presence) &&
+           !topics_next_selector(mesh->topics, session, &at, &selector) &&
+           (recipient == NULL ||
+            (recipient->follower.groups == NULL && !recipient->has_been_member));
+}
+
 static void sweep_sessions(struct deadline *due)
 {
     struct mesh *mesh = due->owner;
@@ -63,12 +86,13 @@ static void sweep_sessions(struct deadline *due)
         if (session->is_durable && user_changes_status(&mesh->context, session) == USER_MISSING)
             tally_add(&reload->suspended, session);
         /* It may have been unparked since the reload without getting a client. */
-        if (session->terms == NULL || !session->is_connection_lost)
-            continue;
-        user_changes_apply_roles(mesh->sessions, session);
-        session_table_update_permissions(mesh->sessions, session);
-        event_pump_permissions_changed(mesh, session);
-        end_if_revoked(mesh, session);
+        bool is_offline = session->terms != NULL && session->is_connection_lost;
+        if (is_offline)
+            user_changes_apply_roles(mesh->sessions, session);
+        if (is_offline || session->transport == MESH_TRANSPORT_MQTT)
+            recheck_session(mesh, session);
+        if (is_offline)
+            end_if_revoked(mesh, session);
     }
     if (reload->left > 0) {
         context_set_timer(&mesh->context, due, MS_NS);
@@ -83,14 +107,18 @@ void reload_apply(struct mesh *mesh)
     const struct mesh_config *config = mesh->context.config;
     struct session *session = NULL;
     sessions_reconfigured(mesh->sessions);
-    /* This comes before the permissions are checked, so that renaming a role ends nothing. */
-    while (config->has_changed_roles &&
-           (session = sessions_next_unparked(mesh->sessions, session)) != NULL) {
+    while ((session = sessions_next_unparked(mesh->sessions, session)) != NULL) {
+        /* This comes before the permissions are checked, so that renaming a role ends nothing. */
         if (session->phase == SESSION_PHASE_OPEN || session->phase == SESSION_PHASE_OPENING)
             user_changes_apply_roles(mesh->sessions, session);
+        if (session->phase == SESSION_PHASE_OPEN && !is_checked_per_message(mesh, session))
+            recheck_session(mesh, session);
     }
+    missing_topics_review(&mesh->services->requests);
+    room_members_reconfigured(&mesh->services->presence);
     topics_reconfigured(mesh->topics);
-    event_pump_permissions_changed(mesh, NULL);
+    /* Last, because it calls handlers that are still registered, and may end other sessions. */
+    auth_handlers_permissions_changed(&mesh->services->auth, NULL);
     auth_reconfigured(&mesh->services->auth);
     while (config->banned_count + config->revoked_count > 0 &&
            (session = sessions_next_unparked(mesh->sessions, session)) != NULL)

@@ -1,7 +1,9 @@
 /* reload.h - applies a change of the reloadable configuration to the modules and sessions.
  *
- * Sessions with a client are updated at once, so that none receives anything under a permission
- * that it has lost. Parked sessions (sessions.h), which can be far more, follow in slices. */
+ * No session may receive anything under a permission that it has lost. Handlers, listeners, rooms,
+ * topic subscriptions, groups and batches rely on an earlier check, so sessions that may have any
+ * are updated at once. Parked sessions (sessions.h) and ordinary MQTT clients, which can be far
+ * more, have each message checked against the new rules, and so the rest can follow in slices. */
 #ifndef WEFT_MESH_RELOAD_H
 #define WEFT_MESH_RELOAD_H
 

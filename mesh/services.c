@@ -365,30 +365,14 @@ void services_connection_ended(struct services *services, struct session *sessio
     end_session(services, session, false);
 }
 
-static void recheck_session(struct services *services, struct session *session)
+void services_permissions_changed(struct services *services, struct session *session)
 {
+    missing_topics_review(&services->requests);
     emitter_permissions_changed(services->emitter, session);
     registrations_permissions_changed(&services->requests, session);
     listeners_permissions_changed(&services->events, session);
     room_members_permissions_changed(&services->presence, session);
     room_watchers_permissions_changed(&services->presence, session);
-}
-
-void services_permissions_changed(struct services *services, struct session *session)
-{
-    missing_topics_review(&services->requests);
-    if (session != NULL) {
-        recheck_session(services, session);
-        auth_handlers_permissions_changed(&services->auth, session);
-        return;
-    }
-    while ((session = sessions_next_unparked(services->env.sessions, session)) != NULL) {
-        if (session->phase == SESSION_PHASE_OPEN)
-            recheck_session(services, session);
-    }
-    room_members_reconfigured(&services->presence);
-    /* Last, because it calls handlers that are still registered, and may end other sessions. */
-    auth_handlers_permissions_changed(&services->auth, NULL);
 }
 
 void services_check(const struct services *services)

@@ -60,7 +60,7 @@ void services_session_ended(struct services *services, struct session *session);
 /* Does the same for a named session that continues without its connection. */
 void services_connection_ended(struct services *services, struct session *session);
 
-/* Revokes whatever a session is no longer permitted to have. NULL: all unparked sessions. */
+/* Revokes whatever a session is no longer permitted to have. */
 void services_permissions_changed(struct services *services, struct session *session);
 
 /* Handle a new or changed session (bits of enum session_change), after the directory update. */

@@ -262,6 +262,7 @@ static struct emit_subscription *new_subscription(struct emitter *emitter,
     added->record_at = UINT32_MAX;
     added->is_addressed = group.bytes > 0 || recipient->session->is_durable;
     added->group_bytes = (uint16_t)group.bytes;
+    recipient->has_been_member |= group.bytes > 0;
     if (group.bytes > 0)
         memcpy(added->group, group.data, group.bytes);
     else

@@ -427,7 +427,8 @@ void recipient_report_denied(struct emitter *emitter, const struct session *sess
 bool recipient_may_read_nothing(const struct emitter *emitter, const struct session *session)
 {
     return !permissions_allow_within(sessions_permissions(emitter->env.sessions),
-                                     &session->permissions, PERMISSION_READ_TOPIC, span_text("**"));
+                                     sessions_permission_set(emitter->env.sessions, session),
+                                     PERMISSION_READ_TOPIC, span_text("**"));
 }
 
 enum entry_verdict { ENTRY_SENDABLE, ENTRY_DISCARDED, ENTRY_WAITING };

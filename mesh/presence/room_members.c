@@ -397,6 +397,12 @@ void room_members_permissions_changed(struct presence *presence, struct session 
     }
 }
 
+bool room_members_has_everyone(const struct presence *presence)
+{
+    return presence->members->everyone_bytes > 0 ||
+           presence->env.context->config->rooms_everyone[0] != '\0';
+}
+
 void room_members_reconfigured(struct presence *presence)
 {
     copy_everyone(presence->members);

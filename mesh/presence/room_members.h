@@ -35,6 +35,9 @@ void room_members_session_opened(struct presence *presence, struct session *sess
 void room_members_session_changed(struct presence *presence, struct session *session,
                                   unsigned changes);
 
+/* Returns whether rooms.everyone is set, or was until the reload that is being applied. */
+bool room_members_has_everyone(const struct presence *presence);
+
 /* Removes the session from the rooms that it is no longer permitted in, and notifies its client. */
 void room_members_permissions_changed(struct presence *presence, struct session *session);
 

@@ -169,6 +169,7 @@ struct session {
     uint64_t arrived;      /* its number among the arrivals from other nodes; 0: it opened here */
     /* when its properties last changed, and the bytes rewritten at that timestamp */
     uint64_t rewritten_ns, rewritten_bytes;
+    uint32_t reloads;                          /* of the table, when `permissions` was resolved */
     struct permission_set permissions;         /* what its roles, claims and grants allow */
     uint8_t dropped[PROPERTIES_DROPPED_BYTES]; /* as in WELCOME */
     /* OPEN: the next heartbeat check, or the reconnect timer */
@@ -192,7 +193,6 @@ struct session {
     uint64_t invalid_ns[2]; /* times of its last two invalid messages, newest first; 0: none */
     struct list_node link;  /* among the open sessions */
     struct list_node unparked;
-    uint32_t reloads; /* of the table, when `permissions` was resolved */
     uint32_t next_free;
     uint32_t next_of_principal, previous_of_principal; /* used by session_table.c */
     uint32_t next_event;
@@ -296,8 +296,8 @@ uint32_t sessions_used(const struct sessions *sessions);     /* slots used so fa
 const struct auth_chain *sessions_chain(const struct sessions *sessions);
 struct span sessions_anonymous_roles(const struct sessions *sessions);
 
-/* Returns the session's permissions. Those of a parked session must be read through this, because
- * they may refer to the rules from before a reload. */
+/* Returns the session's permissions. Except while its own input is handled, they must be read
+ * through this, because they may refer to the rules from before a reload (mesh/reload.h). */
 const struct permission_set *sessions_permission_set(struct sessions *sessions,
                                                      const struct session *session);
 
@@ -334,7 +334,7 @@ enum error sessions_change_roles(struct sessions *sessions, struct session *sess
 enum error sessions_set_roles(struct sessions *sessions, struct session *session,
                               struct span roles);
 
-/* Compiles a new configuration and updates the permissions of all unparked sessions. */
+/* Compiles a new configuration, which outdates the permissions of every session. */
 void sessions_reconfigured(struct sessions *sessions);
 
 /* Queues a message to the client. A full queue closes the session with queue_limit_reached. */

@@ -65,8 +65,8 @@ void topics_link_lost(struct topics *topics, uint64_t instance); /* before its q
 
 void topics_session_ended(struct topics *topics, struct session *session);
 
-/* Applies a permission change of one session, or of all (NULL): revokes the topics that a session
- * may no longer read and sends those that became readable. */
+/* Applies a permission change of a session: revokes the topics that it may no longer read and
+ * sends those that became readable. */
 void topics_permissions_changed(struct topics *topics, struct session *session);
 
 /* Applies a change of the reloadable configuration. */

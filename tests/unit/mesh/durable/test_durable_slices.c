@@ -3,6 +3,7 @@
 
 #include "mesh/core.h"
 #include "mesh/durable/durable_state.h"
+#include "mesh/sessions/session_table.h"
 #include "tests/unit/mesh/durable/devices.h"
 
 enum { DEVICES = 1100, SLICE = 128, EXPIRY_S = 60 };
@@ -154,6 +155,67 @@ Test(slices, repeated_reloads_reach_the_last_offline_member_of_a_group)
     restrict_reading(client);
     restrict_reading(client);
     cr_assert_eq(cluster_count(0, COUNTER_emit_interests), 0);
+}
+
+/* Opens an MQTT session in a slot that the first slice of a reload does not reach. */
+static uint32_t open_mqtt(const char *selector, uint8_t level, const char *group)
+{
+    cluster_transport = MESH_TRANSPORT_MQTT;
+    uint32_t client = emitters_open(0);
+    SUBSCRIBE(client, selector, .delivery = level, .group = span_text(group));
+    return client;
+}
+
+static uint32_t count_outdated(void)
+{
+    struct sessions *sessions = cluster_nodes[0].mesh->sessions;
+    uint32_t outdated = 0;
+    for (struct session *at = NULL; (at = sessions_next(sessions, at)) != NULL;)
+        outdated += at->reloads != sessions->reloads;
+    return outdated;
+}
+
+Test(slices, a_reload_reaches_mqtt_clients_in_slices)
+{
+    enum { CLIENTS = 300, SWEPT = 512 };
+    uint32_t client = 0;
+    start_with_copies(0);
+    for (uint32_t i = 0; i < CLIENTS; i++)
+        client = open_mqtt("jobs/+", 1, "");
+    restrict_reading(client);
+    cr_assert_eq(count_outdated(), DEVICES + CLIENTS - SWEPT);
+    restrict_reading(client);
+    for (uint32_t before = DEVICES + CLIENTS; before > 0;) {
+        uint32_t outdated = count_outdated();
+        cr_assert(outdated < before && before - outdated <= SWEPT);
+        before = outdated;
+        cluster_now_ns += 2 * MS_NS;
+        cluster_tell(client, MESH_TICK);
+    }
+}
+
+Test(slices, a_reload_binds_mqtt_clients_before_its_sweep_reaches_them)
+{
+    enum { FOLLOWERS = 10 }; /* enough to share batches */
+    uint32_t followers[FOLLOWERS];
+    start_with_copies(0);
+    uint32_t publisher = emitters_open(0), other = open_mqtt("other", 0, "");
+    uint32_t reader = open_mqtt("jobs/+", 1, ""), member = open_mqtt("jobs/+", 0, "g");
+    for (uint32_t i = 0; i < FOLLOWERS; i++)
+        followers[i] = open_mqtt("jobs/**", 0, "");
+    uint64_t interests = cluster_count(0, COUNTER_emit_interests);
+    restrict_reading(publisher);
+    cr_assert_eq(cluster_count(0, COUNTER_emit_interests), interests - 1, "the member has left");
+    emitters_request(other, KIND_SUBSCRIBE, (struct subscription){.selector = span_text("a")});
+    EXPECT(other, "ACCESS_DENIED");
+    EMIT(publisher, "jobs/secret", "1", .delivery = 0);
+    EMIT(publisher, "jobs/secret", "2", .delivery = 1);
+    EMIT(publisher, "jobs/open", "3", .delivery = 1);
+    cluster_wait_ms(20);
+    EXPECT_VALUES(reader, "3");
+    EXPECT_VALUES(member, "");
+    for (uint32_t i = 0; i < FOLLOWERS; i++)
+        EXPECT_VALUES(followers[i], "3");
 }
 
 Test(slices, a_ban_ends_offline_sessions_in_slices)
