@@ -106,6 +106,7 @@ struct send_queue {
     enum schedule_list list;
     enum mesh_output_type output_type; /* MESH_SEND or MESH_REPLY */
     uint32_t number;                   /* of the link or the connection */
+    uint32_t owner;                    /* of an evictable queue, see outbox_allow_eviction */
     struct envelope envelope;          /* starts each frame; its sequence counts frames */
     size_t frame_bytes_aim;
     uint32_t message_bytes_max;      /* that the receiver accepts */
@@ -118,6 +119,9 @@ struct send_queue {
     uint64_t sent_total;             /* the number of the last message that left or was dropped */
     bool is_blocked;                 /* full, down or not up yet: pulls skip the queue */
     bool is_paced;                   /* all waiting messages are */
+    bool has_off;                    /* an update that never merges came since it was empty */
+    bool is_flagged;                 /* its owner must act; see outbox_next_flagged */
+    enum queue_state state;
     /* Credit: what has left since send_queue_init and consumed some, and how far that may go. */
     uint64_t credit_messages_sent, credit_messages_limit;
     uint64_t credit_bytes_sent, credit_bytes_limit; /* header, fields and body */
@@ -129,8 +133,6 @@ struct send_queue {
     /* Updates of topics, see conflation.h. */
     enum queue_merging merging;
     uint64_t conflated_total; /* updates merged away since send_queue_init */
-    uint32_t owner;           /* of an evictable queue, see outbox_allow_eviction */
-    enum queue_state state;
     /* For outbox.c: */
     uint64_t last_frame_pull; /* the pull in which it last gave a frame */
     struct chain urgent;      /* like chain, for urgent messages */
@@ -141,12 +143,11 @@ struct send_queue {
     struct chain chain;           /* of records; see entry.h */
     struct chain_cursor waiting;  /* after the held ones */
     /* For conflation.c: */
-    uint32_t ending_updates;   /* waiting updates with policy `unsubscribe` */
-    bool has_off;              /* an update that never merges came since it was empty */
     struct update_index index; /* only while many messages wait */
     struct chain ended_keys;   /* subscriptions that ended and were not reported yet */
     struct chain deferred;     /* deferrable updates that did not fit: conflation_next_deferred */
     uint32_t deferred_key;     /* of the last one */
+    uint32_t ending_updates;   /* waiting updates with policy `unsubscribe` */
     /* For extension.c: */
     struct list_node in_extended;
     size_t extra_bytes; /* added to the limits */
@@ -162,7 +163,6 @@ struct send_queue {
     size_t weight_limit;
     uint32_t weight_class;
     uint32_t evicted_messages; /* dropped by its eviction, or because it stalled */
-    bool is_flagged;           /* its owner must act; see outbox_next_flagged */
 };
 
 /* Prepares a zeroed queue for its destination. It starts empty, not blocked, and with unlimited

@@ -169,12 +169,12 @@ struct session {
     uint64_t arrived;      /* its number among the arrivals from other nodes; 0: it opened here */
     /* when its properties last changed, and the bytes rewritten at that timestamp */
     uint64_t rewritten_ns, rewritten_bytes;
-    uint32_t reloads;                          /* of the table, when `permissions` was resolved */
     struct permission_set permissions;         /* what its roles, claims and grants allow */
     uint8_t dropped[PROPERTIES_DROPPED_BYTES]; /* as in WELCOME */
     /* OPEN: the next heartbeat check, or the reconnect timer */
     struct deadline deadline;
     uint32_t reconnect_ms;          /* 0: the session ends with its connection */
+    uint32_t reloads;               /* of the table, when `permissions` was resolved */
     uint64_t reconnect_deadline_ns; /* disconnected: when it closes */
     uint32_t epoch;                 /* counts its hosts, from 0; the claim in the ownership log */
     uint32_t change;                /* counts changes of its record (proto/session_record.h) */
@@ -182,6 +182,7 @@ struct session {
     uint64_t owner; /* envelope_mesh_name_hash of the owner of its client's key; 0: none */
     /* Messages pass the backlog's admission check once this many are queued; 0: always. */
     uint32_t admission_threshold;
+    uint32_t next_event;
     uint64_t received_seq; /* numbered messages received from the client, see kind_is_numbered */
     uint64_t acknowledged_seq, unacknowledged_bytes; /* last acknowledged; bytes since */
     uint64_t hello_correlation;
@@ -195,23 +196,22 @@ struct session {
     struct list_node unparked;
     uint32_t next_free;
     uint32_t next_of_principal, previous_of_principal; /* used by session_table.c */
-    uint32_t next_event;
     uint64_t credential;         /* fingerprint of its credential (mesh_config.revoked); 0: none */
     struct renewal *renewal;     /* NULL: its login does not expire */
     struct session_terms *terms; /* NULL: it has no name; see session_named.h */
     uint32_t login;              /* used by mesh/auth: number of its authentication + 1; 0: none */
     uint16_t window;             /* unacknowledged deliveries allowed, as in HELLO */
+    uint32_t large_bytes_max;    /* see large_messages.h; 0: its client takes only 1 MiB */
     uint32_t emitted_subscriptions; /* set by mesh/emit */
     uint64_t connected_event_ms;    /* used by mesh/emit/system_events.c; 0: it is not connected */
-    uint32_t large_bytes_max;       /* see large_messages.h; 0: its client takes only 1 MiB */
     uint32_t operations;            /* used by mesh/topics: its pending SETs and REMOVEs */
     uint32_t removals;              /* of those, the REMOVEs of many topics */
     struct {
+        uint64_t since_ns; /* when its state began */
         enum session_leaving state;
-        uint64_t since_ns; /* when this state began */
-        uint32_t sent;     /* MOVE_SENT: messages sent to it by the last poll .. */
-        bool had_backlog;  /* .. and whether more were waiting for credit */
-        uint8_t cause;     /* enum goodbye_cause, from session_lifecycle_disconnect to a resume */
+        uint32_t sent;    /* MOVE_SENT: messages sent to it by the last poll .. */
+        bool had_backlog; /* .. and whether more were waiting for credit */
+        uint8_t cause;    /* enum goodbye_cause, from session_lifecycle_disconnect to a resume */
         bool withholds_will;
         bool is_drained;          /* MOVED_UNLISTED: see emitter_drain_inbox */
         bool is_direct_announced; /* see moving_handlers_announce_direct */
@@ -222,9 +222,9 @@ struct session {
     uint32_t unseen_epochs; /* as in its record; its client cannot resume the queue then */
     struct session_handover handover;
     struct {
-        bool is_listed;
         struct list_node link;  /* in its bucket */
         uint32_t round, change; /* round and `change` when its record was last sent */
+        bool is_listed;
     } replica;
 };
 

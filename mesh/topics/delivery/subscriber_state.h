@@ -29,14 +29,17 @@ struct subscriber {
     struct subscription_entry *waiting;          /* the first subscription that is not COMPLETE */
     uint32_t subscriptions, subscriptions_bytes; /* count, and total size of the selectors */
     uint32_t subscribe_seq;                      /* counts its SUBSCRIBEs */
+    bool supports_missed;                        /* the client supports KIND_MISSED */
+    bool wants_late;                             /* it accepts UPDATEs with is_late */
+    bool wants_amendments;                       /* it accepts UPDATEs that are amendments */
     uint64_t delivered_at;             /* subscribers.changes of the last change sent to it */
     uint64_t late_at;                  /* the last change that skips it, see topic_append.h */
     struct permission_set permissions; /* at the last check */
     /* Used by permission_recheck.c: */
     /* what the client's state reflects; NULL: no recheck is due */
     struct past_permissions *past;
-    struct permission_set past_permissions; /* the session's permissions at that time */
-    bool needs_resend;                      /* they changed again since: resend all snapshots */
+    struct permission_set *past_permissions; /* the session's at that time; in `past_sets` */
+    bool needs_resend;                       /* they changed again since: resend all snapshots */
     bool is_paused; /* grants are suspended, and `permissions` has the last ones */
     /* Used by snapshot_delivery.c: */
     struct subscriber *next_queued;
@@ -45,18 +48,15 @@ struct subscriber {
     uint16_t cursor_bytes;
     bool is_queued; /* waits for a slice */
     bool wants_end; /* SNAPSHOTS_SENT is due when all subscriptions are COMPLETE */
+    uint32_t dropped_count;
     struct subscription_entry *in_snapshot;
     struct dropped *dropped;
-    uint32_t dropped_count;
     /* Used by catch_up.c: */
     struct list sending;      /* records that are being served */
     struct list cursors;      /* records parked until a snapshot reaches their history */
     struct list tracking;     /* records of a client that has messages which this node lacks */
     struct list_node stalled; /* in catch_ups.stalled */
     uint64_t slice_end;       /* queued_total of the send queue after the last slice */
-    bool supports_missed;     /* the client supports KIND_MISSED */
-    bool wants_late;          /* it accepts UPDATEs with is_late */
-    bool wants_amendments;    /* it accepts UPDATEs that are amendments */
 };
 
 /* Topics that may still be sent and scanned. Scans count because a selector with `+` may scan
@@ -87,6 +87,8 @@ struct catch_ups {
 };
 
 struct subscribers {
+    /* By slot. They are rarely used, and pages that nothing has touched take no memory. */
+    struct permission_set *past_sets;
     struct subscriber *list; /* by session slot */
     uint32_t capacity;
     uint64_t changes;              /* counts delivered changes */
@@ -114,7 +116,7 @@ static inline bool subscriber_state_may_read(const struct topics *topics,
 static inline bool subscriber_state_could_read(const struct subscriber *subscriber,
                                                struct span path)
 {
-    return permissions_allow(&subscriber->past->permissions, &subscriber->past_permissions,
+    return permissions_allow(&subscriber->past->permissions, subscriber->past_permissions,
                              PERMISSION_READ_TOPIC, path);
 }
 

@@ -63,7 +63,8 @@ void permission_recheck_schedule(struct topics *topics, struct session *session)
     subscriber->is_paused = false;
     if (!is_same && subscriber->past == NULL) {
         subscriber->past = past;
-        permissions_set_copy(&subscriber->past_permissions, &subscriber->permissions);
+        subscriber->past_permissions = &topics->subscribers->past_sets[session->slot];
+        permissions_set_copy(subscriber->past_permissions, &subscriber->permissions);
         past->rechecks++;
     } else if (!is_same) {
         subscriber->needs_resend = true;
@@ -99,10 +100,11 @@ void permission_recheck_config_changed(struct topics *topics)
 
 void permission_recheck_cancel(struct subscriber *subscriber)
 {
-    if (subscriber->past != NULL)
+    if (subscriber->past != NULL) {
         subscriber->past->rechecks--;
+        permissions_set_clear(subscriber->past_permissions);
+    }
     subscriber->past = NULL;
-    permissions_set_clear(&subscriber->past_permissions);
     subscriber->needs_resend = false;
 }
 
@@ -196,15 +198,15 @@ void permission_recheck_run(struct topics *topics, struct subscriber *subscriber
     struct recheck recheck = {
         .topics = topics, .subscriber = subscriber, .session = session, .left = left};
     struct permission_set before = session->permissions; /* borrows the old values */
-    before.claims = subscriber->past_permissions.claims;
-    before.grants = subscriber->past_permissions.grants;
+    before.claims = subscriber->past_permissions->claims;
+    before.grants = subscriber->past_permissions->grants;
     const struct permission_change change = {.permissions = sessions_permissions(topics->sessions),
                                              .before = &before,
                                              .after = &session->permissions,
                                              .permission = PERMISSION_READ_TOPIC,
                                              .principal = session_table_principal(session)};
     enum permission_difference difference =
-        permissions_compare(&subscriber->past->permissions, &subscriber->past_permissions,
+        permissions_compare(&subscriber->past->permissions, subscriber->past_permissions,
                             change.permissions, change.after, change.permission);
     for (recheck.subscription = subscriber->first; recheck.subscription != NULL;
          recheck.subscription = recheck.subscription->next_of_session) {

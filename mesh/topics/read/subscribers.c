@@ -24,10 +24,11 @@ bool subscribers_init(struct topics *topics)
                                                .count_max = SUBSCRIPTIONS_OF_NODE_MAX};
     all->capacity = sessions_capacity(topics->sessions);
     all->list = memory_new(memory, MEMORY_TABLES, all->capacity * sizeof all->list[0]);
+    all->past_sets = memory_new(memory, MEMORY_TABLES, all->capacity * sizeof all->past_sets[0]);
     snapshot_delivery_init(topics);
     catch_up_init(topics);
     permission_recheck_init(topics);
-    return all->list != NULL;
+    return all->list != NULL && all->past_sets != NULL;
 }
 
 /* Frees the records of dropped topics that no longer exist. */
@@ -114,6 +115,7 @@ void subscribers_clear(struct topics *topics)
     snapshot_delivery_clear(topics);
     catch_up_clear(topics);
     memory_free(memory, MEMORY_TABLES, all->list, all->capacity * sizeof all->list[0]);
+    memory_free(memory, MEMORY_TABLES, all->past_sets, all->capacity * sizeof all->past_sets[0]);
     memory_free(memory, MEMORY_TABLES, all, sizeof *all);
     topics->subscribers = NULL;
 }
