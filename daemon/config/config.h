@@ -174,6 +174,9 @@ enum config_type {
     X(TOPICS_FSYNC, "topics.fsync", TEXT, topics_fsync, 0, 16,                                     \
       "`interval` syncs `topics.file` once per second. With `always`, acknowledgements wait for "  \
       "the disk.")                                                                                 \
+    X(TOPICS_FSYNC_DELAY, "topics.fsync_delay", DURATION, topics_fsync_delay_ms, 0, 50,            \
+      "Least time between the starts of two fsyncs that acknowledgements wait for. More writes "   \
+      "then share each one, which saves CPU time and adds up to this much latency.")               \
     X(TOPICS_PURGE, "topics.purge", DURATION, topics_purge_ms, 0, 2592000000,                      \
       "Removed, erased and overwritten data leaves `topics.file` within this time, plus one "      \
       "rewrite of the file at 16 MiB/s. If 0, it stays until the next compaction.")                \
@@ -540,7 +543,7 @@ struct config {
     struct mesh_prefix_quota prefix_quotas[MESH_PREFIX_QUOTAS_MAX]; /* topics_quotas, parsed */
     char shared_file[CONFIG_TEXT_BYTES], topics_file[CONFIG_TEXT_BYTES];
     char topics_fsync[CONFIG_TEXT_BYTES], sessions_safety[CONFIG_TEXT_BYTES];
-    uint32_t topics_purge_ms;
+    uint32_t topics_fsync_delay_ms, topics_purge_ms;
     char rooms_everyone[CONFIG_TEXT_BYTES];
     char rebalance_exclude[4096];
     char jwt_keys[CONFIG_TEXT_BYTES], jwt_jwks_url[CONFIG_TEXT_BYTES];

@@ -204,6 +204,7 @@ static bool open_content(struct topics_file *file, const struct topics_content *
     snprintf(job->name, sizeof(job->name), "%s%s", config->topics_file, content->suffix);
     file->path = job->name;
     job->now.fd = job->fresh.fd = -1;
+    file->sync_delay_ms = config->topics_fsync_delay_ms;
     file->purge_ms = config->topics_purge_ms;
     file->syncs_always = config->mesh.syncs_always;
     errno = 0;
@@ -684,9 +685,10 @@ void topics_file_after_pull(struct topics_file *file, const struct mesh *mesh)
 {
     if (file->path == NULL || !mesh_persist_is_awaited(mesh, file->job->content->file))
         return;
-    file->round_ns = 0;
+    uint64_t due_ns = file->synced_ns + file->sync_delay_ms * CLOCK_MS_NS;
+    file->round_ns = clock_earlier(file->round_ns, due_ns);
     if (!file->is_in_progress && !file->is_failing)
-        file->wake_ns = 0;
+        file->wake_ns = clock_earlier(file->wake_ns, due_ns);
 }
 
 void topics_file_persist(struct topics_file *file, struct core_input *core, struct logger *logger)

@@ -49,6 +49,7 @@ struct topics_file {
     uint32_t cursor;           /* of mesh_persist_all */
     enum quarantine_reason quarantine; /* why the next compaction keeps the old file */
     uint32_t copies;                   /* as quarantine_count last returned */
+    uint32_t sync_delay_ms;            /* topics.fsync_delay */
     uint32_t purge_ms;                 /* topics.purge */
     uint64_t purge_ns;                 /* when that requires a compaction; UINT64_MAX: never */
     uint64_t content_bytes;            /* the core's topics and messages in the previous round */

@@ -2,6 +2,7 @@
 
 import asyncio
 import os
+import time
 import urllib.error
 
 import _mqtt
@@ -123,6 +124,25 @@ def a_withdrawn_node_prevents_no_backup(mesh):
         check("no storage problems" not in out, out)
 
 
+def a_delay_limits_the_fsyncs_and_loses_nothing(mesh):
+    """Each of 40 serial writes needs an fsync of its own, which may begin only 50 ms after the
+    previous one. A slow machine only makes them take longer."""
+    machines = DiskMachines(mesh)
+    node, = boot(machines, 1, "topics.fsync_delay=50ms")
+
+    async def write(client):
+        begun = time.monotonic()
+        for number in range(40):
+            await client.set("count", number)
+        return time.monotonic() - begun
+
+    took_s = call(node, write)
+    check(took_s >= 39 * 0.05, f"the fsyncs are 50 ms apart: all took {took_s:.2f} s")
+    cut_power([node])
+    rows = call(boot(machines, 1)[0], lambda client: client.fetch("count"))
+    check([row.value for row in rows] == [39], "the last acknowledged write is kept")
+
+
 def compaction_ends_under_continuous_writes(mesh):
     machines = DiskMachines(mesh)
     node, = boot(machines, 1, "topics.purge=1s")
@@ -161,4 +181,4 @@ run_tests([nothing_is_acknowledged_while_a_disk_stalls, a_peer_does_not_replace_
            the_disk_of_the_peer_is_awaited, a_failed_sync_stops_writes_until_the_file_is_rewritten,
            sessions_avoid_a_failing_disk, compaction_ends_under_continuous_writes,
            a_withdrawn_node_prevents_no_backup, the_check_warns_of_a_node_that_does_not_sync,
-           mistakes_are_named])
+           a_delay_limits_the_fsyncs_and_loses_nothing, mistakes_are_named])
