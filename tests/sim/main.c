@@ -513,8 +513,8 @@ int main(int count, char **words)
     static const struct argp parser = {
         .options = options,
         .parser = parse,
-        .doc = "Runs a mesh of cores in one process, in virtual time, under faults, and checks it "
-               "from outside."
+        .doc = "Runs a mesh of cores in one process, in virtual time, under faults, and checks "
+               "its guarantees."
                "\vTwo lines a run: the verdict, and the command that repeats it. The same version "
                "with the same options always ends in the same hash.\n\nExit: 0 passed, 1 a check "
                "failed (why: standard error), 2 wrong options.",
