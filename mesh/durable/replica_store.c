@@ -186,30 +186,11 @@ static void begin_stream(struct durable_peer *peer, uint64_t stream)
     peer->in.refusals = peer->in.refused_buckets = 0;
 }
 
-/* Applies the stream's next chunk. Returns whether its acknowledgment must wait for the disk. */
-static bool apply_chunk(struct durable *durable, struct durable_peer *peer, struct span ops)
-{
-    struct context *context = durable->env.context;
-    struct durable_op op;
-    while (!peer->in.is_broken &&
-           op_stream_read(&peer->in.ops, &ops, durable_now_ns(durable), 0, &op)) {
-        apply_op(durable, peer, &op);
-        outbox_charge(context->outbox, 20 * OUTBOX_MESSAGE_WORK); /* about 2 us */
-    }
-    durable_tick_in(durable, DURABLE_TICK_MS);
-    if (peer->in.is_broken) {
-        op_stream_reader_clear(&peer->in.ops);
-        return false;
-    }
-    peer->in.index++;
-    return disk_sync_track(context, MESH_FILE_SESSIONS, &peer->in.saved, peer->in.index) <
-           peer->in.index;
-}
-
 enum error replica_store_receive(struct durable *durable, struct durable_peer *peer,
                                  const struct message *message)
 {
     struct durable_chunk chunk;
+    struct durable_op op;
     struct span ops = message->body;
     if (schema_decode(&durable_chunk_schema, message->fields, &chunk) != ERROR_OK ||
         !durable_ops_are_valid(ops))
@@ -223,14 +204,20 @@ enum error replica_store_receive(struct durable *durable, struct durable_peer *p
     peer->in.probe = chunk.probe;
     if (chunk.clock_ms != 0)
         shared_clock_advance(durable->env.context, chunk.clock_ms);
+    peer->in.must_acknowledge = true;
     peer->in.has_gap = peer->in.has_gap || chunk.index > peer->in.index;
-    bool awaits_disk =
-        chunk.index == peer->in.index && ops.bytes > 0 && apply_chunk(durable, peer, ops);
-    /* Before the fsync, an acknowledgment would cost a frame and only repeat the previous one.
-     * durable_file_synced sends it. A host that waits longer sends pings, which are answered. */
-    if (!awaits_disk || chunk.probe != 0) {
-        peer->in.must_acknowledge = true;
-        peer_stream_activate(durable, peer);
+    peer_stream_activate(durable, peer);
+    if (chunk.index != peer->in.index || ops.bytes == 0)
+        return ERROR_OK;
+    while (!peer->in.is_broken &&
+           op_stream_read(&peer->in.ops, &ops, durable_now_ns(durable), 0, &op)) {
+        apply_op(durable, peer, &op);
+        outbox_charge(durable->env.context->outbox, 20 * OUTBOX_MESSAGE_WORK); /* about 2 us */
     }
+    if (peer->in.is_broken)
+        op_stream_reader_clear(&peer->in.ops);
+    else
+        peer->in.index++;
+    durable_tick_in(durable, DURABLE_TICK_MS);
     return ERROR_OK;
 }

@@ -1,10 +1,9 @@
-/* test_replica_store_syncs.c - a synced message costs each node one fsync, and each replica one
- * acknowledgment. */
+/* test_replicator_syncs.c - a synced message costs each node one fsync. */
 #include "mesh/session_timeouts.h"
 #include "tests/unit/mesh/cluster_disks.h"
 #include "tests/unit/mesh/durable/devices.h"
 
-static uint32_t device, clients[CLUSTER_NODES], acknowledgments;
+static uint32_t device, clients[CLUSTER_NODES];
 
 /* Completes one fsync on each of the first nodes. */
 static void sync_nodes(uint32_t count)
@@ -13,12 +12,6 @@ static void sync_nodes(uint32_t count)
         cluster_disks_sync(node);
         cluster_tell(clients[node], MESH_CONNECTION_WRITABLE); /* makes the cluster pull */
     }
-}
-
-static void count_acknowledgments(uint32_t from, uint32_t to, const struct message *message)
-{
-    (void)from;
-    acknowledgments += to == 0 && message->kind == KIND_REPLICATED;
 }
 
 static void begin(void)
@@ -39,7 +32,6 @@ static void begin(void)
     sync_nodes(3);
     sync_nodes(3);
     EXPECT_VALUES(device, "0");
-    cluster_tap = count_acknowledgments;
     EMIT(clients[1], "jobs/a", "1", .delivery = 1);
 }
 
@@ -49,17 +41,9 @@ static void end(void)
     cluster_end();
 }
 
-TestSuite(replica_store_syncs, .init = begin, .fini = end);
+TestSuite(replicator_syncs, .init = begin, .fini = end);
 
-Test(replica_store_syncs, a_replica_acknowledges_once_after_its_fsync)
-{
-    cr_assert_eq(acknowledgments, 0);
-    sync_nodes(3);
-    cr_assert_eq(acknowledgments, 2);
-    EXPECT_VALUES(device, "1");
-}
-
-Test(replica_store_syncs, sending_or_receiving_an_acknowledgment_requests_no_fsync)
+Test(replicator_syncs, sending_or_receiving_an_acknowledgment_requests_no_fsync)
 {
     sync_nodes(3);
     EXPECT_VALUES(device, "1");
@@ -68,7 +52,7 @@ Test(replica_store_syncs, sending_or_receiving_an_acknowledgment_requests_no_fsy
 }
 
 /* Its answers to pings show that it only waits for its disk. */
-Test(replica_store_syncs, a_replica_with_a_slow_disk_is_not_given_up)
+Test(replicator_syncs, a_replica_with_a_slow_disk_is_not_given_up)
 {
     sync_nodes(2);
     cluster_wait_ms(2 * REPLICA_TIMEOUT_MS);
