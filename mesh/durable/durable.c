@@ -674,7 +674,7 @@ static void update_node(struct durable *durable)
 /* Thousands of logins may have waited for the same event, and each takes up to 50 us. */
 static bool may_advance_login(struct durable *durable)
 {
-    enum { LOGINS_AT_ONCE = 256 };
+    enum { LOGINS_AT_ONCE = 128 };
     if (durable->awake_logins.count > 0 && durable->logins_advanced >= LOGINS_AT_ONCE)
         durable_tick_in(durable, 0);
     return durable->awake_logins.count > 0 && durable->logins_advanced < LOGINS_AT_ONCE;

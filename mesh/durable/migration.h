@@ -11,7 +11,8 @@
 
 #include "mesh/durable/durable.h"
 
-enum { MIGRATION_PUSHES_MAX = 512 };
+/* Their releases can arrive in one chunk, and ending that many sessions takes about 10 ms. */
+enum { MIGRATION_PUSHES_MAX = 256 };
 
 struct migration {
     struct {

@@ -3,6 +3,7 @@
 
 #include "mesh/core.h"
 #include "mesh/durable/durable_state.h"
+#include "mesh/session_timeouts.h"
 #include "mesh/sessions/session_table.h"
 #include "tests/unit/mesh/durable/devices.h"
 
@@ -91,6 +92,23 @@ Test(slices, a_node_that_was_declared_dead_resolves_all_conflicts)
     cluster_wait_ms(10000);
     cr_assert_eq(devices_total(COUNTER_sessions_offline), DEVICES);
     (void)devices_resume(0, device_of(DEVICES - 1));
+}
+
+Test(slices, delayed_releases_end_only_a_slice_of_pushed_sessions_at_once)
+{
+    start_with_copies(0);
+    cluster_wait_ms(PUSH_RETURN_MS);
+    cluster_nodes[0].config.drain_limit_ms = 10000;
+    cluster_hold(1, 2, CHANNEL_FORWARD); /* the receivers release nothing before their barriers */
+    cluster_hold(2, 1, CHANNEL_FORWARD);
+    cluster_tell(cluster_connect(0), MESH_DRAIN);
+    cluster_wait_ms(500);
+    cr_assert_eq(cluster_count(1, COUNTER_sessions_offline) +
+                     cluster_count(2, COUNTER_sessions_offline),
+                 2 * SLICE);
+    cluster_release_all();
+    cluster_wait_ms(2000);
+    cr_assert_eq(cluster_count(0, COUNTER_sessions_migrated), DEVICES);
 }
 
 Test(slices, a_long_iteration_does_not_expire_more_sessions)
