@@ -69,7 +69,7 @@ def read_figure(page: str, heading: str, column: str, *row_start: str) -> str:
 def headline_results(page: str) -> list[str]:
     """Returns the results that the README's performance table must show, row by row."""
     throughput = read_figure(page, "Throughput", "Requests/s", "Two nodes", "64", "64")
-    p50, p99 = (read_figure(page, "Latency", "µs", "Two nodes", "64", percentile)
+    p50, p99 = (read_figure(page, "Latency", "µs", "Two nodes", "WebSocket", percentile)
                 for percentile in ("p50", "p99"))
     requests = read_figure(page, SECTION, "weft", "Requests/s")
     memory = read_figure(page, SECTION, "weft", "Memory per client, KiB")
