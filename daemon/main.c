@@ -245,7 +245,8 @@ static int open_all(struct loop *loop, struct ports *ports, const struct access_
     loop->guard.address_limits.clients_max = loop->config->sessions_per_address;
     loop->guard.address_limits.connects_per_s = loop->config->connects_per_address;
     loop->guard.address_limits.failures_per_min = loop->config->failures_per_address;
-    dealers_init(&loop->dealers, context, &loop->poller, &loop->logger, ports->listen.host);
+    dealers_init(&loop->dealers, context, &loop->poller, &loop->port_probe, &loop->logger,
+                 ports->listen.host);
     port_probe_init(&loop->port_probe, &loop->poller, ports->listen.host);
     if (!resolver_open(&loop->resolver, &loop->poller, &loop->logger, loop->config->seed) ||
         !password_hasher_open(&loop->hasher, &loop->poller, loop->config->mesh.auth_threads) ||

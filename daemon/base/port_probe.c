@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <stdio.h>
+#include <string.h>
 #include <unistd.h>
 
 void port_probe_init(struct port_probe *port_probe, struct poller *poller, const char *host)
@@ -49,7 +50,7 @@ static int port_probe_connect(const struct port_probe *port_probe, const struct 
 }
 
 void port_probe_start(struct port_probe *port_probe, struct core_input *core, uint32_t link,
-                      struct span address)
+                      struct span address, enum port_probe_kind kind)
 {
     struct address to;
     char text[ADDRESS_TEXT_BYTES];
@@ -60,29 +61,57 @@ void port_probe_start(struct port_probe *port_probe, struct core_input *core, ui
     if (slot == PORT_PROBE_SLOTS || !address_parse(text, 0, &to))
         return;
     int fd = port_probe_connect(port_probe, &to);
-    if (fd < 0 && errno == ECONNREFUSED)
+    if (fd < 0 && errno == ECONNREFUSED && kind == PORT_PROBE_LISTENER)
         core_input_link(core, MESH_LINK_REFUSED, CHANNEL_GOSSIP, link);
     if (fd < 0)
         return;
     port_probe->probes[slot] = (struct port_probe_slot){
-        .fd = fd, .link = link, .until_ns = core->now_ns + PORT_PROBE_TIMEOUT_NS};
+        .fd = fd, .link = link, .kind = kind, .until_ns = core->now_ns + PORT_PROBE_TIMEOUT_NS};
     port_probe->open++;
     if (!poller_add_writable(port_probe->poller, fd, POLLER_PORT_PROBE, slot))
         port_probe_end(port_probe, &port_probe->probes[slot]);
 }
 
-void port_probe_on_writable(struct port_probe *port_probe, struct core_input *core, uint32_t slot)
+/* Sends ZMTP's signature and major version. The peer replies with its whole greeting, which names
+ * its security mechanism, and cannot object to ours because that is never sent. */
+static bool request_greeting(struct port_probe *port_probe, uint32_t slot)
+{
+    static const uint8_t start[] = {0xff, 0, 0, 0, 0, 0, 0, 0, 1, 0x7f, 3};
+    struct port_probe_slot *probe = &port_probe->probes[slot];
+    probe->is_reading = true;
+    poller_remove(port_probe->poller, probe->fd);
+    return send(probe->fd, start, sizeof(start), MSG_NOSIGNAL) == (ssize_t)sizeof(start) &&
+           poller_add(port_probe->poller, probe->fd, POLLER_PORT_PROBE, slot);
+}
+
+/* Returns whether more of the greeting is to come. */
+static bool read_greeting(struct port_probe_slot *probe)
+{
+    ssize_t bytes = recv(probe->fd, probe->greeting + probe->greeting_bytes,
+                         sizeof(probe->greeting) - probe->greeting_bytes, 0);
+    if (bytes <= 0)
+        return bytes < 0 && (errno == EAGAIN || errno == EINTR);
+    probe->greeting_bytes += (uint8_t)bytes;
+    return probe->greeting_bytes < sizeof(probe->greeting);
+}
+
+bool port_probe_on_ready(struct port_probe *port_probe, struct core_input *core, uint32_t slot,
+                         uint32_t *link)
 {
     struct port_probe_slot *probe = &port_probe->probes[slot];
     int outcome = 0;
     socklen_t bytes = sizeof(outcome);
     if (probe->fd < 0)
-        return;
+        return false;
     getsockopt(probe->fd, SOL_SOCKET, SO_ERROR, &outcome, &bytes);
-    uint32_t link = probe->link;
+    if (probe->kind == PORT_PROBE_KEYS && outcome == 0 &&
+        (probe->is_reading ? read_greeting(probe) : request_greeting(port_probe, slot)))
+        return false;
+    *link = probe->link;
     port_probe_end(port_probe, probe);
-    if (outcome == ECONNREFUSED)
-        core_input_link(core, MESH_LINK_REFUSED, CHANNEL_GOSSIP, link);
+    if (probe->kind == PORT_PROBE_LISTENER && outcome == ECONNREFUSED)
+        core_input_link(core, MESH_LINK_REFUSED, CHANNEL_GOSSIP, *link);
+    return probe->greeting[0] == 0xff && memcmp(probe->greeting + 12, "CURVE", 5) == 0;
 }
 
 void port_probe_expire(struct port_probe *port_probe, uint64_t now_ns)

@@ -1,4 +1,5 @@
-/* port_probe.h - detects a refused connection with a plain connect(); libzmq does not report it. */
+/* port_probe.h - uses a plain TCP connection to find out what libzmq does not report: that a
+ * connection is refused, or that a peer requires keys. */
 #ifndef WEFT_DAEMON_BASE_PORT_PROBE_H
 #define WEFT_DAEMON_BASE_PORT_PROBE_H
 
@@ -9,7 +10,15 @@
 
 #define PORT_PROBE_TIMEOUT_NS (3 * CLOCK_S_NS)
 
-enum { PORT_PROBE_SLOTS = 128 };
+enum {
+    PORT_PROBE_SLOTS = 128,
+    PORT_PROBE_GREETING_BYTES = 17, /* of ZMTP's greeting, up to the end of "CURVE" */
+};
+
+enum port_probe_kind {
+    PORT_PROBE_LISTENER, /* MESH_LINK_REFUSED follows if the connection is refused */
+    PORT_PROBE_KEYS,     /* port_probe_on_ready reports a peer that requires keys */
+};
 
 struct port_probe {
     struct poller *poller;
@@ -17,6 +26,9 @@ struct port_probe {
     struct port_probe_slot {
         int fd; /* -1: free */
         uint32_t link;
+        enum port_probe_kind kind;
+        bool is_reading;
+        uint8_t greeting[PORT_PROBE_GREETING_BYTES], greeting_bytes;
         uint64_t until_ns;
     } probes[PORT_PROBE_SLOTS];
     unsigned open;
@@ -25,13 +37,13 @@ struct port_probe {
 void port_probe_init(struct port_probe *port_probe, struct poller *poller, const char *host);
 void port_probe_clear(struct port_probe *port_probe);
 
-/* Connects to a numeric address. MESH_LINK_REFUSED follows only if that is refused. Does nothing if
- * all slots are in use, because the core retries. */
+/* Connects to a numeric address. Does nothing if all slots are in use, because the core retries. */
 void port_probe_start(struct port_probe *port_probe, struct core_input *core, uint32_t link,
-                      struct span address);
+                      struct span address, enum port_probe_kind kind);
 
-/* Handles the completion of a connect. */
-void port_probe_on_writable(struct port_probe *port_probe, struct core_input *core, uint32_t slot);
+/* Handles a poller event. Returns true, and sets *link, if the peer of that link requires keys. */
+bool port_probe_on_ready(struct port_probe *port_probe, struct core_input *core, uint32_t slot,
+                         uint32_t *link);
 
 /* Closes probes that are older than PORT_PROBE_TIMEOUT_NS. */
 void port_probe_expire(struct port_probe *port_probe, uint64_t now_ns);

@@ -13,7 +13,11 @@
  * With keys a link tries the keys that its peer may have, one after the other: those of its name
  * and the cluster keys, or all keys if the name is not known. A peer with another key ends the
  * handshake. The key that matched is tried first next time. If none matched, or the peer refuses
- * our key, the link backs off. */
+ * our key, the link backs off.
+ *
+ * Without keys, a link to a peer that requires them fails with a protocol error only if this side
+ * reads the other's greeting first. Otherwise it sees a closed connection, as it would from a proxy
+ * whose backend is down. A probe tells the two apart. */
 #include "daemon/zmq/dealers.h"
 
 #include <errno.h>
@@ -53,6 +57,7 @@ struct dealer {
     bool is_polled;
     bool is_due;         /* for the next sweep */
     bool is_client_port; /* the peer's port is not a gossip port; logged once */
+    bool is_probed;      /* for whether the peer requires keys */
     bool has_pending;
     zmq_msg_t pending;
     struct address address;
@@ -64,9 +69,10 @@ struct dealer {
 };
 
 void dealers_init(struct dealers *dealers, void *context, struct poller *poller,
-                  struct logger *logger, const char *host)
+                  struct port_probe *probe, struct logger *logger, const char *host)
 {
-    *dealers = (struct dealers){.context = context, .poller = poller, .logger = logger};
+    *dealers =
+        (struct dealers){.context = context, .poller = poller, .probe = probe, .logger = logger};
     if (!address_is_any(host))
         snprintf(dealers->source, sizeof(dealers->source), "%s", host);
 }
@@ -536,6 +542,35 @@ static void on_link_lost(struct dealers *dealers, struct dealer *dealer, struct 
     core_input_link(core, MESH_LINK_LOST, dealer->channel, dealer->link);
 }
 
+static void report_mismatch(struct dealers *dealers, const struct dealer *dealer,
+                            struct core_input *core)
+{
+    dealers_warn(dealers, dealer,
+                 "no handshake: it requires keys (curve.key_file), or is not a weft node");
+    core_input_link(core, MESH_LINK_REJECTED, dealer->channel, dealer->link);
+}
+
+/* One probe is enough for a link, because the core opens a new link for each attempt to join. */
+static void probe_for_keys(struct dealers *dealers, struct dealer *dealer, struct core_input *core)
+{
+    char peer[ADDRESS_TEXT_BYTES];
+    if (dealer->is_probed || dealer->channel != CHANNEL_GOSSIP)
+        return;
+    dealer->is_probed = true;
+    address_format(&dealer->address, peer);
+    port_probe_start(dealers->probe, core, dealer->link, span_text(peer), PORT_PROBE_KEYS);
+}
+
+void dealers_on_probe(struct dealers *dealers, struct core_input *core, uint32_t slot)
+{
+    uint32_t link = 0;
+    if (!port_probe_on_ready(dealers->probe, core, slot, &link))
+        return;
+    const struct dealer *dealer = dealers_find(dealers, dealers_number(link, CHANNEL_GOSSIP));
+    if (dealer != NULL && dealer->is_probed && !dealer->is_up)
+        report_mismatch(dealers, dealer, core);
+}
+
 void dealers_on_monitor(struct dealers *dealers, struct core_input *core, uint32_t number)
 {
     struct dealer *dealer = dealers_find(dealers, number);
@@ -545,11 +580,10 @@ void dealers_on_monitor(struct dealers *dealers, struct core_input *core, uint32
         bool is_handshaking = !dealer->is_up && event.event != ZMQ_EVENT_HANDSHAKE_SUCCEEDED;
         if (event.event == ZMQ_EVENT_DISCONNECTED)
             on_link_lost(dealers, dealer, core);
-        if (event.event == ZMQ_EVENT_HANDSHAKE_FAILED_PROTOCOL) {
-            dealers_warn(dealers, dealer,
-                         "no handshake: it requires keys (curve.key_file), or is not a weft node");
-            core_input_link(core, MESH_LINK_REJECTED, dealer->channel, dealer->link);
-        }
+        if (event.event == ZMQ_EVENT_HANDSHAKE_FAILED_PROTOCOL)
+            report_mismatch(dealers, dealer, core);
+        if (event.event == ZMQ_EVENT_HANDSHAKE_FAILED_NO_DETAIL && dealers->keyring == NULL)
+            probe_for_keys(dealers, dealer, core);
         if (is_handshaking && dealers->keyring != NULL) {
             dealers_handshake_failed(dealers, dealer,
                                      event.event == ZMQ_EVENT_HANDSHAKE_FAILED_AUTH, core);

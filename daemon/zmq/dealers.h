@@ -10,6 +10,7 @@
 #include "daemon/base/core_input.h"
 #include "daemon/base/logger.h"
 #include "daemon/base/poller.h"
+#include "daemon/base/port_probe.h"
 
 #define DEALERS_SWEEP_NS (50 * CLOCK_MS_NS)
 
@@ -29,6 +30,7 @@ struct dealers_history {
 struct dealers {
     void *context;
     struct poller *poller;
+    struct port_probe *probe;
     struct logger *logger;
     const struct keyring *keyring;   /* NULL: no keys are in use */
     char source[ADDRESS_HOST_BYTES]; /* the address to dial from; empty: the system chooses */
@@ -42,7 +44,7 @@ struct dealers {
 /* host: the listen address. Unless it is a wildcard, it is also the source address of links, so
  * that peers and firewalls can identify this node. */
 void dealers_init(struct dealers *dealers, void *context, struct poller *poller,
-                  struct logger *logger, const char *host);
+                  struct port_probe *probe, struct logger *logger, const char *host);
 
 /* Closes all links. Forward links linger for a second. */
 void dealers_clear(struct dealers *dealers);
@@ -61,10 +63,11 @@ void dealers_close(struct dealers *dealers, uint32_t link, enum channel channel)
 bool dealers_send(struct dealers *dealers, struct core_input *core,
                   const struct mesh_output *output);
 
-/* Handle a poller event for a link's socket or monitor. number: from the event. */
+/* Handle a poller event for a link's socket, monitor or probe. number: from the event. */
 void dealers_on_ready(struct dealers *dealers, struct core_input *core, struct input_batch *batch,
                       uint32_t number);
 void dealers_on_monitor(struct dealers *dealers, struct core_input *core, uint32_t number);
+void dealers_on_probe(struct dealers *dealers, struct core_input *core, uint32_t slot);
 
 /* Replaces the keyring, drops links to revoked keys, and redials all links that are down. */
 void dealers_set_keyring(struct dealers *dealers, const struct keyring *keyring,

@@ -1,8 +1,11 @@
 """A node that cannot join its cluster stays unready, names the cause, and joins once it can."""
 
+import contextlib
 import os
+import select
 import signal
 import socket
+import threading
 
 import _web
 from _cuts import Way
@@ -51,6 +54,35 @@ def every_kind_of_refusal_keeps_a_node_unready(mesh):
     mesh.wait_members(nodes[0], {"a": "dead", "unlisted": "alive"})
     for node in nodes[1:]:
         expect_state(node, REFUSED)
+
+
+def serve_greetings(server, mechanism):
+    """Acts as libzmq does when it is first to see that the mechanisms differ: it hangs up without
+    sending the rest of its own greeting. Without a mechanism, acts as a proxy with no backend."""
+    while True:
+        try:
+            connection = server.accept()[0]
+        except OSError:
+            return
+        with connection, contextlib.suppress(OSError):
+            if mechanism:
+                connection.sendall(b"\xff" + bytes(8) + b"\x7f\x03")
+                connection.recv(11, socket.MSG_WAITALL)
+                if not select.select([connection], [], [], 0.3)[0]:
+                    connection.sendall(b"\x01" + mechanism.ljust(52, b"\0"))
+                connection.recv(64)
+
+
+def a_seed_that_hangs_up_is_a_refusal_only_if_it_requires_keys(mesh):
+    nodes = []
+    with contextlib.ExitStack() as servers:
+        for name, mechanism in (("keyed", b"CURVE"), ("proxied", None)):
+            server = servers.enter_context(socket.create_server(("127.0.0.1", 0)))
+            threading.Thread(target=serve_greetings, args=(server, mechanism), daemon=True).start()
+            nodes.append(_web.start(mesh, name, seeds=[f"127.0.0.1:{server.getsockname()[1]}"]))
+        wait_unready(nodes[0], REFUSED)
+        check("it requires keys" in nodes[0].log(), nodes[0].log())
+        mesh.wait_ready(nodes[1])
 
 
 def a_seed_that_cannot_connect_back_is_named_at_once(mesh):
@@ -118,6 +150,7 @@ def a_strict_node_serves_alone_only_with_data(mesh):
 
 _web.need_port()
 run_tests([a_strict_node_serves_alone_only_with_data,
+           a_seed_that_hangs_up_is_a_refusal_only_if_it_requires_keys,
            a_seed_that_cannot_connect_back_is_named_at_once,
            a_joiner_with_a_closed_forward_port_holds_up_no_other_node,
            # These come last, because Keys sets WEFT_KEY.

@@ -113,7 +113,8 @@ static void open_with(struct keyring *keyring)
     cr_assert(ports_open(&world.ports, 0, world.context, world.routers, &world.guard, &world.poller,
                          &error),
               "%s", error.text);
-    dealers_init(&world.dealers, world.context, &world.poller, &world.logger, "127.0.0.1");
+    dealers_init(&world.dealers, world.context, &world.poller, &world.port_probe, &world.logger,
+                 "127.0.0.1");
     port_probe_init(&world.port_probe, &world.poller, "127.0.0.1");
     cr_assert(resolver_open(&world.resolver, &world.poller, &world.logger, config.seed));
     cr_assert(password_hasher_open(&world.hasher, &world.poller, 1));
@@ -167,7 +168,7 @@ static void hear(struct poller_event event)
         resolver_on_complete(&world.resolver, &world.core, &world.batch);
         break;
     case POLLER_PORT_PROBE:
-        port_probe_on_writable(&world.port_probe, &world.core, event.number);
+        dealers_on_probe(&world.dealers, &world.core, event.number);
         break;
     case POLLER_HASHER:
         password_hasher_on_complete(&world.hasher, &world.core, &world.batch);
