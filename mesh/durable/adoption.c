@@ -668,7 +668,7 @@ void adoption_update(struct durable *durable)
                    !durable->sync.lacks_members && durable->stage < DURABLE_STOPPING;
     uint32_t adopted = 0;
     if (is_able && now_ns >= durable->orphans_ns && members_keep_up(durable) &&
-        durable_admit_slice(durable, &durable->orphans_iteration)) {
+        durable_admit_slice(durable, &durable->orphans_round)) {
         if (durable->orphans_ns == 0 || durable->orphans_left == 0 ||
             durable->orphans_left > durable->orphans.count)
             durable->orphans_left = durable->orphans.count;

@@ -193,7 +193,7 @@ struct durable *durable_new(const struct service_env *env, struct emitter *emitt
     durable->env = *env;
     durable->emitter = emitter;
     durable->handles = random_u64(&random) >> 2;
-    durable->ticket = durable->iteration = 1;
+    durable->ticket = durable->round = 1;
     durable->tick = deadline_make(request_tick, durable);
     durable->status.timer = deadline_make(review_load, durable);
     slots_init(&durable->named, memory);
@@ -583,6 +583,19 @@ static bool lacks_members(const struct durable *durable)
            !topics_has_min_members(durable->env.topics);
 }
 
+/* Thousands of logins or handovers may have waited for the same event. Each takes up to 50 us here,
+ * and the RELEASE of a handover as long on its sender, which cannot interrupt a chunk. */
+enum { STEPS_MIN = 32, STEPS_MAX = 128 };
+
+/* Returns whether another may follow those done in this iteration, or else requests the next. */
+static bool may_step(struct durable *durable, uint32_t done)
+{
+    bool may = done < STEPS_MIN || (done < STEPS_MAX && !durable_is_busy(durable));
+    if (!may)
+        durable_tick_in(durable, 0);
+    return may;
+}
+
 static bool has_passed_settlement(const struct durable *durable)
 {
     const struct settlement *settlement = chain_front(&durable->passing);
@@ -592,7 +605,8 @@ static bool has_passed_settlement(const struct durable *durable)
 bool durable_has_work(const struct durable *durable)
 {
     return durable->has_work ||
-           (!chain_is_empty(&durable->passing) && has_passed_settlement(durable)) ||
+           (!chain_is_empty(&durable->passing) && durable->iteration.settlements < STEPS_MIN &&
+            has_passed_settlement(durable)) ||
            durable->sync.lacks_members != lacks_members(durable) || routing_lease_is_due(durable);
 }
 
@@ -612,10 +626,14 @@ static void commit(struct durable *durable)
         chain_pop(&emitter->chains, &durable->committing);
     }
     emitter_update(emitter);
-    while (has_passed_settlement(durable)) {
+    while (has_passed_settlement(durable) && may_step(durable, durable->iteration.settlements)) {
+        durable->iteration.settlements++;
+        outbox_charge(durable->env.context->outbox, MOVE_WORK);
         handover_settled(durable, chain_front(&durable->passing));
         chain_pop(&emitter->chains, &durable->passing);
     }
+    if (durable->iteration.settlements >= STEPS_MIN) /* durable_has_work no longer looks for more */
+        durable_tick_in(durable, 0);
 }
 
 static void update_node(struct durable *durable)
@@ -671,13 +689,9 @@ static void update_node(struct durable *durable)
         name_tombstones_update(durable);
 }
 
-/* Thousands of logins may have waited for the same event, and each takes up to 50 us. */
 static bool may_advance_login(struct durable *durable)
 {
-    enum { LOGINS_AT_ONCE = 128 };
-    if (durable->awake_logins.count > 0 && durable->logins_advanced >= LOGINS_AT_ONCE)
-        durable_tick_in(durable, 0);
-    return durable->awake_logins.count > 0 && durable->logins_advanced < LOGINS_AT_ONCE;
+    return durable->awake_logins.count > 0 && may_step(durable, durable->iteration.logins);
 }
 
 /* Does one kind of work and returns, so that the caller handles session events in between. A
@@ -697,7 +711,7 @@ void durable_update(struct durable *durable)
     } else if (may_advance_login(durable)) {
         while (may_advance_login(durable)) {
             login = CONTAINER_OF(durable->awake_logins.first, struct named_login, in_awake);
-            durable->logins_advanced++;
+            durable->iteration.logins++;
             list_remove(&durable->awake_logins, &login->in_awake);
             named_login_advance(durable, login);
         }
@@ -747,8 +761,8 @@ void durable_flush(struct durable *durable)
 
 void durable_pull_ended(struct durable *durable)
 {
-    durable->iteration++;
-    durable->logins_advanced = 0;
+    durable->round += !durable->iteration.has_refused;
+    durable->iteration = (struct durable_iteration){0};
     while (durable->spent != NULL) {
         struct op_chunk *chunk = durable->spent;
         durable->spent = chunk->next;

@@ -42,7 +42,7 @@ enum { VISIT_WORK = 8, MOVE_WORK = 200 };
 struct named_scan {
     bool is_running;
     uint32_t slot;
-    uint64_t iteration; /* see durable_admit_slice */
+    uint64_t round; /* see durable_admit_slice */
 };
 
 /* The members that should hold replicas, best first. */
@@ -347,8 +347,12 @@ struct durable {
     bool has_output; /* for durable_flush */
     bool is_tick_due;
     struct deadline tick;
-    uint64_t iteration; /* counts the loop's iterations, from 1 */
-    uint64_t handles;   /* the last one given; they begin at a random number */
+    uint64_t round; /* of durable_admit_slice, from 1 */
+    struct durable_iteration {
+        bool has_slice, has_refused;
+        uint32_t logins, settlements; /* advanced so far */
+    } iteration;
+    uint64_t handles; /* the last one given; they begin at a random number */
     uint64_t run_base_ms, run_since_ns;
 
     struct slots named;
@@ -365,7 +369,6 @@ struct durable {
     struct slots logins;
     struct hashmap logins_by_key;
     struct list awake_logins;
-    uint32_t logins_advanced; /* in this iteration */
 
     struct slots peers;
     struct hashmap peers_by_instance;
@@ -397,7 +400,7 @@ struct durable {
     uint32_t unhosted;        /* of these, those that no live node is known to host */
     uint32_t overflow;        /* of these, those that did not fit */
     uint64_t overflow_log_ns; /* when they may be logged again */
-    uint64_t orphans_iteration;
+    uint64_t orphans_round;
     uint64_t adoption_barrier;   /* covers earlier adoptions .. */
     uint32_t adoption_uncovered; /* .. but not so many */
     uint32_t orphans_left;       /* in the running review */
@@ -450,7 +453,7 @@ struct durable {
     uint64_t reunion_census; /* after it, logins know the copies on all such members */
     struct {
         struct list waiting; /* sessions, for their census */
-        uint64_t iteration;
+        uint64_t round;
     } overdue;
 
     struct {
@@ -458,7 +461,7 @@ struct durable {
         uint32_t count;
         uint64_t census, requested_ns; /* the one that is awaited; 0: none */
         uint64_t confirmed_ns;         /* a census that began then or later has passed */
-        uint64_t iteration;
+        uint64_t round;
         bool are_ignored; /* a member has listed a session that one of them ends */
     } tombstones;
 
@@ -530,13 +533,27 @@ static inline void durable_review_in(struct durable *durable, uint64_t ms)
     durable_arm(durable, &durable->status.timer, durable_now_ns(durable) + ms * MS_NS);
 }
 
-/* Returns whether a background task may run a slice, which it does once per loop iteration.
- *   last  the iteration of its last slice; 0: none */
-static inline bool durable_admit_slice(const struct durable *durable, uint64_t *last)
+/* Returns whether this iteration has done enough work that background tasks should wait. */
+static inline bool durable_is_busy(const struct durable *durable)
 {
-    if (*last == durable->iteration)
+    const struct context *context = durable->env.context;
+    return outbox_work(context->outbox) >= context->config->work_budget / 3;
+}
+
+/* Returns whether a background task may run a slice now. Each task gets one slice per round. After
+ * a failure many tasks run at once, and their slices would add up, so a round extends over further
+ * iterations if one is busy. A task that is refused asks again in the next iteration.
+ *   last  the round of its last slice; 0: none */
+static inline bool durable_admit_slice(struct durable *durable, uint64_t *last)
+{
+    if (*last == durable->round)
         return false;
-    *last = durable->iteration;
+    if (durable->iteration.has_slice && durable_is_busy(durable)) {
+        durable->iteration.has_refused = true;
+        return false;
+    }
+    *last = durable->round;
+    durable->iteration.has_slice = true;
     return true;
 }
 

@@ -141,7 +141,7 @@ void expiry_update(struct durable *durable)
                             durable_now_ns(durable) - overdue->since_ns < EXPIRY_FULL_MS * MS_NS))
             return;
         if (woken == WOKEN_AT_ONCE ||
-            (woken == 0 && !durable_admit_slice(durable, &durable->overdue.iteration))) {
+            (woken == 0 && !durable_admit_slice(durable, &durable->overdue.round))) {
             durable_tick_in(durable, 0);
             return;
         }

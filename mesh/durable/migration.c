@@ -219,8 +219,8 @@ static uint64_t push_some(struct durable *durable, enum push_reason reason)
     struct migration *migration = &durable->migration;
     uint64_t now_ns = durable_now_ns(durable);
     uint32_t limit = migration->count + PUSHED_AT_ONCE;
-    if (!durable_admit_slice(durable, &migration->iteration))
-        return STEP_MS;
+    if (!durable_admit_slice(durable, &migration->round))
+        return 0;
     if (migration->paced_ns + PASS_PAUSE_MS * MS_NS < now_ns)
         migration->paced_ns = now_ns - PASS_PAUSE_MS * MS_NS;
     directory_push(durable->env.directory); /* receivers rank a session against its entry here */

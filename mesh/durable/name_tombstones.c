@@ -270,7 +270,7 @@ void name_tombstones_update(struct durable *durable)
         if (!has_lapsed && durable->tombstones.confirmed_ns < oldest->written_ns + pause_ns)
             break;
         if (left == 0 || (left == REVIEWED_AT_ONCE &&
-                          !durable_admit_slice(durable, &durable->tombstones.iteration))) {
+                          !durable_admit_slice(durable, &durable->tombstones.round))) {
             durable_tick_in(durable, 0);
             return;
         }

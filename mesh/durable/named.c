@@ -326,7 +326,7 @@ void named_continue_scan(struct durable *durable, struct named_scan *scan,
                          void (*visit)(struct durable *durable, struct named *named))
 {
     enum { VISITED_AT_ONCE = 1024 }; /* up to two milliseconds of work */
-    bool is_admitted = scan->is_running && durable_admit_slice(durable, &scan->iteration);
+    bool is_admitted = scan->is_running && durable_admit_slice(durable, &scan->round);
     for (uint32_t left = VISITED_AT_ONCE; is_admitted && scan->is_running && left > 0; left--) {
         outbox_charge(durable->env.context->outbox, VISIT_WORK);
         struct named *named = slots_next(&durable->named, &scan->slot);
