@@ -256,13 +256,17 @@ static bool is_confirmed(struct mesh *mesh)
 static void lifecycle_stop_due(struct mesh *mesh)
 {
     struct context *context = &mesh->context;
-    if (context->now_ns < mesh->drain.ends_ns && !is_confirmed(mesh)) {
-        context_set_timer(context, &mesh->drain.deadline, FLUSH_POLL_NS);
-        return;
+    struct durable *durable = mesh->services->durable;
+    bool may_wait = context->now_ns < mesh->drain.ends_ns;
+    if (durable->stage != DURABLE_LEFT && (!may_wait || is_confirmed(mesh)) &&
+        departure_audit(durable, may_wait)) {
+        mesh->drain.at_risk = departure_finish(durable);
+        durable_leave(durable);
     }
-    mesh->drain.at_risk = departure_finish(mesh->services->durable);
-    durable_leave(mesh->services->durable);
-    membership_stop(mesh->membership);
+    if (durable->stage == DURABLE_LEFT && departure_trim_file(durable))
+        membership_stop(mesh->membership);
+    else
+        context_set_timer(context, &mesh->drain.deadline, FLUSH_POLL_NS);
 }
 
 static void stop_services(struct mesh *mesh)
@@ -679,7 +683,8 @@ static bool is_drained(struct mesh *mesh)
                            departure_has_staying_member(mesh->services->durable);
     return departure_advance(mesh->services->durable, has_clients) && !awaits_handlers &&
            mesh->drain.offers.waiting == 0 && durable_is_flushed(mesh->services->durable) &&
-           session_replicator_waiting(&mesh->services->failover) == 0;
+           session_replicator_waiting(&mesh->services->failover) == 0 &&
+           departure_audit(mesh->services->durable, true);
 }
 
 /* Handles the timer during a drain. */

@@ -13,6 +13,8 @@
 
 enum { RESEND_MS = 250, POLL_MS = 5 };
 
+enum { VISITED_AT_ONCE = 16384 }; /* up to five milliseconds of work */
+
 void departure_announce(struct durable *durable)
 {
     durable->status.own.state = STATUS_LEAVING;
@@ -105,14 +107,30 @@ static bool is_at_risk(const struct durable *durable, const struct named *named)
            !has_staying_receiver(durable, named);
 }
 
-/* Returns whether a session is at risk only until its transfer has arrived. */
-static bool awaits_transfer(const struct durable *durable)
+/* Returns whether a hosted session's replicas would repeat what is still on its way to other nodes,
+ * or, once the node has stopped sequencing, whether it is at risk until its transfer arrives. */
+static bool is_unsettled(const struct durable *durable, const struct named *named)
 {
-    const struct named *named;
-    for (uint32_t slot = 0; (named = slots_next(&durable->named, &slot)) != NULL;) {
-        if (named->session != NULL && host_state_is_frozen(durable, named) &&
-            is_at_risk(durable, named))
-            return true;
+    bool can_commit = durable->quorum.replicas == 0 || !durable->sync.lacks_members;
+    return (can_commit && (named->host.is_will_out || named->host.settling > 0 ||
+                           named_recipient(durable, named)->reassigning > 0)) ||
+           (durable->departure.is_retired && host_state_is_frozen(durable, named) &&
+            is_at_risk(durable, named));
+}
+
+bool departure_audit(struct durable *durable, bool may_wait)
+{
+    struct departure *departure = &durable->departure;
+    if (departure->slot == 0)
+        departure->at_risk = 0;
+    for (uint32_t left = VISITED_AT_ONCE; left > 0; left--) {
+        const struct named *named = slots_next(&durable->named, &departure->slot);
+        if (named == NULL || (named->session != NULL && may_wait && is_unsettled(durable, named))) {
+            departure->slot = 0;
+            return named == NULL;
+        }
+        if (named->session != NULL && departure->is_draining)
+            departure->at_risk += is_at_risk(durable, named);
     }
     return false;
 }
@@ -130,7 +148,8 @@ static bool has_handed_over(const struct durable *durable, uint32_t staying)
         if (peer->in.replicas > 0 && has_other_holder && member_status_is_supported(durable, peer))
             return false;
     }
-    for (uint32_t slot = 0; (named = slots_next(&durable->named, &slot)) != NULL;) {
+    for (uint32_t slot = 0;
+         durable->by_key.count > 0 && (named = slots_next(&durable->named, &slot)) != NULL;) {
         if (named->session != NULL && (is_resumable(durable, named) || is_at_risk(durable, named)))
             return false;
     }
@@ -233,31 +252,42 @@ bool departure_confirm_log(struct durable *durable)
     if (!departure->is_retired)
         begin_request(departure, false);
     departure->is_retired = true;
-    return poll_members(durable, false, &is_saved) && durable->migration.count == 0 &&
-           !awaits_transfer(durable);
+    return poll_members(durable, false, &is_saved) && durable->migration.count == 0;
 }
 
 uint32_t departure_finish(struct durable *durable)
 {
     struct departure *departure = &durable->departure;
-    struct named *named;
     bool was_draining = departure->is_draining, has_staying = count_successors(durable) > 0;
-    uint32_t at_risk = durable->unhosted;
+    uint32_t at_risk = durable->unhosted + departure->at_risk;
     departure->is_draining = false;
     if (was_draining && has_staying)
         at_risk += hint_queues_report_stranded(durable);
-    for (uint32_t slot = 0; was_draining && (named = slots_next(&durable->named, &slot)) != NULL;)
-        at_risk += named->session != NULL && is_at_risk(durable, named);
     durable->file.is_emptied = departure->is_saved && has_staying && at_risk == 0;
     /* If all members leave, each writes what it has, including what it has just received. */
-    if (durable->file.is_emptied || !has_staying)
-        drop_saved(durable, departure->undropped_count);
-    for (uint32_t slot = 0;
-         durable->file.is_emptied && (named = slots_next(&durable->named, &slot)) != NULL;)
-        named_drop_from_file(durable, named);
+    departure->covered_count =
+        durable->file.is_emptied || !has_staying ? departure->undropped_count : 0;
     /* A lost member may only be cut off, and then the cluster goes on without these sessions. */
     bool cluster_continues = has_staying || durable->env.lost_nodes->is_unreplaced;
     return was_draining && cluster_continues && !breaks_quorum(durable) ? at_risk : 0;
+}
+
+bool departure_trim_file(struct durable *durable)
+{
+    struct departure *departure = &durable->departure;
+    for (uint32_t left = VISITED_AT_ONCE; left > 0; left--) {
+        struct named *named = NULL;
+        if (departure->covered_count > 0) {
+            departure->covered_count--;
+            drop_saved(durable, 1);
+        } else if (durable->file.is_emptied &&
+                   (named = slots_next(&durable->named, &departure->slot)) != NULL) {
+            named_drop_from_file(durable, named);
+        } else {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* ---- staying members ---- */

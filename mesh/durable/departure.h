@@ -26,6 +26,8 @@ struct departure {
      * those of others, because a power cut would otherwise lose them, however old they are. */
     struct chain undropped;
     uint32_t undropped_count, covered_count; /* covered: by the request */
+    uint32_t slot;    /* of durable->named, for departure_audit and then departure_trim_file */
+    uint32_t at_risk; /* counted by the audit */
 };
 
 /* The exchange of CONFIRM with one member. */
@@ -58,9 +60,16 @@ bool departure_advance(struct durable *durable, bool has_clients);
  * Call it once the node has stopped sequencing. */
 bool departure_confirm_log(struct durable *durable);
 
-/* Empties the sessions file if that is safe. Returns the number of sessions that no staying member
- * could continue; 0 if there was no drain, or if no member stays. */
+/* Visits the next slice of the sessions, and returns true when a pass is complete. With may_wait, a
+ * session with work in flight makes the pass start over at the next call. */
+bool departure_audit(struct durable *durable, bool may_wait);
+
+/* Decides what stays in the sessions file, after an audit. Returns the number of sessions that no
+ * staying member could continue; 0 if there was no drain, or if no member stays. */
 uint32_t departure_finish(struct durable *durable);
+
+/* Drops the next slice of the other sessions from the file. Returns true when none is left. */
+bool departure_trim_file(struct durable *durable);
 
 /* Handles DURABLE_CONFIRM and DURABLE_CONFIRMED. */
 void departure_receive(struct durable *durable, struct durable_peer *peer,

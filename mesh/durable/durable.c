@@ -837,6 +837,7 @@ void durable_stop(struct durable *durable)
 {
     enter_stage(durable, DURABLE_STOPPING);
     durable->stop_ticket = durable_take_ticket(durable);
+    durable->departure.slot = 0; /* a drain may have left its audit unfinished */
 }
 
 void durable_leave(struct durable *durable)
@@ -847,20 +848,11 @@ void durable_leave(struct durable *durable)
 
 bool durable_is_flushed(const struct durable *durable)
 {
-    const struct named *named;
     if (durable->quorum.replicas > 0 && durable->sync.lacks_members)
         return true; /* nothing more can commit, and all that has is on enough nodes */
-    if (durable_is_placing(durable) || !chain_is_empty(&durable->committing) ||
-        durable->emitter->window.left_behind > 0 || !hint_queues_are_flushed(durable) ||
-        (durable->by_key.count > 0 && peer_stream_committed(durable) < durable->stop_ticket))
-        return false;
-    /* Replicas would repeat what is still on its way to other nodes. */
-    for (uint32_t slot = 0; (named = slots_next(&durable->named, &slot)) != NULL;) {
-        if (named->session != NULL && (named->host.is_will_out || named->host.settling > 0 ||
-                                       named_recipient(durable, named)->reassigning > 0))
-            return false;
-    }
-    return true;
+    return !durable_is_placing(durable) && chain_is_empty(&durable->committing) &&
+           durable->emitter->window.left_behind == 0 && hint_queues_are_flushed(durable) &&
+           (durable->by_key.count == 0 || peer_stream_committed(durable) >= durable->stop_ticket);
 }
 
 void durable_check(const struct durable *durable)
