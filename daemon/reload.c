@@ -144,12 +144,6 @@ struct settings_fresh {
     struct shared_acl *acl; /* from the shared configuration; NULL: there is none */
 };
 
-/* The keys whose value or files changed. */
-struct settings_changes {
-    char applied[NAME_LIST_BYTES], restart[NAME_LIST_BYTES];
-    char overridden[NAME_LIST_BYTES]; /* names that the shared configuration overrides */
-};
-
 /* Returns whether the file can be read a second time, or none is set. Reading a pipe again would
  * block the loop. */
 static bool is_rereadable(const char *file, struct config_error *error)
@@ -277,16 +271,6 @@ static void apply_config(struct loop *loop, const struct settings_fresh *fresh,
     config_apply_reloadable(loop->config);
 }
 
-/* A list that is read from files, before and after the reload. */
-struct settings_files {
-    enum config_key key;
-    const char *name, *name_before; /* in the log */
-    size_t count, count_before;
-    bool is_changed;
-};
-
-enum { SETTINGS_FILES = 4 };
-
 static bool is_same_bytes(const void *a, size_t a_bytes, const void *b, size_t b_bytes)
 {
     return a_bytes == b_bytes && (a_bytes == 0 || memcmp(a, b, a_bytes) == 0);
@@ -366,10 +350,12 @@ void reload_apply_keys(struct loop *loop, struct keyring *fresh)
     keyring_destroy(&old);
 }
 
-static void log_reloaded(struct loop *loop, struct settings_changes *changes,
-                         const struct settings_files files[SETTINGS_FILES])
+void reload_log_done(struct loop *loop)
 {
+    struct settings_changes *changes = &loop->reloaded.changes;
+    const struct settings_files *files = loop->reloaded.files;
     struct logger_line line;
+    loop->reloaded.is_due = false;
     for (int i = 0; i < SETTINGS_FILES; i++) {
         if (files[i].is_changed)
             logger_name_list_add(changes->applied, config_key_name(files[i].key));
@@ -419,7 +405,12 @@ static void apply_reload(struct loop *loop, struct settings_fresh *fresh)
                    "their local change has no effect, because the shared configuration has them");
     loop->logger.level = loop->config->log_level;
     loop->logger.is_json = loop->config->log_json;
-    log_reloaded(loop, &changes, files);
+    if (loop->reloaded.is_due) /* the core has just completed the previous reload */
+        reload_log_done(loop);
+    loop->reloaded = (struct reload_report){.is_due = true, .changes = changes};
+    memcpy(loop->reloaded.files, files, sizeof(files));
+    if (!mesh_is_reloading(loop->core.mesh))
+        reload_log_done(loop);
     shared_reload_retry(loop);
 }
 

@@ -2,6 +2,7 @@
 #ifndef WEFT_DAEMON_RELOAD_H
 #define WEFT_DAEMON_RELOAD_H
 
+#include "daemon/base/logger.h"
 #include "daemon/config/config.h"
 
 /* The current settings as text, for sessions to query. */
@@ -16,6 +17,29 @@ struct exported_settings {
 void reload_export_update(struct exported_settings *exported, struct config *config);
 void reload_export_clear(struct exported_settings *exported);
 
+/* The keys whose value or files changed. */
+struct settings_changes {
+    char applied[NAME_LIST_BYTES], restart[NAME_LIST_BYTES];
+    char overridden[NAME_LIST_BYTES]; /* names that the shared configuration overrides */
+};
+
+/* A list that is read from files, before and after the reload. */
+struct settings_files {
+    enum config_key key;
+    const char *name, *name_before; /* in the log */
+    size_t count, count_before;
+    bool is_changed;
+};
+
+enum { SETTINGS_FILES = 4 };
+
+/* The content of the log event `reloaded`, which waits until the reload is in effect. */
+struct reload_report {
+    bool is_due;
+    struct settings_changes changes;
+    struct settings_files files[SETTINGS_FILES];
+};
+
 struct keyring;
 struct loop;
 
@@ -25,6 +49,9 @@ void reload_log_settings(struct loop *loop);
 /* Rereads the configuration, applies the reloadable settings, and logs those that need a restart.
  * After any error, nothing changes. */
 void reload_config(struct loop *loop);
+
+/* Logs loop->reloaded. Call it when that is due and mesh_is_reloading has become false. */
+void reload_log_done(struct loop *loop);
 
 /* Reloads if reload.interval has passed, and the configuration file has changed. */
 void reload_poll_file(struct loop *loop);

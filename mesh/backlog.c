@@ -69,13 +69,20 @@ void backlog_init(struct backlog *backlog, struct context *context)
     hashmap_init_trusted(&backlog->by_key, &context->memory, MEMORY_TABLES, context->instance);
 }
 
+/* Returns whether input may be processed under that limit. A flush, with UINT64_MAX, always may. */
+static bool may_work(const struct mesh *mesh, uint64_t work_max)
+{
+    return outbox_work(mesh->context.outbox) < work_max &&
+           (!mesh->context.holds_input || work_max == UINT64_MAX);
+}
+
 bool backlog_has_time(const struct mesh *mesh, enum channel channel)
 {
     uint32_t share = mesh->context.config->work_budget / SHARES;
     uint64_t work_max = mesh->backlog.timer_work + (channel == CHANNEL_CLIENT ? 2 * share : share);
     if (mesh->backlog.work_max != 0)
         work_max = mesh->backlog.work_max;
-    return channel == CHANNEL_GOSSIP || outbox_work(mesh->context.outbox) < work_max;
+    return channel == CHANNEL_GOSSIP || may_work(mesh, work_max);
 }
 
 static bool is_empty(const struct backlog *backlog)
@@ -451,13 +458,13 @@ static bool process_source(struct mesh *mesh, struct backlog_source *source)
     size_t read = first->read;
     bool has_more = true;
     while (has_more && source->first != NULL)
-        has_more = process_entry(mesh, source) && outbox_work(outbox) < backlog->work_max;
+        has_more = process_entry(mesh, source) && may_work(mesh, backlog->work_max);
     if (source->first == NULL) {
         source_free(mesh, source);
         return true;
     }
     source->has_progressed = source->first != first || first->read != read;
-    queue_append(list_for(mesh, outbox_work(outbox) < backlog->work_max), source);
+    queue_append(list_for(mesh, may_work(mesh, backlog->work_max)), source);
     outbox_charge(outbox, POLL_WORK);
     return source->has_progressed;
 }
@@ -471,14 +478,14 @@ static bool process_list(struct mesh *mesh, struct backlog_list *list, uint64_t 
     const struct outbox *outbox = mesh->context.outbox;
     const struct list_node *last = list->sources.last;
     uint32_t slice = mesh->context.config->work_budget / SLICES;
-    bool progressed = false, has_more = true;
+    bool progressed = false, has_more = !mesh->context.holds_input;
     while (has_more && list->sources.first != NULL && mesh->stage != MESH_TERMINATED) {
         struct backlog_source *source = queue_pop(list);
         uint64_t slice_end = outbox_work(outbox) + slice;
         backlog->work_max = slice_end < work_max ? slice_end : work_max;
         has_more = !is_once || &source->link != last;
         progressed = process_source(mesh, source) || progressed;
-        has_more = has_more && outbox_work(outbox) < work_max;
+        has_more = has_more && may_work(mesh, work_max);
     }
     backlog->work_max = 0;
     return progressed;

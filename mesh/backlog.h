@@ -15,6 +15,7 @@
  *     - a call of a client that is about to be moved, until its earlier ones end (lifecycle.c)
  *     - a client's frame, while a node without seeds starts (lifecycle_holds_clients)
  *     - a request from a node that is not yet known as a member
+ *     - everything, while a suspension of grants has yet to reach some sessions
  *
  * The budget counts work (outbox_charge), not time, so equal inputs stop at the same message.
  * Memory: copies in MEMORY_QUEUES, valid until the end of the pull that processes them. Without

@@ -272,14 +272,11 @@ KIND_CASES_OF_GOSSIP:
     return skip_unknown_kind(mesh, message);
 }
 
-/* Returns the open session of a connection, with its permissions up to date, or NULL. */
+/* Returns the open session of a connection, or NULL. */
 static struct session *find_open_session(struct mesh *mesh, uint32_t connection)
 {
     struct session *session = sessions_of_connection(mesh->sessions, connection);
-    if (session == NULL || session->phase != SESSION_PHASE_OPEN)
-        return NULL;
-    (void)sessions_permission_set(mesh->sessions, session);
-    return session;
+    return session != NULL && session->phase == SESSION_PHASE_OPEN ? session : NULL;
 }
 
 /* Returns the session after a message, if it is still open. */

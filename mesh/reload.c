@@ -3,7 +3,6 @@
 #include "mesh/auth/auth.h"
 #include "mesh/auth/auth_handlers.h"
 #include "mesh/core.h"
-#include "mesh/emit/recipient.h"
 #include "mesh/event_pump.h"
 #include "mesh/presence/room_members.h"
 #include "mesh/requests/missing_topics.h"
@@ -12,8 +11,29 @@
 #include "mesh/sessions/session_terms.h"
 #include "mesh/sessions/user_changes.h"
 #include "mesh/shared_config/shared_push.h"
+#include "mesh/shared_config/shared_text.h"
 
-enum { SWEPT_AT_ONCE = 512 }; /* a millisecond, or ten if all of them end */
+enum {
+    SWEPT_AT_ONCE = 512,  /* two milliseconds, or ten if all of them end */
+    SKIPS_PER_VISIT = 32, /* slots that are only looked at cost that much less */
+};
+
+void reload_retention(struct mesh *mesh)
+{
+    const struct shared_documents *documents = &mesh->shared->documents;
+    struct span text = {0};
+    struct topic_rule *rules = arena_new(&mesh->context.scratch, RULES_MAX * sizeof *rules);
+    struct shared_line line = {0};
+    const char *errmsg;
+    uint32_t count = 0;
+    if (documents->count > 0)
+        text = documents->held[0]->document.text;
+    while (rules != NULL && count < RULES_MAX && shared_text_next(&text, &line)) {
+        if (shared_text_rule(line.whole, &rules[count], &errmsg))
+            count++;
+    }
+    topics_configure_retention(mesh->topics, rules, count);
+}
 
 /* Ends a session if its principal is banned or its credential revoked, even one that is just
  * opening. An operator who has replaced their own password first receives the result of that. */
@@ -53,28 +73,54 @@ static void tally_log(struct mesh *mesh, struct reload_tally *tally, enum mesh_n
                       (struct span[3]){strbuf_span(&tally->principal)});
 }
 
-static void recheck_session(struct mesh *mesh, struct session *session)
+static void update_session(struct mesh *mesh, struct session *session)
 {
-    session_table_update_permissions(mesh->sessions, session);
-    event_pump_permissions_changed(mesh, session);
+    /* This comes before the permissions are checked, so that renaming a role ends nothing. */
+    user_changes_apply_roles(mesh->sessions, session);
+    if (session->phase == SESSION_PHASE_OPEN) {
+        session_table_update_permissions(mesh->sessions, session);
+        event_pump_permissions_changed(mesh, session);
+    }
+    end_if_revoked(mesh, session);
 }
 
-/* Returns whether an unparked session can wait for the sweep; see reload.h. */
-static bool is_checked_per_message(const struct mesh *mesh, const struct session *session)
+/* Moves up to that many unparked sessions to the new configuration, and completes the switch after
+ * the last one. */
+static void switch_sessions(struct mesh *mesh, uint32_t visits)
 {
-    const struct recipient *recipient = recipient_find(mesh->services->emitter, session);
-    const struct subscription_entry *at = NULL;
-    struct span selector;
-    return session->transport == MESH_TRANSPORT_MQTT && session->restoration.registrations == 0 &&
-           !room_members_has_everyone(&mesh->services->presence) &&
-           !topics_next_selector(mesh->topics, session, &at, &selector) &&
-           (recipient == NULL ||
-            (recipient->follower.groups == NULL && !recipient->has_been_member));
+    struct reload *reload = &mesh->reload;
+    while (visits > 0 && reload->switched < sessions_used(mesh->sessions)) {
+        struct session *session = sessions_at(mesh->sessions, reload->switched++);
+        bool is_open = session->phase == SESSION_PHASE_OPEN;
+        if (session->is_parked || (!is_open && session->phase != SESSION_PHASE_OPENING)) {
+            visits -= reload->switched % SKIPS_PER_VISIT == 0;
+            continue;
+        }
+        visits--;
+        update_session(mesh, session);
+    }
+    if (reload->switched < sessions_used(mesh->sessions))
+        return;
+    mesh->sessions->is_switching = false;
+    missing_topics_review(&mesh->services->requests);
+    /* Last, because it calls handlers that are still registered, and may end other sessions. */
+    auth_handlers_permissions_changed(&mesh->services->auth, NULL);
 }
 
-static void sweep_sessions(struct deadline *due)
+/* Passes on the verdict on shared documents, once they are in effect for every session. */
+static void confirm_documents(struct mesh *mesh)
 {
-    struct mesh *mesh = due->owner;
+    uint64_t number = mesh->reload.documents;
+    if (number == 0 || mesh->sessions->is_switching)
+        return;
+    mesh->reload.documents = 0;
+    shared_config_on_validated(mesh->shared, number, (struct span){0}, 0);
+    reload_retention(mesh);
+}
+
+/* Updates the next offline sessions, and counts all sessions for the log. */
+static void sweep_sessions(struct mesh *mesh)
+{
     struct reload *reload = &mesh->reload;
     for (uint32_t i = 0; i < SWEPT_AT_ONCE && reload->left > 0; i++, reload->left--) {
         struct session *session = sessions_at(mesh->sessions, reload->slot);
@@ -86,48 +132,51 @@ static void sweep_sessions(struct deadline *due)
         if (session->is_durable && user_changes_status(&mesh->context, session) == USER_MISSING)
             tally_add(&reload->suspended, session);
         /* It may have been unparked since the reload without getting a client. */
-        bool is_offline = session->terms != NULL && session->is_connection_lost;
-        if (is_offline)
-            user_changes_apply_roles(mesh->sessions, session);
-        if (is_offline || session->transport == MESH_TRANSPORT_MQTT)
-            recheck_session(mesh, session);
-        if (is_offline)
-            end_if_revoked(mesh, session);
+        if (session->terms != NULL && session->is_connection_lost)
+            update_session(mesh, session);
     }
-    if (reload->left > 0) {
-        context_set_timer(&mesh->context, due, MS_NS);
+    if (reload->left > 0)
         return;
-    }
     tally_log(mesh, &reload->suspended, NOTICE_USERS_MISSING);
     tally_log(mesh, &reload->with_removed_role, NOTICE_ROLES_KEPT);
 }
 
-void reload_apply(struct mesh *mesh)
+static void sweep_if_switched(struct mesh *mesh)
 {
-    const struct mesh_config *config = mesh->context.config;
-    struct session *session = NULL;
-    sessions_reconfigured(mesh->sessions);
-    while ((session = sessions_next_unparked(mesh->sessions, session)) != NULL) {
-        /* This comes before the permissions are checked, so that renaming a role ends nothing. */
-        if (session->phase == SESSION_PHASE_OPEN || session->phase == SESSION_PHASE_OPENING)
-            user_changes_apply_roles(mesh->sessions, session);
-        if (session->phase == SESSION_PHASE_OPEN && !is_checked_per_message(mesh, session))
-            recheck_session(mesh, session);
-    }
-    missing_topics_review(&mesh->services->requests);
-    room_members_reconfigured(&mesh->services->presence);
+    if (!mesh->sessions->is_switching)
+        sweep_sessions(mesh);
+    if (mesh->reload.left > 0)
+        context_set_timer(&mesh->context, &mesh->reload.timer, MS_NS);
+    confirm_documents(mesh);
+}
+
+static void continue_reload(struct deadline *due)
+{
+    struct mesh *mesh = due->owner;
+    if (mesh->sessions->is_switching)
+        switch_sessions(mesh, SWEPT_AT_ONCE);
+    sweep_if_switched(mesh);
+}
+
+void reload_apply(struct mesh *mesh, uint64_t documents)
+{
+    struct reload *reload = &mesh->reload;
+    /* Sessions can lag by only one reload. Two within a second are rare. */
+    if (mesh->sessions->is_switching)
+        switch_sessions(mesh, UINT32_MAX);
     topics_reconfigured(mesh->topics);
-    /* Last, because it calls handlers that are still registered, and may end other sessions. */
-    auth_handlers_permissions_changed(&mesh->services->auth, NULL);
+    sessions_reconfigured(mesh->sessions);
+    room_members_reconfigured(&mesh->services->presence);
+    mesh->sessions->is_switching = true;
+    reload->switched = 0;
+    reload->documents = documents != 0 ? documents : reload->documents;
+    switch_sessions(mesh, SWEPT_AT_ONCE);
     auth_reconfigured(&mesh->services->auth);
-    while (config->banned_count + config->revoked_count > 0 &&
-           (session = sessions_next_unparked(mesh->sessions, session)) != NULL)
-        end_if_revoked(mesh, session);
 
     /* The sweep continues where it is, so that frequent reloads cannot starve the last slots. */
-    timer_wheel_cancel(mesh->context.deadlines, &mesh->reload.timer);
-    mesh->reload.timer = deadline_make(sweep_sessions, mesh);
-    mesh->reload.left = mesh->reload.slots = sessions_used(mesh->sessions);
-    mesh->reload.suspended.sessions = mesh->reload.with_removed_role.sessions = 0;
-    sweep_sessions(&mesh->reload.timer);
+    timer_wheel_cancel(mesh->context.deadlines, &reload->timer);
+    reload->timer = deadline_make(continue_reload, mesh);
+    reload->left = reload->slots = sessions_used(mesh->sessions);
+    reload->suspended.sessions = reload->with_removed_role.sessions = 0;
+    sweep_if_switched(mesh);
 }

@@ -1,9 +1,11 @@
 /* reload.h - applies a change of the reloadable configuration to the modules and sessions.
  *
- * No session may receive anything under a permission that it has lost. Handlers, listeners, rooms,
- * topic subscriptions, groups and batches rely on an earlier check, so sessions that may have any
- * are updated at once. Parked sessions (sessions.h) and ordinary MQTT clients, which can be far
- * more, have each message checked against the new rules, and so the rest can follow in slices. */
+ * Handlers, listeners, rooms, subscriptions and groups rely on an earlier check of permissions, so
+ * each connected session must be visited. That happens in slices. Until its turn, a session keeps
+ * the old rules as a whole, and the reload is reported only after the last one has switched.
+ *
+ * Parked sessions (sessions.h) can be far more, and have each message checked. They get the new
+ * rules at their next check, so nothing waits for the sweep that does the rest. */
 #ifndef WEFT_MESH_RELOAD_H
 #define WEFT_MESH_RELOAD_H
 
@@ -20,10 +22,16 @@ struct reload_tally {
 
 struct reload {
     struct deadline timer;
+    uint32_t switched;  /* slots below this have the new rules, unless they are parked */
+    uint64_t documents; /* the number of the MESH_SHARED that waits for the switch; 0: none */
     uint32_t slot, slots, left; /* the sweep goes once around the session table */
     struct reload_tally suspended, with_removed_role;
 };
 
-void reload_apply(struct mesh *mesh);
+/* documents: the number of the MESH_SHARED that has caused the change; 0: it is a local one. */
+void reload_apply(struct mesh *mesh, uint64_t documents);
+
+/* Loads the retention rules from the shared configuration; in a conflict, the highest version. */
+void reload_retention(struct mesh *mesh);
 
 #endif

@@ -133,8 +133,8 @@ static enum error subscribe_session(struct commands *commands, struct session *s
                                     struct span selector)
 {
     struct sessions *sessions = commands->env.sessions;
-    if (!permissions_allow_subscription(sessions_permissions(sessions),
-                                        sessions_permission_set(sessions, session), selector))
+    if (!permissions_allow_subscription(sessions_permissions_of(sessions, session),
+                                        &session->permissions, selector))
         return ERROR_ACCESS_DENIED;
     session_table_set_parked(sessions, session, false); /* a reload must recheck this at once */
     return topics_subscribe(commands->env.topics, session, selector);

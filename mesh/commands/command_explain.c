@@ -60,6 +60,7 @@ static struct span warn_unknown_roles(struct context *context, struct span text)
 
 /* Who a question is about. */
 struct explained {
+    const struct permissions *rules;
     const struct permission_set *set;
     struct span principal, roles;
     bool with_details, is_denied;
@@ -68,8 +69,7 @@ struct explained {
 static void explain(const struct service_env *env, const struct command *command,
                     const struct explained *whom, struct command_result *reply)
 {
-    struct permission_question question = {.permissions = sessions_permissions(env->sessions),
-                                           .set = whom->set};
+    struct permission_question question = {.permissions = whom->rules, .set = whom->set};
     uint8_t roles[EXPLANATION_ROLES_BYTES_MAX];
     struct strbuf text;
     struct writer writer;
@@ -107,7 +107,8 @@ void command_explain_session(const struct service_env *env, const struct session
                              const struct command *command, bool with_details,
                              struct command_result *reply)
 {
-    struct explained whom = {.set = sessions_permission_set(env->sessions, session),
+    struct explained whom = {.rules = sessions_permissions_of(env->sessions, session),
+                             .set = &session->permissions,
                              .principal = session_table_principal(session),
                              .with_details = with_details};
     (void)properties_find(&session->properties, subject_key_text(KEY_ROLES), &whom.roles);
@@ -154,6 +155,7 @@ void command_explain_hypothetical(const struct service_env *env, const struct co
             ERROR_OK)
         roles.count = 0;
     struct explained whom = {
+        .rules = sessions_permissions(env->sessions),
         .principal = command->principal,
         .is_denied = mesh_config_lists(config->denied, config->denied_count, command->principal),
         .roles = roles_print(&roles, roles_text),

@@ -183,6 +183,8 @@ static void send_at_most_once(struct arrival *arrival, struct recipient *recipie
  * change of grants is no such accident. */
 static bool misses_role(const struct arrival *arrival, const struct recipient *recipient)
 {
+    const struct permissions *rules =
+        sessions_permissions_of(arrival->emitter->env.sessions, recipient->session);
     const struct permission_set *set = &recipient->session->permissions;
     if (!set->has_undefined_role || set->uses_grants || !recipient->session->is_durable ||
         arrival->fields->is_event)
@@ -191,8 +193,8 @@ static bool misses_role(const struct arrival *arrival, const struct recipient *r
          node = node->trie.next) {
         if (node->local != NULL &&
             emit_subscription_of(arrival->emitter, recipient, node->local->id) != NULL &&
-            permissions_allow_within(sessions_permissions(arrival->emitter->env.sessions), set,
-                                     PERMISSION_READ_TOPIC, emit_selector_text(node->local)))
+            permissions_allow_within(rules, set, PERMISSION_READ_TOPIC,
+                                     emit_selector_text(node->local)))
             return false;
     }
     return true;

@@ -262,7 +262,6 @@ static struct emit_subscription *new_subscription(struct emitter *emitter,
     added->record_at = UINT32_MAX;
     added->is_addressed = group.bytes > 0 || recipient->session->is_durable;
     added->group_bytes = (uint16_t)group.bytes;
-    recipient->has_been_member |= group.bytes > 0;
     if (group.bytes > 0)
         memcpy(added->group, group.data, group.bytes);
     else
@@ -280,8 +279,8 @@ static bool may_join(const struct emitter *emitter, const struct session *sessio
         return true;
     if (emit_is_system(text) && !recipient_takes_system(session, false))
         return false;
-    return permissions_cover_emitted(sessions_permissions(emitter->env.sessions),
-                                     sessions_permission_set(emitter->env.sessions, session), text);
+    return permissions_cover_emitted(sessions_permissions_of(emitter->env.sessions, session),
+                                     &session->permissions, text);
 }
 
 /* Sets the options and the directory entry. Returns false, with the old options, at a limit. */
@@ -543,7 +542,7 @@ static bool is_permitted(const struct emitter *emitter, const struct session *se
     if (fields->group.bytes > 0 ||
         (emit_is_system(fields->selector) && !recipient_takes_system(session, false)))
         return may_join(emitter, session, fields->selector);
-    return permissions_allow_subscription(sessions_permissions(emitter->env.sessions),
+    return permissions_allow_subscription(sessions_permissions_of(emitter->env.sessions, session),
                                           &session->permissions, fields->selector);
 }
 

@@ -25,9 +25,8 @@ static bool may_follow(const struct emitter *emitter, const struct recipient *re
     return subscription->group_bytes == 0 && subscription->level == 0 && !subscription->skip_own &&
            selector->listed.count + selector->following.count >= SUBSCRIBERS_MIN &&
            permissions_cover_emitted(
-               sessions_permissions(emitter->env.sessions),
-               sessions_permission_set(emitter->env.sessions, recipient->session),
-               emit_selector_text(selector));
+               sessions_permissions_of(emitter->env.sessions, recipient->session),
+               &recipient->session->permissions, emit_selector_text(selector));
 }
 
 void following_stop(struct emitter *emitter, struct recipient *recipient)

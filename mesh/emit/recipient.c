@@ -117,7 +117,8 @@ void recipient_free(struct emitter *emitter, struct recipient *recipient)
 
 bool recipient_is_paused(const struct emitter *emitter, const struct recipient *recipient)
 {
-    return sessions_permission_set(emitter->env.sessions, recipient->session)->awaits_grants;
+    (void)sessions_permissions_of(emitter->env.sessions, recipient->session);
+    return recipient->session->permissions.awaits_grants;
 }
 
 void recipient_wake(struct emitter *emitter, struct recipient *recipient)
@@ -426,9 +427,8 @@ void recipient_report_denied(struct emitter *emitter, const struct session *sess
 
 bool recipient_may_read_nothing(const struct emitter *emitter, const struct session *session)
 {
-    return !permissions_allow_within(sessions_permissions(emitter->env.sessions),
-                                     sessions_permission_set(emitter->env.sessions, session),
-                                     PERMISSION_READ_TOPIC, span_text("**"));
+    return !permissions_allow_within(sessions_permissions_of(emitter->env.sessions, session),
+                                     &session->permissions, PERMISSION_READ_TOPIC, span_text("**"));
 }
 
 enum entry_verdict { ENTRY_SENDABLE, ENTRY_DISCARDED, ENTRY_WAITING };

@@ -144,8 +144,7 @@ struct recipient {
     uint32_t subscriptions_bytes;
     bool may_be_outdated; /* it was adopted, and another copy may have further subscriptions */
     bool awaits_logs;     /* it refuses messages until the end of the pause in routing_pause.h */
-    bool has_been_member; /* of a group .. */
-    bool has_had_group;   /* .. at level 1 or 2 */
+    bool has_had_group;   /* at level 1 or 2 */
     bool has_published;   /* at level 1 or 2, or with `retain` */
     uint8_t hangup;       /* enum recipient_hangup */
     uint32_t subscribes;  /* counts its SUBSCRIBEs */

@@ -22,24 +22,28 @@ struct attendance {
     bool is_in;          /* in some room, perhaps */
     bool is_away;        /* as published in its entries */
     bool has_left_all;   /* it is not in rooms.everyone until it enters again */
-    bool is_automatic;   /* it is in rooms.everyone without a REGISTER */
+    bool is_automatic;   /* it is in rooms.everyone without a REGISTER .. */
+    uint8_t everyone;    /* .. under the name with this index */
 };
 
 struct room_members {
     struct context *context;
     struct attendance *sessions; /* by slot */
     uint32_t capacity, used;     /* from `used` on none was touched */
-    uint32_t everyone_bytes;
-    uint8_t everyone[PATH_BYTES_MAX]; /* the room that automatic entries are for */
+    /* The values of rooms.everyone after the last reload, and before it. */
+    char everyone[2][PATH_BYTES_MAX + 1];
+    uint8_t latest;
 };
 
 static void copy_everyone(struct room_members *members)
 {
     struct span room = span_text(members->context->config->rooms_everyone);
-    require(room.bytes <= sizeof members->everyone); /* checked by mesh_config_validate */
-    if (room.bytes > 0)
-        memcpy(members->everyone, room.data, room.bytes);
-    members->everyone_bytes = (uint32_t)room.bytes;
+    require(room.bytes <= PATH_BYTES_MAX); /* checked by mesh_config_validate */
+    if (span_equal(room, span_text(members->everyone[members->latest])))
+        return;
+    members->latest = !members->latest;
+    memcpy(members->everyone[members->latest], members->context->config->rooms_everyone,
+           room.bytes + 1);
 }
 
 struct room_members *room_members_new(struct context *context, uint32_t sessions_max)
@@ -204,8 +208,8 @@ static void follow_everyone(struct presence *presence, struct session *session)
 {
     const struct room_members *members = presence->members;
     struct attendance *attendance = attendance_of(presence, session);
-    struct span room = span_text(presence->env.context->config->rooms_everyone);
-    struct span before = span_of(members->everyone, members->everyone_bytes);
+    struct span room = span_text(members->everyone[members->latest]);
+    struct span before = span_text(members->everyone[attendance->everyone]);
     bool is_in = auto_joins(presence, session, room);
     struct room_entry entry;
     if (attendance->is_automatic && (!is_in || !span_equal(room, before))) {
@@ -215,6 +219,7 @@ static void follow_everyone(struct presence *presence, struct session *session)
     if (is_in && !attendance->is_automatic && !find_entry(presence, session, room, &entry)) {
         entry = (struct room_entry){.room = room};
         attendance->is_automatic = write_entry(presence, session, &entry) == ERROR_OK;
+        attendance->everyone = members->latest;
     }
 }
 
@@ -395,12 +400,6 @@ void room_members_permissions_changed(struct presence *presence, struct session 
             cursor = 0;
         }
     }
-}
-
-bool room_members_has_everyone(const struct presence *presence)
-{
-    return presence->members->everyone_bytes > 0 ||
-           presence->env.context->config->rooms_everyone[0] != '\0';
 }
 
 void room_members_reconfigured(struct presence *presence)

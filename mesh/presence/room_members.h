@@ -35,13 +35,10 @@ void room_members_session_opened(struct presence *presence, struct session *sess
 void room_members_session_changed(struct presence *presence, struct session *session,
                                   unsigned changes);
 
-/* Returns whether rooms.everyone is set, or was until the reload that is being applied. */
-bool room_members_has_everyone(const struct presence *presence);
-
 /* Removes the session from the rooms that it is no longer permitted in, and notifies its client. */
 void room_members_permissions_changed(struct presence *presence, struct session *session);
 
-/* Records the new rooms.everyone, after all sessions were moved to it. */
+/* Records the new rooms.everyone. room_members_permissions_changed moves a session to it. */
 void room_members_reconfigured(struct presence *presence);
 
 /* Handles the end of a named session's connection, while the directory still has its entries. If

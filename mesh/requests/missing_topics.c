@@ -426,7 +426,7 @@ static bool find_substitute(struct requests *requests, struct session_id handler
 static bool may_report(const struct requests *requests, const struct session *subscriber,
                        struct span selector)
 {
-    return permissions_allow_within(sessions_permissions(requests->env.sessions),
+    return permissions_allow_within(sessions_permissions_of(requests->env.sessions, subscriber),
                                     &subscriber->permissions, PERMISSION_READ_TOPIC, selector);
 }
 

@@ -43,20 +43,27 @@ void session_grants_changed(struct sessions *sessions, struct span principal)
     value_set_release(&grants);
 }
 
-static void resume_slice(struct deadline *due)
+/* Brings the next sessions in line with are_grants_suspended. */
+static void sweep_slice(struct deadline *due)
 {
-    enum { RESUMED_AT_ONCE = 512 }; /* each reads a record: about 2 ms */
+    enum { SWEPT_AT_ONCE = 4096, READ_COST = 8 }; /* about 2 ms; a resumption reads a record */
     struct sessions *sessions = due->owner;
-    for (uint32_t i = 0; i < RESUMED_AT_ONCE && sessions->grants_slot < sessions->used; i++) {
+    bool is_suspended = sessions->are_grants_suspended;
+    for (uint32_t i = 0; i < SWEPT_AT_ONCE && sessions->grants_slot < sessions->used;
+         i += is_suspended ? 1 : READ_COST) {
         struct session *session = &sessions->slots[sessions->grants_slot++];
-        if (session->phase == SESSION_PHASE_FREE || !session->permissions.awaits_grants)
+        if (session->phase == SESSION_PHASE_FREE ||
+            session->permissions.awaits_grants == is_suspended)
             continue;
         struct value_set *grants =
-            session_table_share_grants(sessions, session_table_principal(session));
+            is_suspended ? NULL
+                         : session_table_share_grants(sessions, session_table_principal(session));
         replace_grants(sessions, session, grants);
         value_set_release(&grants);
     }
-    if (sessions->grants_slot < sessions->used)
+    bool has_more = sessions->grants_slot < sessions->used;
+    sessions->context->holds_input = is_suspended && has_more;
+    if (has_more)
         context_set_timer(sessions->context, due, 0);
 }
 
@@ -66,14 +73,9 @@ void session_grants_suspend(struct sessions *sessions, bool is_suspended)
         return;
     sessions->are_grants_suspended = is_suspended;
     timer_wheel_cancel(sessions->context->deadlines, &sessions->grants_timer);
-    sessions->grants_timer = deadline_make(resume_slice, sessions);
+    sessions->grants_timer = deadline_make(sweep_slice, sessions);
     sessions->grants_slot = 0;
-    if (!is_suspended)
-        resume_slice(&sessions->grants_timer);
-    for (uint32_t slot = 0; is_suspended && slot < sessions->used; slot++) {
-        if (sessions->slots[slot].phase != SESSION_PHASE_FREE)
-            replace_grants(sessions, &sessions->slots[slot], NULL);
-    }
+    sweep_slice(&sessions->grants_timer);
 }
 
 bool session_grants_are_withheld(const struct sessions *sessions)

@@ -21,9 +21,9 @@ void session_grants_set_source(struct sessions *sessions, struct grant_source so
 /* Applies a principal's new record to its sessions. O(1) if it has none, else O(record). */
 void session_grants_changed(struct sessions *sessions, struct span principal);
 
-/* Suspends or resumes grants. While suspended, every record counts as empty. A suspension takes
- * effect at once, in O(sessions). A resumption has to read the records, so it reaches the sessions
- * in slices, and each keeps `awaits_grants` until then. */
+/* Suspends or resumes grants. While suspended, every record counts as empty. Both reach the
+ * sessions in slices. The next frame may hold messages from after a revocation that this node has
+ * missed, so a suspension sets context->holds_input until it has reached them all. */
 void session_grants_suspend(struct sessions *sessions, bool is_suspended);
 
 /* Returns whether grants are suspended, or their resumption has yet to reach some sessions. */

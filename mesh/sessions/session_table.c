@@ -232,7 +232,7 @@ struct value_set *session_table_share_grants(struct sessions *sessions, struct s
     /* Bounds the search among the sessions of a principal whose roles mostly use no grants. */
     enum { CANDIDATES_MAX = 8 };
     const struct session *other = NULL;
-    for (unsigned i = 0; i < CANDIDATES_MAX; i++) {
+    for (unsigned i = 0; i < CANDIDATES_MAX && !sessions->are_grants_suspended; i++) {
         other = session_table_principals_next(sessions, principal, other);
         if (other == NULL)
             break;

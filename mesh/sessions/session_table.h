@@ -65,7 +65,9 @@ struct sessions {
     uint64_t serial;
     bool is_ready, was_ready;
     uint8_t transport; /* enum mesh_transport of the client whose frame is being read */
-    struct permissions *permissions;
+    struct permissions *generations; /* a ring of the last compilations, indexed by `reloads` */
+    struct permissions *permissions; /* the latest of them */
+    bool is_switching;               /* unparked sessions may still use the one before */
     struct quotas quotas;
     struct grant_source grant_source;
     struct deadline grants_timer; /* between two slices of a resumption of grants .. */

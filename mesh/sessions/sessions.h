@@ -296,10 +296,10 @@ uint32_t sessions_used(const struct sessions *sessions);     /* slots used so fa
 const struct auth_chain *sessions_chain(const struct sessions *sessions);
 struct span sessions_anonymous_roles(const struct sessions *sessions);
 
-/* Returns the session's permissions. Except while its own input is handled, they must be read
- * through this, because they may refer to the rules from before a reload (mesh/reload.h). */
-const struct permission_set *sessions_permission_set(struct sessions *sessions,
-                                                     const struct session *session);
+/* Returns the rules that session->permissions refers to, which may be those from before a reload
+ * (mesh/reload.h). Call it before reading that set, because it may update it. */
+const struct permissions *sessions_permissions_of(struct sessions *sessions,
+                                                  const struct session *session);
 
 /* Returns whether the session has the permission at a parsed path; see permissions_allow. */
 bool sessions_is_permitted(struct sessions *sessions, const struct session *session,
@@ -322,7 +322,10 @@ enum error sessions_format_denied(const struct sessions *sessions, const struct 
 struct span sessions_describe_required(struct sessions *sessions, const char *lead,
                                        enum permission permission, struct span path);
 
+/* Return the latest rules, and those after that many reloads. The last few are kept. */
+enum { SESSIONS_GENERATIONS = 4 };
 const struct permissions *sessions_permissions(const struct sessions *sessions);
+const struct permissions *sessions_generation(const struct sessions *sessions, uint32_t reloads);
 
 /* Removes and adds roles; removing an absent role or adding a held one is no error. Permissions
  * change at once, and an event follows. Returns ERROR_INVALID_ARGUMENT as roles_validate_change

@@ -69,7 +69,7 @@ void topics_session_ended(struct topics *topics, struct session *session);
  * sends those that became readable. */
 void topics_permissions_changed(struct topics *topics, struct session *session);
 
-/* Applies a change of the reloadable configuration. */
+/* Applies a change of the reloadable configuration. Call it before sessions_reconfigured. */
 void topics_reconfigured(struct topics *topics);
 
 /* Like topics_subscribe, but exempt from limits, for a session that comes from another node. */

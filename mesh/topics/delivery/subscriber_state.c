@@ -91,8 +91,9 @@ static bool may_follow(const struct topics *topics, const struct subscriber *sub
         return false;
     for (const struct subscription_entry *at = subscriber->first; at != NULL;
          at = at->next_of_session) {
-        if (!permissions_cover(sessions_permissions(topics->sessions), &session->permissions,
-                               PERMISSION_READ_TOPIC, subscription_index_text(at)))
+        if (!permissions_cover(sessions_permissions_of(topics->sessions, session),
+                               &session->permissions, PERMISSION_READ_TOPIC,
+                               subscription_index_text(at)))
             return false;
         for (const struct subscription_entry *other = at->next_of_session; other != NULL;
              other = other->next_of_session)

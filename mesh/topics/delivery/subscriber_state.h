@@ -16,12 +16,11 @@ struct dropped {
     uint32_t subscribe_seq; /* of the session's last SUBSCRIBE before the drop */
 };
 
-/* Permissions that sessions were last checked against, retained until their rechecks finish. Up to
- * PASTS changes can be in progress; one more first completes the oldest. */
-enum { PASTS = 4 };
+/* A generation of the rules (sessions_generation) that sessions were last checked against. Their
+ * rechecks are completed before a reload overwrites it. */
 struct past_permissions {
     uint32_t rechecks; /* sessions whose recheck is due */
-    struct permissions permissions;
+    const struct permissions *permissions;
 };
 
 struct subscriber {
@@ -32,6 +31,7 @@ struct subscriber {
     bool supports_missed;                        /* the client supports KIND_MISSED */
     bool wants_late;                             /* it accepts UPDATEs with is_late */
     bool wants_amendments;                       /* it accepts UPDATEs that are amendments */
+    uint8_t generation;                /* of the rules of `permissions`; an index of `pasts` */
     uint64_t delivered_at;             /* subscribers.changes of the last change sent to it */
     uint64_t late_at;                  /* the last change that skips it, see topic_append.h */
     struct permission_set permissions; /* at the last check */
@@ -91,10 +91,9 @@ struct subscribers {
     struct permission_set *past_sets;
     struct subscriber *list; /* by session slot */
     uint32_t capacity;
-    uint64_t changes;              /* counts delivered changes */
-    uint64_t search_tat_ns;        /* rate limiter of topic_delta.c */
-    struct past_permissions *past; /* those of the last check */
-    struct past_permissions pasts[PASTS];
+    uint64_t changes;       /* counts delivered changes */
+    uint64_t search_tat_ns; /* rate limiter of topic_delta.c */
+    struct past_permissions pasts[SESSIONS_GENERATIONS];
     struct snapshot_delivery delivery;
     struct catch_ups catch_ups;
     struct subscription_limits limits;
@@ -116,7 +115,7 @@ static inline bool subscriber_state_may_read(const struct topics *topics,
 static inline bool subscriber_state_could_read(const struct subscriber *subscriber,
                                                struct span path)
 {
-    return permissions_allow(&subscriber->past->permissions, subscriber->past_permissions,
+    return permissions_allow(subscriber->past->permissions, subscriber->past_permissions,
                              PERMISSION_READ_TOPIC, path);
 }
 

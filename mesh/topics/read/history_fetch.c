@@ -172,7 +172,7 @@ static void fetch_messages(struct topics *topics, struct session *session, uint6
 static bool may_see_rule(const struct topics *topics, const struct session *session,
                          const struct topic_rule *rule)
 {
-    const struct permissions *permissions = sessions_permissions(topics->sessions);
+    const struct permissions *permissions = sessions_permissions_of(topics->sessions, session);
     return permissions_allow_within(permissions, &session->permissions, PERMISSION_READ_TOPIC,
                                     rule->selector) ||
            permissions_cover(permissions, &session->permissions, PERMISSION_MODIFY_TOPIC,

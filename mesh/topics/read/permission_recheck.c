@@ -15,9 +15,8 @@
 
 void permission_recheck_init(struct topics *topics)
 {
-    topics->subscribers->past = &topics->subscribers->pasts[0];
-    permissions_copy(&topics->subscribers->past->permissions,
-                     sessions_permissions(topics->sessions));
+    for (uint32_t i = 0; i < SESSIONS_GENERATIONS; i++)
+        topics->subscribers->pasts[i].permissions = sessions_generation(topics->sessions, i);
 }
 
 /* Suspended grants revoke nothing: updates stop, because the session lacks the permission, and the
@@ -44,16 +43,18 @@ static void notify_client(struct topics *topics, struct session *session)
 void permission_recheck_schedule(struct topics *topics, struct session *session)
 {
     struct subscriber *subscriber = subscriber_state_of(topics, session->slot);
-    struct past_permissions *past = topics->subscribers->past;
+    struct past_permissions *past = &topics->subscribers->pasts[subscriber->generation];
     if (!topics->grants.is_suspended)
         notify_client(topics, session);
     if (subscriber->first == NULL)
         return;
     subscriber_state_unfollow(subscriber);
     /* Most changes concern other permissions, and a recheck may scan every selected topic. */
-    enum permission_difference difference = permissions_compare(
-        &past->permissions, &subscriber->permissions, sessions_permissions(topics->sessions),
-        &session->permissions, PERMISSION_READ_TOPIC);
+    enum permission_difference difference =
+        permissions_compare(past->permissions, &subscriber->permissions,
+                            sessions_permissions_of(topics->sessions, session),
+                            &session->permissions, PERMISSION_READ_TOPIC);
+    subscriber->generation = session->reloads % SESSIONS_GENERATIONS;
     if (difference == PERMISSIONS_OTHER_VALUES && session->permissions.awaits_grants) {
         pause_subscriber(subscriber, session);
         return;
@@ -76,9 +77,10 @@ void permission_recheck_schedule(struct topics *topics, struct session *session)
         snapshot_delivery_begin(topics, session);
 }
 
-/* Completes all rechecks that refer to these permissions, so that their slot can be reused. */
-static void finish_rechecks(struct topics *topics, const struct past_permissions *past)
+void permission_recheck_before_reload(struct topics *topics)
 {
+    const struct past_permissions *past =
+        &topics->subscribers->pasts[(topics->sessions->reloads + 1) % SESSIONS_GENERATIONS];
     for (uint32_t slot = 0; past->rechecks > 0; slot++) {
         struct subscriber *subscriber = subscriber_state_of(topics, slot);
         struct work_budget unlimited = {0};
@@ -86,16 +88,6 @@ static void finish_rechecks(struct topics *topics, const struct past_permissions
             permission_recheck_run(topics, subscriber, sessions_at(topics->sessions, slot),
                                    &unlimited);
     }
-}
-
-void permission_recheck_config_changed(struct topics *topics)
-{
-    struct subscribers *all = topics->subscribers;
-    if (all->past->rechecks > 0) {
-        all->past = &all->pasts[(all->past - all->pasts + 1) % PASTS];
-        finish_rechecks(topics, all->past);
-    }
-    permissions_copy(&all->past->permissions, sessions_permissions(topics->sessions));
 }
 
 void permission_recheck_cancel(struct subscriber *subscriber)
@@ -197,16 +189,17 @@ void permission_recheck_run(struct topics *topics, struct subscriber *subscriber
     enum { VALUES_PER_SCAN = 4 };
     struct recheck recheck = {
         .topics = topics, .subscriber = subscriber, .session = session, .left = left};
+    const struct permissions *rules = sessions_permissions_of(topics->sessions, session);
     struct permission_set before = session->permissions; /* borrows the old values */
     before.claims = subscriber->past_permissions->claims;
     before.grants = subscriber->past_permissions->grants;
-    const struct permission_change change = {.permissions = sessions_permissions(topics->sessions),
+    const struct permission_change change = {.permissions = rules,
                                              .before = &before,
                                              .after = &session->permissions,
                                              .permission = PERMISSION_READ_TOPIC,
                                              .principal = session_table_principal(session)};
     enum permission_difference difference =
-        permissions_compare(&subscriber->past->permissions, subscriber->past_permissions,
+        permissions_compare(subscriber->past->permissions, subscriber->past_permissions,
                             change.permissions, change.after, change.permission);
     for (recheck.subscription = subscriber->first; recheck.subscription != NULL;
          recheck.subscription = recheck.subscription->next_of_session) {

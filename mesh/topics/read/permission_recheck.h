@@ -12,9 +12,8 @@ void permission_recheck_init(struct topics *topics);
 /* Schedules a recheck if the session's read permissions have changed. */
 void permission_recheck_schedule(struct topics *topics, struct session *session);
 
-/* Stores the new configured permissions. Call it after permission_recheck_schedule for all
- * sessions. */
-void permission_recheck_config_changed(struct topics *topics);
+/* Completes the rechecks that refer to the rules which the next reload overwrites. */
+void permission_recheck_before_reload(struct topics *topics);
 
 /* Rechecks all topics of one session and charges them to `left`. This is not sliced: the client's
  * state would then be known only up to a cursor, while subscriptions come and go. */

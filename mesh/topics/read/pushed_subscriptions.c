@@ -244,7 +244,7 @@ void pushed_subscriptions_suspend(struct topics *topics, struct session *session
     for (uint32_t left = REMOVALS_MAX; at != NULL && left > 0; at = at->next_of_session) {
         const struct row row = {subscription_index_text(at), 0, PUSHED_SUSPENDED};
         struct row known;
-        if (permissions_allow_subscription(sessions_permissions(topics->sessions),
+        if (permissions_allow_subscription(sessions_permissions_of(topics->sessions, session),
                                            &session->permissions, row.selector))
             continue;
         left--;

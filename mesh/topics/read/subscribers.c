@@ -161,8 +161,10 @@ enum error subscribers_add(struct topics *topics, struct session *session, struc
         subscription_limits_remove(&topics->subscribers->limits, session, selector);
         return ERROR_LIMIT_REACHED;
     }
-    if (subscriber->subscriptions++ == 0)
+    if (subscriber->subscriptions++ == 0) {
         permissions_set_copy(&subscriber->permissions, &session->permissions);
+        subscriber->generation = session->reloads % SESSIONS_GENERATIONS;
+    }
     subscriber->subscriptions_bytes += subscription->bytes;
     subscription->subscribe_seq = ++subscriber->subscribe_seq;
     set_last(topics, subscriber, subscription, last);

@@ -118,8 +118,8 @@ enum error retention_from_session(struct topics *topics, struct session *session
         error = ERROR_INVALID_PATH;
         errmsg = "a selector is a path in which `+` matches one segment and a final `**` matches "
                  "the path and everything below it";
-    } else if (!permissions_cover(sessions_permissions(topics->sessions), &session->permissions,
-                                  PERMISSION_MODIFY_TOPIC, rule.selector)) {
+    } else if (!permissions_cover(sessions_permissions_of(topics->sessions, session),
+                                  &session->permissions, PERMISSION_MODIFY_TOPIC, rule.selector)) {
         error = sessions_format_denied(topics->sessions, session, PERMISSION_MODIFY_TOPIC,
                                        rule.selector, &denied);
         sessions_send_error(topics->sessions, session, message->correlation, error,

@@ -349,11 +349,10 @@ Test(permissions, take_the_name_once_in_a_selector)
 
 static bool may_read_as(const char *principal, const char *name, const char *path)
 {
-    static struct permissions copy;
-    permissions_copy(&copy, &permissions);
-    struct permission_set set = permissions_resolve(&copy, span_text(""), span_text(principal));
-    permissions_set_name(&copy, &set, span_text(name));
-    return permissions_allow(&copy, &set, PERMISSION_READ_TOPIC, span_text(path));
+    struct permission_set set =
+        permissions_resolve(&permissions, span_text(""), span_text(principal));
+    permissions_set_name(&permissions, &set, span_text(name));
+    return permissions_allow(&permissions, &set, PERMISSION_READ_TOPIC, span_text(path));
 }
 
 Test(permissions, entries_of_a_user_apply_to_nobody_else)
