@@ -15,6 +15,7 @@
 
 enum {
     SWEPT_AT_ONCE = 512,  /* two milliseconds, or ten if all of them end */
+    SWITCH_WORK = 128,    /* a session's share of the work budget, for slices of about that size */
     SKIPS_PER_VISIT = 32, /* slots that are only looked at cost that much less */
 };
 
@@ -154,7 +155,7 @@ static void continue_reload(struct deadline *due)
 {
     struct mesh *mesh = due->owner;
     if (mesh->sessions->is_switching)
-        switch_sessions(mesh, SWEPT_AT_ONCE);
+        switch_sessions(mesh, context_slice(&mesh->context, SWITCH_WORK));
     sweep_if_switched(mesh);
 }
 
@@ -170,7 +171,7 @@ void reload_apply(struct mesh *mesh, uint64_t documents)
     mesh->sessions->is_switching = true;
     reload->switched = 0;
     reload->documents = documents != 0 ? documents : reload->documents;
-    switch_sessions(mesh, SWEPT_AT_ONCE);
+    switch_sessions(mesh, context_slice(&mesh->context, SWITCH_WORK));
     auth_reconfigured(&mesh->services->auth);
 
     /* The sweep continues where it is, so that frequent reloads cannot starve the last slots. */

@@ -13,7 +13,7 @@
 
 enum { RESEND_MS = 250, POLL_MS = 5 };
 
-enum { VISITED_AT_ONCE = 16384 }; /* up to five milliseconds of work */
+enum { AUDIT_WORK = 4 }; /* for slices of up to five milliseconds */
 
 void departure_announce(struct durable *durable)
 {
@@ -123,7 +123,7 @@ bool departure_audit(struct durable *durable, bool may_wait)
     struct departure *departure = &durable->departure;
     if (departure->slot == 0)
         departure->at_risk = 0;
-    for (uint32_t left = VISITED_AT_ONCE; left > 0; left--) {
+    for (uint32_t left = context_slice(durable->env.context, AUDIT_WORK); left > 0; left--) {
         const struct named *named = slots_next(&durable->named, &departure->slot);
         if (named == NULL || (named->session != NULL && may_wait && is_unsettled(durable, named))) {
             departure->slot = 0;
@@ -275,7 +275,7 @@ uint32_t departure_finish(struct durable *durable)
 bool departure_trim_file(struct durable *durable)
 {
     struct departure *departure = &durable->departure;
-    for (uint32_t left = VISITED_AT_ONCE; left > 0; left--) {
+    for (uint32_t left = context_slice(durable->env.context, AUDIT_WORK); left > 0; left--) {
         struct named *named = NULL;
         if (departure->covered_count > 0) {
             departure->covered_count--;

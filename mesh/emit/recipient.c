@@ -242,7 +242,12 @@ static void shrink_inboxes(struct deadline *due)
 {
     struct emitter *emitter = due->owner;
     struct recipient *recipient;
+    uint32_t left = context_slice(emitter->env.context, 8); /* about two milliseconds */
     while ((recipient = EMIT_ITEM(emitter->shrinking.first, recipient, shrinking)) != NULL) {
+        if (left-- == 0) {
+            emit_wake_in(emitter, EMIT_TIMER_SHRINK, shrink_inboxes, 0);
+            return;
+        }
         list_remove(&emitter->shrinking, &recipient->shrinking);
         inbox_shrink(&emitter->store, &recipient->inbox);
     }

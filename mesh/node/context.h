@@ -77,6 +77,12 @@ static inline uint32_t context_now_s(const struct context *context)
     return (uint32_t)(context->now_ns / (1000 * MS_NS)) + 1;
 }
 
+/* Returns how many items a background task takes at once, if each is that share of work_budget. */
+static inline uint32_t context_slice(const struct context *context, uint32_t work)
+{
+    return context->config->work_budget / work + 1;
+}
+
 /* Arms or moves a timer, so that it expires after that delay. */
 static inline void context_set_timer(const struct context *context, struct deadline *timer,
                                      uint64_t delay_ns)

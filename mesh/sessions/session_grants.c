@@ -46,11 +46,11 @@ void session_grants_changed(struct sessions *sessions, struct span principal)
 /* Brings the next sessions in line with are_grants_suspended. */
 static void sweep_slice(struct deadline *due)
 {
-    enum { SWEPT_AT_ONCE = 4096, READ_COST = 8 }; /* about 2 ms; a resumption reads a record */
+    enum { SUSPEND_WORK = 16, RESUME_WORK = 128 }; /* 2 ms a slice; a resumption reads a record */
     struct sessions *sessions = due->owner;
     bool is_suspended = sessions->are_grants_suspended;
-    for (uint32_t i = 0; i < SWEPT_AT_ONCE && sessions->grants_slot < sessions->used;
-         i += is_suspended ? 1 : READ_COST) {
+    uint32_t left = context_slice(sessions->context, is_suspended ? SUSPEND_WORK : RESUME_WORK);
+    for (; left > 0 && sessions->grants_slot < sessions->used; left--) {
         struct session *session = &sessions->slots[sessions->grants_slot++];
         if (session->phase == SESSION_PHASE_FREE ||
             session->permissions.awaits_grants == is_suspended)

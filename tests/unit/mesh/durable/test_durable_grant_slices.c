@@ -1,4 +1,5 @@
-/* test_durable_grant_slices.c - grants resume on a node with more sessions than one slice has. */
+/* test_durable_grant_slices.c - grants are suspended and resume on a node with more sessions than
+ * one slice has. */
 #include <stdio.h>
 
 #include "mesh/core.h"
@@ -110,4 +111,44 @@ Test(grant_slices, a_second_suspension_ends_a_resumption)
     session_grants_suspend(sessions, false);
     cluster_wait_ms(20);
     EXPECT_VALUES(last, "1");
+}
+
+Test(grant_slices, a_suspension_takes_slices_and_no_message_overtakes_it)
+{
+    enum { SUSPENDED = 101 };
+    uint32_t watcher = grantees_login(0, "bob").connection, before = OFFLINE + 2;
+    cr_assert(grantees_subscribe(watcher, "ch/9"));
+    cluster_nodes[0].config.work_budget = 16 * (SUSPENDED - 1);
+    session_grants_suspend(sessions, true);
+    EMIT(backend, "ch/9", "secret", .delivery = 1, .retain = true);
+    while (before > 0) {
+        uint32_t granted = count_granted();
+        cr_assert(granted < before && before - granted <= SUSPENDED);
+        before = granted;
+        cluster_now_ns += MS_NS;
+        cluster_tell(backend, MESH_TICK);
+    }
+    cluster_wait_ms(20);
+    EXPECT(last, "");
+    cr_assert_str_eq(grantees_received(watcher), "");
+    session_grants_suspend(sessions, false);
+    cluster_wait_ms(200);
+    EXPECT_VALUES(last, "secret");
+}
+
+Test(grant_slices, a_later_grant_does_not_reveal_what_was_queued_during_a_suspension)
+{
+    cluster_disconnect(last);
+    cluster_wait_ms(20);
+    session_grants_suspend(sessions, true);
+    EMIT(backend, "ch/8", "secret", .delivery = 1);
+    EMIT(backend, "ch/9", "granted", .delivery = 1);
+    session_grants_suspend(sessions, false);
+    cluster_wait_ms(20);
+    grantees_set(0, "bob 2 channel=7,8,9");
+    last = cluster_connect(0);
+    log_in(last, "bob", 0);
+    cr_assert_str_eq(devices_answer(last), "resumed");
+    cluster_wait_ms(20);
+    EXPECT_VALUES(last, "granted");
 }

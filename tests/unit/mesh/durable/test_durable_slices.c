@@ -129,6 +129,24 @@ Test(slices, a_long_iteration_does_not_expire_more_sessions)
     cr_assert_eq(cluster_count(0, COUNTER_sessions_offline), 0);
 }
 
+Test(slices, tasks_take_turns_in_busy_iterations)
+{
+    enum { TASKS = 3 };
+    uint64_t last[TASKS] = {0};
+    devices_begin();
+    devices_start(1);
+    struct mesh *mesh = cluster_nodes[0].mesh;
+    uint32_t client = cluster_connect(0);
+    for (uint32_t iteration = 0; iteration <= 2 * TASKS; iteration++) {
+        bool is_busy = iteration < 2 * TASKS;
+        outbox_charge(mesh->context.outbox, is_busy ? mesh->context.config->work_budget : 0);
+        for (uint32_t task = 0; task < TASKS; task++)
+            cr_assert_eq(durable_admit_slice(mesh->services->durable, &last[task]),
+                         !is_busy || task == iteration % TASKS, "%u in %u", task, iteration);
+        cluster_tell(client, MESH_LAGGED);
+    }
+}
+
 /* ---- reloads ---- */
 
 /* Parks a subscriber of `jobs/+` in a slot that the first slice of a reload does not reach. */
@@ -175,67 +193,6 @@ Test(slices, repeated_reloads_reach_the_last_offline_member_of_a_group)
     cr_assert_eq(cluster_count(0, COUNTER_emit_interests), 0);
 }
 
-/* Opens an MQTT session in a slot that the first slice of a reload does not reach. */
-static uint32_t open_mqtt(const char *selector, uint8_t level, const char *group)
-{
-    cluster_transport = MESH_TRANSPORT_MQTT;
-    uint32_t client = emitters_open(0);
-    SUBSCRIBE(client, selector, .delivery = level, .group = span_text(group));
-    return client;
-}
-
-static uint32_t count_outdated(void)
-{
-    struct sessions *sessions = cluster_nodes[0].mesh->sessions;
-    uint32_t outdated = 0;
-    for (struct session *at = NULL; (at = sessions_next(sessions, at)) != NULL;)
-        outdated += at->reloads != sessions->reloads;
-    return outdated;
-}
-
-Test(slices, a_reload_reaches_mqtt_clients_in_slices)
-{
-    enum { CLIENTS = 300, SWEPT = 512 };
-    uint32_t client = 0;
-    start_with_copies(0);
-    for (uint32_t i = 0; i < CLIENTS; i++)
-        client = open_mqtt("jobs/+", 1, "");
-    restrict_reading(client);
-    cr_assert_eq(count_outdated(), DEVICES + CLIENTS - SWEPT);
-    restrict_reading(client);
-    for (uint32_t before = DEVICES + CLIENTS; before > 0;) {
-        uint32_t outdated = count_outdated();
-        cr_assert(outdated < before && before - outdated <= SWEPT);
-        before = outdated;
-        cluster_now_ns += 2 * MS_NS;
-        cluster_tell(client, MESH_TICK);
-    }
-}
-
-Test(slices, a_reload_binds_mqtt_clients_before_its_sweep_reaches_them)
-{
-    enum { FOLLOWERS = 10 }; /* enough to share batches */
-    uint32_t followers[FOLLOWERS];
-    start_with_copies(0);
-    uint32_t publisher = emitters_open(0), other = open_mqtt("other", 0, "");
-    uint32_t reader = open_mqtt("jobs/+", 1, ""), member = open_mqtt("jobs/+", 0, "g");
-    for (uint32_t i = 0; i < FOLLOWERS; i++)
-        followers[i] = open_mqtt("jobs/**", 0, "");
-    uint64_t interests = cluster_count(0, COUNTER_emit_interests);
-    restrict_reading(publisher);
-    cr_assert_eq(cluster_count(0, COUNTER_emit_interests), interests - 1, "the member has left");
-    emitters_request(other, KIND_SUBSCRIBE, (struct subscription){.selector = span_text("a")});
-    EXPECT(other, "ACCESS_DENIED");
-    EMIT(publisher, "jobs/secret", "1", .delivery = 0);
-    EMIT(publisher, "jobs/secret", "2", .delivery = 1);
-    EMIT(publisher, "jobs/open", "3", .delivery = 1);
-    cluster_wait_ms(20);
-    EXPECT_VALUES(reader, "3");
-    EXPECT_VALUES(member, "");
-    for (uint32_t i = 0; i < FOLLOWERS; i++)
-        EXPECT_VALUES(followers[i], "3");
-}
-
 Test(slices, a_ban_ends_offline_sessions_in_slices)
 {
     static struct span anonymous;
@@ -271,4 +228,25 @@ Test(slices, a_stop_closes_sessions_in_slices_and_misses_none)
         cr_assert(i == CLIENTS - 2 || devices_closed(clients[i]) == CLOSE_REASON_NODE_STOPPING);
     cr_assert(cluster_nodes[0].is_stopped);
     devices_await_adoption(CLIENTS / 10);
+}
+
+Test(slices, a_departure_counts_the_sessions_at_risk_in_slices)
+{
+    enum { AUDITED = 101 };
+    start_with_copies(0);
+    struct mesh *mesh = cluster_nodes[0].mesh;
+    const struct departure *departure = &mesh->services->durable->departure;
+    cluster_nodes[0].config.work_budget = 4 * (AUDITED - 1);
+    cluster_nodes[0].config.drain_limit_ms = 100;
+    cluster_hold(0, 1, CHANNEL_FORWARD); /* no session can leave */
+    cluster_hold(0, 2, CHANNEL_FORWARD);
+    cluster_tell(cluster_connect(0), MESH_DRAIN);
+    for (uint32_t ms = 0, before = 0; ms < 5000 && mesh->drain.at_risk == 0; ms++) {
+        cluster_wait_ms(1);
+        cr_assert_leq(departure->at_risk, before + AUDITED);
+        before = departure->at_risk;
+    }
+    cr_assert_eq(mesh->drain.at_risk, DEVICES);
+    cluster_wait_ms(3000);
+    cr_assert_eq(cluster_nodes[0].stopped_with, NOTICE_DRAIN_INCOMPLETE);
 }

@@ -256,6 +256,23 @@ Test(room_members, follows_a_new_room_for_everyone)
     all_see("lobby", "");
 }
 
+Test(room_members, follows_it_in_slices_while_users_log_in)
+{
+    guarded("online");
+    uint32_t ada = log_in_as(0, "ada", "chatter");
+    log_in_as(0, "bob", "chatter");
+    cluster_nodes[0].config.work_budget = 100; /* one session per slice */
+    cluster_nodes[0].config.rooms_everyone = "lobby";
+    cluster_tell(ada, MESH_RECONFIGURED);
+    cr_assert(mesh_is_reloading(cluster_nodes[0].mesh));
+    log_in_as(0, "eve", "chatter");
+    all_see("online", "");
+    all_see("lobby", "ada 1 , bob 1 , eve 1 ");
+    cluster_nodes[0].config.rooms_everyone = "";
+    cluster_tell(ada, MESH_RECONFIGURED);
+    all_see("lobby", "");
+}
+
 Test(room_members, shows_who_the_user_is_after_another_login)
 {
     visitors_city(2, "allow");

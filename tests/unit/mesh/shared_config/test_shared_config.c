@@ -532,3 +532,22 @@ Test(shared_config, variables_are_not_pushed_while_a_member_would_keep_its_old_p
     cluster_wait_ms(1500);
     cr_assert_neq(shared_versions_at(result_of(sessions[0], PUSH).versions, 0), version);
 }
+
+Test(shared_config, a_push_is_confirmed_when_every_session_has_its_permissions)
+{
+    uint32_t sessions[2];
+    start(2, sessions);
+    for (uint32_t i = 0; i < 10; i++)
+        (void)cluster_open(i % 2, NULL, NULL);
+    cluster_nodes[0].config.work_budget = cluster_nodes[1].config.work_budget = 100;
+    push(sessions[0], NULL, 0, "user bob\nrole a view_mesh");
+    cr_assert(mesh_is_reloading(cluster_nodes[0].mesh));
+    bool was_reloading = false;
+    for (int ms = 0; ms < 100 && cluster_find(sessions[0], KIND_RESULT, PUSH) == NULL; ms++) {
+        cluster_wait_ms(1);
+        was_reloading |= mesh_is_reloading(cluster_nodes[1].mesh);
+    }
+    cr_assert(result_of(sessions[0], PUSH).is_complete && was_reloading);
+    cr_assert(!mesh_is_reloading(cluster_nodes[0].mesh) &&
+              !mesh_is_reloading(cluster_nodes[1].mesh));
+}
