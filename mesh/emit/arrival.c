@@ -207,8 +207,10 @@ static bool drop_denied(const struct arrival *arrival, struct recipient *recipie
 {
     struct emitter *emitter = arrival->emitter;
     bool is_accident = level > 0 && !is_for_group && misses_role(arrival, recipient);
-    if ((level > 0 && recipient_is_paused(emitter, recipient)) ||
-        (is_accident && recipient_may_read_nothing(emitter, recipient->session)))
+    bool is_unchecked = level > 0 && recipient_is_paused(emitter, recipient);
+    if (is_unchecked && recipient->unchecked == 0)
+        recipient->unchecked = recipient->inbox.next;
+    if (is_unchecked || (is_accident && recipient_may_read_nothing(emitter, recipient->session)))
         return false;
     if (is_accident)
         recipient_report_denied(emitter, recipient->session, arrival->fields->path);

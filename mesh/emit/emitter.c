@@ -8,6 +8,7 @@
 #include "mesh/emit/following.h"
 #include "mesh/emit/group_load.h"
 #include "mesh/emit/hints.h"
+#include "mesh/emit/inbox_limits.h"
 #include "mesh/emit/last_retained.h"
 #include "mesh/emit/link_receiver.h"
 #include "mesh/emit/lost_hosts.h"
@@ -453,6 +454,8 @@ void emitter_permissions_changed(struct emitter *emitter, struct session *sessio
     struct recipient *recipient = recipient_find(emitter, session);
     if (recipient == NULL)
         return;
+    if (recipient->unchecked != 0 && !recipient_is_paused(emitter, recipient))
+        inbox_limits_discard_denied(emitter, recipient);
     emit_subscriptions_recheck(emitter, recipient);
     resume_delivery(emitter, recipient);
 }

@@ -135,6 +135,23 @@ static uint64_t discard_expired(struct emitter *emitter, struct recipient *recip
     return at - from;
 }
 
+void inbox_limits_discard_denied(struct emitter *emitter, struct recipient *recipient)
+{
+    struct inbox *inbox = &recipient->inbox;
+    uint64_t at = recipient->unchecked > inbox->first ? recipient->unchecked : inbox->first;
+    for (recipient->unchecked = 0; at < inbox->next; at++) {
+        const struct inbox_entry *entry = inbox_at(inbox, at);
+        if (entry == NULL || entry->message == NULL || entry->was_sent || entry->group != 0 ||
+            recipient_may_read(emitter, recipient, emit_message_path(entry->message),
+                               entry->message->is_event))
+            continue;
+        count(emitter->env.context, COUNTER_emit_denied);
+        recipient_note_drop(emitter, recipient, DROP_NOT_PERMITTED,
+                            emit_message_path(entry->message));
+        recipient_settle(emitter, recipient, at);
+    }
+}
+
 /* Returns whether the inbox has so many gaps that closing them costs little per message. */
 static bool is_sparse(const struct emitter *emitter, const struct inbox *inbox)
 {

@@ -21,4 +21,8 @@ bool inbox_limits_is_tight(const struct emitter *emitter);
 /* Returns the limit that another message of the inbox's mean size would exceed; NULL: none. */
 const char *inbox_limits_reached(const struct emitter *emitter, const struct recipient *recipient);
 
+/* Discards the messages that were queued during a suspension of grants, unless the resumed grants
+ * permit them. An offline session could otherwise receive them under a later grant. */
+void inbox_limits_discard_denied(struct emitter *emitter, struct recipient *recipient);
+
 #endif

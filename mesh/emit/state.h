@@ -141,6 +141,7 @@ struct recipient {
     struct cancellations *cancellations; /* see cancellations.h; NULL: none */
     uint64_t last_stamp;                 /* the highest of those and of its subscriptions */
     uint64_t releases_until; /* a stub precedes new level 2 deliveries below it: recipient.c (R4) */
+    uint64_t unchecked;      /* its first entry from the current suspension of grants; 0: none */
     uint32_t subscriptions_bytes;
     bool may_be_outdated; /* it was adopted, and another copy may have further subscriptions */
     bool awaits_logs;     /* it refuses messages until the end of the pause in routing_pause.h */

@@ -116,17 +116,18 @@ Test(grant_slices, a_second_suspension_ends_a_resumption)
 Test(grant_slices, a_suspension_takes_slices_and_no_message_overtakes_it)
 {
     enum { SUSPENDED = 101 };
-    uint32_t watcher = grantees_login(0, "bob").connection, before = OFFLINE + 2;
+    uint32_t watcher = grantees_login(0, "bob").connection;
     cr_assert(grantees_subscribe(watcher, "ch/9"));
     cluster_nodes[0].config.work_budget = 16 * (SUSPENDED - 1);
     session_grants_suspend(sessions, true);
     EMIT(backend, "ch/9", "secret", .delivery = 1, .retain = true);
-    while (before > 0) {
-        uint32_t granted = count_granted();
-        cr_assert(granted < before && before - granted <= SUSPENDED);
-        before = granted;
-        cluster_now_ns += MS_NS;
+    cr_assert_gt(count_granted(), OFFLINE / 2);
+    for (uint32_t before = count_granted(); before > 0;) {
+        cluster_now_ns += 2 * MS_NS;
         cluster_tell(backend, MESH_TICK);
+        uint32_t granted = count_granted();
+        cr_assert(granted < before && before - granted <= SUSPENDED, "%u, %u", before, granted);
+        before = granted;
     }
     cluster_wait_ms(20);
     EXPECT(last, "");
