@@ -528,6 +528,8 @@ uint64_t backlog_deadline_ns(const struct mesh *mesh)
 {
     const struct backlog *backlog = &mesh->backlog;
     uint64_t now_ns = mesh->context.now_ns;
+    if (mesh->context.holds_input)
+        return UINT64_MAX; /* a timer ends that */
     if (backlog->waiting.sources.first != NULL)
         return now_ns;
     if (backlog->held.sources.first != NULL)

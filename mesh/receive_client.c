@@ -19,6 +19,7 @@
 #include "mesh/sessions/message_tap.h"
 #include "mesh/sessions/rate_limits.h"
 #include "mesh/sessions/session_open.h"
+#include "mesh/sessions/session_table.h"
 #include "mesh/shared_config/shared_push.h"
 #include "mesh/topics/read/pushed_subscriptions.h"
 #include "mesh/write_timeouts.h"
@@ -598,6 +599,8 @@ static bool process_messages(struct mesh *mesh, const struct mesh_input *input,
 
 bool receive_client_frame(struct mesh *mesh, const struct mesh_input *input, size_t *read)
 {
+    if (mesh->sessions->is_switching)
+        reload_switch_client(mesh, input->connection);
     struct reader frame;
     mesh->address_limit = input->address_limit;
     keepalive_set_transport(mesh->sessions, input->transport);

@@ -85,6 +85,16 @@ static void update_session(struct mesh *mesh, struct session *session)
     end_if_revoked(mesh, session);
 }
 
+void reload_switch_client(struct mesh *mesh, uint32_t connection)
+{
+    struct session *session = sessions_of_connection(mesh->sessions, connection);
+    if (session == NULL || session->phase != SESSION_PHASE_OPEN ||
+        session->reloads == mesh->sessions->reloads)
+        return;
+    update_session(mesh, session);
+    event_pump_dispatch(mesh);
+}
+
 /* Moves up to that many unparked sessions to the new configuration, and completes the switch after
  * the last one. */
 static void switch_sessions(struct mesh *mesh, uint32_t visits)

@@ -31,6 +31,9 @@ struct reload {
 /* documents: the number of the MESH_SHARED that has caused the change; 0: it is a local one. */
 void reload_apply(struct mesh *mesh, uint64_t documents);
 
+/* Switches a connection's session out of turn, so that its own calls never use the old rules. */
+void reload_switch_client(struct mesh *mesh, uint32_t connection);
+
 /* Loads the retention rules from the shared configuration; in a conflict, the highest version. */
 void reload_retention(struct mesh *mesh);
 

@@ -141,3 +141,14 @@ Test(reload_slices, nothing_that_stays_permitted_is_lost_and_the_rest_ends_in_ti
         expect_received(kind, 0);
     }
 }
+
+Test(reload_slices, the_calls_of_a_session_follow_the_new_rules_before_its_turn)
+{
+    start(LEVEL_1, MESH_TRANSPORT_ZMQ);
+    PERMIT(revoked);
+    cluster_tell(sender, MESH_RECONFIGURED);
+    emitters_request(receivers[0], KIND_SUBSCRIBE,
+                     (struct subscription){.selector = span_text("jobs/b")});
+    cr_assert(mesh_is_reloading(cluster_nodes[0].mesh));
+    EXPECT(receivers[0], "ACCESS_DENIED");
+}
