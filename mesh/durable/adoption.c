@@ -31,10 +31,10 @@
 
 enum {
     REVIEW_MS = 100,
-    REVIEWED_AT_ONCE = 1024,
+    REVIEWED_AT_ONCE = 512,
     REVIEWED_PER_PAUSE_MS = 100, /* orphans that only wait take a tenth of the time at most */
     OVERFLOW_LOG_MS = 60000,
-    ADOPTED_AT_ONCE = 128, /* about five milliseconds of work */
+    ADOPTED_AT_ONCE = 64, /* about five milliseconds of work in a large directory */
     ADOPTED_PER_BARRIER = 512,
     OFFER_REPEAT_MS = 1000,        /* a host refuses an offer while its session is moving */
     OFFERS_BYTES_MAX = 512 * 1024, /* unacknowledged; more would delay commits behind them */

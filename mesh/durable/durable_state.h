@@ -31,7 +31,7 @@ enum {
 };
 
 /* For outbox_charge: looking at a session, and opening, sending or closing one. */
-enum { VISIT_WORK = 8, MOVE_WORK = 200 };
+enum { VISIT_WORK = 8, MOVE_WORK = 500 };
 
 /* Marks the handle of a transfer that must not replace the receiver's replica of the session. */
 #define TRANSFER_HANDLE_BIT (UINT64_C(1) << 63)

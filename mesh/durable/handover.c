@@ -38,7 +38,7 @@ void handover_close(struct durable *durable, struct named *named, enum close_rea
 {
     host_state_set_life(durable, named, HOST_OVER);
     named->host.reason = reason;
-    outbox_charge(durable->env.context->outbox, 2 * MOVE_WORK);
+    outbox_charge(durable->env.context->outbox, MOVE_WORK);
     sessions_close(durable->env.sessions, named->session, reason, (struct span){0});
 }
 

@@ -12,7 +12,7 @@
 
 enum {
     PUSHING_BYTES_MAX = 4 * 1024 * 1024,
-    PUSHED_AT_ONCE = 128, /* about two milliseconds of work for the receiver */
+    PUSHED_AT_ONCE = 64, /* about five milliseconds of work for the receiver */
     VISITED_AT_ONCE = 2048,
     STEP_MS = 2,
     PASS_PAUSE_MS = 50,

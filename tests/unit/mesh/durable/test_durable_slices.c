@@ -7,7 +7,7 @@
 #include "mesh/sessions/session_table.h"
 #include "tests/unit/mesh/durable/devices.h"
 
-enum { DEVICES = 1100, SLICE = 128, EXPIRY_S = 60 };
+enum { DEVICES = 1100, SLICE = 64, PER_BARRIER = 512, EXPIRY_S = 60 };
 
 static struct device device_of(uint32_t i)
 {
@@ -45,7 +45,7 @@ static void start_with_copies(uint32_t copies)
 static void allow_one_slice(uint32_t node)
 {
     struct durable *durable = cluster_nodes[node].mesh->services->durable;
-    durable->adoption_uncovered = 4 * SLICE - 1;
+    durable->adoption_uncovered = PER_BARRIER - 1;
     durable->adoption_barrier = UINT64_MAX;
 }
 
@@ -105,7 +105,7 @@ Test(slices, delayed_releases_end_only_a_slice_of_pushed_sessions_at_once)
     cluster_wait_ms(500);
     cr_assert_eq(cluster_count(1, COUNTER_sessions_offline) +
                      cluster_count(2, COUNTER_sessions_offline),
-                 2 * SLICE);
+                 MIGRATION_PUSHES_MAX);
     cluster_release_all();
     cluster_wait_ms(2000);
     cr_assert_eq(cluster_count(0, COUNTER_sessions_migrated), DEVICES);
