@@ -75,6 +75,12 @@ void mesh_write_output(struct mesh *mesh, void *frame)
     memcpy(frame, frame_text, strlen(frame_text));
 }
 
+bool mesh_is_reloading(const struct mesh *mesh)
+{
+    (void)mesh;
+    return false;
+}
+
 bool mesh_is_full(const struct mesh *mesh, enum channel channel)
 {
     (void)mesh;
