@@ -205,6 +205,12 @@ static void report_expiries(const struct gateway *gateway, struct core_input *co
     set_gauge(core, COUNTER_revocation_list_ends_s, mqtt->client_ca.revocations_end_s);
 }
 
+void gateway_on_notice(struct gateway *gateway, const struct mesh_notice *notice)
+{
+    if (notice->code == NOTICE_REFUSED_BY || notice->code == NOTICE_UNREADY)
+        gateway->reported_stage = MESH_CREATED; /* a running node is never in that stage */
+}
+
 void gateway_report(struct gateway *gateway, struct core_input *core,
                     const struct histogram *iterations, bool is_stopping)
 {

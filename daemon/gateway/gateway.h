@@ -115,6 +115,9 @@ static inline bool gateway_has_changed(const struct gateway *gateway, const stru
             mesh_lacks_members(mesh) != gateway->lacked_members);
 }
 
+/* Makes gateway_has_changed true if the notice changes why the node is not ready. */
+void gateway_on_notice(struct gateway *gateway, const struct mesh_notice *notice);
+
 /* Applies the reloadable settings, and schedules a reload of the certificates within a second. */
 void gateway_reload(struct gateway *gateway, const struct config *config);
 
