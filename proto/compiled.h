@@ -126,78 +126,58 @@ ROW_INLINE uint8_t row_tag(const struct field *field)
     return (uint8_t)(field->tag | mark);
 }
 
-/* Writes the tag and a one-byte length, and makes `value` a writer for that many bytes after them.
- * On overflow, returns false and marks the writer bad. */
-ROW_INLINE bool row_begin(const struct field *field, size_t bytes, struct writer *writer,
-                          struct writer *value)
+/* Returns an integer whose bytes in memory start with the lowest, as on the wire. */
+ROW_INLINE uint64_t row_little_endian(uint64_t number)
 {
-    uint8_t *claimed = writer_claim(writer, 2 + bytes);
-    if (claimed == NULL)
-        return false;
-    writer_init(value, claimed, 2 + bytes);
-    writer_u8(value, row_tag(field));
-    writer_u8(value, (uint8_t)bytes);
-    return true;
+    return WRITER_IS_LITTLE ? number : __builtin_bswap64(number);
 }
 
+/* Each length has its own branch, so that the copy becomes a single store. */
 ROW_INLINE void row_uint_encode(const struct field *field, uint64_t number, struct writer *writer)
 {
-    struct writer value;
-    size_t bytes = row_uint_bytes(number);
-    if (!row_begin(field, bytes, writer, &value))
-        return;
-    switch (bytes) {
-    case 1:
-        writer_u8(&value, (uint8_t)number);
-        break;
-    case 2:
-        writer_u16(&value, (uint16_t)number);
-        break;
-    case 4:
-        writer_u32(&value, (uint32_t)number);
-        break;
-    default: /* 8 */
-        writer_u64(&value, number);
-        break;
-    }
+    uint64_t wire = row_little_endian(number);
+    if (number <= UINT8_MAX)
+        writer_tagged(writer, row_tag(field), &wire, 1);
+    else if (number <= UINT16_MAX)
+        writer_tagged(writer, row_tag(field), &wire, 2);
+    else if (number <= UINT32_MAX)
+        writer_tagged(writer, row_tag(field), &wire, 4);
+    else
+        writer_tagged(writer, row_tag(field), &wire, 8);
 }
 
-/* Writes a run whose length does not fit in one byte. */
-static inline void row_long_run_encode(const struct field *field, struct span run,
-                                       struct writer *writer)
+/* Writes a run whose length does not fit in one byte. This function is not inlined, so it takes the
+ * writer by value: a pointer would force the caller to keep its writer in memory. */
+static inline struct writer row_long_run_encode(const struct field *field, struct span run,
+                                                struct writer writer)
 {
-    writer_u8(writer, row_tag(field));
+    writer_u8(&writer, row_tag(field));
     if (run.bytes <= UINT16_MAX) {
-        writer_u8(writer, ROW_LENGTH_IS_U16);
-        writer_u16(writer, (uint16_t)run.bytes);
+        writer_u8(&writer, ROW_LENGTH_IS_U16);
+        writer_u16(&writer, (uint16_t)run.bytes);
     } else if (run.bytes <= UINT32_MAX) {
-        writer_u8(writer, ROW_LENGTH_IS_U32);
-        writer_u32(writer, (uint32_t)run.bytes);
+        writer_u8(&writer, ROW_LENGTH_IS_U32);
+        writer_u32(&writer, (uint32_t)run.bytes);
     } else {
-        writer->is_bad = true;
+        writer.is_bad = true;
     }
-    writer_span(writer, run);
+    writer_span(&writer, run);
+    return writer;
 }
 
 ROW_INLINE void row_run_encode(const struct field *field, struct span run, struct writer *writer)
 {
-    struct writer value;
-    if (run.bytes >= ROW_LENGTH_IS_U16) {
-        row_long_run_encode(field, run, writer);
-        return;
-    }
-    if (row_begin(field, run.bytes, writer, &value) && run.bytes > 0)
-        memcpy(writer_claim(&value, run.bytes), run.data, run.bytes);
+    if (run.bytes >= ROW_LENGTH_IS_U16)
+        *writer = row_long_run_encode(field, run, *writer);
+    else
+        writer_tagged(writer, row_tag(field), run.data, run.bytes);
 }
 
 ROW_INLINE void row_id_encode(const struct field *field, struct session_id id,
                               struct writer *writer)
 {
-    struct writer value;
-    if (!row_begin(field, ROW_ID_BYTES, writer, &value))
-        return;
-    writer_u64(&value, id.instance);
-    writer_u64(&value, id.serial);
+    const uint64_t wire[2] = {row_little_endian(id.instance), row_little_endian(id.serial)};
+    writer_tagged(writer, row_tag(field), wire, ROW_ID_BYTES);
 }
 
 ROW_INLINE void row_encode(const struct field *field, const uint8_t *member, struct writer *writer)
@@ -229,27 +209,28 @@ ROW_INLINE void row_encode(const struct field *field, const uint8_t *member, str
 
 /* ---- decoding ---- */
 
+/* Returns the little-endian integer in 1 to 8 bytes. */
+ROW_INLINE uint64_t row_read(const uint8_t *data, size_t bytes)
+{
+    uint64_t wire = 0;
+    memcpy(&wire, data, bytes);
+    return row_little_endian(wire);
+}
+
 /* Reads the integer in a run of 1, 2, 4 or 8 bytes. Returns false for any other length. */
 ROW_INLINE bool row_uint_decode(struct span run, uint64_t *value)
 {
-    struct reader reader;
-    reader_init(&reader, run);
-    switch (run.bytes) {
-    case 1:
-        *value = reader_u8(&reader);
-        return true;
-    case 2:
-        *value = reader_u16(&reader);
-        return true;
-    case 4:
-        *value = reader_u32(&reader);
-        return true;
-    case 8:
-        *value = reader_u64(&reader);
-        return true;
-    default:
+    if (run.bytes == 1)
+        *value = run.data[0];
+    else if (run.bytes == 2)
+        *value = row_read(run.data, 2);
+    else if (run.bytes == 4)
+        *value = row_read(run.data, 4);
+    else if (run.bytes == 8)
+        *value = row_read(run.data, 8);
+    else
         return false;
-    }
+    return true;
 }
 
 /* Stores a field's bytes in the struct. Returns false if the field may not have this value. */
@@ -258,7 +239,6 @@ ROW_INLINE bool row_store(const struct field *field, struct span run, void *mess
     uint8_t *member = writer_member(message, field->offset);
     uint64_t number = 0;
     struct session_id id;
-    struct reader reader;
     switch (field->type) {
     case FIELD_UINT:
         if (!row_uint_decode(run, &number) || number > field->max)
@@ -273,9 +253,8 @@ ROW_INLINE bool row_store(const struct field *field, struct span run, void *mess
     case FIELD_ID:
         if (run.bytes != ROW_ID_BYTES)
             return false;
-        reader_init(&reader, run);
-        id.instance = reader_u64(&reader);
-        id.serial = reader_u64(&reader);
+        id.instance = row_read(run.data, 8);
+        id.serial = row_read(&run.data[8], 8);
         memcpy(member, &id, sizeof id);
         return true;
     case FIELD_TEXT:

@@ -4,8 +4,9 @@
 void message_encode(const struct schema *schema, const void *fields, uint8_t kind, uint8_t flags,
                     uint64_t correlation, size_t body_bytes, struct writer *writer)
 {
-    /* The header holds the length of the fields, so it is reserved now and written after them. */
-    struct writer header = *writer;
+    /* The header holds the length of the fields, so it is reserved now and written after them.
+     * Copying the writer whole would stall on the stores that have just filled it in. */
+    struct writer header = {.next = writer->next, .left = MESSAGE_HEADER_BYTES};
     (void)writer_claim(writer, MESSAGE_HEADER_BYTES);
     size_t before = writer->left;
     if (schema != NULL)

@@ -21,17 +21,23 @@ static inline void reader_init(struct reader *reader, struct span input)
     *reader = (struct reader){.next = input.data, .left = input.bytes};
 }
 
-/* Consumes `bytes` bytes, at least one. If fewer remain, returns NULL and marks the reader bad. */
-static inline const uint8_t *reader_take(struct reader *reader, size_t bytes)
+/* Consumes `bytes` bytes, at least one. If fewer remain, returns false and marks the reader bad. */
+static inline bool reader_advance(struct reader *reader, size_t bytes)
 {
     if (reader->is_bad || reader->left < bytes) {
         reader->is_bad = true;
-        return NULL;
+        return false;
     }
-    const uint8_t *taken = reader->next;
     reader->next += bytes;
     reader->left -= bytes;
-    return taken;
+    return true;
+}
+
+/* Like reader_advance, but returns the bytes or NULL. Testing that result costs a second branch. */
+static inline const uint8_t *reader_take(struct reader *reader, size_t bytes)
+{
+    const uint8_t *taken = reader->next;
+    return reader_advance(reader, bytes) ? taken : NULL;
 }
 
 /* Return the next integer, little-endian, or 0 from a bad reader. Integers are built byte by byte,
@@ -39,30 +45,30 @@ static inline const uint8_t *reader_take(struct reader *reader, size_t bytes)
  * because every message passes here. */
 static inline uint8_t reader_u8(struct reader *reader)
 {
-    const uint8_t *b = reader_take(reader, 1);
-    return b == NULL ? 0 : b[0];
+    const uint8_t *b = reader->next;
+    return reader_advance(reader, 1) ? b[0] : 0;
 }
 
 static inline uint16_t reader_u16(struct reader *reader)
 {
-    const uint8_t *b = reader_take(reader, 2);
-    if (b == NULL)
+    const uint8_t *b = reader->next;
+    if (!reader_advance(reader, 2))
         return 0;
     return (uint16_t)(b[0] | b[1] << 8);
 }
 
 static inline uint32_t reader_u32(struct reader *reader)
 {
-    const uint8_t *b = reader_take(reader, 4);
-    if (b == NULL)
+    const uint8_t *b = reader->next;
+    if (!reader_advance(reader, 4))
         return 0;
     return (uint32_t)b[0] | (uint32_t)b[1] << 8 | (uint32_t)b[2] << 16 | (uint32_t)b[3] << 24;
 }
 
 static inline uint64_t reader_u64(struct reader *reader)
 {
-    const uint8_t *b = reader_take(reader, 8);
-    if (b == NULL)
+    const uint8_t *b = reader->next;
+    if (!reader_advance(reader, 8))
         return 0;
     return (uint64_t)b[0] | (uint64_t)b[1] << 8 | (uint64_t)b[2] << 16 | (uint64_t)b[3] << 24 |
            (uint64_t)b[4] << 32 | (uint64_t)b[5] << 40 | (uint64_t)b[6] << 48 |
@@ -72,8 +78,8 @@ static inline uint64_t reader_u64(struct reader *reader)
 /* Consumes `bytes` bytes. If fewer remain, returns an empty span and marks the reader bad. */
 static inline struct span reader_span(struct reader *reader, size_t bytes)
 {
-    const uint8_t *b = bytes == 0 ? NULL : reader_take(reader, bytes);
-    return span_of(b, b == NULL ? 0 : bytes);
+    const uint8_t *b = reader->next;
+    return bytes > 0 && reader_advance(reader, bytes) ? span_of(b, bytes) : span_of(NULL, 0);
 }
 
 /* Returns the member at `offset` of a struct. For schema.c, whose tables hold offsets. */

@@ -3,7 +3,7 @@
 #ifndef WEFT_PROTO_WORD_H
 #define WEFT_PROTO_WORD_H
 
-#include "proto/reader.h"
+#include "proto/span.h"
 
 #define WORD_OF(byte) (UINT64_C(0x0101010101010101) * (byte))
 #define WORD_HIGH WORD_OF(0x80)
@@ -11,9 +11,9 @@
 /* Returns eight bytes, with the first one lowest. */
 static inline uint64_t word_load(const uint8_t *data)
 {
-    struct reader reader;
-    reader_init(&reader, span_of(data, 8));
-    return reader_u64(&reader);
+    uint64_t word;
+    memcpy(&word, data, sizeof word);
+    return __BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__ ? word : __builtin_bswap64(word);
 }
 
 /* Returns fewer than eight bytes in the same order, followed by zeros. */
