@@ -73,6 +73,7 @@ nav:
       - reference/metrics.md
       - reference/log-events.md
       - reference/limits.md
+      - reference/known-limitations.md
       - reference/errors.md
       - reference/filters.md
       - reference/benchmarks.md
