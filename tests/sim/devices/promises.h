@@ -62,12 +62,13 @@
 
 /* Known defects: situations in which weft breaks a promise that has no exception for them. They are
  * counted, and fail a run only with --strict. Fixing one removes it from this list.
- * X(NAME, text) */
+ * X(NAME, its name in docs/reference/known-limitations.md) */
 #define DEFECT_LIST(X)                                                                             \
     X(NONE, "")                                                                                    \
-    X(CLOCK, "a clock that is wrong by less than a minute misorders two logins")                   \
-    X(NAMESAKE, "a copy expires after another process has taken the name of its host")             \
-    X(IDENTIFIER, "a redelivery has a packet identifier that the client holds from another copy")
+    X(CLOCK, "clock-skew")             /* an error below a minute misorders two logins */          \
+    X(NAMESAKE, "reused-node-name")    /* a copy expires after its host's name was taken */        \
+    X(IDENTIFIER, "packet-identifier") /* the client holds a redelivery's from another copy */     \
+    X(FIREWALL, "rejecting-firewall")  /* a command misses a clean or new session behind it */
 
 enum promise {
 #define PROMISE_ENUM(name, text) PROMISE_##name,
