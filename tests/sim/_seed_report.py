@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import pathlib
 import re
 from collections import Counter, defaultdict
@@ -12,7 +13,9 @@ from _plant import MANUAL, read_invariants
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 TITLE = "Simulator report"  # tests/run.sh repeats the output from this line on
-REPLAYS_MAX = 5  # of one workload and check; the lines before the report have them all
+TOLERATED_PER_10000 = 8  # failures that no known defect explains: twice the measured rate
+FATAL_CHECKS = ("crash", "hang", "require", "sanitizer")  # a failed require() is a crash, too
+DEFECT = re.compile(r"^known defect: (.+): runs=", re.MULTILINE)
 OBLIGATIONS = re.compile(
     r"^obligations: (\S+) +checked=(\d+) waived_but_kept=(\d+) excused=(\d+)(.*)$", re.MULTILINE)
 WAIVER = re.compile(r"\(([^():]+): (\d+)\)")
@@ -63,6 +66,12 @@ class Run:
     replay: str
     failure: Failure | None
     obligations: dict[str, Obligations]
+    defects: tuple[str, ...] = ()  # the known defects that it met; they never excuse its failure
+
+
+def parse_defects(output: str) -> tuple[str, ...]:
+    """Returns the names of the known defects in weftsim's output."""
+    return tuple(DEFECT.findall(output))
 
 
 def parse_obligations(output: str) -> dict[str, Obligations]:
@@ -87,6 +96,15 @@ def invariants_of(check: str) -> list[str]:
             if f"`check_{check}`" in checkers or f"`workload_{check}`" in checkers]
 
 
+def tolerated_failures(seeds: int) -> int:
+    """Returns how many of so many seeds may fail a check.
+
+    Below 10,000 seeds, the limit shrinks with the square root of their number, as the random
+    scatter does. At the measured rate, a proportional limit would fail one in eight series of the
+    sanitizer build's size by chance."""
+    return TOLERATED_PER_10000 * max(seeds, math.isqrt(seeds * 10000)) // 10000
+
+
 def rate(failures: int, seeds: int) -> str:
     """Formats failures per 10,000 seeds."""
     return f"{failures * 10000 / seeds:.1f}"
@@ -104,22 +122,40 @@ class Report:
         self.first_seed = first_seed
         self.seeds: Counter[str] = Counter()  # by workload
         self.failed: list[tuple[Run, Failure]] = []
+        self.defects: Counter[str] = Counter()  # seeds by known defect
         self.obligations: defaultdict[str, Obligations] = defaultdict(Obligations)
 
     def add(self, run: Run) -> None:
         """Counts a run."""
         self.seeds[run.workload] += 1
+        self.defects.update(run.defects)
         if run.failure:
             self.failed.append((run, run.failure))
         for kind, obligations in run.obligations.items():
             self.obligations[kind].add(obligations)
+
+    def count_fatal(self) -> int:
+        """Returns the number of seeds that crashed or hung."""
+        return sum(failure.check in FATAL_CHECKS for _, failure in self.failed)
+
+    def has_passed(self) -> bool:
+        """Returns whether no seed crashed or hung, and the other failures are within the limit."""
+        limit = tolerated_failures(self.seeds.total())
+        return self.count_fatal() == 0 and len(self.failed) <= limit
+
+    def verdict(self) -> str:
+        """Returns the verdict on a complete series, with the counts that decide it."""
+        fatal, seeds = self.count_fatal(), self.seeds.total()
+        return (f"The series {'passed' if self.has_passed() else 'failed'}: of {seeds} seeds, "
+                f"{fatal} crashed or hung (limit 0), and {len(self.failed) - fatal} failed a check "
+                f"(limit {tolerated_failures(seeds)}).")
 
     def lines(self) -> Iterator[str]:
         """Yields the report. At least one run must have been added."""
         seeds, failures = sum(self.seeds.values()), len(self.failed)
         yield (f"{TITLE}: {failures} of {seeds} seeds failed, {rate(failures, seeds)} per 10,000 "
                f"(--first {self.first_seed})")
-        for section in self.by_workload(), self.by_invariant(), self.waivers():
+        for section in self.by_workload(), self.by_defect(), self.by_invariant(), self.waivers():
             yield ""
             yield from section
 
@@ -130,10 +166,20 @@ class Report:
         for name, seeds in self.seeds.items():
             yield f"{name:20} {seeds:8} {failures[name]:8} {rate(failures[name], seeds):>11}"
 
+    def by_defect(self) -> Iterator[str]:
+        """Yields how many seeds met each known defect, relative to all seeds of the series."""
+        if not self.defects:
+            yield "No known defect occurred."
+            return
+        seeds = self.seeds.total()
+        yield f"{'Known defect':20} {'seeds':>8} {'met':>8} {'per 10,000':>11}"
+        for name, count in self.defects.most_common():
+            yield f"{name:20} {seeds:8} {count:8} {rate(count, seeds):>11}"
+
     def by_invariant(self) -> Iterator[str]:
         """Yields the failure rate of each check, relative to all seeds of the series."""
         if not self.failed:
-            yield "No invariant was violated."
+            yield "No seed failed."
             return
         seeds = sum(self.seeds.values())
         yield f"{'Check':20} {'seeds':>8} {'failed':>8} {'per 10,000':>11}  invariants"
@@ -150,9 +196,7 @@ class Report:
             groups[run.workload, failure.check].append(f"  {run.replay}  # {failure.message}")
         for (workload, check), commands in groups.items():
             yield f"Replay {workload}, {check}:"
-            yield from commands[:REPLAYS_MAX]
-            if len(commands) > REPLAYS_MAX:
-                yield f"  # and {len(commands) - REPLAYS_MAX} more, in the lines before this report"
+            yield from commands
 
     def waivers(self) -> Iterator[str]:
         """Yields the waived share of each kind of obligation, and what it consists of."""

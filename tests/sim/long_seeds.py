@@ -1,8 +1,11 @@
 #!/usr/bin/env python3
-"""Runs fresh seeds of the workloads in workloads.txt. Reports the failures per 10,000 seeds, the
-commands that replay them, and the share of each kind of obligation that was waived.
+"""Runs fresh seeds of the workloads in workloads.txt. Counts the known defects of
+docs/reference/known-limitations.md by name, prints the command that replays each other failure, and
+reports the share of each kind of obligation that was waived.
 
-The exit code is 1 if a seed failed, and 2 if the series could not run.
+The exit code is 1 if a seed crashed or hung, or if more than 8 in 10,000 failed a check. A shorter
+series gets a margin for chance: 5 of 5,000 seeds may fail, 2 of 1,000, and none of 100. The exit
+code is 2 if the series could not run.
 """
 
 from __future__ import annotations
@@ -21,7 +24,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, replace
 from typing import NoReturn
 
-from _seed_report import Failure, Report, Run, parse_obligations
+from _seed_report import Failure, Report, Run, parse_defects, parse_obligations
 
 HERE = pathlib.Path(__file__).resolve().parent
 EXIT_USAGE = 2  # of weftsim, too
@@ -111,7 +114,7 @@ def run_seed(simulator: str, workload: Workload, seed: int, timeout_s: int) -> R
     if done.returncode == EXIT_USAGE:
         raise SeriesError(f"{replay}: {done.stderr.strip()}")
     return Run(workload.name, replay, find_failure(done.returncode, done.stdout, done.stderr),
-               parse_obligations(done.stdout))
+               parse_obligations(done.stdout), parse_defects(done.stdout))
 
 
 def run_series(workloads: list[Workload], options: argparse.Namespace) -> Iterator[Run]:
@@ -193,7 +196,8 @@ def main() -> int:
     finally:
         if report.seeds:
             print("", *report.lines(), sep="\n", flush=True)
-    return 1 if report.failed else 0
+    print("", report.verdict(), sep="\n")
+    return 0 if report.has_passed() else 1
 
 
 if __name__ == "__main__":

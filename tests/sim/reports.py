@@ -86,10 +86,10 @@ class Arithmetic(unittest.TestCase):
         self.assertEqual([row for row in rows("\n".join(report.lines())) if row], [
             "Simulator report: 8 of 401 seeds failed, 199.5 per 10,000 (--first 1)",
             "Workload seeds failed per 10,000", "a 300 7 233.3", "b 100 1 100.0", "c 1 0 0.0",
-            "Check seeds failed per 10,000 invariants",
+            "No known defect occurred.", "Check seeds failed per 10,000 invariants",
             "ties 401 7 174.6 I45", "will 401 1 24.9 I70",
-            "Replay a, ties:", *(f"a{seed} # lost" for seed in range(5)),
-            "# and 2 more, in the lines before this report", "Replay b, will:", "b9 # twice",
+            "Replay a, ties:", *(f"a{seed} # lost" for seed in range(7)),
+            "Replay b, will:", "b9 # twice",
             "Obligation and waiver count waived excused",
             "order 100000 <0.01% <0.01%", "x 1 <0.01% <0.01%",
             "will 3000 40.00% 30.00%", "partition 900 30.00% 20.00%", "expired 300 10.00% 10.00%"])
