@@ -11,6 +11,10 @@
 #include <string.h>
 #include <sys/random.h>
 
+/* The version whose headers declare the functions below. */
+#define CRYPTO_VERSION OPENSSL_MSTR(OPENSSL_SHLIB_VERSION)
+#define CRYPTO_LIBRARY "libcrypto.so." CRYPTO_VERSION
+
 enum {
     AUTHORITY_DAYS = 3650,
     SERVER_DAYS = 730,
@@ -22,7 +26,8 @@ enum {
     X(ASN1_INTEGER_set_uint64) X(BIO_free) X(BIO_new) X(BIO_read) X(BIO_s_mem)                     \
     X(EVP_PKEY_Q_keygen) X(EVP_PKEY_free) X(EVP_sha256) X(PEM_write_bio_PrivateKey)                \
     X(PEM_write_bio_X509) X(X509V3_EXT_nconf) X(X509V3_set_ctx) X(X509_EXTENSION_free)             \
-    X(X509_NAME_add_entry_by_txt) X(X509_add_ext) X(X509_free) X(X509_get_serialNumber)            \
+    X(X509_NAME_add_entry_by_txt) X(X509_NAME_free) X(X509_NAME_new) X(X509_add_ext)               \
+    X(X509_free) X(X509_get_serialNumber) X(X509_set_subject_name)                                 \
     X(X509_get_subject_name) X(X509_getm_notAfter) X(X509_getm_notBefore) X(X509_gmtime_adj)       \
     X(X509_new) X(X509_set_issuer_name) X(X509_set_pubkey) X(X509_set_version) X(X509_sign)
 /* clang-format on */
@@ -48,7 +53,7 @@ static bool load_crypto(void)
         CRYPTO_FUNCTIONS(CRYPTO_ROW)
 #undef CRYPTO_ROW
     };
-    void *library = dlopen("libcrypto.so.3", RTLD_NOW | RTLD_LOCAL);
+    void *library = dlopen(CRYPTO_LIBRARY, RTLD_NOW | RTLD_LOCAL);
     for (size_t i = 0; library != NULL && i < sizeof functions / sizeof functions[0]; i++) {
         void *address = dlsym(library, functions[i].name);
         if (address == NULL)
@@ -70,6 +75,17 @@ static bool add_extension(const struct identity *subject, const struct identity 
     return is_added;
 }
 
+static bool set_common_name(X509 *certificate, const char *text)
+{
+    X509_NAME *name = crypto.X509_NAME_new();
+    bool is_set = name != NULL &&
+                  crypto.X509_NAME_add_entry_by_txt(name, "CN", MBSTRING_ASC,
+                                                    (const unsigned char *)text, -1, -1, 0) == 1 &&
+                  crypto.X509_set_subject_name(certificate, name) == 1;
+    crypto.X509_NAME_free(name);
+    return is_set;
+}
+
 /* Creates a key and an unsigned certificate. The issuer may be the subject. */
 static bool begin_identity(struct identity *subject, const struct identity *issuer,
                            const char *role, long days)
@@ -86,8 +102,7 @@ static bool begin_identity(struct identity *subject, const struct identity *issu
            crypto.ASN1_INTEGER_set_uint64(crypto.X509_get_serialNumber(certificate), serial) == 1 &&
            crypto.X509_gmtime_adj(crypto.X509_getm_notBefore(certificate), -DAY_S) != NULL &&
            crypto.X509_gmtime_adj(crypto.X509_getm_notAfter(certificate), days * DAY_S) != NULL &&
-           crypto.X509_NAME_add_entry_by_txt(crypto.X509_get_subject_name(certificate), "CN",
-                                             MBSTRING_ASC, (unsigned char *)name, -1, -1, 0) == 1 &&
+           set_common_name(certificate, name) &&
            crypto.X509_set_issuer_name(certificate,
                                        crypto.X509_get_subject_name(issuer->certificate)) == 1 &&
            crypto.X509_set_pubkey(certificate, subject->key) == 1 &&
@@ -122,7 +137,7 @@ const char *private_ca_generate(struct private_ca *ca, const char *names)
 {
     struct identity root = {0}, server = {0};
     if (!load_crypto())
-        return "cannot load libcrypto.so.3; install OpenSSL 3";
+        return "cannot load " CRYPTO_LIBRARY "; install OpenSSL " CRYPTO_VERSION;
     bool is_done = begin_identity(&root, &root, "CA", AUTHORITY_DAYS) &&
                    add_extension(&root, &root, "basicConstraints", "critical,CA:TRUE,pathlen:0") &&
                    add_extension(&root, &root, "keyUsage", "critical,keyCertSign,cRLSign") &&

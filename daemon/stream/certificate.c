@@ -274,8 +274,9 @@ static void certificate_list_names(X509 *own, char names[CERTIFICATE_NAMES_BYTES
 
 static bool certificate_is_current(const X509 *own)
 {
-    return X509_cmp_current_time(X509_get0_notBefore(own)) < 0 &&
-           X509_cmp_current_time(X509_get0_notAfter(own)) > 0;
+    time_t now = time(NULL);
+    int start = ASN1_TIME_cmp_time_t(X509_get0_notBefore(own), now); /* -2 if it is malformed */
+    return (start == -1 || start == 0) && ASN1_TIME_cmp_time_t(X509_get0_notAfter(own), now) > 0;
 }
 
 /* Refuses to replace a certificate that clients accept with one that they would not. */

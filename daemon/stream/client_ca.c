@@ -105,7 +105,7 @@ static bool record_end(uint64_t *earliest_s, const ASN1_TIME *end)
     uint64_t end_s = (uint64_t)timegm(&parts);
     if (*earliest_s == 0 || end_s < *earliest_s)
         *earliest_s = end_s;
-    return X509_cmp_current_time(end) < 0;
+    return ASN1_TIME_cmp_time_t(end, time(NULL)) <= 0;
 }
 
 static void check_list_of(struct client_ca *summary, const STACK_OF(X509_INFO) * all,
@@ -122,14 +122,19 @@ static void check_list_of(struct client_ca *summary, const STACK_OF(X509_INFO) *
                "authorities below it are not checked, and its own clients are refused");
 }
 
+/* Returns the encoded scope of a list, or NULL if it has none. */
+static const ASN1_OCTET_STRING *find_partition(const X509_CRL *list)
+{
+    int at = X509_CRL_get_ext_by_NID(list, NID_issuing_distribution_point, -1);
+    return at < 0 ? NULL : X509_EXTENSION_get_data(X509_CRL_get_ext(list, at));
+}
+
 static bool is_same_partition(const X509_CRL *a, const X509_CRL *b)
 {
-    const int nid = NID_issuing_distribution_point;
-    X509_EXTENSION *of_a = X509_CRL_get_ext(a, X509_CRL_get_ext_by_NID(a, nid, -1));
-    X509_EXTENSION *of_b = X509_CRL_get_ext(b, X509_CRL_get_ext_by_NID(b, nid, -1));
+    const ASN1_OCTET_STRING *of_a = find_partition(a), *of_b = find_partition(b);
     if (of_a == NULL || of_b == NULL)
         return of_a == of_b;
-    return ASN1_STRING_cmp(X509_EXTENSION_get_data(of_a), X509_EXTENSION_get_data(of_b)) == 0;
+    return ASN1_STRING_cmp(of_a, of_b) == 0;
 }
 
 /* Returns whether a list of the same scope lasts longer, as after appending a new one. */

@@ -3,6 +3,8 @@ ZeroMQ. It outlives its node, moves while that drains, and renews its login."""
 
 import json
 import os
+import pathlib
+import re
 import signal
 import sys
 import threading
@@ -12,7 +14,7 @@ from types import SimpleNamespace
 import jwt
 
 sys.path.insert(0, os.path.dirname(__file__))
-from _mesh import BIN, check, run_tests, wait_until  # noqa: E402
+from _mesh import BIN, Mesh, check, run_tests, wait_until  # noqa: E402
 from _proxy import Proxy  # noqa: E402
 from _tls import ECDSA, Pair, openssl  # noqa: E402
 from _web import metrics, need_port, start  # noqa: E402
@@ -128,6 +130,23 @@ def a_certificate_for_another_name_is_refused(mesh):
         check("has a certificate for another name" in problem, problem)
 
 
+def openssl_is_found_under_the_name_of_either_version(mesh: Mesh) -> None:
+    """The node's OpenSSL stands in for each version, and an empty file hides the other."""
+    pair = Pair(mesh, "live", ECDSA)
+    node = start(mesh, "a", *pair.words())
+    mesh.wait_ready(node)
+    library = re.findall(r"/\S+/libssl\.so\S*", pathlib.Path(f"/proc/{node.pid}/maps").read_text())
+    for present, absent in ("34", "43"):
+        folder = pathlib.Path(mesh.folder, present)
+        folder.mkdir()
+        (folder / f"libssl.so.{present}").symlink_to(library[0])
+        (folder / f"libssl.so.{absent}").touch()
+        ctl = mesh.run("weftctl", [f"{BIN}/weftctl", "-s", f"wss://localhost:{node.web}", "--ca",
+                                   pair.certificate, "node", "ls"],
+                       env=dict(os.environ, LD_LIBRARY_PATH=str(folder)))
+        check(ctl.wait_exit() == 0, f"libssl.so.{present} is loaded: {ctl.log()}")
+
+
 def a_session_lasts_as_long_as_there_are_tokens(mesh):
     """A file has one that lasts for 6 s, and is replaced each second."""
     pair = Pair(mesh, "live", ECDSA)
@@ -172,4 +191,5 @@ if __name__ == "__main__":
                one_list_has_both_kinds_of_addresses, a_refusal_says_why,
                a_certificate_proves_the_node, a_certificate_for_another_name_is_refused,
                encrypted_connections_break_at_any_byte_and_nothing_is_lost,
+               openssl_is_found_under_the_name_of_either_version,
                a_session_lasts_as_long_as_there_are_tokens])

@@ -1,4 +1,4 @@
-/* tls.c - TLS through a dynamically loaded OpenSSL 3. Building needs none of its headers;
+/* tls.c - TLS through a dynamically loaded OpenSSL 3 or 4. Building needs none of its headers;
  * test_tls.c checks tls_library.h against them. */
 #include "client/lib/net/tls.h"
 
@@ -88,21 +88,28 @@ static const char *find_functions(void *library)
 
 static void load_openssl(void)
 {
-    void *library = dlopen("libssl.so.3", RTLD_NOW | RTLD_LOCAL);
-    if (library == NULL) {
-        (void)snprintf(load_errmsg, sizeof load_errmsg,
-                       "wss:// needs OpenSSL 3 (libssl3), which can't be loaded: %s", dlerror());
-        return;
+    /* Where both are installed, programs keep the version that they have always used. */
+    static const char *const names[] = {"libssl.so.3", "libssl.so.4"};
+    const char *name = NULL;
+    void *library = NULL;
+    for (size_t i = 0; library == NULL && i < sizeof names / sizeof names[0]; i++) {
+        name = names[i];
+        library = dlopen(name, RTLD_NOW | RTLD_LOCAL);
+        if (library == NULL && i == 0)
+            (void)snprintf(load_errmsg, sizeof load_errmsg,
+                           "wss:// needs OpenSSL 3 (libssl3) or 4, which can't be loaded: %s",
+                           dlerror());
     }
+    if (library == NULL)
+        return;
     const char *missing = find_functions(library);
     if (missing == NULL) {
         int type = openssl.BIO_get_new_index() | TLS_BIO_SOURCE;
         socket_method = openssl.BIO_meth_new(type, "weft");
     }
     if (socket_method == NULL) {
-        (void)snprintf(load_errmsg, sizeof load_errmsg,
-                       "wss:// can't use this libssl.so.3: it has no %s",
-                       missing == NULL ? "memory" : missing);
+        (void)snprintf(load_errmsg, sizeof load_errmsg, "wss:// can't use this %s: it has no %s",
+                       name, missing == NULL ? "memory" : missing);
         return;
     }
     (void)openssl.BIO_meth_set_read(socket_method, bio_read);
@@ -190,7 +197,8 @@ static bool set_expected_host(void *ssl, const char *host)
         return openssl.X509_VERIFY_PARAM_set1_ip_asc(openssl.SSL_get0_param(ssl), host) == 1;
     void *name = (void *)(uintptr_t)host; /* it is copied */
     openssl.SSL_set_hostflags(ssl, TLS_WHOLE_LABELS);
-    return openssl.SSL_set1_host(ssl, host) == 1 &&
+    return openssl.X509_VERIFY_PARAM_set1_host(openssl.SSL_get0_param(ssl), host, strlen(host)) ==
+               1 &&
            openssl.SSL_ctrl(ssl, TLS_SET_NAME, TLS_NAME_OF_HOST, name) == 1;
 }
 

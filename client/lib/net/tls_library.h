@@ -1,7 +1,8 @@
-/* tls_library.h - the subset of OpenSSL 3's stable ABI that tls.c uses. */
+/* tls_library.h - the subset of OpenSSL's ABI that tls.c uses, the same in versions 3 and 4. */
 #ifndef WEFT_CLIENT_LIB_NET_TLS_LIBRARY_H
 #define WEFT_CLIENT_LIB_NET_TLS_LIBRARY_H
 
+#include <stddef.h>
 #include <stdint.h>
 
 /* X(result, name, arguments ..) */
@@ -18,7 +19,6 @@
     X(void, SSL_free, void *ssl)                                                                   \
     X(long, SSL_ctrl, void *ssl, int command, long number, void *pointer)                          \
     X(void, SSL_set_hostflags, void *ssl, unsigned flags)                                          \
-    X(int, SSL_set1_host, void *ssl, const char *name)                                             \
     X(void *, SSL_get0_param, void *ssl)                                                           \
     X(void, SSL_set_bio, void *ssl, void *in, void *out)                                           \
     X(void, SSL_set_connect_state, void *ssl)                                                      \
@@ -27,6 +27,7 @@
     X(int, SSL_shutdown, void *ssl)                                                                \
     X(int, SSL_get_error, const void *ssl, int result)                                             \
     X(long, SSL_get_verify_result, const void *ssl)                                                \
+    X(int, X509_VERIFY_PARAM_set1_host, void *parameters, const char *name, size_t bytes)          \
     X(int, X509_VERIFY_PARAM_set1_ip_asc, void *parameters, const char *address)                   \
     X(const char *, X509_verify_cert_error_string, long result)                                    \
     X(int, BIO_get_new_index, void)                                                                \

@@ -37,8 +37,11 @@ static struct identity *issue(const char *name, const struct identity *issuer, l
     ASN1_INTEGER_set(X509_get_serialNumber(certificate), identities_count);
     X509_gmtime_adj(X509_getm_notBefore(certificate), -2L * DAY_S);
     X509_gmtime_adj(X509_getm_notAfter(certificate), days * DAY_S);
-    X509_NAME_add_entry_by_txt(X509_get_subject_name(certificate), "CN", MBSTRING_UTF8,
-                               (const unsigned char *)name, -1, -1, 0);
+    X509_NAME *subject = X509_NAME_new();
+    X509_NAME_add_entry_by_txt(subject, "CN", MBSTRING_UTF8, (const unsigned char *)name, -1, -1,
+                               0);
+    X509_set_subject_name(certificate, subject);
+    X509_NAME_free(subject);
     X509_set_issuer_name(certificate, X509_get_subject_name(issuer->certificate));
     X509_set_pubkey(certificate, own->key);
     X509_add_ext(certificate, use, -1);
