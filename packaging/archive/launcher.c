@@ -52,11 +52,14 @@ static void map_segment(int fd, char *base, const Elf64_Phdr *segment)
                      (segment->p_flags & PF_W ? PROT_WRITE : 0) |
                      (segment->p_flags & PF_X ? PROT_EXEC : 0);
     if (mmap(start, file_bytes, protection, MAP_PRIVATE | MAP_FIXED, fd,
-             (off_t)(segment->p_offset - lead_bytes)) == MAP_FAILED ||
-        mprotect(start, lead_bytes + segment->p_memsz, protection) != 0)
+             (off_t)(segment->p_offset - lead_bytes)) == MAP_FAILED)
         err(EXIT_NOT_STARTED, "cannot map %s", loader_path);
-    if (segment->p_memsz > segment->p_filesz)
-        memset(start + file_bytes, 0, -file_bytes % page_bytes);
+    /* Code has no .bss, and systemd's MemoryDenyWriteExecute can refuse any mprotect for it. */
+    if (segment->p_memsz <= segment->p_filesz)
+        return;
+    if (mprotect(start, lead_bytes + segment->p_memsz, protection) != 0)
+        err(EXIT_NOT_STARTED, "cannot map %s", loader_path);
+    memset(start + file_bytes, 0, -file_bytes % page_bytes);
 }
 
 /* Maps the loader. Returns its address, at which its ELF header lies. */

@@ -16,6 +16,8 @@ if(WEFT_PROFILE STREQUAL "release")
     COMMAND "${WEFT_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/containers.py")
   weft_test(install_hosts LABEL live TIMEOUT 600
     COMMAND "${WEFT_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/hosts.py")
+  weft_test(install_service_filter LABEL install COMMAND "${PROJECT_SOURCE_DIR}/tests/isolated.sh"
+    "${WEFT_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/service_filter.py")
   weft_test(install_kubernetes LABEL long TIMEOUT 3600
     COMMAND "${WEFT_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/kubernetes.py")
   set_tests_properties(install_kubernetes PROPERTIES FIXTURES_REQUIRED releases)
