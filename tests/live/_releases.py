@@ -3,6 +3,7 @@
 import functools
 import os
 import sys
+from typing import Any
 
 from _mesh import BIN, SOURCE, run_tests
 
@@ -21,14 +22,22 @@ def for_releases(since="0", before=None):
     return mark
 
 
+def stored_files(test: Any) -> Any:
+    """Decorator: marks a test of a release's files, which also runs with the releases that are not
+    tested in full. It can use only the programs in releases.FILES_TARGETS."""
+    test.is_about_files = True
+    return test
+
+
 def run_with_releases(tests):
-    """Runs each test(mesh, release) once for each release that it applies to. A release that can't
-    be built fails."""
+    """Runs each test(mesh, release) once for each release that it applies to, within the scope that
+    releases.py describes. A release that can't be built fails, and so does a test that applies to
+    none."""
     try:
         built = releases.built()
     except releases.Missing as why:
         sys.exit(f"FAILED: {why}")
-    runs = []
+    runs, deferred = [], []
     for release in built:
         for test in tests:
             if hasattr(test, "applies_to") and not test.applies_to(release):
@@ -36,7 +45,15 @@ def run_with_releases(tests):
             run = functools.partial(test, release=release)
             run.__name__ = test.__name__ if release is built[-1] else \
                 f"{test.__name__}_{release.version}"
-            runs.append(run)
+            is_due = release.is_fully_tested or hasattr(test, "is_about_files")
+            (runs if is_due else deferred).append(run)
+    for test in tests:
+        if not any(run.func is test for run in runs + deferred):
+            sys.exit(f"FAILED: {test.__name__} applies to no release")
+    if not runs:  # a script about releases in between must not pass without checking anything
+        runs.append(deferred.pop())
+    if deferred:
+        print("only with WEFT_RELEASES=all:", *(run.__name__ for run in deferred), flush=True)
     run_tests(runs)
 
 

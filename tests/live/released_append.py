@@ -9,7 +9,7 @@ import sys
 sys.path.insert(0, os.path.dirname(__file__))
 from _mesh import check, wait_until  # noqa: E402
 from _python import weft  # noqa: E402
-from _releases import for_releases, run_with_releases, start, start_mesh  # noqa: E402
+from _releases import for_releases, run_with_releases, start, start_mesh, stored_files  # noqa: E402
 
 PATHS = [f"texts/{number}" for number in range(16)]  # each node orders some of them
 
@@ -53,6 +53,7 @@ async def values(node):
 
 
 @for_releases(since="0.4.0")
+@stored_files
 def receipts_from_a_file_reach_an_old_node_and_survive_a_rollback(mesh, release):
     def run(kind, name, *seeds):
         node = start(mesh, release, kind, name, "--set", f"topics.file={mesh.folder}/{name}.topics",

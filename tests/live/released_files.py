@@ -13,7 +13,7 @@ import sys
 sys.path.insert(0, os.path.dirname(__file__))
 import _shared as shared  # noqa: E402
 from _mesh import BIN, check, wait_until  # noqa: E402
-from _releases import for_releases, run_with_releases, start  # noqa: E402
+from _releases import for_releases, run_with_releases, start, stored_files  # noqa: E402
 
 PASSWORD = "open-sesame-4711"
 # Every key of the first release, each with another value than its default. FOLDER is the test's.
@@ -85,6 +85,10 @@ ADDED_KEYS = {
         "mqtt.plain_host": "127.0.0.1", "mqtt.ws_address": "127.0.0.1:1894",
         "mqtt.wss_address": "127.0.0.1:8894", "mqtt.require_certificate": True,
         "mqtt.use_identity_as_username": True},
+    "0.6.0": {
+        "expect_strict": True, "auth.users_grace": "2h", "topics.fsync_delay": "2ms",
+        "sessions.safety": "majority", "mqtt.ciphers": ["ECDHE-ECDSA-AES128-GCM-SHA256"],
+        "mqtt.silent_close": True, "quotas": [{"role": "desk", "sessions": 100}]},
 }
 # A cluster key excludes a node's own, so it is set in a second configuration. None removes a key.
 CLUSTER_KEY = {"curve": None, "curve.cluster_key_file": "FOLDER/own/b.key_secret",
@@ -150,12 +154,14 @@ def check_kept(old, new):
     check(not gone, f"each setting is what it was (key: was, is): {gone}")
 
 
+@stored_files
 def defaults_are_the_same(_, release):
     old = settings(release.programs)
     check(old["port"] == (7310, "default"), f"the known port: {old['port']}")
     check_kept(old, settings(BIN))
 
 
+@stored_files
 def a_configuration_with_every_key_is_read_the_same(mesh, release):
     path = make_files(mesh, release)
     unset = set(settings(release.programs))
@@ -171,6 +177,7 @@ def a_configuration_with_every_key_is_read_the_same(mesh, release):
     check(not unset, f"the file sets every key, but not {unset}")
 
 
+@stored_files
 def old_files_let_old_and_new_in(mesh, release):
     """A node of each kind runs on them in one encrypted mesh. Clients of both come in by a key, or
     by a password."""
@@ -207,6 +214,7 @@ def stop(node):
 
 
 @for_releases(since="0.2.0")
+@stored_files
 def the_shared_configuration_is_read(mesh, release):
     words = shared.words(mesh, "a")
     old = start(mesh, release, "old", "a", *words)
@@ -243,6 +251,7 @@ def contents(ctl):
 
 
 @for_releases(since="0.3.0")
+@stored_files
 def the_topics_file_is_read_and_continued(mesh, release):
     path = os.path.join(mesh.folder, "topics")
 
@@ -277,6 +286,7 @@ def the_topics_file_is_read_and_continued(mesh, release):
 
 
 @for_releases(since="0.3.0")
+@stored_files
 def an_old_export_is_imported(mesh, release):
     old, new = (start(mesh, release, kind, "a") for kind in ("old", "new"))
     mesh.wait_ready(old, new)

@@ -10,7 +10,7 @@ sys.path.insert(0, os.path.dirname(__file__))
 from _grants import record, wait_records, write  # noqa: E402
 from _mesh import check  # noqa: E402
 from _python import weft  # noqa: E402
-from _releases import for_releases, run_with_releases, start, start_mesh  # noqa: E402
+from _releases import for_releases, run_with_releases, start, start_mesh, stored_files  # noqa: E402
 
 REVISION = 1797844000123456
 RECORDS = [record("ada", REVISION + 1), record("bob", REVISION, "7", "9")]
@@ -47,6 +47,7 @@ def records_pass_through_an_older_node(mesh, release):
 
 
 @for_releases(since="0.3.0", before="0.4.0")
+@stored_files
 def records_pass_through_an_older_nodes_file(mesh, release):
     words = ["--set", f"topics.file={os.path.join(mesh.folder, 'topics')}"]
     for kind in ("new", "old", "new"):

@@ -9,7 +9,7 @@ sys.path.insert(0, os.path.dirname(__file__))
 from _hooks import (EVERYONE, HOOKS, OPEN, Online, need_hooks, open_shop, serve,  # noqa: E402
                     write)
 from _mesh import check, wait_until  # noqa: E402
-from _releases import for_releases, run_with_releases, start_mesh  # noqa: E402
+from _releases import for_releases, run_with_releases, start_mesh, stored_files  # noqa: E402
 
 
 def a_web_server_answers_at_old_nodes(mesh, release):
@@ -40,6 +40,7 @@ def rooms_need_new_nodes(mesh, release):
 
 
 @for_releases(since="0.3.0")
+@stored_files
 def weft_hooks_is_upgraded_with_the_same_files(mesh, release):
     old_hooks = str(release.programs / "weft-hooks")
     new, old = start_mesh(mesh, release, ("new", "old"), "--set", "auth.chain=handler:shop,allow",

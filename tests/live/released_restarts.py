@@ -10,7 +10,7 @@ import sys
 sys.path.insert(0, os.path.dirname(__file__))
 from _http import OPEN, Api, Stream  # noqa: E402
 from _mesh import BIN, check, wait_until  # noqa: E402
-from _releases import for_releases, run_with_releases  # noqa: E402
+from _releases import for_releases, run_with_releases, stored_files  # noqa: E402
 from _web import start  # noqa: E402
 
 PATH = "chat/7"
@@ -120,6 +120,7 @@ def after_a_crash_readers_get_missed_once_and_no_number_twice(mesh, release):
 
 
 @for_releases(since="0.3.0")
+@stored_files
 def after_an_upgrade_and_a_clean_restart_nothing_is_missed(mesh, release):
     chat, story = Chat(mesh, release, has_file=True, programs=release.programs), ["one"]
     chat.publish(*story)

@@ -126,6 +126,9 @@ def check_releases():
     new = BUILD / "lib" / "libweft.so"
     failures = 0
     for release in releases.built():
+        if not release.is_fully_tested:  # the latest release has passed this check against it
+            print(f"only with WEFT_RELEASES=all: {release.version}")
+            continue
         report = compare(release.library, release.source / "client", new,
                          releases.SOURCE / "client")
         if report:

@@ -8,7 +8,7 @@ sys.path[:0] = [LIVE, os.path.join(LIVE, "setup")]
 import _mqtt  # noqa: E402
 from _backups import files, leave_offline, read_inbox, start_cluster, weftd  # noqa: E402
 from _mesh import check  # noqa: E402
-from _releases import for_releases, run_with_releases, start_mesh  # noqa: E402
+from _releases import for_releases, run_with_releases, start_mesh, stored_files  # noqa: E402
 
 
 @for_releases(before="0.5.0")
@@ -20,6 +20,7 @@ def an_older_member_fails_the_backup(mesh, release):
 
 
 @for_releases(since="0.4.0")
+@stored_files
 def an_older_node_restores_a_cluster_backup(mesh, release):
     nodes, path = start_cluster(mesh, "ab"), f"{mesh.folder}/backup"
     for node in nodes:

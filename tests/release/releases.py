@@ -3,6 +3,9 @@ their programs with today's. Run as a program, it builds all of them.
 
 The files of a release are in the build folder, in `releases/VERSION/source`, and are built there. A
 later run takes what is there.
+
+The first and the latest release are tested in full. Of those in between, only the stored files are
+tested, which needs a cheaper build. WEFT_RELEASES=all tests every release in full.
 """
 
 import fcntl
@@ -16,17 +19,18 @@ from typing import NamedTuple
 
 HERE = pathlib.Path(__file__).resolve().parent
 SOURCE = HERE.parents[1]
-# The configuration that is quick to build: -Og compiles in half the time of -O2. The library has
-# all of its debug information, as the check of its binary interface reads it. With
-# -fno-strict-aliasing, gcc 14 gets a function of 0.1.0 wrong, so that its node crashes at the first
-# topic: the build is told that the flag is unknown.
+# With -fno-strict-aliasing, gcc 14 gets a function of 0.1.0 wrong, so that its node crashes at the
+# first topic: the build is told that the flag is unknown.
 OPTIONS = ("-G", "Ninja", "-DWEFT_TESTS=OFF", "-DWEFT_LTO=OFF", "-DWEFT_LINES_ONLY=OFF",
-           "-DCMAKE_BUILD_TYPE=None", "-DCMAKE_C_FLAGS=-Og -g",
-           "-DWEFT_HAS_fno_strict_aliasing=OFF",
+           "-DCMAKE_BUILD_TYPE=None", "-DWEFT_HAS_fno_strict_aliasing=OFF",
            f"-DCMAKE_PROJECT_INCLUDE={HERE / 'no_debug_info.cmake'}")
+# -Og compiles in half the time of -O2, and is fast enough for tests under load. The library has all
+# of its debug information, as the check of its binary interface reads it.
+FULL_FLAGS, FILES_FLAGS = "-Og -g", "-O0 -w -pipe"
 # Each target, with the first release that has it.
 TARGETS = {"weftd": "0.1.0", "weftctl": "0.1.0", "weftbench": "0.1.0", "weft_shared": "0.1.0",
            "weft-hooks": "0.3.0"}
+FILES_TARGETS = "weftd", "weftctl", "weft-hooks"  # the programs that store files
 
 
 class Missing(Exception):
@@ -37,13 +41,19 @@ class Release(NamedTuple):
     commit: str
     version: str
     folder: pathlib.Path
+    is_fully_tested: bool
 
     def is_at_least(self, version: str) -> bool:
         return [*map(int, self.version.split("."))] >= [*map(int, version.split("."))]
 
     @property
     def targets(self) -> list[str]:
-        return [target for target, since in TARGETS.items() if self.is_at_least(since)]
+        return [target for target, since in TARGETS.items()
+                if self.is_at_least(since) and (self.is_fully_tested or target in FILES_TARGETS)]
+
+    @property
+    def options(self) -> list[str]:
+        return [*OPTIONS, f"-DCMAKE_C_FLAGS={FULL_FLAGS if self.is_fully_tested else FILES_FLAGS}"]
 
     @property
     def source(self):
@@ -63,7 +73,12 @@ def listed():
     build = pathlib.Path(os.environ.get("WEFT_BUILD", SOURCE / "build" / "release"))
     lines = (HERE / "releases.txt").read_text(encoding="utf-8").splitlines()
     pairs = [line.split() for line in lines if not line.startswith("#")]
-    return [Release(commit, version, build / "releases" / version) for commit, version in pairs]
+    scope = os.environ.get("WEFT_RELEASES", "")
+    if scope not in ("", "all"):
+        raise Missing(f"WEFT_RELEASES is {scope!r}; set it to 'all', or leave it unset")
+    return [Release(commit, version, build / "releases" / version,
+                    scope == "all" or index in (0, len(pairs) - 1))
+            for index, (commit, version) in enumerate(pairs)]
 
 
 def git(*words):
@@ -98,7 +113,7 @@ def compile_release(release):
     """Configures and builds; the output is in the release's folder, in build.log."""
     log = release.folder / "build.log"
     with open(log, "wb") as output:
-        for words in (["cmake", "--preset", "release", *OPTIONS],
+        for words in (["cmake", "--preset", "release", *release.options],
                       ["cmake", "--build", "--preset", "release", "--target", *release.targets]):
             done = subprocess.run(["nice", "-n", "15", *words], cwd=release.source, stdout=output,
                                   stderr=subprocess.STDOUT, stdin=subprocess.DEVNULL, check=False)
@@ -109,7 +124,7 @@ def compile_release(release):
 
 def build_release(release):
     """Builds what is not there yet. Two processes may ask for it at the same time."""
-    wanted = " ".join((release.commit, *OPTIONS, *release.targets))
+    wanted = " ".join((release.commit, *release.options, *release.targets))
     done = release.folder / "done"
     release.folder.mkdir(parents=True, exist_ok=True)
     with open(release.folder / "lock", "w", encoding="utf-8") as lock:

@@ -7,7 +7,7 @@ import signal
 
 from _mesh import check, wait_until
 from _python import LIMIT_S, weft
-from _releases import for_releases, run_with_releases, start, start_mesh
+from _releases import for_releases, run_with_releases, start, start_mesh, stored_files
 
 PATHS = [f"chat/{number}" for number in range(12)]  # each node sequences some of them
 
@@ -58,6 +58,7 @@ def a_mixed_cluster_retains_alike(mesh, release):
 
 
 @for_releases(since="0.4.0", before="0.5.0")
+@stored_files
 def files_survive_an_upgrade_and_a_rollback(mesh, release):
     file = os.path.join(mesh.folder, "topics")
     steps = ("old", ""), ("new", "cD"), ("new", "abcD"), ("old", "cD")

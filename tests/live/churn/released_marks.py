@@ -9,10 +9,11 @@ import _partitions
 from _machines import Machines
 from _marks import DEVICES, broadcast, collect_marks, start, stop, wait_small
 from _mesh import check, wait_until
-from _releases import for_releases, run_with_releases
+from _releases import for_releases, run_with_releases, stored_files
 
 
 @for_releases(since="0.4.0", before="0.5.0")
+@stored_files
 def marks_from_a_file_expire(mesh, release):
     machines = Machines(mesh)
     old = start(machines, 0, has_files=True, programs=release.programs)

@@ -7,7 +7,7 @@ import subprocess
 
 from _mesh import BIN, check, wait_until
 from _mqtt import cluster, connect, expect_messages, resume, settings, start
-from _releases import for_releases, run_with_releases
+from _releases import for_releases, run_with_releases, stored_files
 
 LARGE = settings("messages.max_bytes=4MiB")
 SIZES = (1 << 20) + 1, 3 << 20  # within and beyond their limit for frames
@@ -36,6 +36,7 @@ def an_old_client_keeps_its_session(mesh, release):
 
 
 @for_releases(since="0.4.0", before="0.5.0")
+@stored_files
 def an_old_node_joins_without_the_values_and_refuses_their_file(mesh, release):
     path = pathlib.Path(mesh.folder, "topics")
     [a] = cluster(mesh, 1, *LARGE, *settings(f"topics.file={path}"))
@@ -63,6 +64,7 @@ def an_old_node_joins_without_the_values_and_refuses_their_file(mesh, release):
 
 
 @for_releases(since="0.4.0", before="0.5.0")
+@stored_files
 def an_old_node_refuses_a_sessions_file_with_a_large_message(mesh, release):
     for size in (1_000_000, *SIZES):
         path, backup, restored = (pathlib.Path(mesh.folder, f"{name}{size}") for name in "tbr")

@@ -7,7 +7,7 @@ import _mqtt
 import _partitions
 from _machines import Machines, host_of
 from _mesh import check, wait_until
-from _releases import for_releases, run_with_releases
+from _releases import for_releases, run_with_releases, stored_files
 from _scenarios import count, expect, park_devices
 
 
@@ -22,6 +22,7 @@ def stop(node):
 
 
 @for_releases(since="0.4.0")
+@stored_files
 def hints_in_a_mixed_cluster_and_a_rollback(mesh, release):
     machines = Machines(mesh)
     new = start(machines, 0)

@@ -1,6 +1,7 @@
 """The formats that 0.4.0 introduced open in this build: the state file, the sessions file, backups,
 and the topics file's stubs, amendments, grants and ages. So does all that later releases store
-(_stored.py), in both versions of the formats, and they read what this build stores."""
+(_stored.py), in both versions of the formats, and they read what this build stores. Since 0.6.0,
+that includes tombstones and the sessions of a majority."""
 
 import functools
 import json
@@ -9,8 +10,9 @@ import pathlib
 import subprocess
 
 import _mqtt
-from _mesh import BIN, check
-from _releases import for_releases, run_with_releases
+from _mesh import BIN, Mesh, Node, check
+from _mqtt_nodes import return_to
+from _releases import for_releases, releases, run_with_releases, stored_files
 from _stored import MIB, Site, side_by_side
 from released_files import run_ctl, stop
 
@@ -77,6 +79,7 @@ def check_whole(release, node, before):
 
 
 @for_releases(since="0.4.0")
+@stored_files
 def a_volume_is_continued(mesh, release):
     before = write_files(mesh, release)
     magics = {path.read_bytes()[:8] for path in pathlib.Path(mesh.folder, "old").iterdir()}
@@ -89,6 +92,7 @@ def a_volume_is_continued(mesh, release):
 
 
 @for_releases(since="0.4.0")
+@stored_files
 def a_backup_is_restored(mesh, release):
     before, backup = write_files(mesh, release), f"{mesh.folder}/backup"
     for programs, words in ((release.programs, [*files(mesh, "old"), "--backup"]),
@@ -134,10 +138,62 @@ def roll_back_version_2(mesh, release):
 
 
 @for_releases(since="0.5.0")
+@stored_files
 def every_kind_of_data_is_read_in_both_directions(_, release):
     side_by_side({each.__name__: functools.partial(each, release=release)
                   for each in (upgrade_version_1, upgrade_version_2, roll_back_version_2)})
 
 
+MAJORITY = ("sessions.safety=majority", "writes.min_members=2", "topics.fsync=always",
+            "topics.wait=1s", "expect=3")
+
+
+def start_majority(mesh: Mesh, names: str, programs: pathlib.Path) -> list[Node]:
+    nodes: list[Node] = []
+    for name in names:
+        nodes.append(_mqtt.start(mesh, name, *files(mesh, name), *_mqtt.settings(*MAJORITY),
+                                 seeds=nodes[:1], programs=programs))
+    mesh.wait_ready(*nodes)
+    return nodes
+
+
+def continue_majority(mesh: Mesh, writer: pathlib.Path, reader: pathlib.Path) -> None:
+    """The host `c` crashes, and its file keeps two sessions that end afterwards. Then `a` and `b`
+    crash, and `a` stays down. Only the file of `b` has the tombstones and the later message."""
+    a, b, c = start_majority(mesh, "abc", writer)
+    mesh.wait_agreed(a, b, c)
+    for name in ("kept", "discarded", "closed"):
+        device = _mqtt.connect(c, name, persistent=True)
+        device.subscribe("data", 2)
+        device.disconnect()
+    _mqtt.connect(c).publish("data", b"with three nodes", 2)
+    c.kill()
+    for name in ("discarded", "closed"):
+        return_to(a, name, acknowledges=False).disconnect()
+    _mqtt.connect(a, "discarded").disconnect()
+    mesh.ctl(a, "session", "close", "-f", "$Name is 'closed'")
+    _mqtt.connect(a).publish("data", b"with two nodes", 2)
+    a.kill()
+    b.kill()
+
+    b, c = start_majority(mesh, "bc", reader)
+    device, publisher = return_to(c, "kept"), _mqtt.connect(b)
+    publisher.publish("data", b"new", 2)
+    _mqtt.expect_messages(device, publisher, [b"with three nodes", b"with two nodes", b"new"])
+    for name in ("discarded", "closed"):
+        check(not _mqtt.connect(c, name, persistent=True).connack.is_present, f"it stays {name}")
+    check("-damaged" not in b.log() + c.log(), "no file counts as damaged")
+
+
+@for_releases(since="0.6.0")
+@stored_files
+def majority_sessions_and_tombstones_are_read_in_both_directions(
+        _: Mesh, release: releases.Release) -> None:
+    old, new = release.programs, pathlib.Path(BIN)
+    side_by_side({"upgrade": lambda mesh: continue_majority(mesh, old, new),
+                  "rollback": lambda mesh: continue_majority(mesh, new, old)})
+
+
 run_with_releases([a_volume_is_continued, a_backup_is_restored,
-                   every_kind_of_data_is_read_in_both_directions])
+                   every_kind_of_data_is_read_in_both_directions,
+                   majority_sessions_and_tombstones_are_read_in_both_directions])
