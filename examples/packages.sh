@@ -8,7 +8,8 @@
 # apt, installs what is missing without questions and recommends, as root or through sudo, and
 # returns 1 if apt fails. Returns 2 and prints what to do if it cannot install them: without root
 # and sudo, with another package manager, or if a version is too old. Set PACKAGES_LOG to a file for
-# apt's output; its end is shown if apt fails.
+# apt's output; its end is shown if apt fails. An old Node.js or Python causes only a warning,
+# because weft builds and runs without the clients in those languages.
 
 # shellcheck disable=SC2034 # for the scripts that source this one
 PACKAGES_TO_BUILD="gcc cmake make pkg-config libc6-dev libzmq3-dev libczmq-dev libcjson-dev
@@ -43,9 +44,9 @@ iproute2             program:ip             iproute            iproute2         
 nftables             program:nft            nftables           =                =
 util-linux           program:unshare        util-linux         =                =
 php-cli              program:php            php-cli            =                php
-nodejs               program:node           nodejs             =                =
+nodejs               node:node:18           nodejs             =                =
 node-ws              file:/usr/share/nodejs/ws -               =                =
-python3              python:unittest        python3            =                python
+python3              python3:python3:3.11   python3            =                python
 python3-zmq          python:zmq             python3-zmq        python3-pyzmq    python-pyzmq
 python3-jwt          python:jwt             python3-jwt        python3-PyJWT    python-pyjwt
 python3-cryptography python:cryptography    python3-cryptography =              python-cryptography
@@ -73,7 +74,9 @@ packages_probe() {
         cmake) packages_has cmake && cmake --version | sed -n '1s/^[^0-9]*//p' ;;
         header) echo "#include <$2>" | ${CC:-cc} -E - >/dev/null ;;
         library) pkg-config --modversion "$2" ;;
-        python) /usr/bin/python3 -c "import $2" ;; # the interpreter that the tests use
+        node) "${WEFT_NODE:-node}" --version ;;
+        python3) packages_probe python 'unittest, platform; print(platform.python_version())' ;;
+        python) "${WEFT_PYTHON:-/usr/bin/python3}" -c "import $2" ;; # as the tests do
         file) [ -e "$2" ] ;;
         llhttp) # as in packaging/cmake/WeftLlhttp.cmake
             [ -e build/llhttp/src/llhttp.c ] || [ -e /usr/share/llhttp/llhttp.c ] ||
@@ -83,9 +86,10 @@ packages_probe() {
 }
 
 # Sets $missing to the names that $manager has for the missing ones of these dependencies, and
-# $unpackaged to those for which it has none. Fails if one is too old.
+# $unpackaged to those for which it has none. Fails if one is too old, except for the clients'
+# interpreters, which $outdated describes.
 packages_find_missing() {
-    missing='' unpackaged=''
+    missing='' unpackaged='' outdated=''
     for package in "$@"; do
         while read -r apt probe dnf zypper pacman; do
             case ,$apt, in *,"$package",*) break ;; esac
@@ -97,12 +101,15 @@ END
 $probe
 END
         if version=$(packages_probe "$kind" "$name" 2>/dev/null); then
-            [ -z "$minimum" ] || printf '%s\n' "$minimum" "$version" | sort -cV 2>/dev/null || {
-                echo "weft needs $name $minimum or later, but this system has $version;" \
-                    "upgrade it, or $PACKAGES_CONTAINER." >&2
-                return 2
-            }
-            continue
+            [ -n "$minimum" ] || continue
+            printf '%s\n' "$minimum" "${version#v}" | sort -cV 2>/dev/null && continue
+            problem="needs $name $minimum or later, but this system has $version"
+            case $kind in node | python3)
+                outdated="${outdated:+$outdated; }the client $problem"
+                continue
+            esac
+            echo "weft $problem; upgrade it, or $PACKAGES_CONTAINER." >&2
+            return 2
         fi
         [ "$zypper" != = ] || zypper=$dnf
         [ "$pacman" != = ] || pacman=$zypper
@@ -162,6 +169,8 @@ packages_advise() {
     esac
 }
 
+packages_warn() { [ -z "$outdated" ] || echo "Warning: $outdated." >&2; }
+
 install_packages() ( # a subshell, so that the caller keeps its variables
     [ "$(uname -s)" = Linux ] || {
         echo "weft runs only on Linux; on $(uname -s), $PACKAGES_CONTAINER." >&2
@@ -175,7 +184,7 @@ install_packages() ( # a subshell, so that the caller keeps its variables
         esac
     done
     packages_find_missing "$@" || return 2
-    [ -n "$missing$unpackaged" ] || return 0
+    [ -n "$missing$unpackaged" ] || { packages_warn; return 0; }
     [ "$manager" = apt ] || { packages_advise >&2; return 2; }
     if [ "$(id -u)" -eq 0 ]; then
         as_root=
@@ -194,6 +203,7 @@ install_packages() ( # a subshell, so that the caller keeps its variables
             -o DPkg::Lock::Timeout=120 install --no-install-recommends $missing || return 1
     fi
     packages_find_missing "$@" || return 2 # apt's version may be too old
+    packages_warn
     missing=
     [ -z "$unpackaged" ] || { packages_advise >&2; return 2; }
 )

@@ -1,5 +1,8 @@
 # Each kind of test lives in a folder of its own, and is found there.
 
+find_program(WEFT_PYTHON NAMES python3 PATHS /usr/bin NO_DEFAULT_PATH)
+find_program(WEFT_NODE NAMES node nodejs)
+
 # What a sanitizer prints must fail a test, whatever the exit code is.
 set(WEFT_SANITIZER_OUTPUT
   "(Address|Leak|Thread|UndefinedBehavior)Sanitizer|runtime error:")
@@ -13,6 +16,8 @@ set(WEFT_TEST_ENVIRONMENT
   "WEFT_BIN=${CMAKE_RUNTIME_OUTPUT_DIRECTORY}"
   "WEFT_SOURCE=${PROJECT_SOURCE_DIR}"
   "WEFT_BUILD=${CMAKE_BINARY_DIR}"
+  "WEFT_NODE=${WEFT_NODE}"
+  "WEFT_PYTHON=${WEFT_PYTHON}"
   "WEFT_PROFILE=${WEFT_PROFILE}")
 
 # Where address randomisation kills TSan, tests run without it.
@@ -35,9 +40,10 @@ set(WEFT_QUICK_TESTS sim_smoke sim_repeat conformance_c conformance_javascript c
 set(WEFT_ONLINE_TESTS live_oidc_login live_react live_libraries_of_others live_mqtt_javascript
   live_long_mqtt_failover)
 
-# weft_test(name LABEL labels COMMAND command... [TIMEOUT seconds]) - exit code 77 means skipped.
+# weft_test(name LABEL labels COMMAND command... [TIMEOUT seconds] [NEEDS need])
+# Exit code 77 means skipped. The test is also skipped if the system lacks its need (needs.sh).
 function(weft_test name)
-  cmake_parse_arguments(arg "" "TIMEOUT" "LABEL;COMMAND" ${ARGN})
+  cmake_parse_arguments(arg "" "TIMEOUT;NEEDS" "LABEL;COMMAND" ${ARGN})
   if(NOT arg_TIMEOUT)
     set(arg_TIMEOUT 120)
   endif()
@@ -52,11 +58,14 @@ function(weft_test name)
   if(NOT "long" IN_LIST arg_LABEL) # Python would iterate over sets in another order in each run
     list(APPEND environment "PYTHONHASHSEED=1")
   endif()
-  set(isolated "")
-  if(name MATCHES "^(live|conformance)_" AND NOT name IN_LIST WEFT_ONLINE_TESTS)
-    set(isolated "${PROJECT_SOURCE_DIR}/tests/isolated.sh")
+  set(wrappers "")
+  if(arg_NEEDS)
+    list(APPEND wrappers "${PROJECT_SOURCE_DIR}/tests/needs.sh" ${arg_NEEDS})
   endif()
-  add_test(NAME ${name} COMMAND ${isolated} ${WEFT_RUN} ${first} ${arg_COMMAND})
+  if(name MATCHES "^(live|conformance)_" AND NOT name IN_LIST WEFT_ONLINE_TESTS)
+    list(APPEND wrappers "${PROJECT_SOURCE_DIR}/tests/isolated.sh")
+  endif()
+  add_test(NAME ${name} COMMAND ${wrappers} ${WEFT_RUN} ${first} ${arg_COMMAND})
   set_tests_properties(${name} PROPERTIES
     LABELS "${arg_LABEL}" TIMEOUT ${arg_TIMEOUT} SKIP_RETURN_CODE 77
     ENVIRONMENT "${environment}"
@@ -69,8 +78,6 @@ endfunction()
 # The scripts named after LONG are labelled long instead, like those whose names begin with long_.
 # With SUBDIRECTORIES, the script subject/name.py is the test subject_name, and it imports the
 # folder's helpers as the scripts beside them do. FIXTURES are subdirectories that hold no tests.
-find_program(WEFT_PYTHON NAMES python3 PATHS /usr/bin NO_DEFAULT_PATH)
-find_program(WEFT_NODE NAMES node nodejs)
 function(weft_scripts kind)
   cmake_parse_arguments(arg "SUBDIRECTORIES" "TIMEOUT" "ONLY;WITHOUT;HEAVY;LONG;FIXTURES" ${ARGN})
   set(patterns *.sh *.py *.mjs)
@@ -94,6 +101,7 @@ function(weft_scripts kind)
       set(timeout 36000)
     endif()
     set(interpreter bash)
+    set(need "")
     if(script MATCHES "\\.py$")
       set(interpreter "${WEFT_PYTHON}" -B)
     elseif(script MATCHES "\\.mjs$")
@@ -101,8 +109,10 @@ function(weft_scripts kind)
         continue()
       endif()
       set(interpreter "${WEFT_NODE}")
+      set(need nodejs)
     endif()
-    weft_test(${kind}_${name} LABEL ${label} TIMEOUT ${timeout} COMMAND ${interpreter} "${script}")
+    weft_test(${kind}_${name} LABEL ${label} TIMEOUT ${timeout} NEEDS ${need}
+      COMMAND ${interpreter} "${script}")
     if(subject)
       set_property(TEST ${kind}_${name} APPEND PROPERTY ENVIRONMENT
         "PYTHONPATH=${CMAKE_CURRENT_SOURCE_DIR}")

@@ -8,7 +8,8 @@
 # Only --long draws fresh seeds. It ends with the simulator's failure rates and waived obligations.
 # The last line is "N passed, N failed", with ", N skipped" if any were. The exit code is 0 only if
 # nothing failed. Logs stay in build/run/. examples/packages.sh installs what is missing. --all and
-# --long need Debian 12 or 13, because they check the Debian packages.
+# --long need Debian 12 or 13, because they check the Debian packages. They refuse to start
+# without the needs of tests/needs.sh, whereas a plain run lists the tests that it had to skip.
 set -u
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd) || exit 1
@@ -44,6 +45,13 @@ fi
 [ "$scope" != long ] || packages="$packages spin"
 # shellcheck disable=SC2086 # a list of words on purpose
 install_packages $packages || exit $?
+if [ "$scope" != quick ]; then # only the quick suite may skip tests for these
+    for need in nodejs python3 namespaces; do
+        reason=$(tests/needs.sh "$need") && continue
+        echo "tests/run.sh $* cannot run all tests: ${reason#SKIPPED: }" >&2
+        exit 2
+    done
+fi
 criterion=$(pkg-config --exists criterion && echo ON || echo OFF)
 
 logs=$root/build/run
@@ -220,6 +228,7 @@ output_of() {
     sed -n "s/^$1: //p" "$2" | sed '/^Test command: /,/^Test timeout/d'
 }
 
+echo
 passed=0 failed=0 skipped=0
 for lane in $names; do
     if ! grep -qx done "$logs/$lane.results" 2>/dev/null; then
@@ -227,12 +236,17 @@ for lane in $names; do
     fi
     while read -r verdict name log number; do
         case $verdict in
-            passed) passed=$((passed + 1)) ;;
+            passed)
+                passed=$((passed + 1))
+                while read -r part _ reason; do # single cases of a live test
+                    skipped=$((skipped + 1))
+                    printf 'SKIPPED %s, case %s %s\n' "$name" "$part" "$reason"
+                done < <(grep -aE "^$number: \w+: SKIPPED: " "$log" | cut -d ' ' -f 2-) ;;
             skipped)
                 reason=$(output_of "$number" "$log" | grep -m 1 SKIPPED)
                 if [ -n "$reason" ]; then
                     skipped=$((skipped + 1))
-                    printf '\nSKIPPED %s: %s\n' "$name" "$reason"
+                    printf 'SKIPPED %s: %s\n' "$name" "${reason#*SKIPPED: }"
                 else
                     failed=$((failed + 1))
                     printf '\nFAILED %s: skipped without a reason\n' "$name"

@@ -4,14 +4,15 @@ if(NOT WEFT_PROFILE MATCHES "^(release|dev)$" OR NOT TARGET weft_static OR NOT T
   return()
 endif()
 
-# weft_conformance(client COMMAND..): the command starts the client's runner.
+# weft_conformance(client COMMAND.. [NEEDS need]): the command starts the client's runner.
 function(weft_conformance client)
-  weft_test(conformance_${client} LABEL live COMMAND
-    "${WEFT_PYTHON}" -B "${PROJECT_SOURCE_DIR}/tests/conformance/run.py" ${ARGN})
+  cmake_parse_arguments(arg "" "NEEDS" "" ${ARGN})
+  weft_test(conformance_${client} LABEL live NEEDS ${arg_NEEDS} COMMAND
+    "${WEFT_PYTHON}" -B "${PROJECT_SOURCE_DIR}/tests/conformance/run.py" ${arg_UNPARSED_ARGUMENTS})
   if(WEFT_PROFILE STREQUAL "release" OR client STREQUAL "c")
     foreach(scenarios bursts moves)
-      weft_test(conformance_${scenarios}_${client} LABEL live TIMEOUT 300 COMMAND
-        "${CMAKE_COMMAND}" -E env WEFT_LANGUAGE=${client} "WEFT_NODE=${WEFT_NODE}"
+      weft_test(conformance_${scenarios}_${client} LABEL live TIMEOUT 300 NEEDS ${arg_NEEDS} COMMAND
+        "${CMAKE_COMMAND}" -E env WEFT_LANGUAGE=${client}
         "${WEFT_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/${scenarios}.py")
     endforeach()
   endif()
@@ -26,7 +27,7 @@ target_link_libraries(conformance_runner PRIVATE weft_options weft_posix weft_st
   PkgConfig::CJSON)
 
 weft_conformance(c "$<TARGET_FILE:conformance_runner>")
-weft_conformance(python "${WEFT_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/runner.py")
+weft_conformance(python "${WEFT_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/runner.py" NEEDS python3)
 if(WEFT_NODE)
-  weft_conformance(javascript "${WEFT_NODE}" "${CMAKE_CURRENT_SOURCE_DIR}/runner.mjs")
+  weft_conformance(javascript "${WEFT_NODE}" "${CMAKE_CURRENT_SOURCE_DIR}/runner.mjs" NEEDS nodejs)
 endif()

@@ -23,6 +23,7 @@ import time
 BIN = os.environ.get("WEFT_BIN") or sys.exit("WEFT_BIN must name the folder of the programs")
 SOURCE = os.environ.get("WEFT_SOURCE") or os.path.join(os.path.dirname(__file__), "..", "..")
 LIMIT_S = 30  # for a condition; far beyond what is normal, as a sanitizer's build is slow
+EXIT_SKIPPED = 77
 
 # Sanitizers keep a shadow of every table, and write all of it: with small ones a node's start takes
 # them a third of the time.
@@ -43,6 +44,20 @@ signal.signal(signal.SIGINT, signal.default_int_handler)
 
 class Failed(Exception):
     """The test's claim does not hold."""
+
+
+class Skipped(Exception):
+    """This system cannot run the test; the text gives the reason."""
+
+
+def need(what: str) -> None:
+    """Skips the rest of the current test unless the system meets this need of tests/needs.sh."""
+    probe = subprocess.run([os.path.join(SOURCE, "tests", "needs.sh"), what], text=True,
+                           env={**os.environ, "WEFT_PYTHON": sys.executable},
+                           stdout=subprocess.PIPE, check=False)
+    if probe.returncode == EXIT_SKIPPED:
+        raise Skipped(probe.stdout.strip().removeprefix("SKIPPED: "))
+    probe.check_returncode()
 
 
 def check(holds, claim):
@@ -162,6 +177,8 @@ class Mesh:
         return self
 
     def __exit__(self, kind, error, trace):
+        if kind is Skipped:  # a crash in the part that has run still fails the test
+            kind = error = None
         for process in self.processes:
             if process.process.poll() is None:
                 # CONT takes back a STOP on its way: the one that the search for leaks waits for.
@@ -321,14 +338,12 @@ def descriptors(node):
 def in_own_network(test, *addresses):
     """Runs the test again in a network namespace whose loopback interface has these addresses, so
     that nothing leaves this machine. What it mounts is its own, too. Returns True there, and False
-    when that run has passed."""
+    when that run has passed. Skips the test on a system without namespaces."""
     if "WEFT_OWN_NETWORK" in os.environ:
         return True
+    need("namespaces")
     adds = "".join(f" && ip addr add {address}/32 dev lo" for address in addresses)
     inside = ["unshare", "-rnm", "sh", "-c", f'ip link set lo up{adds} && exec "$@"', "sh"]
-    if subprocess.run([*inside, "true"], capture_output=True, check=False).returncode != 0:
-        print("  not tried: no network namespaces here")
-        return False
     done = subprocess.run([*inside, sys.executable, "-B", sys.argv[0], test.__name__], text=True,
                           capture_output=True, env=dict(os.environ, WEFT_OWN_NETWORK="1"),
                           check=False)
@@ -336,11 +351,11 @@ def in_own_network(test, *addresses):
     return False
 
 
-def run_tests(tests, loads=()):
+def run_tests(tests, loads=(), needs=()):
     """Runs each function; prints a line for each; the exit code says whether all held. Loads judge
     what becomes of many at once: not under ASan, whose own speed that would be; under TSan threads
-    have to meet."""
-    failed = 0
+    have to meet. `needs` are those that all the functions have; see need()."""
+    passed = failed = skipped = 0
     chosen = sys.argv[1:]
     if chosen and not any(test.__name__ in chosen for test in [*tests, *loads]):
         sys.exit(f"{sys.argv[0]} has no test named {' or '.join(chosen)}")
@@ -355,12 +370,19 @@ def run_tests(tests, loads=()):
         random.seed(SEED)  # the same input, whichever tests have run before
         started = time.monotonic()
         try:
+            for what in needs:
+                need(what)
             with Mesh() as mesh:
                 test(mesh)
             verdict = "ok"
+            passed += 1
+        except Skipped as why:
+            print(f"{test.__name__}: SKIPPED: {why}", flush=True)  # tests/run.sh lists these
+            skipped += 1
+            continue
         except (Failed, OSError, ValueError, KeyError, IndexError,
                 subprocess.SubprocessError) as why:
             verdict = f"FAILED: {why!r}"
             failed += 1
         print(f"{test.__name__}: {verdict} ({time.monotonic() - started:.1f} s)", flush=True)
-    sys.exit(1 if failed else 0)
+    sys.exit(1 if failed else EXIT_SKIPPED if skipped and not passed else 0)

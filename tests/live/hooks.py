@@ -19,7 +19,7 @@ import urllib.request
 sys.path.insert(0, os.path.dirname(__file__))
 from _hooks import (HOOKS, OPEN, Shop, free_port, name_addresses, need_hooks,  # noqa: E402
                     open_shop, serve, write)
-from _mesh import BIN, SOURCE, check, in_own_network, run_tests, wait_until  # noqa: E402
+from _mesh import BIN, SOURCE, check, in_own_network, need, run_tests, wait_until  # noqa: E402
 from _python import until, weft  # noqa: E402
 from _tls import ECDSA, Pair  # noqa: E402
 from _web import start  # noqa: E402
@@ -126,6 +126,7 @@ class Relay:
 def a_deadline_is_left_to_the_node(mesh):
     """The relay holds back the node's CANCEL, so the timer of weft-hooks always fires first. A
     failure sent then would race with the node's TIMEOUT."""
+    need("python3")
     a = mesh.start("a")
     shop, gate, relay = open_shop(mesh), threading.Event(), Relay(a)
     shop.answers = {"/slow": lambda _, post: gate.wait() and (200, "application/json", "7"),
@@ -176,6 +177,7 @@ def a_shop_that_starts_late_is_reached(mesh):
 
 
 def a_shop_gets_64_at_a_time_and_too_many_are_rejected(mesh):
+    need("python3")
     a = mesh.start("a")
     shop, gate = open_shop(mesh), threading.Event()
     shop.answers = {"/cart": lambda _, post: gate.wait() and (200, "application/json", "7")}
@@ -390,6 +392,8 @@ def the_example_shops_work(mesh):
              "WEFT": f"http://127.0.0.1:{a.web}",
              "WEFT_KEY": re.search(r"weft_shop_\w+", made.stderr).group()}
     for order, runner, ending in (("7", "php", "php"), ("8", "node", "mjs")):
+        if runner == "node":
+            need("nodejs")
         server = ["-S", f"127.0.0.1:{port}"] if runner == "php" else []
         shop = mesh.run("shop", [runner, *server, os.path.join(EXAMPLES, f"shop.{ending}")],
                         env=knows)

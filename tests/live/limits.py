@@ -141,4 +141,5 @@ def an_operator_finds_the_numbers(mesh):
     check(counters["sessions_over_limit"] == 1 and counters["calls_over_limit"] > 0, f"{counters}")
 
 
-run_tests([over_zeromq, over_websocket, over_http, an_operator_finds_the_numbers])
+run_tests([over_zeromq, over_websocket, over_http, an_operator_finds_the_numbers],
+          needs=["python3"])

@@ -166,4 +166,5 @@ def a_room_is_too_large_for_names(mesh):
 
 if __name__ == "__main__":
     run_tests([who_is_here, nobody_leaves_with_a_node, a_backend_hears_who_is_online,
-               a_backend_that_starts_again_hears_what_it_has_missed, a_room_is_too_large_for_names])
+               a_backend_that_starts_again_hears_what_it_has_missed, a_room_is_too_large_for_names],
+              needs=["python3"])

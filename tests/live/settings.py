@@ -10,7 +10,7 @@ import sys
 
 sys.path.insert(0, os.path.dirname(__file__))
 from _keys import Keys  # noqa: E402
-from _mesh import BIN, check, run_tests  # noqa: E402
+from _mesh import BIN, check, need, run_tests  # noqa: E402
 
 WEFTD = os.path.join(BIN, "weftd")
 WEFTCTL = os.path.join(BIN, "weftctl")
@@ -139,10 +139,8 @@ def a_check_gives_the_same_verdict_in_every_folder(mesh):
 
 def an_address_may_come_later(mesh):
     """As at boot: in a network namespace that has no address yet."""
+    need("namespaces")
     alone = ["unshare", "--user", "--map-root-user", "--net"]
-    if subprocess.run([*alone, "true"], check=False, capture_output=True).returncode != 0:
-        print("  this system lets nobody make a network namespace")
-        return
     node = mesh.run("weftd", [*alone, "sh", "-c", "ip link set lo up && ip addr flush lo && "
                               f"exec {WEFTD} --port 7310"])
     node.wait_log("waiting up to 30 s for 127.0.0.1")

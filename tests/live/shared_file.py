@@ -7,7 +7,7 @@ import sys
 
 sys.path.insert(0, os.path.dirname(__file__))
 import _shared as shared  # noqa: E402
-from _mesh import BIN, check, run_tests, wait_until  # noqa: E402
+from _mesh import BIN, check, need, run_tests, wait_until  # noqa: E402
 
 WEFTD = os.path.join(BIN, "weftd")
 
@@ -106,6 +106,7 @@ def a_file_needs_keys_beyond_loopback(mesh):
 
 def a_full_disk_changes_nothing_of_what_holds(mesh):
     """The disk is a small one that the node alone sees: /proc/PID/root leads there."""
+    need("namespaces")
     place = os.path.join(mesh.folder, "disk")
     os.mkdir(place)
     path = os.path.join(place, "a.shared")

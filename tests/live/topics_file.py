@@ -8,7 +8,7 @@ import sys
 
 sys.path.insert(0, os.path.dirname(__file__))
 from _kept_topics import kill_rounds  # noqa: E402
-from _mesh import BIN, check, run_tests, wait_until  # noqa: E402
+from _mesh import BIN, check, need, run_tests, wait_until  # noqa: E402
 
 WEFTD = os.path.join(BIN, "weftd")
 
@@ -149,6 +149,7 @@ def what_is_whole_of_a_damaged_file_is_read(mesh):
 
 def a_full_disk_stops_nothing_and_gets_all_later(mesh):
     """The disk is a small one that the node alone sees: /proc/PID/root leads there."""
+    need("namespaces")
     place = os.path.join(mesh.folder, "disk")
     os.mkdir(place)
     path = os.path.join(place, "a.topics")

@@ -6,9 +6,12 @@ if(NOT WEFT_PYTHON)
 endif()
 
 if(WEFT_PROFILE MATCHES "^(release|dev)$")
-  foreach(name tables wire_vectors units calls deltas emit grants logins messages retries rooms
-      websocket)
+  foreach(name tables wire_vectors) # they also run with a Python that is too old for the client
     weft_test(python_${name} LABEL fast text COMMAND
+      "${WEFT_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/${name}.py")
+  endforeach()
+  foreach(name units calls deltas emit grants logins messages retries rooms websocket)
+    weft_test(python_${name} LABEL fast text NEEDS python3 COMMAND
       "${WEFT_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/${name}.py")
   endforeach()
   weft_test(python_lint LABEL text TIMEOUT 600 COMMAND
