@@ -19,7 +19,8 @@ set(CMAKE_LIBRARY_OUTPUT_DIRECTORY "${CMAKE_BINARY_DIR}/lib")
 set(CMAKE_ARCHIVE_OUTPUT_DIRECTORY "${CMAKE_BINARY_DIR}/lib")
 
 option(WEFT_TESTS "Build the tests" ON)
-option(WEFT_CRITERION "Unit tests are run by Criterion; off: by tests/runner, in all profiles" OFF)
+set(WEFT_CRITERION OFF CACHE STRING
+  "What runs the unit tests. ON: Criterion; OFF: tests/runner; AUTO: Criterion if it is installed")
 
 include(GNUInstallDirs)
 include(packaging/cmake/WeftLibrary.cmake)

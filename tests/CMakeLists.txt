@@ -34,8 +34,27 @@ set(WEFT_QUICK_TESTS sim_smoke sim_repeat conformance_c conformance_javascript c
   live_hooks live_http_api live_http_streams live_javascript live_join live_keys
   live_library_messages live_limits live_python_rooms live_requests live_resume live_rights
   live_session_events live_sessions live_shared_pushes live_slow_reader live_takeovers live_tls
-  live_tokens live_topics live_topics_file live_web_login live_weftbench live_mqtt_statements
-  sim_reports)
+  live_tokens live_topics live_topics_file live_web_login live_weftbench live_mqtt_statements)
+# Under ThreadSanitizer the label marks CI's short run instead: the planted race, and a test for
+# each kind of thread.
+if(WEFT_PROFILE STREQUAL "tsan")
+  set(WEFT_QUICK_TESTS planted_race_fails planted_race_is_named
+    live_authentication live_keys live_topics_file live_web_threads live_workers)
+endif()
+
+# The target quick_programs builds only what those tests run. weft_test adds the programs that are
+# tests themselves; these are the ones that scripts use.
+add_custom_target(quick_programs)
+add_dependencies(quick_programs weftd weft_shared weft_static)
+if(WEFT_PROFILE STREQUAL "tsan") # run.sh takes the tools from the release build
+  add_dependencies(quick_programs tsan_probe)
+elseif(WEFT_PYTHON AND NOT WEFT_PROFILE STREQUAL "fuzz")
+  add_dependencies(quick_programs weftctl weftbench weftsim conformance_runner reference_data)
+  if(TARGET weft-hooks)
+    add_dependencies(quick_programs weft-hooks)
+  endif()
+endif()
+
 # Live tests that download packages. All others get a network namespace of their own.
 set(WEFT_ONLINE_TESTS live_oidc_login live_react live_libraries_of_others live_mqtt_javascript
   live_long_mqtt_failover)
@@ -48,17 +67,22 @@ function(weft_test name)
     set(arg_TIMEOUT 120)
   endif()
   list(POP_FRONT arg_COMMAND first)
-  if(TARGET ${first})
-    set(first "$<TARGET_FILE:${first}>")
-  endif()
-  if("fast" IN_LIST arg_LABEL OR name IN_LIST WEFT_QUICK_TESTS)
+  if(name IN_LIST WEFT_QUICK_TESTS
+     OR ("fast" IN_LIST arg_LABEL AND NOT WEFT_PROFILE STREQUAL "tsan"))
     list(APPEND arg_LABEL quick)
+  endif()
+  if(TARGET ${first})
+    if("quick" IN_LIST arg_LABEL)
+      add_dependencies(quick_programs ${first})
+    endif()
+    set(first "$<TARGET_FILE:${first}>")
   endif()
   set(environment ${WEFT_TEST_ENVIRONMENT})
   if(NOT "long" IN_LIST arg_LABEL) # Python would iterate over sets in another order in each run
     list(APPEND environment "PYTHONHASHSEED=1")
   endif()
-  set(wrappers "")
+  get_filename_component(build "${CMAKE_BINARY_DIR}" NAME)
+  set(wrappers "${PROJECT_SOURCE_DIR}/tests/timed.sh" test "${build}/${name}")
   if(arg_NEEDS)
     list(APPEND wrappers "${PROJECT_SOURCE_DIR}/tests/needs.sh" ${arg_NEEDS})
   endif()

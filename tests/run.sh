@@ -2,8 +2,8 @@
 # run.sh - installs missing packages, builds weft and runs its tests.
 #
 #   tests/run.sh          unit tests, lints, simulator seeds and live tests of each main feature
-#   tests/run.sh --all    everything that CI runs: ASan and UBSan, browsers, earlier releases
-#   tests/run.sh --long   --all, then ThreadSanitizer, fuzzers and the tests labelled long: hours
+#   tests/run.sh --all    everything that CI runs: sanitizers, planted bugs, browsers, releases
+#   tests/run.sh --long   --all, then all releases, fuzzers and the tests labelled long: hours
 #
 # Only --long draws fresh seeds. It ends with the simulator's failure rates and waived obligations.
 # The last line is "N passed, N failed", with ", N skipped" if any were. The exit code is 0 only if
@@ -52,30 +52,29 @@ if [ "$scope" != quick ]; then # only the quick suite may skip tests for these
         exit 2
     done
 fi
-criterion=$(pkg-config --exists criterion && echo ON || echo OFF)
 
 logs=$root/build/run
 mkdir -p "$logs" && rm -f "$logs"/*.log "$logs"/*.results "$logs"/*.built || exit 1
+export WEFT_TIMES=$logs/times.log # see tests/timed.sh
 nicely=() # what a lane puts before its commands
 
 say() {
     printf '[%4ds] %-7s %s\n' $((SECONDS - started)) "$lane" "$*"
 }
 
-# build PROFILE [cmake options] - configures and builds; a failure counts as one failed test. Make
+# build PRESET [TARGET..] - configures and builds; a failure counts as one failed test. Make
 # starts another program for each file only to say its name: a new folder is ninja's. Nor has it
 # debug information that no test reads; -DWEFT_LINES_ONLY=OFF is for who looks with a debugger.
 build() {
-    local profile=$1 log=$logs/build-$1.log before=$SECONDS targets=()
+    local profile=$1 log=$logs/build-$1.log before=$SECONDS
+    local options=(-DWEFT_TESTS=ON -DWEFT_WERROR=ON)
     shift
-    if [ "$profile" = tsan ]; then # all but what lane_long takes from the release build
-        targets=(--target weftd weft_shared unit_daemon runner_planted planted_race tsan_probe)
-    fi
-    set -- -DWEFT_TESTS=ON -DWEFT_WERROR=ON "$@"
-    [ -e "build/$profile/CMakeCache.txt" ] || set -- -G Ninja -DWEFT_LINES_ONLY=ON "$@"
+    [ "$profile" != release ] || options+=(-DWEFT_LTO=ON) # as it is shipped, whatever the cache has
+    [ -e "build/$profile/CMakeCache.txt" ] || options+=(-G Ninja -DWEFT_LINES_ONLY=ON)
     say "building $profile"
-    if "${nicely[@]}" cmake --preset "$profile" "$@" >"$log" 2>&1 &&
-        "${nicely[@]}" cmake --build --preset "$profile" "${targets[@]}" >>"$log" 2>&1; then
+    if "${nicely[@]}" cmake --preset "$profile" "${options[@]}" >"$log" 2>&1 &&
+        "${nicely[@]}" tests/timed.sh phase "build-$profile" \
+            cmake --build --preset "$profile" ${1:+--target} "$@" >>"$log" 2>&1; then
         say "built $profile in $((SECONDS - before)) s"
         echo yes >"$logs/$profile.built"
         return 0
@@ -101,8 +100,8 @@ run_tests() {
     shift 2
     say "testing $name"
     : >"$log" # there before tail looks for it
-    "${nicely[@]}" ctest --test-dir "build/$profile" -V --no-tests=error "$@" >"$log" 2>&1 \
-        </dev/null &
+    "${nicely[@]}" tests/timed.sh phase "$name" \
+        ctest --test-dir "build/$profile" -V --no-tests=error "$@" >"$log" 2>&1 </dev/null &
     local ctest=$!
     tail -n +1 -s 0.2 -f --pid="$ctest" "$log" | while IFS= read -r line; do
         [[ $line =~ ^\ *[0-9]+/[0-9]+\ Test\ +\#([0-9]+):\ ([^ ]+)\ \.*(.*)$ ]] || continue
@@ -134,13 +133,16 @@ lane_build() {
     # shellcheck disable=SC2086 # a list of words on purpose
     (renice -n 15 "$BASHPID" && install_packages $analysers) >"$logs/install.log" 2>&1 &
     local installing=$!
-    build release -DWEFT_CRITERION="$criterion"
+    build release
     if ! wait "$installing"; then
         say "INSTALLING FAILED: $analysers"
         tail -n 5 "$logs/install.log"
         echo "failed install $logs/install.log" >>"$logs/$lane.results"
     fi
     build dev
+    # Only the daemon and the library have threads, so the tools need no ThreadSanitizer.
+    mkdir -p build/tsan/bin && cp build/release/bin/weft{ctl,bench} build/tsan/bin/
+    build tsan quick_programs
     echo done >>"$logs/$lane.results"
 }
 
@@ -154,6 +156,7 @@ lane_live() {
     lane=live
     built release && run_tests release live -L '^live$' -j5
     built dev && run_sanitized live -L '^quick$'
+    built tsan && run_tests tsan short -L '^quick$' -j4
     echo done >>"$logs/$lane.results"
 }
 
@@ -165,31 +168,41 @@ lane_offline() {
     echo done >>"$logs/$lane.results"
 }
 
-# The same three lanes for a plain run: one profile, and the tests labelled quick.
+# The same three lanes for a plain run: the tests labelled quick, in a folder of their own, so that
+# programs without LTO never replace those of a release build.
 quick_build() {
     lane=build
-    build release -DWEFT_CRITERION="$criterion"
+    build quick && link_as_release
     echo done >>"$logs/$lane.results"
+}
+
+# The manual's commands use build/release. As in the quick start, it gets links until a release
+# build replaces them.
+link_as_release() {
+    [ ! -e build/release/CMakeFiles ] || return 0
+    mkdir -p build/release/{bin,lib} &&
+        ln -sfr build/quick/bin/* build/release/bin/ &&
+        ln -sfr build/quick/lib/libweft.a build/release/lib/
 }
 
 quick_live() {
     lane=live
-    built release && run_tests release live -L '^quick$' -L '^live$' -j4
+    built quick && run_tests quick live -L '^quick$' -L '^live$' -j4
     echo done >>"$logs/$lane.results"
 }
 
 quick_offline() {
     lane=offline
     nicely=(nice -n 4) # any nicer, and other work on the machine would starve it
-    built release && run_tests release offline -L '^quick$' -LE '^live$' -j2
+    built quick && run_tests quick offline -L '^quick$' -LE '^live$' -j2
     echo done >>"$logs/$lane.results"
 }
 
 lane_long() {
     lane=long
-    # The daemon alone has threads: who speaks to it under ThreadSanitizer need not be built again.
-    mkdir -p build/tsan/bin && cp build/release/bin/weft{ctl,bench} build/tsan/bin/
-    build tsan && run_tests tsan all -LE '^long$' -j4
+    export WEFT_RELEASES=all # --all builds and mixes only the oldest and the newest
+    run_tests release releases -R '^release_|_released' -LE '^long$' -j5
+    build tsan unit_daemon runner_planted && run_tests tsan rest -LE '^(long|quick)$' -j4
     build fuzz && run_tests fuzz all -j2
     run_tests release long -L '^long$'
     run_sanitized live-rest -LE '^quick$'
@@ -227,6 +240,21 @@ fi
 output_of() {
     sed -n "s/^$1: //p" "$2" | sed '/^Test command: /,/^Test timeout/d'
 }
+
+# costliest KIND COUNT - prints the phases or tests that took the most CPU time.
+costliest() {
+    printf '\n%7s %9s  %s\n' "CPU s" "elapsed s" "$1"
+    grep -s "^$1 " "$WEFT_TIMES" | sort -k 2,2nr | head -n "$2" |
+        while read -r _ cpu elapsed name; do
+            printf '%7d %9d  %s\n' "$cpu" "$elapsed" "$name"
+        done
+}
+
+costliest phase 20
+costliest test "$([ "$scope" = quick ] && echo 5 || echo 25)"
+[ ! -L build/release/bin/weftd ] || printf '%s\n' "" \
+    "build/release/bin has links to a less optimized build. For benchmarks:" \
+    "  cmake --preset release -DWEFT_TESTS=OFF && cmake --build --preset release"
 
 echo
 passed=0 failed=0 skipped=0

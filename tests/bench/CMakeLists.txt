@@ -1,5 +1,8 @@
 # Benchmarks of the core in one process: built with the rest, run by hand. Timing is never a test's
 # verdict.
+if(NOT WEFT_PROFILE STREQUAL "release") # nothing runs them with sanitizers
+  set_directory_properties(PROPERTIES EXCLUDE_FROM_ALL ON)
+endif()
 file(GLOB sources CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/*.c")
 weft_existing(libraries weft_mesh weft_proto)
 foreach(source IN LISTS sources)

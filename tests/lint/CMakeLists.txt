@@ -40,7 +40,7 @@ if(WEFT_PROFILE STREQUAL "dev")
   target_compile_definitions(archive_launcher PRIVATE _GNU_SOURCE LOADER="ld.so")
   weft_test(static_shell LABEL static COMMAND "${CMAKE_COMMAND}" -E chdir "${PROJECT_SOURCE_DIR}"
     shellcheck -x -s bash examples/packages.sh examples/quickstart.sh packaging/archive/build.sh
-    tests/install/archive.sh tests/install/first_run.sh)
+    tests/install/archive.sh tests/install/first_run.sh tests/needs.sh tests/timed.sh)
   weft_test(static_javascript LABEL static TIMEOUT 1500 COMMAND
     "${WEFT_PYTHON}" -B "${here}/javascript.py" --build "${CMAKE_BINARY_DIR}")
   foreach(tool analyzer cppcheck)

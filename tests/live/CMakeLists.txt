@@ -60,8 +60,9 @@ elseif(WEFT_PROFILE STREQUAL "dev")
   list(FILTER hostile EXCLUDE REGEX "_long_")
   set_property(TEST ${hostile} APPEND PROPERTY LABELS quick)
 else()
-  # Those in which threads meet: the node's with the hasher's, the key handler's and libzmq's;
-  # and those of a program that uses libweft.
+  # Those in which threads meet: the node's with the hasher's, the key handler's, the file
+  # writer's and libzmq's; and those of a program that uses libweft.
   weft_scripts(live ${common}
-    ONLY attack authentication chaos keys requests web_threads weftbench workers HEAVY ${heavy})
+    ONLY attack authentication chaos keys requests topics_file web_threads weftbench workers
+    HEAVY ${heavy})
 endif()

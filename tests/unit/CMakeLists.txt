@@ -1,8 +1,8 @@
 # One program per module: unit_proto holds tests/unit/proto/test_*.c, unit_mesh_requests those of
 # tests/unit/mesh/requests, and so on. The folders mirror the sources. Files that are not test_*.c
 # are helpers, linked into the module's program. Those of tests/unit/mesh, the test cluster, are
-# linked into all below it. Tests are written for Criterion; tests/runner stands in unless
-# WEFT_CRITERION is on.
+# linked into all below it. Tests are written for Criterion; tests/runner stands in for it,
+# depending on WEFT_CRITERION.
 
 set(runner "${PROJECT_SOURCE_DIR}/tests/runner")
 add_library(weft_runner STATIC "${runner}/runner.c")
@@ -17,8 +17,12 @@ set_tests_properties(runner_planted PROPERTIES
   PASS_REGULAR_EXPRESSION "Tested: 11 \\| Failing: 8\n")
 
 set(framework weft_runner)
-if(WEFT_CRITERION)
+if(WEFT_CRITERION STREQUAL "AUTO")
+  pkg_check_modules(CRITERION IMPORTED_TARGET criterion)
+elseif(WEFT_CRITERION)
   pkg_check_modules(CRITERION REQUIRED IMPORTED_TARGET criterion)
+endif()
+if(TARGET PkgConfig::CRITERION)
   set(framework PkgConfig::CRITERION)
 endif()
 

@@ -1,4 +1,4 @@
-/* criterion.h - stands in for Criterion unless WEFT_CRITERION is on.
+/* criterion.h - stands in for Criterion if it is missing or WEFT_CRITERION is off.
  *
  * The same Test(), TestSuite() and cr_* macros, as far as our tests use them; runner.c runs them.
  * Memory: static. Thread: checks may be made in any thread; a fatal one outside the main thread
