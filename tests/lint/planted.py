@@ -170,6 +170,8 @@ TEXT_CASES = [
     (headers, {"daemon/a.h": "#ifndef A\n#define A\nstruct a { int b; };\n#endif\n"}, ""),
     (headers, {"client/weft.h": "#ifndef A\n#define A\nint f(int new);\n#endif\n"}, "weft.h:1"),
     (_plant, bug_table("-b;", "+b(PLANTED);"), ""),
+    (_plant, {**bug_table("-b;"), "tests/sim/check_a.c": ""}, "no bug has both `proves check_a`"),
+    (_plant, {**bug_table("-b;", "check a", "proves check_a"), "tests/sim/check_a.c": ""}, ""),
     (_plant, bug_table(" b;", "-a;", "+a(PLANTED);"), ""),
     (_plant, bug_table("-a;", "+a(PLANTED);"), "txt:3: the lines to find stand 2 times in"),
     (_plant, bug_table("-d;", "+d(PLANTED);"), "stand 0 times in mesh/a.c"),

@@ -35,6 +35,8 @@ if(WEFT_PYTHON AND WEFT_PROFILE STREQUAL "release")
   endforeach()
   target_link_libraries(weftsim_bugs PRIVATE weft_options weft_posix weft_sim weft_mesh)
   weft_knows_commit(weftsim_bugs)
+  weft_test(sim_checkers LABEL sim TIMEOUT 3600
+    COMMAND bash "${CMAKE_CURRENT_SOURCE_DIR}/_planted.sh" --checkers)
   weft_test(sim_planted LABEL long TIMEOUT 3600
     COMMAND bash "${CMAKE_CURRENT_SOURCE_DIR}/_planted.sh")
 endif()

@@ -1,7 +1,7 @@
 """Plants the bugs of planted_bugs.txt, where the form of that table is explained.
 
     _plant.py check            checks the table: the lines to find stand once in their file, and
-                               each simulated invariant of the manual has a bug
+                               each simulated invariant and each checker has a bug
     _plant.py copy FILE COPY   writes a copy of a source with all its bugs
     _plant.py names COPY       writes what takes the place of planted.c: the bugs' names
     _plant.py list [BUG..]     prints the table for _planted.sh, a line for each bug
@@ -18,7 +18,7 @@ from dataclasses import dataclass, field
 
 TABLE = "tests/sim/planted_bugs.txt"
 MANUAL = "docs/internals/testing.md"
-FIELDS = ("breaks", "check", "options", "found")
+FIELDS = ("breaks", "check", "proves", "options", "found")
 
 
 @dataclass
@@ -112,6 +112,16 @@ def check_invariants(bugs: list[Bug], manual: str) -> Iterator[str]:
             yield f"{MANUAL}: {label} has a checker, but no bug of {TABLE} breaks it; plant one"
 
 
+def check_checkers(root: pathlib.Path, bugs: list[Bug]) -> Iterator[str]:
+    """Finds checkers for which CI runs no bug. A checker is a source of the simulator that is named
+    check_* or that the manual lists for an invariant."""
+    listed = " ".join(read_invariants((root / MANUAL).read_text()).values())
+    proven = {bug.fields.get("proves") for bug in bugs if "check" in bug.fields}
+    for name in sorted(path.stem for path in (root / TABLE).parent.rglob("*.c")):
+        if (name.startswith("check_") or f"`{name}`" in listed) and name not in proven:
+            yield f"{TABLE}: no bug has both `proves {name}` and a `check` of that checker"
+
+
 def check(root: pathlib.Path) -> Iterator[str]:
     """Finds what is wrong in the table."""
     try:
@@ -125,6 +135,7 @@ def check(root: pathlib.Path) -> Iterator[str]:
     for file in sorted({place.file for bug in bugs for place in bug.places}):
         yield from plant(root, bugs, file)[1]
     yield from check_invariants(bugs, (root / MANUAL).read_text())
+    yield from check_checkers(root, bugs)
 
 
 def write_copy(copy: str, text: str) -> None:

@@ -8,12 +8,14 @@
 # A few bugs are rare, and took most of the time: planted_bugs.txt says where one was found last.
 # That is tried first, then its weather. What changes the core's chances makes it old, never wrong.
 #
-# usage: _planted.sh [--update] [BUG..]
+# usage: _planted.sh [--update] [--checkers | BUG..]
 # With --update, the seeds that were found are written to the table. Without names, all bugs run.
+# --checkers selects one bug for each checker, as CI does: those with a `proves` line.
 set -u
 
-here=$(dirname "$0") update=''
+here=$(dirname "$0") update='' checkers=''
 [ "${1:-}" != --update ] || { update=yes; shift; }
+[ "${1:-}" != --checkers ] || { checkers=yes; shift; }
 simulator=${WEFT_BIN:-$here/../../build/release/bin}/weftsim_bugs
 [ -x "$simulator" ] || { echo "$simulator is missing: build it, or set WEFT_BIN" >&2; exit 2; }
 bugs=$(/usr/bin/python3 -B "$here/_plant.py" list "$@") || exit 2
@@ -39,14 +41,16 @@ found() {
     local seed=${3:-} faults own=${4:-} batch=$least
     [ -n "$seed" ] && try "$1" "$seed" 1 "$own" "$2" && return 0
     for ((seed = 1; seed <= most; seed += batch, batch *= batch < largest ? 2 : 1)); do
-        for faults in ${own:+"$own"} "${weathers[@]}"; do
-            try "$1" "$seed" "$batch" "$faults" "$2" && return 0
+        [ -n "$own" ] && try "$1" "$seed" "$batch" "$own" "$2" && return 0
+        for faults in "${weathers[@]}"; do
+            [ "$faults" != "$own" ] && try "$1" "$seed" "$batch" "$faults" "$2" && return 0
         done
     done
     return 1
 }
 
-while IFS='|' read -r bug invariant check options last what; do
+while IFS='|' read -r bug invariant check proves options last what; do
+    [ -z "$checkers" ] || [ -n "$proves" ] || continue
     if found "$bug" "$options" $last; then
         echo "bug $bug, $invariant, $what: found by $by"
         [ -z "$update" ] || /usr/bin/python3 -B "$here/_plant.py" found "$bug" "${by#* seed }" ||
@@ -56,6 +60,7 @@ while IFS='|' read -r bug invariant check options last what; do
         failed=1
     fi
 done <<<"$bugs"
+[ -z "$checkers" ] || exit "$failed" # each seed above has also passed without its bug
 for faults in "${weathers[@]}"; do
     if ! "$simulator" --seed 1 --runs 20 --minutes 0.5 --faults "$faults" >/dev/null 2>&1; then
         echo "the build with bugs fails without one: $faults"
