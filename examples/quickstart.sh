@@ -146,7 +146,7 @@ if [ -z "$bin" ]; then
     . examples/packages.sh
     # shellcheck disable=SC2086 # a list of words on purpose
     PACKAGES_LOG=$state/log install_packages $PACKAGES_TO_BUILD || exit $?
-    say "Building, which takes about a minute the first time. The log is in $log"
+    say "Building, which takes one to four minutes the first time. The log is in $log"
     { mkdir -p build && build >"$log" 2>&1; } || fail "the build failed" "$log"
     [ ! -L "$bin/weftd" ] || printf '%s\n' "This quick build is less optimized. For benchmarks:" \
         "  cmake --preset release -DWEFT_TESTS=OFF && cmake --build --preset release"
