@@ -21,6 +21,7 @@ set(CMAKE_ARCHIVE_OUTPUT_DIRECTORY "${CMAKE_BINARY_DIR}/lib")
 option(WEFT_TESTS "Build the tests" ON)
 set(WEFT_CRITERION OFF CACHE STRING
   "What runs the unit tests. ON: Criterion; OFF: tests/runner; AUTO: Criterion if it is installed")
+option(WEFT_OPTIMIZE_CORE_ONLY "Compile the daemon, libweft and the tools with -O1" OFF)
 
 include(GNUInstallDirs)
 include(packaging/cmake/WeftLibrary.cmake)
@@ -106,6 +107,14 @@ if(NOT WEFT_PROFILE STREQUAL "tsan")
   weft_program(weftsim FROM tests/sim LINK weft_sim weft_mesh)
   weft_knows_commit(weftsim)
 endif()
+
+# Tests spend their time in the core and the simulator. Elsewhere, -O2 takes longer to compile than
+# it saves in a short run.
+foreach(library daemon client ctl hooks bench)
+  if(WEFT_OPTIMIZE_CORE_ONLY AND TARGET weft_${library}_objects)
+    set_property(TARGET weft_${library}_objects APPEND PROPERTY COMPILE_OPTIONS -O1)
+  endif()
+endforeach()
 
 foreach(program weftd weftctl weftbench weftsim)
   if(TARGET ${program})

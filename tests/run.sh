@@ -67,8 +67,9 @@ say() {
 # debug information that no test reads; -DWEFT_LINES_ONLY=OFF is for who looks with a debugger.
 build() {
     local profile=$1 log=$logs/build-$1.log before=$SECONDS
-    local options=(-DWEFT_TESTS=ON -DWEFT_WERROR=ON)
+    local options=(-DWEFT_TESTS=ON)
     shift
+    [ "$profile" = quick ] || options+=(-DWEFT_WERROR=ON) # a user's compiler may have new warnings
     [ "$profile" != release ] || options+=(-DWEFT_LTO=ON) # as it is shipped, whatever the cache has
     [ -e "build/$profile/CMakeCache.txt" ] || options+=(-G Ninja -DWEFT_LINES_ONLY=ON)
     say "building $profile"
