@@ -13,11 +13,9 @@ uint32_t placement_rank(const struct peers *peers, uint8_t bucket, placement_fil
     while ((node = peers_next(peers, node)) != NULL) {
         uint64_t weight = topic_weight(hash, node->instance);
         uint32_t rank = count;
-        if (!is_eligible(self, node->instance))
-            continue;
         while (rank > 0 && weights[rank - 1] < weight)
             rank--;
-        if (rank == limit)
+        if (rank == limit || !is_eligible(self, node->instance)) /* few get as far as the filter */
             continue;
         count += count < limit;
         for (uint32_t i = count - 1; i > rank; i--) {
@@ -53,12 +51,22 @@ static bool is_candidate(const void *self, uint64_t instance)
     return (is_new_zone || !search->needs_new_zone) && search->is_eligible(search->self, instance);
 }
 
+static bool has_other_zone(const struct peers *peers)
+{
+    struct span own = span_text(peers->context->config->zone);
+    for (const struct node *node = NULL; (node = peers_next(peers, node)) != NULL;) {
+        if (!span_equal(peers_zone(node), own))
+            return true;
+    }
+    return false;
+}
+
 uint32_t placement_spread(const struct peers *peers, uint8_t bucket,
                           placement_filter_fn *is_eligible, const void *self, uint64_t instances[],
                           uint32_t limit)
 {
-    struct zone_search search = {peers, is_eligible, self, instances, 0, true};
-    while (search.count < limit &&
+    struct zone_search search = {peers, is_eligible, self, instances, 0, has_other_zone(peers)};
+    while (search.needs_new_zone && search.count < limit &&
            placement_rank(peers, bucket, is_candidate, &search, instances + search.count, 1) > 0)
         search.count++;
     search.needs_new_zone = false;
