@@ -196,7 +196,8 @@
     X(view_quorum, "Members that must confirm a topic write in the serving view; 0 without one.")  \
     X(topic_collects_cut,                                                                          \
       "Sequencer takeovers that stopped waiting for other nodes after a timeout.")                 \
-    X(fetches_refused, "Fetches refused at the limit of concurrent fetches.")                      \
+    X(topic_collectors_silent, "Times that a sequencer takeover gave up on a silent collector.") \
+X(fetches_refused, "Fetches refused at the limit of concurrent fetches.")                      \
     X(topics_refused, "Topic updates refused at the limit of topic count or memory.")              \
     X(topic_bytes, "Bytes counted against memory.topics, equal on every node.")                    \
     X(topic_bytes_max, "The smallest memory.topics in the cluster.")                               \
@@ -266,7 +267,9 @@
     X(joins_refused, "Join attempts of other nodes that this node refused.")                       \
     X(links_up, "Outgoing links to other nodes that were established.")                            \
     X(links_lost, "Outgoing links to other nodes that were lost.")                                 \
-    X(links_failed, "Live members to which this node's link has failed.")                          \
+    X(timer_stretch, "Factor by which overload stretches retries and probes; 1 without overload.") \
+ X(joins_deferred, "Join requests that had to wait because admissions are paced.") \
+X(links_failed, "Live members to which this node's link has failed.")                          \
     X(links_full, "Times that a link to another node blocked because its buffer was full.")        \
     X(log_entries_in, "Replication log entries applied from other nodes.")                         \
     X(log_entries_out, "Replication log entries sent to other nodes.")                             \

@@ -56,6 +56,8 @@ static void dispatch_member_event(struct mesh *mesh, const struct member_event *
 {
     const struct member *member = membership_find(mesh->membership, event->instance);
     uint64_t incarnation = member == NULL ? 0 : member->incarnation;
+    uint32_t alive = membership_alive(mesh->membership); /* without this node once it has left */
+    mesh->context.peers = alive > 0 ? alive - 1 : 0;
     switch (event->kind) {
     case MEMBER_EVENT_JOINED:
         if (member == NULL)

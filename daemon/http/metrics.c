@@ -115,6 +115,7 @@ static const char *const metrics_gauge_names[COUNTERS] = {
     [COUNTER_sessions_unhosted] = "sessions_unhosted",
     [COUNTER_capacity_permille] = "capacity_ratio",
     [COUNTER_rebalance_active] = "rebalance_active",
+    [COUNTER_timer_stretch] = "timer_stretch",
     [COUNTER_links_failed] = "links_failed",
     [COUNTER_links_paced] = "links_paced",
     [COUNTER_shared_file_unsaved_seconds] = "shared_file_unsaved_seconds",

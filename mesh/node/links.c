@@ -312,6 +312,13 @@ bool links_send(struct links *links, uint64_t instance, const struct outgoing *m
            send_queue_send(&link->forward, message) == ERROR_OK;
 }
 
+void links_note_frame(struct links *links, uint64_t instance)
+{
+    struct link *link = links_of_instance(links, instance);
+    if (link != NULL)
+        link->received_ns = links->context->now_ns;
+}
+
 struct link *links_at_address(struct links *links, struct span gossip_address)
 {
     struct hashmap_key key = hashmap_key_of_bytes(&links->by_address, gossip_address);

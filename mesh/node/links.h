@@ -28,6 +28,7 @@ struct link {
     bool gossip_open, forward_open; /* MESH_OPEN_LINK was sent */
     bool gossip_up, forward_up;     /* the daemon has connected */
     uint64_t forward_up_ns;         /* when the forward channel last connected */
+    uint64_t received_ns;           /* when the last frame arrived from that instance */
     char gossip_address[LINK_ADDRESS_BYTES], forward_address[LINK_ADDRESS_BYTES];
     char name[NAME_BYTES_MAX + 1];       /* of the node; empty: not known yet */
     struct send_queue gossip, forward;   /* blocked while the channel is down or full */
@@ -79,6 +80,9 @@ struct link *links_of_instance(struct links *links, uint64_t instance); /* NULL:
 /* Queues a message on the forward channel to that node. Returns false, and changes nothing, if the
  * channel is not open or its queue is full. */
 bool links_send(struct links *links, uint64_t instance, const struct outgoing *message);
+
+/* Records a frame from that node, which is a sign of life for the failure detector. */
+void links_note_frame(struct links *links, uint64_t instance);
 
 /* Returns the newest link to that address; NULL: none. O(1). */
 struct link *links_at_address(struct links *links, struct span gossip_address);
