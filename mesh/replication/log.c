@@ -1,7 +1,7 @@
 /* log.c - push pacing. Every node pushes to N - 1 peers, so a fixed interval would make traffic
  * grow with N squared. An interval of N/2 ms limits each node to about 2,000 incoming pushes a
  * second. With twice that, half of the updates among 100 busy nodes would take over 60 ms. The
- * first entry after an idle period is pushed at once.
+ * first entry after an idle period is pushed at once. Overload stretches the interval.
  *
  * Topics are pushed after each loop iteration. Among many nodes, each sequencer gets so few updates
  * that each would become a frame to every node, so they are paced too unless they fill a push. A
@@ -141,7 +141,8 @@ void log_append(struct log *log, struct span entry)
         ring_skip(&log->ring);
     if (log->is_paced && !timer_wheel_is_set(&log->push)) {
         uint64_t now_ns = log->context->now_ns;
-        uint64_t at_ns = log->pushed == 0 ? now_ns : log->pushed_at_ns + log_push_interval_ns(log);
+        uint64_t interval_ns = log_push_interval_ns(log) * context_stretch(log->context);
+        uint64_t at_ns = log->pushed == 0 ? now_ns : log->pushed_at_ns + interval_ns;
         if (at_ns <= now_ns)
             log_push(log); /* a deadline would come up to a tick later */
         else
@@ -245,6 +246,15 @@ void log_flush(struct log *log)
     }
 }
 
+void log_empty_ring(struct log *log)
+{
+    if (log->pushed < log_head(log)) {
+        timer_wheel_cancel(log->context->deadlines, &log->push);
+        log_push(log);
+    }
+    ring_restart(&log->ring, log_head(log));
+}
+
 void log_push_to(struct log *log, uint64_t peer)
 {
     struct log_entries entries;
@@ -271,6 +281,7 @@ void log_push(struct log *log)
         return;
     }
     uint64_t floor = ring_floor(&log->ring);
+    log->has_skipped_peer |= floor == log_head(log); /* no later entry would reveal the gap */
     if (log->pushed < floor)
         log->pushed = floor; /* more entries than the ring holds: peers see the gap and pull */
     while (log->pushed < log_head(log)) {
@@ -284,6 +295,7 @@ void log_push(struct log *log)
         push_to_all(log, &entries, body);
         log->pushed = entries.last;
     }
+    log->has_skipped_peer |= log->pushed < log_head(log); /* out of memory */
     log->pushed = log_head(log);
     log->pushed_at_ns = log->context->now_ns;
     if (!log->is_paced && log->has_skipped_peer)

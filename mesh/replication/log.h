@@ -64,6 +64,9 @@ void log_push(struct log *log);
 /* Pushes new topic entries: now, or within 50 ms if nodes are many and entries few. */
 void log_flush(struct log *log);
 
+/* Empties the ring, so that lagging peers get a snapshot. Delayed entries are pushed first. */
+void log_empty_ring(struct log *log);
+
 /* Sends the entries that log_flush is delaying to one peer that is waiting for them. */
 void log_push_to(struct log *log, uint64_t peer);
 

@@ -11,6 +11,7 @@
 #ifndef WEFT_MESH_REPLICATION_REPLICA_H
 #define WEFT_MESH_REPLICATION_REPLICA_H
 
+#include "mesh/node/retry.h"
 #include "mesh/replication/log.h"
 
 /* Transitions:
@@ -43,6 +44,7 @@ struct replica {
     uint64_t snapshot_head;       /* the lowest head that came with a chunk */
     struct span cursor;           /* the last key so far, in the module's memory */
     struct deadline retry;
+    struct retry pace;         /* postpones `retry` under overload */
     const struct ring *recent; /* the newest entries, to serve other nodes; may be NULL */
     uint32_t number;           /* in struct replica_set */
 };

@@ -69,11 +69,9 @@ void topic_quota_limits_received(struct topics *topics, struct log_writer *log_w
  * get a snapshot. Every joiner does, which also gives it the true age of the receipts. */
 static void drop_logged_parts(struct topics *topics)
 {
-    struct log *log = &topics->log;
     if (!topics->has_logged_parts)
         return;
-    log_flush(log);
-    ring_restart(&log->ring, log_head(log));
+    log_empty_ring(&topics->log);
     topics->has_logged_parts = false;
 }
 

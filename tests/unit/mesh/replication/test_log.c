@@ -244,6 +244,33 @@ Test(log_of_topics, pushes_lone_updates_together_among_many_nodes)
     cr_assert_eq(own.pushed, log_head(&own));
 }
 
+static void delay_one_entry(void)
+{
+    own.stream = LOG_TOPICS;
+    own.is_paced = false;
+    peers_add(PEERS + 1, MANY);
+    flush_one();
+    flush_one();
+    cr_assert_eq(frames, 0);
+}
+
+Test(log_of_topics, pushes_a_delayed_entry_before_a_join_empties_the_ring)
+{
+    delay_one_entry();
+    log_empty_ring(&own);
+    pull();
+    cr_assert_eq(context.counters[COUNTER_log_entries_out], 2 * MANY);
+}
+
+Test(log_of_topics, announces_its_head_if_the_ring_has_lost_the_last_entries)
+{
+    delay_one_entry();
+    ring_skip(&own.ring);
+    log_flush(&own);
+    after_ms(150);
+    cr_assert_eq(frames, MANY);
+}
+
 Test(log_of_topics, pushes_at_once_what_fills_a_message)
 {
     static uint8_t large[4096];
