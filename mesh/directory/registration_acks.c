@@ -69,6 +69,9 @@ void registration_acks_request(struct registration_acks *acks, const struct repl
     const struct host *host;
     if (acks->count == 0 || log->pushed < pull.have || acks->requested == pull.have)
         return;
+    if (acks->requested != 0) /* not a repeat */
+        retry_reset(&acks->repeats);
+    retry_sent(&acks->repeats, log->context, REGISTRATION_ACKS_RETRY_MS);
     acks->requested = pull.have;
     while ((host = next_lacking(replicas, pull.have, &number)) != NULL)
         (void)links_send(log->context->links, host->replica.writer, &message);
@@ -108,7 +111,8 @@ static void retry_request(struct deadline *due)
     if (acks->count == 0)
         return;
     acks->is_changed = true; /* a node may be lost */
-    acks->requested = 0;
+    if (retry_is_due(&acks->repeats, replicas->log->context))
+        acks->requested = 0;
     registration_acks_request(acks, replicas);
     schedule_retry(acks, replicas->log);
 }

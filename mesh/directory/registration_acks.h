@@ -11,6 +11,7 @@
 #define WEFT_MESH_DIRECTORY_REGISTRATION_ACKS_H
 
 #include "mesh/directory/directory_host.h"
+#include "mesh/node/retry.h"
 #include "mesh/replication/replica_set.h"
 
 enum {
@@ -33,6 +34,7 @@ struct registration_acks {
     uint64_t requested; /* the version last requested from the other nodes */
     bool is_changed;    /* the oldest one may be known by now */
     struct deadline retry;
+    struct retry repeats;
 };
 
 bool registration_acks_init(struct registration_acks *acks,

@@ -9,7 +9,7 @@
 #include "mesh/durable/revision.h"
 #include "mesh/durable/state_codec.h"
 
-enum { RESEND_MS = 10, RESEND_MS_MAX = 500 };
+enum { RESEND_MS = 20 };
 
 /* Of copies with one revision, the one that was adopted and changed last has the most messages. */
 static bool outranks(const struct named *copy, struct revision revision, uint32_t epoch,
@@ -56,20 +56,18 @@ static bool advance_ballot(struct durable *durable, struct ballot *ballot,
 {
     const struct revision revision = {poll.number, poll.served_version};
     const struct durable_peer *peer;
-    uint64_t now_ns = durable_now_ns(durable);
     if (has_later_copy(durable, key, &poll)) {
         ballot->id = 0;
         return false;
     }
     if (ballot->id == 0 || revision_is_later(ballot->revision, revision))
-        *ballot = (struct ballot){.id = ++durable->handles, .pause_ms = RESEND_MS};
+        *ballot = (struct ballot){.id = ++durable->handles};
     ballot->revision = revision;
     if (ballot->count >= durable->quorum.replicas)
         return true;
-    if (now_ns < ballot->resend_ns)
+    if (!retry_is_due(&ballot->retry, durable->env.context))
         return false;
-    ballot->resend_ns = now_ns + ballot->pause_ms * MS_NS;
-    ballot->pause_ms = 2 * ballot->pause_ms < RESEND_MS_MAX ? 2 * ballot->pause_ms : RESEND_MS_MAX;
+    retry_sent(&ballot->retry, durable->env.context, RESEND_MS);
     poll.type = DURABLE_POLL;
     poll.handle = ballot->id;
     poll.bytes = name_key_span(key);

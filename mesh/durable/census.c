@@ -69,6 +69,7 @@ uint64_t census_view(const struct durable *durable)
 void census_members_changed(struct durable *durable)
 {
     durable->census.view = durable->census.due_ns = 0;
+    durable->census.failures = 0;
 }
 
 /* Returns this node's view, or 0 while it could not confirm a census itself. */
@@ -114,14 +115,17 @@ static void count_answers(struct durable *durable)
     /* In a longer census, a member could have been declared dead after the others had answered, and
      * have returned in time for its own answer. The copies adopted meanwhile would go unnoticed. */
     bool is_timely = durable_now_ns(durable) - census->started_ns < DETECTION_MIN_MS * MS_NS;
-    uint64_t pause_ms = RETRY_MS;
+    const struct context *context = durable->env.context;
+    uint64_t pause_ns = retry_pause_ns(context, RETRY_MS, census->failures++);
     if (is_unanimous && is_timely && own_view(durable) == census->view) {
         census->passed = census->started;
-        pause_ms = PAUSE_MS;
+        census->failures = 0;
+        pause_ns = PAUSE_MS * MS_NS;
     }
-    pause_ms += (uint64_t)durable->env.peers->count * PAUSE_PER_MEMBER_MS;
+    pause_ns +=
+        context_stretch_ns(context, (uint64_t)durable->env.peers->count * PAUSE_PER_MEMBER_MS);
     census->view = 0;
-    census->due_ns = census->started_ns + pause_ms * MS_NS;
+    census->due_ns = census->started_ns + pause_ns;
 }
 
 void census_update(struct durable *durable)

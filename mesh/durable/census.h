@@ -25,6 +25,7 @@ struct census {
     uint64_t view;       /* of the running one; 0: none is running */
     uint64_t started_ns; /* of the last one */
     uint64_t due_ns;     /* of the next step */
+    uint32_t failures;   /* in a row, among the same members */
 };
 
 /* Return the number of the first census that begins after now. Only census_request makes it run. */

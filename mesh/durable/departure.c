@@ -186,7 +186,8 @@ static bool poll_members(struct durable *durable, bool syncs, bool *is_saved)
                                   .number = own_log_head(durable),
                                   .is_whole = syncs};
     const struct durable_peer *peer;
-    bool is_due = durable_now_ns(durable) - departure->sent_ns >= RESEND_MS * MS_NS;
+    bool is_due = durable_now_ns(durable) - departure->sent_ns >=
+                  retry_pause_ns(durable->env.context, RESEND_MS, 0);
     bool is_answered = true;
     *is_saved = true;
     for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {

@@ -533,7 +533,7 @@ void durable_link_up(struct durable *durable, uint64_t instance)
     if (!peer->was_linked)
         peer->was_linked = durable->has_new_peers = durable->has_work = true;
     peer->in.must_acknowledge = peer->in.stream != 0;
-    peer->out.ping_ns = 0;
+    retry_reset(&peer->out.ping);
     peer_stream_rewind(durable, peer);
 }
 
@@ -652,7 +652,8 @@ static void update_node(struct durable *durable)
     if (durable->is_tick_due || durable->awake_logins.count > 0)
         review_peers(durable);
     if (durable->is_tick_due && durable_now_ns(durable) >= durable->repeat_ns) {
-        durable->repeat_ns = durable_now_ns(durable) + REPEAT_MS * MS_NS;
+        durable->repeat_ns =
+            durable_now_ns(durable) + retry_pause_ns(durable->env.context, REPEAT_MS, 0);
         handover_repeat_barriers(durable);
     }
     if (durable->is_tick_due) {

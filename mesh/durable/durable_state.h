@@ -21,6 +21,7 @@
 #include "mesh/durable/op_stream.h"
 #include "mesh/durable/rebalance.h"
 #include "mesh/emit/state.h"
+#include "mesh/node/retry.h"
 #include "proto/session_record.h"
 
 enum {
@@ -77,8 +78,8 @@ struct revision {
 struct ballot {
     uint64_t id; /* 0: it has not begun */
     struct revision revision;
-    uint64_t resend_ns;
-    uint32_t pause_ms, count;
+    struct retry retry;
+    uint32_t count;
     uint64_t voters[TARGETS_OF_BUCKET_MAX];
 };
 
@@ -242,7 +243,8 @@ struct durable_peer {
         uint64_t stream;
         uint64_t acknowledged, sent; /* indexes of chunks */
         uint64_t progress_ns;        /* of the last acknowledgment, or the first chunk after it */
-        uint64_t ping_ns, rewind_ns; /* when these may happen again */
+        struct retry ping;
+        uint64_t rewind_ns; /* when that may happen again */
         uint64_t pause_ns;
         uint64_t first_ticket;  /* of this stream; a holder with an earlier one has no replica */
         uint64_t refusals;      /* DURABLE_REFUSED received for this stream */

@@ -10,7 +10,7 @@ enum { POLL_MS = 20 };
 void peer_sync_probe(struct durable *durable, struct durable_peer *peer)
 {
     peer->sync.probe = ++durable->sync.probe;
-    peer->out.ping_ns = 0;
+    retry_reset(&peer->out.ping);
     peer_stream_activate(durable, peer);
 }
 
@@ -194,5 +194,5 @@ void peer_sync_update(struct durable *durable)
         finish(durable);
         return;
     }
-    durable_tick_in(durable, POLL_MS);
+    durable_tick_in(durable, (uint64_t)POLL_MS * context_stretch(durable->env.context));
 }

@@ -20,7 +20,9 @@ static void request_lease(struct durable *durable)
                                        .is_fresh = lease->barrier == 0};
     const struct durable_peer *peer;
     lease->seq = durable->emitter->seq;
-    lease->renew_ns = durable_now_ns(durable) + RETRY_MS * MS_NS;
+    uint64_t pause_ns = retry_pause_ns(durable->env.context, RETRY_MS, 0);
+    uint64_t longest_ns = ROUTING_LEASE_MS / 4 * MS_NS; /* a lease must be renewed in time */
+    lease->renew_ns = durable_now_ns(durable) + (pause_ns < longest_ns ? pause_ns : longest_ns);
     if (durable->sync.lacks_members || (request.is_fresh && has_unmerged_orphans(durable)))
         return;
     for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {

@@ -19,7 +19,13 @@ static inline bool barrier_has_passed(const struct emitter *emitter, uint64_t nu
  * can still have a routing lease. O(members). */
 bool barrier_is_confirmed(const struct emitter *emitter, uint64_t number);
 
-/* Requests another barrier for a caller that polls barrier_is_confirmed, at most every 100 ms. */
+/* Sends the last barrier's request to a member, unless one is outstanding. */
+void barrier_ask(struct emitter *emitter, struct emit_peer *peer);
+
+/* Asks only the members that have not answered that barrier, for barrier_is_confirmed. */
+void barrier_remind(struct emitter *emitter, uint64_t number);
+
+/* Requests another barrier, with backoff, for a caller that needs new answers from all members. */
 void barrier_repeat(struct emitter *emitter);
 
 #endif

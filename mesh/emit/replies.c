@@ -102,7 +102,12 @@ static void fail_reply(struct emitter *emitter, struct recipient *recipient, str
 static void repeat_barrier(struct deadline *due)
 {
     struct emitter *emitter = due->owner;
-    if (!chain_is_empty(&emitter->replies[AWAITS_MEMBERS]))
+    const struct reply *reply = chain_front(&emitter->replies[AWAITS_MEMBERS]);
+    if (reply == NULL)
+        return;
+    if (!barrier_is_confirmed(emitter, reply->barrier))
+        barrier_remind(emitter, reply->barrier);
+    else if (awaits_values(emitter, reply))
         barrier_repeat(emitter);
 }
 

@@ -11,6 +11,7 @@
 #include "mesh/emit/inbox.h"
 #include "mesh/emit/interest_index.h"
 #include "mesh/emit/slow_start.h"
+#include "mesh/node/retry.h"
 #include "mesh/queue/fanout.h"
 #include "mesh/service_base/service_env.h"
 #include "mesh/session_timeouts.h"
@@ -365,6 +366,8 @@ struct emit_peer {
         uint64_t topics_head;
         uint64_t leased_until_ns; /* it may route with this node's consent until then */
         uint64_t correlation, head, write_number; /* of its own request */
+        struct retry asked;
+        uint64_t asked_number; /* of the barrier in the last request to it */
     } barrier;
 
     /* The Unix time at which it first joined, if this node had accepted messages; or 0. */
@@ -501,11 +504,13 @@ struct emitter {
         uint64_t head, write_number;      /* of this node when the current one started */
         uint64_t started_ns;
         bool is_partial;        /* the current one has skipped a member */
+        bool wants_logs;        /* it began during a pause of routing */
         uint64_t incomplete;    /* the last one that did, or timed out */
         uint64_t complete;      /* the last one that did neither */
         uint64_t held_until_ns; /* when the leases of lost nodes end */
         uint64_t whole;         /* the last complete one, while no node was absent or catching up */
         struct list awaited, lagging, requesting; /* peers */
+        struct retry repeated;                    /* paces barrier_repeat */
     } barrier;
 
     struct {

@@ -7,6 +7,7 @@
 #include "mesh/grants/grant_confirm.h"
 
 #include "mesh/base/records.h"
+#include "mesh/node/retry.h"
 #include "mesh/service_base/reply_tracker.h"
 #include "mesh/topics/write/grant_log.h"
 #include "proto/grant.h"
@@ -15,8 +16,7 @@
 enum {
     /* The first check follows the entries on the same link and nearly always succeeds. Repeats are
      * for a member that pulls them or holds them back. */
-    RETRY_MS_MIN = 5,
-    RETRY_MS_MAX = 80,
+    RETRY_MS = 10,
     LINK_BACKLOG_BYTES_MAX = 1024 * 1024, /* so that repeats cannot fill a stalled link */
     /* Beyond the principal: an entry's head and empty parts, and a row with a revision. */
     CHECK_ENTRY_BYTES = TOPIC_ENTRY_HEAD_BYTES + 2,
@@ -28,7 +28,7 @@ struct pending_grants {
     struct session_id requester;
     uint64_t correlation;
     struct deadline retry;
-    uint32_t retry_ms;
+    uint32_t attempts;
     uint64_t started_ns, ends_ns;
     uint64_t head;  /* of this node's log after the write */
     uint64_t batch; /* of disk_sync.h, which includes the write */
@@ -218,7 +218,7 @@ static bool begin_round(struct grants *grants, struct pending_grants *pending)
         if (!features_of_peer(&context->features, at->instance, FEATURE_GRANTS))
             pending->older += reply_tracker_end(&pending->replies, at->instance, ERROR_OK);
     }
-    pending->retry_ms = RETRY_MS_MIN;
+    pending->attempts = 0;
     return true;
 }
 
@@ -270,12 +270,10 @@ static void advance(struct grants *grants, struct pending_grants *pending)
     } else if (context->now_ns >= pending->ends_ns) {
         time_out(grants, pending);
     } else {
-        uint64_t at_ns = context->now_ns + pending->retry_ms * MS_NS;
+        uint64_t at_ns = context->now_ns + retry_pause_ns(context, RETRY_MS, pending->attempts++);
         send_checks(grants, pending);
         timer_wheel_set(context->deadlines, &pending->retry,
                         at_ns < pending->ends_ns ? at_ns : pending->ends_ns);
-        if (pending->retry_ms < RETRY_MS_MAX)
-            pending->retry_ms *= 2;
     }
 }
 

@@ -415,6 +415,7 @@ Test(shared_config, rules_for_messages_hold_on_every_node_and_after_a_restart)
     cr_assert_eq(rules_at(sessions[0]), 2);
     cr_assert_eq(rules_at(sessions[1]), 2);
     cluster_crash(1);
+    cluster_nodes[1].config.random_seed[1]++; /* a new process has a new instance */
     cluster_start(1);
     cluster_wait_ms(5000);
     cr_assert_eq(rules_at(cluster_open(1, NULL, NULL)), 2);
