@@ -263,10 +263,12 @@ static void lifecycle_stop_due(struct mesh *mesh)
         mesh->drain.at_risk = departure_finish(durable);
         durable_leave(durable);
     }
-    if (durable->stage == DURABLE_LEFT && departure_trim_file(durable))
+    if (durable->stage == DURABLE_LEFT && departure_trim_file(durable)) {
+        topics_seal(mesh->topics);
         membership_stop(mesh->membership);
-    else
+    } else {
         context_set_timer(context, &mesh->drain.deadline, FLUSH_POLL_NS);
+    }
 }
 
 static void stop_services(struct mesh *mesh)

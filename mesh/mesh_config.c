@@ -68,6 +68,7 @@ void mesh_config_defaults(struct mesh_config *config)
         .session_queue_messages = 10000,
         .session_queue_bytes = 16 * 1024 * 1024,
         .request_timeout_ms = 10000,
+        .direct_collect_max = 8, /* up to here, latency matters more than frames */
         .emit_window = 65536,
         .emit_slice = 2048, /* 1 to 3 ms */
         .emit_timeout_ms = 30000,

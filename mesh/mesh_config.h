@@ -126,6 +126,7 @@ struct mesh_config {
     uint32_t copies_number;      /* replicas of each session: 0 to 3 */
     bool sessions_need_majority; /* sessions.safety: min_members nodes store each named session */
     uint32_t request_timeout_ms; /* when the caller names none */
+    uint32_t direct_collect_max; /* members; a larger cluster uses collector.h */
     uint32_t emit_window;        /* emitted messages that await acknowledgement */
     uint32_t emit_slice;         /* sessions that a broadcast addresses per tick */
     uint32_t emit_timeout_ms;    /* then their publisher receives OUTCOME_UNKNOWN */

@@ -160,6 +160,7 @@ static enum error dispatch_forward_message(struct mesh *mesh, uint64_t sender,
         return process_pack(mesh, sender, message);
     case KIND_LOG_COLLECT:
     case KIND_LOG_COLLECTED:
+    case KIND_LOG_GATHER:
     case KIND_LOG_VIEW:
     case KIND_GRANTS_SUSPEND:
     case KIND_SET:
@@ -360,6 +361,7 @@ bool receive_peer_frame(struct mesh *mesh, const struct mesh_input *input, size_
         receive_disconnect(mesh, input);
         break;
     case ADMISSION_ACCEPTED:
+        links_note_frame(mesh->context.links, envelope.sender);
         return process_messages(mesh, input, &envelope, frame, read);
     case ADMISSION_OTHER_VERSION:
     case ADMISSION_WRONG_MESH:

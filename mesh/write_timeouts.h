@@ -19,15 +19,20 @@ enum {
     SET_LOGS_RETRY_MS = 20,      /* for other logs that the SET needs; then it polls again */
 
     /* The sequencer alone waits: */
-    SET_CONFIRM_MS = 50,      /* for one peer to confirm its log; then it queries all */
+    SET_CONFIRM_MS = 50,      /* for one peer to confirm its log; then it queries others */
     SET_CONFIRM_RETRY_MS = 1, /* for a peer that lacked the entries; then it queries again */
     SET_SENDER_MS = 5000,     /* for the sender to become a known member; then it drops the SET */
 
     /* A new sequencer waits, and with it the SETs of topics that it takes over: */
-    SET_COLLECT_RETRY_MS = 50,   /* for the other members' replies; then it retries */
+    SET_COLLECT_RETRY_MS = 50,   /* for the other members' replies; then it retries, with backoff */
+    SET_BATCH_MS = 1,            /* per member of a large cluster, for more losses; then it asks */
+    SET_FINAL_MS = 20,           /* for the final heads of a member that has left; then it asks */
     SET_COLLECT_HALF_MS = 1000,  /* for all replies; then half of them are enough */
     SET_COLLECT_ALONE_MS = 5000, /* for half; then it starts over, or begins if it is alone */
     SET_COLLECT_JOIN_MS = 10000, /* for all replies, if it joins; then half are enough */
+
+    /* A collector waits: */
+    SET_POLL_MS = 50, /* for the next reply; then its result omits the remaining members */
 
     /* With views, a member waits: */
     VIEW_TICK_MS = 25,       /* for an answer; then it repeats the request, with backoff */

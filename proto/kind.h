@@ -61,6 +61,7 @@
     X(55, SWIM_SYNC, "node to node, gossip")                                                       \
     X(56, GRANTS_SUSPEND, "node to node, forward")                                                 \
     X(57, LOG_VIEW, "node to node, forward")                                                       \
+    X(58, LOG_GATHER, "node to node, forward")                                                     \
     X(64, SUBSCRIBE, "client to node")                                                             \
     X(65, UNSUBSCRIBE, "client to node")                                                           \
     X(66, UPDATE, "node to client")                                                                \
@@ -121,6 +122,7 @@ enum kind {
     case KIND_REPLICATED:                                                                          \
     case KIND_LOG_COLLECT:                                                                         \
     case KIND_LOG_COLLECTED:                                                                       \
+    case KIND_LOG_GATHER:                                                                          \
     case KIND_LOG_VIEW:                                                                            \
     case KIND_TAKE:                                                                                \
     case KIND_RECORD:                                                                              \

@@ -17,6 +17,7 @@
 #include "mesh/topics/log_chunk.h"
 #include "mesh/topics/store/topic_merge.h"
 #include "mesh/topics/store/topic_quota.h"
+#include "mesh/topics/write/collect_requests.h"
 #include "mesh/topics/write/dedup.h"
 #include "mesh/topics/write/sequencer_takeover.h"
 #include "mesh/topics/write/write_acks.h"
@@ -106,6 +107,11 @@ enum error topic_log_entries_received(struct topics *topics, uint64_t peer,
     if (entries.head == 0 && replica != NULL && replica->source == peer &&
         replica->correlation == message->correlation)
         sequencer_takeover_log_withdrawn(topics, log_writers_of(replica));
+    /* A member drops requests until it knows this node, and its answers may count only once it
+     * serves. Its first message and its first entry show that these have happened. */
+    if (replica != NULL && entries.writer == peer &&
+        (!replica->writer_can_reply || (replica->have == 0 && entries.last > 0)))
+        collect_requests_repeat(topics, log_writers_of(replica));
     enum replica_verdict verdict = replica_check_entries(
         replica, &topics->log, peer, message->correlation, &entries, message->body.bytes, &skip);
     if (verdict != REPLICA_REFUSE && entries.writer == topics->own.instance)

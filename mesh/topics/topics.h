@@ -52,6 +52,8 @@ void topics_member_lost(struct topics *topics, uint64_t instance, bool is_perman
 /* Stops sequencing before a graceful shutdown. Returns false if no peer had to be notified, in
  * which case the node may leave at once. */
 bool topics_retire(struct topics *topics);
+/* Ends all writes just before the node leaves, so that its successors need no collection. */
+void topics_seal(struct topics *topics);
 /* Another member declared this node dead, and may have taken over its topics. */
 void topics_declared_dead(struct topics *topics);
 /* The same, if that member reports it on its new link and this node has not noticed it yet. */

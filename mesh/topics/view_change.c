@@ -137,7 +137,7 @@ static bool reach_cut(struct topics *topics, const struct view_record *view)
         return true;
     if (now_ns >= topics->views.pull_ns &&
         (!is_pushed || now_ns - view->received_ns >= VIEW_PUSH_MS * MS_NS)) {
-        topics->views.pull_ns = now_ns + VIEW_TICK_MS * MS_NS;
+        topics->views.pull_ns = now_ns + retry_pause_ns(topics->context, VIEW_TICK_MS, 0);
         full_snapshot_begin(topics, choose_source(topics, view, missing->holder));
     }
     return false;
@@ -313,7 +313,7 @@ static void note_state(struct topics *topics, struct log_writer *peer,
         fields->installed_by != newest->fields.proposer)
         eras_learn(topics, known + 1);
     if (fields->known > known && fields->op != LOG_VIEW_RECORD && now_ns >= views->fetch_ns) {
-        views->fetch_ns = now_ns + VIEW_TICK_MS * MS_NS;
+        views->fetch_ns = now_ns + retry_pause_ns(topics->context, VIEW_TICK_MS, 0);
         views_send(topics, peer, (struct log_view){.op = LOG_VIEW_FETCH}, (struct span){0});
     }
 }

@@ -281,7 +281,10 @@ static void poll_members(struct topics *topics, bool seeks_support)
                                      .is_candidate = seeks_support};
     bool is_for_all = seeks_support || is_coordinator(topics) || views_is_changing(topics);
     const struct log_writer *peer;
-    views->poll_ns = topics->context->now_ns + views->poll_ms * MS_NS;
+    uint64_t pause_ns = retry_pause_ns(topics->context, (uint32_t)views->poll_ms, 0);
+    if (is_coordinator(topics) && pause_ns > VIEW_POLL_MS * MS_NS)
+        pause_ns = VIEW_POLL_MS * MS_NS; /* its polls are also its heartbeat */
+    views->poll_ns = topics->context->now_ns + pause_ns;
     if (views->candidate_ns > topics->context->now_ns && views->candidate_ns < views->poll_ns)
         views->poll_ns = views->candidate_ns;
     views->poll_ms = 2 * views->poll_ms < VIEW_POLL_MS ? 2 * views->poll_ms : VIEW_POLL_MS;

@@ -25,6 +25,7 @@ static void start(struct sessions **sessions, uint32_t min_members)
     config.cluster = config.name = "fuzz";
     config.min_members = min_members;
     config.sessions_max = 2;
+    config.direct_collect_max = 2;
     config.gossip.members_max = 8;
     config.topic_memory_max = 64 * 1024;
     context = (struct context){0};
@@ -171,11 +172,21 @@ static void send_view(struct reader *input, uint64_t peer)
     writer_init(&writer, body, sizeof body);
     for (uint64_t i = 0; i <= PEERS; i++) {
         uint8_t log = reader_u8(input);
-        struct log_head head = {
-            .writer = i == 0 ? context.instance : i, .have = log % 8, .is_member = log < 128};
+        struct log_head head = {.writer = i == 0 ? context.instance : i,
+                                .have = log % 8,
+                                .holder = log / 8 % 4,
+                                .is_member = log < 128};
         schema_group_encode(&log_head_schema, &head, &writer);
     }
-    say(peer, KIND_LOG_VIEW, 0, &log_view_schema, &view, span_of(body, sizeof body - writer.left));
+    struct span heads = span_of(body, sizeof body - writer.left);
+    if (shape < 224) {
+        say(peer, KIND_LOG_VIEW, 0, &log_view_schema, &view, heads);
+        return;
+    }
+    topics_confirm_files(topics); /* only an established node takes part in LOG_GATHER */
+    (void)topics_open(topics);
+    say(peer, KIND_LOG_GATHER, eras % 8, &log_gather_schema, &(struct log_gather){.op = shape % 8},
+        heads);
 }
 
 /* A chunk of all logs with one section, or a pull of them. */

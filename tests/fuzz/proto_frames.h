@@ -57,6 +57,7 @@ static const struct schema *const frame_schemas[] = {
     [KIND_LOG_COLLECT] = &log_collect_schema,
     [KIND_LOG_COLLECTED] = &log_collected_schema,
     [KIND_LOG_VIEW] = &log_view_schema,
+    [KIND_LOG_GATHER] = &log_gather_schema,
     [KIND_TAKE] = &record_take_schema,
     [KIND_RECORD] = &record_answer_schema,
     [KIND_COPY] = &record_copy_schema,
@@ -108,7 +109,7 @@ static inline const struct schema *frame_body_schema(unsigned kind)
         kind == KIND_MISSING_TOPIC)
         return &property_schema;
     if (kind == KIND_LOG_HEADS || kind == KIND_LOG_COLLECTED || kind == KIND_LOG_VIEW ||
-        kind == KIND_BARRIER_DONE)
+        kind == KIND_LOG_GATHER || kind == KIND_BARRIER_DONE)
         return &log_head_schema;
     if (kind == KIND_EMIT_ACK)
         return &emit_exception_schema;

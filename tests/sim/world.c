@@ -257,6 +257,8 @@ static void configure(struct world *world, struct world_node *n)
         n->config.copies_number = world->copies;
     if (world->seed % 4 == 3) /* three subscribers then make a broadcast */
         n->config.emit_slice = 4;
+    if (world->seed % 5 == 2) /* even two nodes then use a collector */
+        n->config.direct_collect_max = 1;
     if (world->inbox_messages > 0)
         n->config.inbox_messages = world->inbox_messages;
     if (world->outlasts_hints)

@@ -2,6 +2,7 @@
 #include "mesh/topics/index/log_writers.h"
 
 #include "mesh/replication/replica_set.h"
+#include "mesh/topics/index/eras.h"
 #include "mesh/topics/index/views.h"
 #include "mesh/write_timeouts.h"
 
@@ -48,6 +49,11 @@ struct log_writer *log_writers_learn(struct topics *topics, const struct log_hea
     if (is_new && !topics->persist.is_confirmed)
         log_writer->file_term = head->file_term;
     log_writer->is_file |= head->is_file;
+    if (head->begun > log_writer->view.begun && head->begun < eras_of_term(TOPICS_TERM_MAX)) {
+        log_writer->view.begun = head->begun;
+        if (!log_writer->is_live && log_writer->lost_era != 0 && head->begun > log_writer->lost_era)
+            log_writer->lost_era = head->begun; /* as if the announcement had arrived in time */
+    }
     return log_writer;
 }
 
@@ -106,7 +112,7 @@ void log_writers_prune(struct topics *topics)
     struct log_writer *log_writer;
     uint32_t number = 0;
     if (views_is_changing(topics) || topics->snapshot.correlation != 0 ||
-        must_keep_empty_logs(topics))
+        topics->collector.is_polling || must_keep_empty_logs(topics))
         return;
     while ((log_writer = log_writers_next(topics, &number)) != NULL) {
         if (is_expired(topics, log_writer) && log_writer->count == 0 &&
@@ -160,6 +166,7 @@ static uint32_t collect_heads(struct topics *topics, bool with_requested, struct
                                     (with_requested && log_writer->snapshot.is_requested)))
             continue;
         head.file_term = log_writer->file_term;
+        head.begun = log_writer->view.begun;
         head.is_file = log_writers_is_file(topics, log_writer);
         (*heads)[kept++] = head;
     }
@@ -169,6 +176,21 @@ static uint32_t collect_heads(struct topics *topics, bool with_requested, struct
 uint32_t log_writers_heads(struct topics *topics, struct log_head **heads)
 {
     return collect_heads(topics, false, heads);
+}
+
+uint32_t log_writers_lasting_heads(struct topics *topics, struct log_head **heads)
+{
+    uint32_t count = log_writers_heads(topics, heads), kept = 0;
+    bool keeps_all = must_keep_empty_logs(topics);
+    for (uint32_t i = 0; i < count; i++) {
+        const struct log_writer *log_writer = log_writers_find(topics, (*heads)[i].writer);
+        require(log_writer != NULL);
+        bool is_empty = log_writer->count == 0 && log_writer->receipts.count == 0;
+        (*heads)[i].is_member = log_writer->is_live;
+        if (log_writer->is_live || log_writer->lost_ns != 0 || !is_empty || keeps_all)
+            (*heads)[kept++] = (*heads)[i];
+    }
+    return kept;
 }
 
 uint32_t log_writers_snapshot_heads(struct topics *topics, struct log_head **heads)

@@ -65,6 +65,10 @@ bool log_writers_confirm_files(struct topics *topics);
  * serving node confirms them, lest it discard them when a peer reports the same term. */
 void log_writers_forget_removal(struct topics *topics, uint64_t term);
 
+/* Like log_writers_heads, for LOG_GATHER. It omits the empty logs of nodes that will not return,
+ * because they may be freed before a peer has pulled them. */
+uint32_t log_writers_lasting_heads(struct topics *topics, struct log_head **heads);
+
 /* Collects the heads for LOG_COLLECTED in the scratch arena, this node's first. Returns how many
  * there are; 0 without memory. */
 uint32_t log_writers_heads(struct topics *topics, struct log_head **heads);

@@ -22,12 +22,14 @@ void sequencer_map_members_changed(struct topics *topics)
     struct sequencers *all = &topics->sequencers;
     const struct log_writer *log_writer;
     uint32_t number = 0;
-    all->count = 0;
+    all->count = topics->context->syncing = 0;
     all->has_changed = all->has_moved = topics->views.has_work = true;
     bool is_complete = all->state == SEQUENCING_IDLE || add_member(topics, topics->own.instance);
     while ((log_writer = log_writers_next(topics, &number)) != NULL) {
         if (log_writers_is_serving(log_writer))
             is_complete = add_member(topics, log_writer->instance) && is_complete;
+        else
+            topics->context->syncing += log_writer->is_live;
     }
     if (!is_complete)
         all->count = 0; /* a partial list could select the wrong sequencer */
@@ -84,6 +86,8 @@ bool sequencer_map_must_wait(const struct topics *topics, uint64_t path_hash)
 {
     const struct sequencers *all = &topics->sequencers;
     uint64_t weight = 0;
+    if (topics->is_sealed)
+        return true;
     if (topics->views.is_enabled && find_in_view(topics, path_hash) != topics->own.instance)
         return true;
     if (!sequencer_map_is_collecting(topics) || all->gained_all)

@@ -4,6 +4,7 @@
 #include "mesh/topics/index/eras.h"
 #include "mesh/topics/index/log_writers.h"
 #include "mesh/topics/index/sequencer_map.h"
+#include "mesh/topics/write/collector.h"
 #include "proto/kind.h"
 
 /* A larger SET is refused without its value, and the client must retry: the reply shares a
@@ -44,6 +45,58 @@ bool sequencer_handover_begin(struct topics *topics)
         has_notified = true;
     }
     return has_notified;
+}
+
+void sequencer_handover_seal(struct topics *topics)
+{
+    const struct log_gather final = {.op = LOG_GATHER_FINAL};
+    const struct log_writer *member;
+    /* A node that is collecting may itself lack versions of its paths. */
+    if (topics->is_sealed || topics->sequencers.state != SEQUENCING_SERVING)
+        return;
+    topics->is_sealed = true;
+    if (topics->log.pushed < log_head(&topics->log))
+        log_push(&topics->log);
+    struct span heads = collector_encode_heads(topics);
+    for (uint32_t number = 0; (member = log_writers_next(topics, &number)) != NULL;) {
+        if (log_writers_is_serving(member) &&
+            features_of_peer(&topics->context->features, member->instance, FEATURE_COLLECTOR))
+            (void)collector_send(topics, member, 0, final, heads); /* otherwise it asks others */
+    }
+}
+
+void sequencer_handover_final_received(struct topics *topics, struct log_writer *leaver,
+                                       struct span heads)
+{
+    struct log_head head;
+    enum error error;
+    leaver->has_final_heads = heads.bytes > 0;
+    while (replica_set_heads_next(&heads, &head, &error)) {
+        if (log_writers_is_needless(topics, &head))
+            continue;
+        struct log_writer *log_writer = log_writers_find(topics, head.writer);
+        /* Only a collection finds a member from which a dead node's log can be pulled. */
+        if (log_writer == NULL || (!log_writer->is_live && log_writer->replica.have < head.have))
+            leaver->has_final_heads = false;
+        else if (log_writers_learn(topics, &head) != NULL && head.have > log_writer->inherited)
+            log_writer->inherited = head.have;
+    }
+}
+
+bool sequencer_handover_is_complete(struct topics *topics)
+{
+    const struct sequencers *all = &topics->sequencers;
+    const struct log_writer *log_writer;
+    for (uint32_t i = 0; i < all->lost_count; i++) {
+        log_writer = log_writers_find(topics, all->lost[i]);
+        if (log_writer == NULL || !log_writer->has_final_heads)
+            return false;
+    }
+    for (uint32_t number = 0; (log_writer = log_writers_next(topics, &number)) != NULL;) {
+        if (log_writer->replica.have < log_writer->inherited)
+            return false;
+    }
+    return true;
 }
 
 void sequencer_handover_give_back(struct topics *topics, uint64_t instance, uint64_t correlation,

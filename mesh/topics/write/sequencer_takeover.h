@@ -10,7 +10,8 @@
  *                             without this node, or this node was declared dead; tentatively, for
  *                             up to SET_COLLECT_HALF_MS, when a node without peers meets one;
  *                             also tentatively, to end a suspension of grants
- *     FAILOVER    SERVING     as from JOINING, or after SET_COLLECT_ALONE_MS if no peer serves
+ *     FAILOVER    SERVING     as from JOINING, or after SET_COLLECT_ALONE_MS if no peer serves;
+ *                             if members have only left, it has reached their final heads
  *     FAILOVER    CONFIRMING  after SET_COLLECT_HALF_MS, if half of the members have responded
  *     CONFIRMING  SERVING     those have responded again, or half of the members have after the
  *                             same time
@@ -57,9 +58,13 @@ bool sequencer_takeover_open(struct topics *topics);
 /* Starts serving, or ends a collection, if that has become possible. Called between inputs. */
 void sequencer_takeover_advance(struct topics *topics);
 
-/* Handle LOG_COLLECT and LOG_COLLECTED. An error is a protocol violation. */
-enum error sequencer_takeover_collect_received(struct topics *topics, uint64_t peer,
-                                               const struct message *message);
+/* Applies what a member's LOG_COLLECT reports of its file, before the answer. */
+void sequencer_takeover_request_received(struct topics *topics, struct log_writer *log_writer,
+                                         const struct log_collect *fields);
+
+/* Handle LOG_GATHER and LOG_COLLECTED. An error is a protocol violation. */
+enum error sequencer_takeover_gather_received(struct topics *topics, uint64_t sender,
+                                              const struct message *message);
 enum error sequencer_takeover_collected_received(struct topics *topics, uint64_t peer,
                                                  const struct message *message);
 

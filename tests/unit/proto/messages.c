@@ -62,6 +62,7 @@ const struct schema *const message_schemas[] = {
     &subscription_schema,
     &topic_update_schema,
     &log_view_schema,
+    &log_gather_schema,
     &unsubscribed_schema,
     &topic_set_schema,
     &topic_remove_schema,

@@ -230,6 +230,7 @@ Test(writes, are_not_overtaken_while_a_leaving_sequencer_returns_them)
                            true);
     }
     set_later(clients[2], "other", "v", 9); /* any input continues the parked writes */
+    cluster_say(clients[0], KIND_PING, 9, NULL, NULL, (struct span){0});
     set_later(clients[0], path, "3", 3);
     cluster_wait_ms(100);
     cluster_nodes[0].waits_to[1] = 0;
