@@ -125,6 +125,9 @@ struct handshake {
     uint64_t nonce;
     uint64_t step_ns, ends_ns; /* when JOIN is resent; when the handshake times out */
     enum handshake_phase phase;
+    uint32_t repeats;       /* of JOIN */
+    uint64_t asked_ns;      /* when the oldest unanswered JOIN was sent; 0: there is none */
+    uint64_t answered_ns;   /* when the last CHALLENGE arrived */
     bool has_sent_contacts; /* a refusal may concern those, even if the address is a seed by now */
     bool has_same_name;     /* as this node. If both are starting, neither admits the other */
 };

@@ -131,18 +131,30 @@ void gossip_forward(struct membership *membership, uint32_t slot,
  * each round therefore carries a full frame instead of one update. */
 
 enum {
-    ROUND_INTERVAL_MIN_MS =
-        10,         /* five hops reach 100 nodes in 50 ms; 100 rounds a second at most */
-    PICK_TRIES = 4, /* a small mesh has fewer members than fanout */
+    ROUND_INTERVAL_MIN_MS = 10, /*  100 rounds a second at most */
+    PICK_TRIES = 4,             /* a small mesh has fewer members than fanout */
 };
+
+/* A larger cluster has more updates at once, so its rounds wait a millisecond per member. */
+static uint32_t round_interval_ms(const struct membership *membership, enum update_class class)
+{
+    uint32_t usual_ms = membership_config(membership)->interval_ms;
+    uint32_t members = members_live(&membership->members);
+    if (class != UPDATE_URGENT && class != UPDATE_JOIN)
+        return usual_ms;
+    uint32_t urgent_ms = members < usual_ms ? members : usual_ms;
+    return urgent_ms > ROUND_INTERVAL_MIN_MS ? urgent_ms : ROUND_INTERVAL_MIN_MS;
+}
 
 void gossip_put(struct membership *membership, uint32_t slot, enum update_class class, bool is_full)
 {
     dissemination_put(&membership->dissemination, slot, class, is_full);
     uint64_t now_ns = membership->context->now_ns;
-    uint64_t interval_ms = class == UPDATE_URGENT || class == UPDATE_JOIN
-                               ? ROUND_INTERVAL_MIN_MS
-                               : membership_config(membership)->interval_ms;
+    uint64_t interval_ms = round_interval_ms(membership, class);
+    /* Verdicts and refutations end work, and writes wait for them, so overload delays only the
+     * rest. */
+    if (class != UPDATE_URGENT || members_entry(&membership->members, slot).state == MEMBER_SUSPECT)
+        interval_ms *= context_stretch(membership->context);
     uint64_t at_ns = membership->gossip.sent_ns + interval_ms * MS_NS;
     at_ns = at_ns > now_ns ? at_ns : now_ns;
     struct deadline *deadline = &membership->gossip.deadline;
@@ -180,5 +192,6 @@ void gossip_due(struct deadline *due)
         return; /* alone: updates wait for the first member */
     if (!dissemination_is_empty(&membership->dissemination))
         membership_set_deadline(membership, &membership->gossip.deadline, gossip_due,
-                                membership->context->now_ns + config->interval_ms * MS_NS);
+                                membership->context->now_ns +
+                                    context_stretch_ns(membership->context, config->interval_ms));
 }

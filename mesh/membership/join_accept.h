@@ -63,6 +63,8 @@ struct join_in {
     struct joiner *list;
     uint32_t count, capacity;
     struct permutation secret; /* for the nonces */
+    uint64_t admitted_ns;      /* when a new node last had its turn */
+    uint32_t stalled;          /* unsynchronized members that no longer hold joiners back */
     struct deadline deadline;
 };
 

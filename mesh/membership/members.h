@@ -31,6 +31,7 @@ struct peer {
     uint32_t slot;                     /* of a free one: the next free peer */
     uint32_t position;                 /* in the order of names */
     uint32_t rtt_us, rtt_deviation_us; /* smoothed, RFC 6298; 0: never answered */
+    uint32_t usual_rtt_us;             /* follows the shortest round trips; 0: not measured */
     uint32_t sessions, lag_us;
     uint64_t log_head;
     uint64_t alive_ns;  /* when the last answered probe began; 0: never */

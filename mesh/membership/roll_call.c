@@ -77,12 +77,24 @@ static void suspect_absent(struct membership *membership)
         local_health_reset(&membership->health); /* its probes did not fail for its own slowness */
 }
 
+/* Returns whether crashes explain all suspicions. They are detected without a roll call, in which
+ * every member of a large cluster would ping most others. */
+static bool has_only_crashes(const struct membership *membership)
+{
+    for (uint32_t i = 0; i < membership->suspects.count; i++) {
+        if (membership->suspects.list[i].suspicion.refused.count == 0)
+            return false;
+    }
+    return members_live(&membership->members) > OBSERVERS_MAX + 1;
+}
+
 static void run_round(struct deadline *due)
 {
     struct membership *membership = due->owner;
     struct roll_call *call = &membership->roll_call;
     if (!call->is_running || membership_is_leaving(membership) ||
-        count_absent(&membership->members) < call->absent_min) {
+        count_absent(&membership->members) < call->absent_min ||
+        (call->rounds == LISTENING_ROUNDS && has_only_crashes(membership))) {
         call->is_running = false;
     } else if (call->rounds++ == ROUNDS) {
         suspect_absent(membership);
@@ -90,9 +102,10 @@ static void run_round(struct deadline *due)
     } else {
         if (call->rounds > LISTENING_ROUNDS)
             ping_absent(membership);
-        membership_set_deadline(membership, due, run_round,
-                                membership->context->now_ns +
-                                    membership_config(membership)->period_ms * MS_NS);
+        membership_set_deadline(
+            membership, due, run_round,
+            membership->context->now_ns +
+                context_stretch_ns(membership->context, membership_config(membership)->period_ms));
     }
 }
 

@@ -75,3 +75,36 @@ const char *seed_wait_refusing(const struct membership *membership)
     }
     return NULL;
 }
+
+enum {
+    DEFERRED_MS = 2000,  /* covers the pause between two handshakes */
+    SLOW_SEED_MS = 8000, /* about as long as its own members would wait for a silent node */
+};
+
+bool seed_wait_is_for_slow_seed(const struct membership *membership,
+                                const struct handshake *handshake)
+{
+    const struct link *link = links_find(membership->context->links, handshake->link);
+    const struct join *join = &membership->join;
+    uint64_t since_ns =
+        handshake->phase == HANDSHAKE_CONFIRMING ? handshake->answered_ns : join->started_ns;
+    return !join->has_joined && handshake->seed < MESH_SEEDS_MAX && !handshake->has_same_name &&
+           link != NULL && link->gossip_up &&
+           membership->context->now_ns - since_ns <
+               context_stretch_ns(membership->context, SLOW_SEED_MS);
+}
+
+bool seed_wait_is_deferred(const struct membership *membership)
+{
+    const struct join *join = &membership->join;
+    uint64_t now_ns = membership->context->now_ns;
+    for (uint32_t i = 0; i < membership->join_out.count; i++) {
+        if (seed_wait_is_for_slow_seed(membership, &membership->join_out.list[i]) &&
+            members_live(&membership->members) == 1)
+            return true;
+    }
+    return join->deferred_ns != 0 &&
+           now_ns - join->deferred_ns < context_stretch_ns(membership->context, DEFERRED_MS) &&
+           (members_live(&membership->members) == 1 ||
+            now_ns - join->started_ns < SEED_WAIT_SEARCH_MS * MS_NS);
+}

@@ -50,4 +50,18 @@ static inline bool seed_wait_is_over(const struct seed_wait *wait)
     return wait->is_established || wait->has_found_all;
 }
 
+enum { SEED_WAIT_SEARCH_MS = 60000 }; /* for a first attempt at each address of a long list */
+
+struct handshake;
+
+/* Returns whether a seed has accepted this joiner's connection, and may only be slow to answer. A
+ * hundred joiners that dialed it again would slow it further. */
+bool seed_wait_is_for_slow_seed(const struct membership *membership,
+                                const struct handshake *handshake);
+
+/* Returns whether a running node has responded, but not admitted this one yet. It waits for the
+ * verdict on a silent member with the same name, or for earlier joiners. Two starting nodes that
+ * have members of their own can also wait for each other, so that is limited. */
+bool seed_wait_is_deferred(const struct membership *membership);
+
 #endif

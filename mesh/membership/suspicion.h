@@ -86,6 +86,10 @@ uint32_t suspicion_observers_of(const struct members *members, uint32_t slot, ui
 bool suspicion_is_observer(const struct members *members, uint32_t slot, uint32_t max,
                            uint32_t candidate);
 
+/* Returns whether this node is among the OBSERVERS_MAX members that follow up on evidence which all
+ * have, such as the lost links after a crash. In a small cluster, every node is. */
+bool suspicion_is_checked_here(const struct membership *membership, uint32_t slot);
+
 /* Crash detection. Refused connections reveal a dead process far sooner than timeouts.
  *   a lost link      proves nothing
  *   a refused redial is evidence: the member is suspected
@@ -123,5 +127,9 @@ void suspicion_crash_answered(struct membership *membership, uint32_t slot);
 
 void suspicion_crash_due(struct deadline *due);
 void suspicion_crash_cancel_all(struct membership *membership);
+
+/* Continues the checks after a short stall, which has canceled their probes. The refusals still
+ * count, but each member gets the full time to answer again. */
+void suspicion_crash_resume_all(struct membership *membership);
 
 #endif
