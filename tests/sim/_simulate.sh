@@ -2,7 +2,7 @@
 failed=0
 
 # simulate OPTIONS.. - runs quietly, and prints each failure with the command that replays it.
-# If runs_max is set, it limits --runs.
+# If runs_max is set, it limits --runs. A failure of the check known_check is only reported.
 simulate() {
     local output code
     if [[ " $* " != *' --seed '* ]]; then # weftsim would draw one, and the test fail by chance
@@ -15,7 +15,9 @@ simulate() {
     fi
     output=$("$WEFT_BIN/weftsim" "$@" 2>&1)
     code=$?
-    if [ "$code" -ne 0 ]; then
+    if [ "$code" -eq 1 ] && [[ -n ${known_check:-} && $output == *" check=$known_check "* ]]; then
+        echo "weftsim $* meets a known defect"
+    elif [ "$code" -ne 0 ]; then
         failed=1
         echo "weftsim $* ended with $code"
         grep -v '^PASS' <<<"$output" | grep -E -B 1 '^replay' | grep -A 1 '^FAIL' | head -n 20

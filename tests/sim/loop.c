@@ -15,6 +15,7 @@
 #include "tests/sim/disk_topics.h"
 #include "tests/sim/disks.h"
 #include "tests/sim/orphans.h"
+#include "tests/sim/processors.h"
 #include "tests/sim/world.h"
 
 static const uint64_t MS = 1000000;
@@ -541,6 +542,8 @@ static bool is_postponed(struct world *world, struct event_queue_event *event)
         event_queue_postpone(&world->events, *event, n->paused_until_ns, rank_of(world, event));
         return true;
     }
+    if (world->processors != NULL)
+        return processors_defer(world, event);
     if (event->has_slot)
         return false;
     uint64_t slot_ns = n->busy_until_ns > world->now_ns ? n->busy_until_ns : world->now_ns;

@@ -125,7 +125,7 @@ static const struct argp_option options[] = {
     {"control", KEY_CONTROL, NULL, 0, "as --mqtt, and controllers change and close sessions", 0},
     {"splits", KEY_SPLITS, NULL, 0, "as --mqtt, with long partitions instead of single failures",
      0},
-    {"strict", KEY_STRICT, NULL, 0, "also fail on the known defects of durable sessions", 0},
+    {"strict", KEY_STRICT, NULL, 0, "also fail on the known defects", 0},
     {"forge", KEY_FORGE, NULL, 0,
      "with devices: corrupted frames (F25) reach the decoders instead of breaking their link, and "
      "the first one ends the checks of devices",
@@ -243,6 +243,8 @@ static void check_combination(struct argp_state *state, const struct arguments *
 {
     if (arguments->is_alone && arguments->measure == NULL)
         argp_error(state, "--alone goes with --measure");
+    else if (arguments->is_alone && strcmp(arguments->measure, "scale") == 0)
+        argp_error(state, "--measure scale needs whole nodes, and does not go with --alone");
     if (arguments->run.subject == SUBJECT_LOGINS && arguments->run.nodes < 2)
         argp_error(state, "--logins takes at least 2 nodes");
     if (arguments->run.outlasts_hints && arguments->run.subject < SUBJECT_EMIT)

@@ -13,6 +13,7 @@
 
 #include "mesh/base/require.h"
 #include "tests/sim/check_members.h"
+#include "tests/sim/scale.h"
 #include "tests/sim/world.h"
 
 static const uint64_t MS = 1000000;
@@ -611,7 +612,7 @@ static const struct {
     {"crash", measure_crash},   {"vanish", measure_vanish},   {"split", measure_split},
     {"join", measure_join},     {"idle", measure_idle},       {"stall", measure_stall},
     {"loss", measure_loss},     {"restart", measure_restart}, {"start", measure_start},
-    {"outage", measure_outage},
+    {"outage", measure_outage}, {"scale", scale_measure},
 };
 
 bool measure_is_known(const char *what)
@@ -627,7 +628,8 @@ bool measure_run(const struct measure_options *options)
     for (size_t i = 0; i < sizeof experiments / sizeof experiments[0]; i++)
         if (strcmp(options->what, experiments[i].what) == 0) {
             bool is_over = experiments[i].run(options);
-            print_cost();
+            if (cost.events > 0)
+                print_cost();
             return is_over;
         }
     return false;

@@ -6,7 +6,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define MEASURE_NAMES "crash, vanish, outage, split, join, idle, stall, loss, restart or start"
+#define MEASURE_NAMES                                                                              \
+    "crash, vanish, outage, split, join, idle, stall, loss, restart, start or scale"
 
 struct measure_options {
     const char *what;

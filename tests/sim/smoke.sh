@@ -10,10 +10,16 @@ stride=1 line=0
 [ "${WEFT_PROFILE:-release}" = release ] || stride=${WEFT_STRIDE:-16}
 while read -r seed nodes minutes faults rest; do
     [[ $seed =~ ^[0-9]+$ ]] && ((line++ % stride == 0)) || continue
+    known_check=''
+    if [[ $rest =~ \[([a-z-]+)\ fails\ ([a-z]+)\]$ ]] &&
+        grep -qF "\`${BASH_REMATCH[1]}\`" "$here/../../docs/reference/known-limitations.md"; then
+        known_check=${BASH_REMATCH[2]}
+    fi
     [[ $rest =~ ^(--[a-z-]+ +([0-9]\.[0-9.]+ )?)* ]] # the options precede the description
     simulate --seed "$seed" --nodes "$nodes" --minutes "$minutes" --faults "$faults" \
         ${BASH_REMATCH[0]}
 done <"$here/seeds.txt"
+known_check=''
 [ "${WEFT_PROFILE:-release}" = release ] || exit "$failed" # seeds.sh covers the sanitizers
 
 simulate --seed 3001 --runs 150 --minutes 0.5

@@ -123,6 +123,7 @@ struct disks;
 struct disk_topics;
 struct durability;
 struct front_ends;
+struct processors;
 struct shared_acl;
 
 /* Callbacks for all that leaves the cores. A checker keeps its own books from this alone. */
@@ -218,7 +219,8 @@ struct world {
     uint32_t permissions_count;
     struct mesh_rate rate; /* of each session; 0: no limit */
     bool only_counts_rates;
-    bool ignores_wall; /* wall clocks never jump, whatever the faults say */
+    bool ignores_wall;             /* wall clocks never jump, whatever the faults say */
+    struct processors *processors; /* NULL: only slow nodes need time for their inputs */
 };
 
 /* Creates a world of stopped nodes, each with three others as seeds. */

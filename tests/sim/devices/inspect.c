@@ -267,6 +267,11 @@ void inspect_reassigned(const struct mesh *mesh, inspect_message_fn *visit, void
     }
 }
 
+bool inspect_orders_writes(const struct mesh *mesh)
+{
+    return topics_are_synced(mesh->topics);
+}
+
 uint64_t inspect_sequencer(const struct mesh *mesh, struct span path)
 {
     return sequencer_map_find(mesh->topics, topic_path_hash(path));

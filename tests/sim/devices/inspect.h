@@ -107,6 +107,9 @@ void inspect_reassigned(const struct mesh *mesh, inspect_message_fn *visit, void
 /* Returns the instance to which the node would send a write; 0: none. */
 uint64_t inspect_sequencer(const struct mesh *mesh, struct span path);
 
+/* Returns whether the node has every log, and no write would wait for a takeover. */
+bool inspect_orders_writes(const struct mesh *mesh);
+
 /* Returns the version of a value or its tombstone; zeroed: the node has neither. */
 struct topic_version inspect_version(const struct mesh *mesh, struct span path);
 

@@ -1,0 +1,7 @@
+#!/usr/bin/env bash
+# scale.sh - recovery stays within its budget of frames per node (scale.h). long_scale.sh runs the
+# largest cluster.
+set -eu
+"$WEFT_BIN/weftsim" --measure scale --seed 1 --nodes 10 --runs 3
+[ "${WEFT_PROFILE:-release}" != release ] ||
+    "$WEFT_BIN/weftsim" --measure scale --seed 1 --nodes 50
