@@ -7,7 +7,7 @@ if(NOT TARGET weftd)
 endif()
 
 set(common TIMEOUT 300 SUBDIRECTORIES FIXTURES mqttjs npm oidc react runtimes)
-set(heavy chat_example moves_matrix
+set(heavy chat_example moves_matrix scale_losses
   allocations attack authentication browser browser_tokens chaos dashboard directory
   draining fanout filter_commands hostile javascript_emit keys_load membership metrics_cost
   node_losses publishing oidc_login react released_mesh released_tools resume slow_reader
@@ -19,7 +19,7 @@ set(released chat_released_edits churn_released_marks control_released_commands
   released_ctl_emit released_durable released_emit released_expiry released_files released_grants
   released_hooks released_http released_library released_logins released_mesh released_restarts
   released_rooms released_scripts released_storage released_tools safety_released_views
-  shared_released moves_released)
+  shared_released moves_released scale_long_upgrade)
 if(WEFT_PROFILE STREQUAL "release")
   weft_scripts(live ${common} HEAVY ${heavy})
   set_tests_properties(live_moves_matrix PROPERTIES TIMEOUT 600)
@@ -29,7 +29,7 @@ if(WEFT_PROFILE STREQUAL "release")
   foreach(name IN LISTS released)
     set_tests_properties(live_${name} PROPERTIES FIXTURES_REQUIRED releases)
   endforeach()
-  set_tests_properties(live_storage_round_trip PROPERTIES TIMEOUT 600)
+  set_tests_properties(live_storage_round_trip live_released_storage PROPERTIES TIMEOUT 600)
   # The chat example runs in a network namespace of its own, where npm cannot download anything.
   if(WEFT_NODE)
     weft_test(chat_packages LABEL live TIMEOUT 600
@@ -45,7 +45,7 @@ elseif(WEFT_PROFILE STREQUAL "dev")
     LONG authentication bench_fleet bench_logins bursts_weftbench churn_discovery fleet_costs
       fleet_growth hooks_rooms library_websockets logins_passwords publishing renewal
     WITHOUT allocations append connection_numbers fanout memory keys_load membership metrics_cost
-      instructions
+      instructions scale_losses scale_long_losses
       weftbench weftbench_emit peers quickstart filter_commands workers browser browser_tokens
       dashboard http_clients http_events http_examples http_openapi javascript javascript_logins
       javascript_emit javascript_package javascript_rooms javascript_storage documents monitoring

@@ -1,0 +1,38 @@
+"""A rolling upgrade of 30 nodes from the latest release loses nothing under the load of _load.py.
+
+SCALE_NODES and SCALE_SESSIONS override the sizes. SCALE_OLD_BIN names a folder with the old weftd,
+which is otherwise built from the git history."""
+
+import os
+
+from _large import Cluster, weftd
+from _load import Load, report, size, wait_replicated
+from _mesh import BIN, Mesh, run_tests
+from _partitions import enter_own_network
+from _releases import releases
+
+
+def rolling_upgrade(mesh: Mesh) -> None:
+    old = os.environ.get("SCALE_OLD_BIN") or str(releases.built()[-1].programs)
+    nodes, sessions = size("NODES", 30), size("SESSIONS", 1500)
+    with Cluster(weftd(old), hold_s=2) as cluster:
+        for number in range(nodes):  # in turn, as many joins at once can overload old nodes
+            cluster.launch([number])
+            cluster.settle(holds=False)
+        with Load(mesh, cluster, sessions, size("TIMEOUT", 10)) as load:
+            load.wait_running()
+            report(f"{sessions} sessions open on {nodes} old nodes", cluster.settle())
+            cluster.kind = weftd(BIN)
+            cluster.begin_phase()
+            for number in range(nodes):
+                cluster.restart(number)
+                wait_replicated(mesh, cluster)
+                if number % 5 == 4:
+                    report(f"{number + 1} upgraded", cluster.settle(holds=False), is_judged=False)
+            figures = cluster.settle()
+            load.finish()
+        report("all upgraded", figures)
+
+
+enter_own_network()
+run_tests([rolling_upgrade])
