@@ -92,6 +92,7 @@ nav:
       - internals/architecture.md
       - internals/node-protocol.md
       - internals/membership.md
+      - internals/overload.md
       - internals/replication.md
       - internals/views.md
       - internals/topics.md
