@@ -23,9 +23,10 @@ Test(retries, reach_a_node_that_was_considered_dead_at_the_first_attempt)
     cluster_hold(0, 2, CHANNEL_FORWARD);
     cluster_hold(0, 2, CHANNEL_GOSSIP);
     cluster_hold(1, 2, CHANNEL_GOSSIP);
+    cluster_wait_ms(500); /* so that the device resumes before node 0 would repeat the write */
     EMIT(device, path, "retried", .delivery = 2, .key = 1, .retain = true);
-    for (int i = 0; i < 500 && !cluster_count(0, COUNTER_emit_unreached); i++)
-        cluster_wait_ms(10); /* the publisher leaves before its node has repeated the write */
+    for (int i = 0; i < 50 && !cluster_count(0, COUNTER_emit_unreached); i++)
+        cluster_wait_ms(100);
     cr_assert_eq(cluster_count(0, COUNTER_emit_unreached), 1);
     cluster_disconnect(device);
     device = devices_resume(1, DURABLE());
