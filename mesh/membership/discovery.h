@@ -69,7 +69,8 @@ struct heal {
 /* Progress of this node's own join. */
 struct join {
     struct deadline redial, listen;
-    struct known_peers peers; /* of the previous run */
+    struct known_peers peers;             /* of the previous run */
+    char referral[ADDRESS_BYTES_MAX + 1]; /* a member that a busy seed has named; empty: none */
     uint64_t started_ns;
     uint64_t alone_logged_ns;
     uint64_t deferred_ns; /* when it last repeated a JOIN to a node that has challenged it */

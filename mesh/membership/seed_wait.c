@@ -77,6 +77,7 @@ const char *seed_wait_refusing(const struct membership *membership)
 }
 
 enum {
+    ANSWER_MS = 200,     /* above the round trip to a seed that keeps up */
     DEFERRED_MS = 2000,  /* covers the pause between two handshakes */
     SLOW_SEED_MS = 8000, /* about as long as its own members would wait for a silent node */
 };
@@ -107,4 +108,34 @@ bool seed_wait_is_deferred(const struct membership *membership)
            now_ns - join->deferred_ns < context_stretch_ns(membership->context, DEFERRED_MS) &&
            (members_live(&membership->members) == 1 ||
             now_ns - join->started_ns < SEED_WAIT_SEARCH_MS * MS_NS);
+}
+
+void seed_wait_challenged(struct membership *membership, struct handshake *handshake,
+                          struct span referral)
+{
+    struct member_record other;
+    enum error error;
+    uint64_t now_ns = membership->context->now_ns;
+    uint64_t due_ns = handshake->asked_ns + ANSWER_MS * MS_NS;
+    if (handshake->asked_ns != 0 && now_ns > due_ns && !membership->join.has_joined)
+        lateness_note(&membership->context->lateness, now_ns, now_ns - due_ns);
+    handshake->asked_ns = 0;
+    handshake->answered_ns = now_ns;
+    if (!schema_group_next(&member_record_schema, &referral, &other, &error) ||
+        other.gossip_address.bytes == 0 || other.gossip_address.bytes > ADDRESS_BYTES_MAX)
+        return;
+    memcpy(membership->join.referral, other.gossip_address.data, other.gossip_address.bytes);
+    membership->join.referral[other.gossip_address.bytes] = '\0';
+}
+
+bool seed_wait_needs_referral(const struct membership *membership)
+{
+    const struct context *context = membership->context;
+    for (uint32_t i = 0; i < membership->join_out.count; i++) {
+        uint64_t answered_ns = membership->join_out.list[i].answered_ns;
+        if (answered_ns != 0 &&
+            context->now_ns - answered_ns < context_stretch_ns(context, DEFERRED_MS))
+            return false;
+    }
+    return !membership->join.has_joined && membership->join.referral[0] != '\0';
 }

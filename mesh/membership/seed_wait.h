@@ -13,6 +13,7 @@
 #define WEFT_MESH_MEMBERSHIP_SEED_WAIT_H
 
 #include "proto/client.h"
+#include "proto/span.h"
 
 struct membership;
 
@@ -63,5 +64,12 @@ bool seed_wait_is_for_slow_seed(const struct membership *membership,
  * verdict on a silent member with the same name, or for earlier joiners. Two starting nodes that
  * have members of their own can also wait for each other, so that is limited. */
 bool seed_wait_is_deferred(const struct membership *membership);
+
+/* Records how late a CHALLENGE was, and the other member that it may name in `referral`. */
+void seed_wait_challenged(struct membership *membership, struct handshake *handshake,
+                          struct span referral);
+
+/* Returns whether this joiner has lost the node that made it wait, and should dial that member. */
+bool seed_wait_needs_referral(const struct membership *membership);
 
 #endif

@@ -107,3 +107,19 @@ Test(overload, members_that_never_synchronize_delay_a_joiner_but_do_not_keep_it_
     cr_assert(world_run_until(world, world_agrees, 3000));
     cr_assert_gt(world->nodes[0].context.counters[COUNTER_joins_deferred], 0);
 }
+
+Test(overload, a_waiting_joiner_whose_only_seed_crashes_joins_through_another_member)
+{
+    world = world_new(3, 7);
+    world_start(world, 0);
+    world_start(world, 1);
+    cr_assert(world_run_until(world, world_agrees, 3000));
+    world->nodes[0].context.syncing = 10;
+    world_start(world, 2);
+    world_run_ms(world, 30);
+    cr_assert_gt(world->nodes[0].context.counters[COUNTER_joins_deferred], 0);
+    cr_assert_eq(world_state(world, 1, 2), 0);
+    world_kill(world, 0);
+    cr_assert(world_run_until(world, world_agrees, 10000));
+    cr_assert_eq(world->nodes[2].notices[NOTICE_ALONE], 0);
+}
