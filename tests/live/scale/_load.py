@@ -129,7 +129,7 @@ def lose_zone(mesh: Mesh, nodes: int, zones: int, sessions: int, is_timed: bool)
     victims = range(1, nodes, zones)
     # Real clients have their own machines. Here a thousand share a process, which at the nodes'
     # priority would get a hundredth of the CPU time and notice its own timeouts seconds late.
-    kind = weftd(BIN, zones, nice=15 if is_timed else 0)
+    kind = weftd(BIN, zones, nice=8 if is_timed else 0)
     with Cluster(kind, hold_s=5 if is_timed else 2) as cluster:
         report(f"{nodes} nodes start", cluster.start(nodes), is_timed)
         cluster.begin_phase()
