@@ -106,13 +106,15 @@ Test(session_close, says_whether_the_node_has_all)
     cr_assert_eq(weft_close_wait(client, 100), WEFT_TIMEOUT, "the node reads nothing");
     cr_assert_eq(weft_close_wait(client, 100), WEFT_SESSION_CLOSED);
     weft_destroy(&client);
+    node_stop(&node); /* it could still read requests of the first client, and count them below */
+    node = (struct node){.can_resume = true};
+    node_start(&node);
     client = enter(&node, NULL, &closed);
-    int before = node.requests;
     ask(client, REQUESTS, &cancelled);
     node_run(&node);
     cr_assert_eq(weft_close_wait(client, -1), WEFT_OK);
     node_join(&node);
-    cr_assert_eq(node.requests - before, REQUESTS);
+    cr_assert_eq(node.requests, REQUESTS);
     cr_assert_eq(closed, 2);
     weft_destroy(&client);
     const struct weft_options nowhere = {.servers = "127.0.0.1:1"};
