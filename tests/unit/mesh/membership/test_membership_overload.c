@@ -123,3 +123,14 @@ Test(overload, a_waiting_joiner_whose_only_seed_crashes_joins_through_another_me
     cr_assert(world_run_until(world, world_agrees, 10000));
     cr_assert_eq(world->nodes[2].notices[NOTICE_ALONE], 0);
 }
+
+Test(overload, a_large_cluster_measures_outdated_clocks_without_waiting_for_a_round_of_probes)
+{
+    start(20);
+    struct links *links = world->nodes[0].context.links;
+    for (uint32_t node = 1; node < world->count; node++)
+        links_of_instance(links, world_instance(world, node))->clock.measured_ms = 0;
+    world_run_ms(world, 2000);
+    for (uint32_t node = 1; node < world->count; node++)
+        cr_assert_neq(links_of_instance(links, world_instance(world, node))->clock.measured_ms, 0);
+}
