@@ -19,7 +19,7 @@ set(released chat_released_edits churn_released_marks control_released_commands
   released_ctl_emit released_durable released_emit released_expiry released_files released_grants
   released_hooks released_http released_library released_logins released_mesh released_restarts
   released_rooms released_scripts released_storage released_tools safety_released_views
-  shared_released moves_released scale_long_upgrade)
+  shared_released moves_released scale_long_upgrade transfers_released_joins)
 if(WEFT_PROFILE STREQUAL "release")
   weft_scripts(live ${common} HEAVY ${heavy})
   set_tests_properties(live_moves_matrix PROPERTIES TIMEOUT 600)
@@ -53,6 +53,7 @@ elseif(WEFT_PROFILE STREQUAL "dev")
       chat_example chat_long_offline storage_round_trip moves_absence moves_matrix moves_long_matrix
       library_deltas library_examples library_retry libraries_of_others node_losses
       partitions_sessions partitions_long_sessions partitions_long_majority partitions_writers
+      transfers_joins transfers_recoveries transfers_long_catch_up
       ${released})
   # CI runs the tests labelled quick in this build. Invalid input is what sanitizers are for.
   get_directory_property(hostile TESTS)

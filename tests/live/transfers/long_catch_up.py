@@ -1,0 +1,38 @@
+"""The scenarios of _catch_up.py at full size, with their times and goals. Each also runs with a
+majority `writes.min_members`, as NAME_majority. TRANSFERS_MB replaces the gigabyte."""
+
+import copy
+import dataclasses
+import os
+
+from _catch_up import MB, Setup, case, crash, join, join_behind, return_from_partition
+from _loads import Handlers, Texts, Values
+from _mesh import run_tests
+from _partitions import enter_own_network
+
+LARGE = int(os.environ.get("TRANSFERS_MB", 1000)) * MB // 50_000
+CASES = [
+    ("under_writes", join, Setup(Values(1600, 50_000, 1.5 * MB), mbit=40, members=1)),
+    ("large_values", join, Setup(Values(3, 900_000), mbit=2)),
+    ("gigabyte", join, Setup(Values(LARGE, 50_000, 10 * MB), mbit=200)),
+    ("partition", return_from_partition,
+     Setup(Values(LARGE, 50_000, 10 * MB), mbit=200, members=3)),
+    ("crash", crash, Setup(Values(LARGE, 50_000, 10 * MB), mbit=200, members=3)),
+    ("twice_the_writes", join, Setup(Values(1600, 50_000, 2.5 * MB), mbit=40)),
+    ("round_trip", join, Setup(Values(4000, 50_000, 4 * MB), mbit=100, round_trip_s=0.05)),
+    ("appends", join, Setup(Texts(1600, 50_000, 1.5 * MB, 2000), mbit=40)),
+    ("directory", join, Setup(Handlers(50_000, 200, 200_000), mbit=8)),
+    ("behind", join_behind, Setup(Values(1600, 50_000, 4 * MB), mbit=20)),
+    ("behind_hot_topics", join_behind, Setup(Values(8, 50_000, 4 * MB), mbit=20)),
+]
+
+
+def with_majority(setup: Setup) -> Setup:
+    return dataclasses.replace(copy.deepcopy(setup), is_majority=True,
+                               members=max(setup.members, 2))
+
+
+enter_own_network()
+run_tests([test for name, scenario, setup in CASES
+           for test in (case(name, scenario, setup),
+                        case(f"{name}_majority", scenario, with_majority(setup)))])
