@@ -34,6 +34,8 @@ static const struct notice_form forms[] = {
 #define NOTICES_USERS_MISSING                                                                      \
     .texts = {"principal"}, .values = {"sessions"}, .is_rate_limited = true
 #define NOTICES_ROLES_KEPT NOTICES_USERS_MISSING
+#define NOTICES_SYNCING .values = {"received_bytes", "receive_rate", "write_rate"}
+#define NOTICES_SYNC_BEHIND .values = {"receive_rate", "write_rate"}
 #define NOTICES_SYNC_BLOCKED .texts = {"name", "address"}
 #define NOTICES_INCOMPLETE .texts = {"why", "seed"}
 #define NOTICES_BACKUP_STARTED .texts = {"by"}

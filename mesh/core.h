@@ -15,6 +15,7 @@
 #include "mesh/services.h"
 #include "mesh/sessions/sessions.h"
 #include "mesh/shared_config/shared_config.h"
+#include "mesh/sync_progress.h"
 #include "mesh/topics/topics.h"
 
 /* The sweep over the session slots that sends clients the nodes' addresses (report.c). */
@@ -40,6 +41,7 @@ struct mesh {
     struct backlog backlog;
     bool has_run_timers; /* since the last pull ended */
     struct drain drain;
+    struct sync_progress sync;
     enum mesh_stage stage;
     bool is_startup_over;                  /* it has been ready, and its files are confirmed */
     uint64_t started_ns;                   /* when the stage became JOINING */

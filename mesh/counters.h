@@ -274,6 +274,8 @@ X(links_failed, "Live members to which this node's link has failed.")           
     X(log_entries_in, "Replication log entries applied from other nodes.")                         \
     X(log_entries_out, "Replication log entries sent to other nodes.")                             \
     X(log_gaps, "Gaps detected in the replication logs of other nodes.")                           \
+    X(log_pulled_bytes, "Bytes of replication logs and snapshots pulled from other nodes.") \
+    X(log_pulls_repeated, "Pulls of a replication log whose answer was overdue.") \
     X(log_snapshots_in, "Replication snapshots received completely.")                              \
     X(log_snapshots_out, "Replication snapshots sent completely.")                                 \
     X(log_rejected, "Replication data rejected as invalid or for lack of memory.")                 \

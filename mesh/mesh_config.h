@@ -127,6 +127,7 @@ struct mesh_config {
     bool sessions_need_majority; /* sessions.safety: min_members nodes store each named session */
     uint32_t request_timeout_ms; /* when the caller names none */
     uint32_t direct_collect_max; /* members; a larger cluster uses collector.h */
+    uint32_t topic_ring_bytes;   /* for tests; 0: eight of the largest messages */
     uint32_t emit_window;        /* emitted messages that await acknowledgement */
     uint32_t emit_slice;         /* sessions that a broadcast addresses per tick */
     uint32_t emit_timeout_ms;    /* then their publisher receives OUTCOME_UNKNOWN */

@@ -131,6 +131,15 @@ static inline const char *mesh_denial_text(uint64_t denial)
       "data and `expect_strict` is set. Repeated every 30 s.",                                     \
       "check this node's keys and seeds, and the firewall; lines with `link-failed` or `refused` " \
       "have details. To start a new cluster, correct its seeds or lower expect")                   \
+    X(SYNCING, info, "syncing", "received_bytes receive_rate write_rate", \
+      "The node is joining, or catching up with the members' topics and directory. The rates are " \
+      "in bytes per second. Repeated every 5 s.", \
+"") \
+    X(SYNC_BEHIND, warn, "sync-behind", "receive_rate write_rate", \
+      "The node cannot catch up, because the members write more bytes per second than it " \
+      "receives. Repeated every 30 s.", \
+      "this node cannot catch up: give it a link that carries twice write_rate, which is in " \
+      "bytes per second, or write less") \
     /* texts: name, address; every 30 s until READY */                                             \
     X(SYNC_BLOCKED, warn, "sync-blocked", "name address",                                          \
       "The node is still synchronizing, and its link to this member has failed. Repeated every "   \

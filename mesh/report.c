@@ -356,6 +356,7 @@ void report_stats(struct mesh *mesh, struct mesh_stats *stats)
     struct context *context = &mesh->context;
     context->counters[COUNTER_copies_due] = session_replicator_waiting(&mesh->services->failover);
     durable_report(mesh->services->durable);
+    sync_progress_update(mesh);
     *stats = (struct mesh_stats){
         .stage = mesh->stage,
         .obstacle = lifecycle_obstacle(mesh),
@@ -368,6 +369,7 @@ void report_stats(struct mesh *mesh, struct mesh_stats *stats)
         .rooms = presence_index_count(directory_rooms(mesh->directory)),
         .topics = topics_count(mesh->topics),
         .behind = directory_lag(mesh->directory) + topics_behind(mesh->topics),
+        .sync = mesh->sync.stats,
         .requests = context->requests,
         .member_rows = encode_member_rows(mesh),
     };

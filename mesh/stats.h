@@ -29,6 +29,13 @@ struct mesh_memory_stats {
     uint64_t used, limit; /* bytes */
 };
 
+/* The progress of a node that joins or catches up. Rates are in bytes per second. */
+struct mesh_sync_stats {
+    bool is_active;
+    bool is_behind; /* the members keep writing faster than this node receives */
+    uint64_t received_bytes, receive_rate, write_rate;
+};
+
 struct mesh_stats {
     enum mesh_stage stage;
     const char *obstacle;              /* see lifecycle_obstacle */
@@ -41,6 +48,7 @@ struct mesh_stats {
     uint32_t rooms; /* occupied in the mesh, or watched on this node */
     uint32_t topics;
     uint64_t behind; /* replication lag: known entries of peers' logs not yet received */
+    struct mesh_sync_stats sync;
     struct mesh_memory_stats memory[STATS_MEMORY_KINDS];
     struct histogram requests; /* latency of requests from callers on this node */
     uint64_t counters[COUNTERS];

@@ -14,6 +14,7 @@
 #include "mesh/directory/directory_search.h"
 #include "mesh/directory/directory_takeovers.h"
 #include "mesh/directory/registration_acks.h"
+#include "mesh/replication/followers.h"
 #include "mesh/replication/replica_set.h"
 #include "proto/kind.h"
 #include "proto/path.h"
@@ -23,6 +24,11 @@ enum {
     /* A follower needs all entries that were written while it read a snapshot, or it must read
      * another one. The ring therefore grows with the shard, to about half of a snapshot's size. */
     RING_BYTES_PER_REGISTRATION = 32,
+    /* While a peer is pulling, each new block holds a quarter of what it has missed. The blocks
+     * then grow so quickly that the ring drops none of those entries until it has reached this
+     * size. */
+    RING_BYTES_PER_LAGGING_BYTE = RING_BLOCKS_MAX / 4,
+    RING_BYTES_LAGGING_MAX = 256 * 1024 * 1024,
     ENTRY_BYTES_MAX = 32 + PATH_BYTES_MAX + OWNERSHIP_VALUE_BYTES_MAX,
 };
 
@@ -95,6 +101,15 @@ void directory_destroy(struct directory **holder)
     memory_free(&directory->context->memory, MEMORY_DIRECTORY, directory, sizeof *directory);
 }
 
+static void resize_ring(struct directory *directory)
+{
+    size_t usual = (size_t)directory->own->registrations * RING_BYTES_PER_REGISTRATION;
+    uint64_t lagging = directory->log.lagging_bytes * RING_BYTES_PER_LAGGING_BYTE;
+    if (lagging > RING_BYTES_LAGGING_MAX)
+        lagging = RING_BYTES_LAGGING_MAX;
+    ring_resize(&directory->log.ring, lagging > usual ? lagging : usual);
+}
+
 /* Applies a local entry to this node's shard and appends it to the log. It is encoded first,
  * because its path may point into the directory and be freed with its last handler. */
 static enum error record_entry(struct directory *directory, const struct directory_entry *entry)
@@ -108,8 +123,7 @@ static enum error record_entry(struct directory *directory, const struct directo
     directory_entry_encode(entry, instance, &writer);
     require(!writer.is_bad);
     enum error error = directory_shard_apply(directory->own, entry);
-    ring_resize(&directory->log.ring,
-                (size_t)directory->own->registrations * RING_BYTES_PER_REGISTRATION);
+    resize_ring(directory);
     if (error == ERROR_OK)
         log_append(&directory->log, span_of(bytes, length));
     return error;
@@ -579,14 +593,14 @@ static enum error chunk_send(struct log *log, uint64_t peer, uint64_t correlatio
     bool has_cursor = pull->cursor.bytes > 0;
     if (has_cursor && !directory_shard_snapshot_cursor(pull->cursor, pull->writer, &cursor))
         return ERROR_INVALID_MESSAGE;
-    uint8_t *chunk =
-        log_can_respond(log, peer) ? arena_new(&log->context->scratch, LOG_CHUNK_BYTES) : NULL;
+    size_t bytes_max = followers_begin_answer(log, peer, false);
+    uint8_t *chunk = bytes_max > 0 ? arena_new(&log->context->scratch, bytes_max) : NULL;
     if (chunk == NULL)
         return ERROR_OK; /* the peer retries later or elsewhere */
     struct log_snapshot snapshot = {
         .writer = pull->writer, .stream = (uint8_t)log->stream, .head = head};
     size_t bytes = directory_shard_snapshot_write(shard, has_cursor ? &cursor : NULL, chunk,
-                                                  LOG_CHUNK_BYTES, &snapshot.is_last);
+                                                  bytes_max, &snapshot.is_last);
     log_respond_chunk(log, peer, correlation, &snapshot, span_of(chunk, bytes));
     return ERROR_OK;
 }
@@ -741,6 +755,11 @@ bool directory_next_handler(const struct directory *directory, uint64_t *cursor,
 uint64_t directory_lag(const struct directory *directory)
 {
     return replica_set_lag(&directory->replicas);
+}
+
+const struct replica_set *directory_replicas(const struct directory *directory)
+{
+    return &directory->replicas;
 }
 
 uint32_t directory_session_count(const struct directory *directory)

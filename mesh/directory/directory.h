@@ -227,6 +227,7 @@ bool directory_next_handler(const struct directory *directory, uint64_t *cursor,
 /* Returns the replication lag: announced entries of live members' logs that are missing.
  * O(members). */
 uint64_t directory_lag(const struct directory *directory);
+const struct replica_set *directory_replicas(const struct directory *directory);
 
 /* Adds or updates a local session's entry in a room, and sets its `number`. Returns
  * ERROR_LIMIT_REACHED if the session, its node or the mesh has too many entries

@@ -304,7 +304,7 @@ enum error directory_host_chunk_received(struct host *host, struct log *log, uin
         } else {
             if (snapshot->is_last)
                 install_snapshot(host);
-            replica_chunk_applied(&host->replica, log, snapshot, cursor);
+            replica_chunk_applied(&host->replica, log, snapshot, cursor, false);
             if (snapshot->is_last)
                 ring_restart(&host->ring, host->replica.have);
         }

@@ -349,8 +349,11 @@ bool links_up(struct links *links, uint32_t number, enum channel channel)
     if (link == NULL)
         return false;
     *up_of(link, channel) = true;
-    if (channel == CHANNEL_FORWARD)
+    if (channel == CHANNEL_FORWARD) {
         link->forward_up_ns = links->context->now_ns;
+        memset(link->followers, 0, sizeof link->followers);
+        link->source.doublings = 0;
+    }
     queue_of(link, channel)->envelope.sequence = 0;
     send_queue_unblock(queue_of(link, channel));
     count(links->context, COUNTER_links_up);

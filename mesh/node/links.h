@@ -16,9 +16,25 @@ struct peer_clock {
     int64_t offset_max_ms; /* upper bound of peer time minus local time */
     uint64_t measured_ms;  /* local time of the measurement; 0: never */
     uint64_t rtt_ms;       /* from ping to ack; bounds the error */
+    uint64_t rtt_min_ms;   /* the lowest so far, which includes no time in queues */
     int64_t offset_min_ms; /* lower bound of peer time minus local time */
     bool has_offset_min;   /* offset_min_ms is valid */
     bool is_outdated;      /* offset_max_ms was valid until a clock jumped */
+};
+
+/* The peer as a receiver of one of this node's logs; see mesh/replication/followers.h. */
+struct link_follower {
+    bool is_pulling;                /* pushes are suspended */
+    uint32_t chunk_bytes;           /* 0: no transfer is in progress */
+    uint64_t began_ns, answered_ns; /* when the first and the latest chunk were sent */
+    uint64_t written_at_suspension, written_at_answer; /* byte counts of the log */
+    uint64_t notified_head, notified_ns;               /* of the last LOG_NOTICE */
+};
+
+/* The peer as a source of this node's pulls; see mesh/replication/pull_timeout.h. */
+struct link_source {
+    uint64_t expected_ns; /* when the answer that it has announced should have arrived */
+    uint32_t doublings;
 };
 
 struct link {
@@ -34,6 +50,8 @@ struct link {
     struct send_queue gossip, forward;   /* blocked while the channel is down or full */
     uint32_t next_at_address, next_free; /* for links.c: numbers of links */
     struct peer_clock clock;             /* see peer_clock.h */
+    struct link_follower followers[2];   /* of the directory and the topics */
+    struct link_source source;
 };
 
 struct links;

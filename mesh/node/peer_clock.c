@@ -52,10 +52,12 @@ void peer_clock_on_ack(const struct context *context, struct link *link, uint64_
     uint64_t rtt_ms = now_ms(context) - sent_ms;
     if (rtt_ms > RTT_MAX_MS && clock->measured_ms != 0 && rtt_ms > clock->rtt_ms)
         return;
+    bool is_lowest = clock->measured_ms == 0 || rtt_ms < clock->rtt_min_ms;
     *clock = (struct peer_clock){
         .offset_max_ms = (int64_t)(peer_ms - sent_ms),
         .measured_ms = now_ms(context),
         .rtt_ms = rtt_ms,
+        .rtt_min_ms = is_lowest ? rtt_ms : clock->rtt_min_ms,
         .offset_min_ms = (int64_t)(peer_ms - now_ms(context)),
         .has_offset_min = true,
     };

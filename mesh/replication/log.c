@@ -8,6 +8,7 @@
  * node whose client waits for a SET receives the entries at once, in the frame with the result. */
 #include "mesh/replication/log.h"
 
+#include "mesh/replication/followers.h"
 #include "mesh/write_timeouts.h"
 #include "proto/kind.h"
 
@@ -32,12 +33,15 @@ enum {
  * peer that is further behind than this gets a snapshot. */
 static const uint64_t RETENTION_NS = 300 * UINT64_C(1000000000);
 
+static deadline_fn notify_followers;
+
 void log_init(struct log *log, struct context *context, enum log_stream stream,
               struct deadline push, struct deadline compare, uint32_t ring_blocks)
 {
     *log = (struct log){.context = context,
                         .stream = stream,
                         .push = push,
+                        .notice = deadline_make(notify_followers, log),
                         .compare = compare,
                         .is_paced = stream == LOG_OWNERSHIP};
     ring_init(&log->ring, &context->memory, ring_blocks);
@@ -47,6 +51,7 @@ void log_init(struct log *log, struct context *context, enum log_stream stream,
 void log_clear(struct log *log)
 {
     timer_wheel_cancel(log->context->deadlines, &log->push);
+    timer_wheel_cancel(log->context->deadlines, &log->notice);
     timer_wheel_cancel(log->context->deadlines, &log->compare);
     ring_clear(&log->ring);
 }
@@ -139,6 +144,7 @@ void log_append(struct log *log, struct span entry)
 {
     if (!ring_append(&log->ring, entry))
         ring_skip(&log->ring);
+    rate_add(&log->written, log->context->now_ns, entry.bytes);
     if (log->is_paced && !timer_wheel_is_set(&log->push)) {
         uint64_t now_ns = log->context->now_ns;
         uint64_t interval_ns = log_push_interval_ns(log) * context_stretch(log->context);
@@ -202,34 +208,87 @@ static struct outgoing entries_message(const struct log_entries *entries, uint64
                              .body = body};
 }
 
+static uint32_t write_rate(const struct log *log)
+{
+    uint64_t rate = rate_per_second(&log->written, log->context->now_ns);
+    return rate < UINT32_MAX ? (uint32_t)rate : UINT32_MAX;
+}
+
+static struct log_entries head_only(const struct log *log, uint64_t writer, uint64_t head)
+{
+    return (struct log_entries){.writer = writer,
+                                .stream = (uint8_t)log->stream,
+                                .first = head + 1,
+                                .last = head,
+                                .head = head,
+                                .write_rate =
+                                    writer == log->context->instance ? write_rate(log) : 0};
+}
+
+/* Queues the head, even on a congested link. */
+static void send_notice(struct log *log, uint64_t peer, size_t coming_bytes)
+{
+    struct log_entries entries = head_only(log, log->context->instance, log_head(log));
+    struct outgoing message = entries_message(&entries, LOG_NOTICE, (struct span){0});
+    entries.coming_bytes = (uint32_t)coming_bytes;
+    (void)links_send(log->context->links, peer, &message);
+}
+
+/* Sends the head in place of the entries, at most once per SET_SKIPPED_MS. The peer may not know
+ * that it lags, or may have caught up through another node. */
+static void notify_follower(struct log *log, struct link *link)
+{
+    struct link_follower *follower = followers_at(log, link);
+    uint64_t due_ns = follower->notified_ns + SET_SKIPPED_MS * MS_NS;
+    if (!link->forward_up || !follower->is_pulling || follower->notified_head == log_head(log))
+        return;
+    if (follower->notified_head == 0 || log->context->now_ns >= due_ns) {
+        follower->notified_head = log_head(log);
+        follower->notified_ns = log->context->now_ns;
+        send_notice(log, link->instance, 0);
+    } else if (!timer_wheel_is_set(&log->notice) || log->notice.at_ns > due_ns) {
+        timer_wheel_set(log->context->deadlines, &log->notice, due_ns);
+    }
+}
+
+static void notify_followers(struct deadline *due)
+{
+    struct log *log = due->owner;
+    struct link *link = NULL;
+    while ((link = links_next(log->context->links, link)) != NULL)
+        notify_follower(log, link);
+}
+
+/* Leaves it to the peer to pull the entries that are being pushed. */
+static void skip_follower(struct log *log, struct link *link)
+{
+    if (!link->forward_up || link->instance == 0)
+        return;
+    followers_set_pulling(log, link->instance, true);
+    uint64_t lagging_bytes = log->written.total - followers_at(log, link)->written_at_suspension;
+    if (lagging_bytes > log->lagging_bytes)
+        log->lagging_bytes = lagging_bytes;
+    notify_follower(log, link);
+}
+
 static void push_to_all(struct log *log, const struct log_entries *entries, struct span body)
 {
     struct outgoing message = entries_message(entries, 0, body);
     size_t pushed_bytes = 0;
     struct link *link = NULL;
+    log->lagging_bytes = 0;
     while ((link = links_next(log->context->links, link)) != NULL) {
         /* Copying a large value for all peers at once would delay probes, so the rest pull it. */
         bool is_due = body.bytes <= CLIENT_MESSAGE_BYTES_MAX ||
                       (pushed_bytes < LARGE_MESSAGE_BYTES_MAX &&
                        context_peer_takes(log->context, link->instance, body.bytes));
-        if (is_due && link_accepts(log, link) &&
+        if (is_due && !followers_at(log, link)->is_pulling && link_accepts(log, link) &&
             send_queue_send(&link->forward, &message) == ERROR_OK) {
             log->context->counters[COUNTER_log_entries_out] += entries->last - entries->first + 1;
             pushed_bytes += body.bytes;
-        } else if (link->forward_up && link->instance != 0) {
-            log->has_skipped_peer = true;
+        } else {
+            skip_follower(log, link);
         }
-    }
-}
-
-/* Sends the head of an unpaced log, so that a peer that the last push skipped detects the gap. */
-static void send_head_to_all(struct log *log)
-{
-    struct link *link = NULL;
-    log->has_skipped_peer = false;
-    while ((link = links_next(log->context->links, link)) != NULL) {
-        if (link->forward_up && link->instance != 0)
-            log_announce_head(log, link->instance);
     }
 }
 
@@ -239,7 +298,7 @@ void log_flush(struct log *log)
         return;
     uint64_t at_ns = topics_push_at_ns(log);
     if (at_ns <= log->context->now_ns) {
-        timer_wheel_cancel(log->context->deadlines, &log->push); /* log_push sets it if needed */
+        timer_wheel_cancel(log->context->deadlines, &log->push);
         log_push(log);
     } else if (!timer_wheel_is_set(&log->push) || log->push.at_ns > at_ns) {
         timer_wheel_set(log->context->deadlines, &log->push, at_ns);
@@ -263,6 +322,7 @@ void log_push_to(struct log *log, uint64_t peer)
     if (peer == log->direct_peer && log->direct_head > after)
         after = log->direct_head;
     if (after == log_head(log) || topics_push_at_ns(log) <= log->context->now_ns ||
+        followers_is_pulling(log, peer) ||
         !entries_gather(log, &log->ring, log->context->instance, after, PUSH_BYTES, &entries,
                         &body))
         return; /* the next flush brings them */
@@ -276,15 +336,7 @@ void log_push_to(struct log *log, uint64_t peer)
 
 void log_push(struct log *log)
 {
-    if (!log->is_paced && log->pushed == log_head(log)) {
-        send_head_to_all(log);
-        return;
-    }
-    uint64_t floor = ring_floor(&log->ring);
-    log->has_skipped_peer |= floor == log_head(log); /* no later entry would reveal the gap */
-    if (log->pushed < floor)
-        log->pushed = floor; /* more entries than the ring holds: peers see the gap and pull */
-    while (log->pushed < log_head(log)) {
+    while (log->pushed < log_head(log) && log->pushed >= ring_floor(&log->ring)) {
         struct log_entries entries;
         struct span body;
         size_t bytes_max = log->is_paced ? LOG_CHUNK_BYTES : PUSH_BYTES;
@@ -295,22 +347,18 @@ void log_push(struct log *log)
         push_to_all(log, &entries, body);
         log->pushed = entries.last;
     }
-    log->has_skipped_peer |= log->pushed < log_head(log); /* out of memory */
+    /* The ring has dropped the rest already, or memory has run out. */
+    struct link *link = NULL;
+    while (log->pushed < log_head(log) && (link = links_next(log->context->links, link)) != NULL)
+        skip_follower(log, link);
     log->pushed = log_head(log);
     log->pushed_at_ns = log->context->now_ns;
-    if (!log->is_paced && log->has_skipped_peer)
-        timer_wheel_set(log->context->deadlines, &log->push,
-                        log->pushed_at_ns + (uint64_t)SET_SKIPPED_MS * NS_PER_MS);
 }
 
 void log_respond_head(struct log *log, uint64_t peer, uint64_t correlation, uint64_t writer,
                       uint64_t head)
 {
-    struct log_entries entries = {.writer = writer,
-                                  .stream = (uint8_t)log->stream,
-                                  .first = head + 1,
-                                  .last = head,
-                                  .head = head};
+    struct log_entries entries = head_only(log, writer, head);
     struct outgoing message = entries_message(&entries, correlation, (struct span){0});
     if (writer == peer) /* a confirmation, which must not wait for a congested link to drain */
         disk_sync_send(log->context, peer, &message);
@@ -323,10 +371,44 @@ void log_announce_head(struct log *log, uint64_t peer)
     log_respond_head(log, peer, 0, log->context->instance, log_head(log));
 }
 
+bool log_request_head(struct log *log, uint64_t peer, uint64_t correlation, bool suspends)
+{
+    const struct log_pull pull = {.writer = peer,
+                                  .stream = (uint8_t)log->stream,
+                                  .have = UINT64_MAX,
+                                  .reads = log->reads,
+                                  .suspends = suspends};
+    const struct outgoing message = {.kind = KIND_LOG_PULL,
+                                     .correlation = correlation,
+                                     .schema = &log_pull_schema,
+                                     .fields = &pull};
+    return log_send(log, peer, &message);
+}
+
+void log_count_received(struct log *log, size_t bytes, bool is_pulled)
+{
+    rate_add(&log->received, log->context->now_ns, bytes);
+    log->context->counters[COUNTER_log_pulled_bytes] += is_pulled ? bytes : 0;
+}
+
+/* A smaller answer would share its frame with the announcement. */
+static bool send_answer(struct log *log, uint64_t peer, const struct outgoing *message,
+                        bool is_last)
+{
+    if (message->body.bytes > FORWARD_FRAME_BYTES_AIM)
+        send_notice(log, peer, message->body.bytes);
+    if (is_last)
+        followers_end_transfer(log, peer);
+    return links_send(log->context->links, peer, message);
+}
+
 bool log_serve_pull(struct log *log, const struct ring *ring, uint64_t peer, uint64_t correlation,
                     const struct log_pull *pull)
 {
+    bool is_own = ring == &log->ring;
     if (pull->have >= ring->head) {
+        if (is_own && (pull->suspends || pull->have == ring->head))
+            followers_set_pulling(log, peer, pull->suspends);
         log_respond_head(log, peer, correlation, pull->writer, ring->head);
         return true;
     }
@@ -336,23 +418,41 @@ bool log_serve_pull(struct log *log, const struct ring *ring, uint64_t peer, uin
         return false; /* only a snapshot can omit an entry */
     struct log_entries entries;
     struct span body;
-    if (log_can_respond(log, peer) &&
-        entries_gather(log, ring, pull->writer, pull->have, LOG_CHUNK_BYTES, &entries, &body)) {
-        struct outgoing message = entries_message(&entries, correlation, body);
-        if (log_send(log, peer, &message))
-            log->context->counters[COUNTER_log_entries_out] += entries.last - entries.first + 1;
-    }
+    size_t bytes_max = followers_begin_answer(log, peer, false);
+    if (!context_peer_takes(log->context, peer, bytes_max))
+        bytes_max = CLIENT_MESSAGE_BYTES_MAX; /* so that no later entry is too large either */
+    if (bytes_max == 0 ||
+        !entries_gather(log, ring, pull->writer, pull->have, bytes_max, &entries, &body))
+        return true;
+    entries.write_rate = write_rate(log);
+    struct outgoing message = entries_message(&entries, correlation, body);
+    if (send_answer(log, peer, &message, entries.last == entries.head))
+        log->context->counters[COUNTER_log_entries_out] += entries.last - entries.first + 1;
+    if (is_own)
+        followers_set_pulling(log, peer, entries.last < entries.head);
     return true;
+}
+
+/* After a snapshot of the directory, the peer pulls the entries that were written meanwhile. */
+static bool must_replay(const struct log *log, uint64_t peer)
+{
+    const struct link_follower *follower = followers_find(log, peer);
+    return log->stream == LOG_OWNERSHIP && follower != NULL && follower->is_pulling &&
+           follower->written_at_suspension != log->written.total;
 }
 
 void log_respond_chunk(struct log *log, uint64_t peer, uint64_t correlation,
                        const struct log_snapshot *snapshot, struct span body)
 {
+    struct log_snapshot fields = *snapshot;
     struct outgoing message = {.kind = KIND_LOG_SNAPSHOT,
                                .correlation = correlation,
                                .schema = &log_snapshot_schema,
-                               .fields = snapshot,
+                               .fields = &fields,
                                .body = body};
-    if (log_send(log, peer, &message) && snapshot->is_last)
+    fields.write_rate = write_rate(log);
+    if (send_answer(log, peer, &message, snapshot->is_last) && snapshot->is_last)
         count(log->context, COUNTER_log_snapshots_out);
+    if (snapshot->writer == log->context->instance)
+        followers_set_pulling(log, peer, !snapshot->is_last || must_replay(log, peer));
 }

@@ -5,12 +5,14 @@
 #ifndef WEFT_MESH_REPLICATION_LOG_H
 #define WEFT_MESH_REPLICATION_LOG_H
 
+#include "mesh/base/rate.h"
 #include "mesh/node/context.h"
 #include "mesh/replication/ring.h"
 #include "proto/log.h"
 
 /* A chunk takes 150 us to build and 450 us to apply, which a request may have to wait. Four times
- * the size would take 2 ms; a quarter would limit a log to 0.1 Gb/s at a round trip of 1 ms. */
+ * the size would take 2 ms; a quarter would limit a log to 0.1 Gb/s at a round trip of 1 ms.
+ * followers.c adapts the size to distant and slow links. */
 enum {
     LOG_CHUNK_BYTES = 64 * 1024,
     LOG_BACKLOG_BYTES_MAX = 1024 * 1024, /* a link with more queued gets no push, and pulls later */
@@ -23,6 +25,7 @@ struct log {
     uint64_t pushed;  /* the newest version that was pushed */
     uint64_t pushed_at_ns;
     struct deadline push;
+    struct deadline notice;  /* when to send the head to the peers that pushes have skipped */
     struct deadline compare; /* when to compare heads with a random peer */
     uint64_t compared;       /* the hash of all heads at the last comparison */
     uint32_t unchanged;      /* consecutive comparisons with the same hash */
@@ -32,10 +35,12 @@ struct log {
     uint8_t reads;           /* sent with each pull: struct log_pull */
     uint8_t scope;           /* likewise */
     bool is_paced;           /* pushed by a timer; otherwise by log_flush */
-    bool has_skipped_peer;   /* the last push skipped a link that is up */
     uint64_t direct_peer;    /* last peer of log_push_to, and the newest version sent to it */
     uint64_t direct_head;
     uint64_t horizon_position, horizon_ns; /* see log_move_horizon */
+    struct rate written;                   /* to this log */
+    struct rate received;                  /* of the other nodes' logs */
+    uint64_t lagging_bytes;                /* written since the pushes to any peer were suspended */
 };
 
 /* Initializes the log of a stream. The handler of `push` must call log_push, and that of `compare`
@@ -58,7 +63,7 @@ void log_move_horizon(struct log *log, uint64_t at_ns);
 
 uint64_t log_head(const struct log *log);
 
-/* Pushes new entries to every connected peer. */
+/* Pushes new entries to every connected peer that is not pulling; see followers.h. */
 void log_push(struct log *log);
 
 /* Pushes new topic entries: now, or within 50 ms if nodes are many and entries few. */
@@ -76,6 +81,13 @@ void log_announce_head(struct log *log, uint64_t peer);
 /* Responds to a pull with only the local head of a writer's log; 0: the writer is unknown. */
 void log_respond_head(struct log *log, uint64_t peer, uint64_t correlation, uint64_t writer,
                       uint64_t head);
+
+/* Asks a peer for only the head of its own log; for `suspends` see struct log_pull. Returns whether
+ * the request was sent. */
+bool log_request_head(struct log *log, uint64_t peer, uint64_t correlation, bool suspends);
+
+/* Counts bytes of another node's log that are new here. */
+void log_count_received(struct log *log, size_t bytes, bool is_pulled);
 
 /* Serves a pull from a ring, with only the head if the peer is current. Returns false if the peer
  * is below the ring's floor or within a snapshot; the module must then send a chunk. */

@@ -34,15 +34,23 @@ struct replica {
     uint64_t known_head; /* the newest version known to exist; not below `have` */
     uint64_t witness;    /* a peer that has more of it than this node; 0: none */
     enum replica_state state;
-    bool is_complete;             /* was received once up to the head that was known first */
-    bool writer_can_reply;        /* the writer's link to this node was up, so it can reply */
-    bool writer_has_answered;     /* a pull, since it was last followed */
-    struct list_node link;        /* PULLING: in the list log->pulling */
-    uint64_t source, correlation; /* peer and correlation of the last pull */
-    uint32_t attempts;            /* pulls in a row that brought nothing */
-    bool in_snapshot;             /* the last chunk of a snapshot has not come yet */
-    uint64_t snapshot_head;       /* the lowest head that came with a chunk */
-    struct span cursor;           /* the last key so far, in the module's memory */
+    bool is_complete;                 /* was received once up to the head that was known first */
+    bool writer_can_reply;            /* the writer's link to this node was up, so it can reply */
+    bool writer_has_answered;         /* a pull, since it was last followed */
+    struct list_node link;            /* PULLING: in the list log->pulling */
+    uint64_t source, correlation;     /* peer and correlation of the last pull */
+    uint64_t pulled_ns, pulled_after; /* when it was sent, and its `have` */
+    bool is_repeated;    /* an earlier pull has the same correlation, and may yet be answered */
+    bool has_suspended;  /* the writer's pushes, since the last pull */
+    uint64_t behind_ns;  /* when it last was CURRENT, or was first followed */
+    uint32_t write_rate; /* as the writer has last reported it */
+    uint64_t write_rate_ns;
+    struct rate pushed;     /* the writes of a writer that reports none */
+    uint32_t attempts;      /* pulls in a row that brought nothing */
+    bool in_snapshot;       /* the last chunk of a snapshot has not come yet */
+    uint64_t snapshot_head; /* the lowest head that came with a chunk */
+    uint64_t replay_after;  /* the lowest of those that may have missed an entry */
+    struct span cursor;     /* the last key so far, in the module's memory */
     struct deadline retry;
     struct retry pace;         /* postpones `retry` under overload */
     const struct ring *recent; /* the newest entries, to serve other nodes; may be NULL */
@@ -92,15 +100,22 @@ enum replica_verdict replica_check_chunk(struct replica *replica, struct log *lo
 void replica_applied(struct replica *replica, struct log *log, const struct log_entries *entries);
 
 /* Records a stored chunk; after the last one, the module must have replaced its old state. `cursor`
- * is the chunk's last key, in the module's memory, and is sent with the next pull. */
+ * is the chunk's last key, in the module's memory, and is sent with the next pull. With is_final,
+ * the later chunks bring all that the writer has changed since this one. */
 void replica_chunk_applied(struct replica *replica, struct log *log,
-                           const struct log_snapshot *snapshot, struct span cursor);
+                           const struct log_snapshot *snapshot, struct span cursor, bool is_final);
 
 /* Continues with a snapshot from the cursor on, because the next entry cannot be applied alone. */
 void replica_pull_snapshot(struct replica *replica, struct log *log, struct span cursor);
 
 /* Raises `have` after the module has obtained the log up to `head` in another way. */
 void replica_skip_to(struct replica *replica, struct log *log, uint64_t head);
+
+/* Declines a checked chunk. The snapshot continues from another source. */
+void replica_decline(struct replica *replica, struct log *log);
+
+/* Returns the bytes per second that a followed writer has recently reported, or 0. */
+uint32_t replica_write_rate(const struct replica *replica, const struct log *log);
 
 /* Reports that the checked data was malformed or did not fit in memory. A snapshot restarts. */
 void replica_not_applied(struct replica *replica, struct log *log);

@@ -152,6 +152,22 @@ uint64_t replica_set_lag(const struct replica_set *replicas)
     return entries;
 }
 
+void replica_set_add_progress(const struct replica_set *replicas, struct mesh_sync_stats *stats)
+{
+    const struct log *log = replicas->log;
+    const struct replica *replica;
+    uint64_t now_ns = log->context->now_ns;
+    stats->received_bytes += log->received.total;
+    stats->receive_rate += rate_per_second(&log->received, now_ns);
+    for (uint32_t number = 0; (replica = replica_set_next(replicas, &number)) != NULL;) {
+        uint64_t reported = replica_write_rate(replica, log);
+        stats->write_rate += reported > 0 ? reported : rate_per_second(&replica->pushed, now_ns);
+        stats->is_active |= replica->state != REPLICA_UNFOLLOWED &&
+                            replica->have < replica->known_head &&
+                            now_ns - replica->behind_ns >= 1000 * MS_NS;
+    }
+}
+
 static struct log_head own_head(const struct replica_set *replicas)
 {
     return (struct log_head){.writer = replicas->log->context->instance,

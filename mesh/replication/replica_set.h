@@ -9,6 +9,7 @@
 #include "mesh/base/records.h"
 #include "mesh/base/slots.h"
 #include "mesh/replication/log.h"
+#include "mesh/stats.h"
 
 struct replica;
 
@@ -58,6 +59,10 @@ bool replica_set_are_synced(const struct replica_set *replicas);
 
 /* Returns how many known entries of live writers are missing here. O(writers). */
 uint64_t replica_set_lag(const struct replica_set *replicas);
+
+/* Adds the bytes that have ever been received, and the rates. Sets `is_active` if a replica has
+ * been behind for a second. O(writers). */
+void replica_set_add_progress(const struct replica_set *replicas, struct mesh_sync_stats *stats);
 
 /* Handles LOG_HEADS: responds to a differing hash with all heads, or pulls what received heads show
  * to be missing. Returns ERROR_INVALID_MESSAGE if it is malformed. */

@@ -1,10 +1,11 @@
-/* full_snapshot.c - each pull has a cursor per log, so the sender keeps no state per receiver.
+/* full_snapshot.c - each pull has a cursor per log.
  *
  * The sender continues to merge between two chunks. It usually appends to a log's list, ahead of
  * the cursor. But if a snapshot of its own broke off, it has entries above its heads, and may later
  * insert others below them. It then starts a new generation, and its receivers start over. */
 #include "mesh/topics/full_snapshot.h"
 
+#include "mesh/replication/pull_timeout.h"
 #include "mesh/topics/index/log_writers.h"
 #include "mesh/topics/index/receipts.h"
 #include "mesh/topics/log_chunk.h"
@@ -12,11 +13,8 @@
 #include "mesh/topics/write/writes.h"
 #include "proto/kind.h"
 
-enum {
-    /* A transfer ends only when one chunk holds all that the cluster wrote during a round trip. */
-    CHUNK_BYTES = 4 * LOG_CHUNK_BYTES,
-    TIMEOUT_MS = 2000, /* as for the pull of one log */
-};
+/* Another source would start over, so one that has sent a chunk is asked this many times more. */
+enum { REPEATS_MAX = 3 };
 
 /* ---- receiving ---- */
 
@@ -28,10 +26,7 @@ static void end_transfer(struct topics *topics)
     log_hold(&topics->log, false);
 }
 
-static void time_out(struct deadline *due)
-{
-    end_transfer(due->owner);
-}
+static deadline_fn time_out;
 
 void full_snapshot_init(struct topics *topics)
 {
@@ -58,7 +53,17 @@ static void reset_cursors(struct topics *topics)
         log->snapshot.received = 0;
 }
 
-static void pull_next(struct topics *topics)
+/* Returns false if the answer to the pull is overdue. */
+static bool await_answer(struct topics *topics)
+{
+    struct full_snapshot *transfer = &topics->snapshot;
+    uint64_t at_ns = pull_timeout_check(topics->context, transfer->source, transfer->pulled_ns);
+    if (at_ns != 0)
+        timer_wheel_set(topics->context->deadlines, &transfer->timer, at_ns);
+    return at_ns != 0;
+}
+
+static void send_pull(struct topics *topics, uint64_t correlation)
 {
     struct full_snapshot *transfer = &topics->snapshot;
     struct log_head *cursors;
@@ -67,7 +72,7 @@ static void pull_next(struct topics *topics)
                                   .generation = transfer->generation,
                                   .forgotten = topics->persist.forgotten};
     struct outgoing message = {.kind = KIND_LOG_PULL,
-                               .correlation = ++topics->log.correlation,
+                               .correlation = correlation,
                                .schema = &log_pull_schema,
                                .fields = &pull};
     uint32_t count = replica_set_heads(&topics->replicas, true, &cursors);
@@ -77,14 +82,34 @@ static void pull_next(struct topics *topics)
             cursors[i].have = log->snapshot.received;
     }
     if (count == 0 || !replica_set_heads_encode(&topics->log, cursors, count, &message.body) ||
-        !log_send(&topics->log, transfer->source, &message)) {
+        (transfer->generation == 0 && !log_can_respond(&topics->log, transfer->source)) ||
+        !links_send(topics->context->links, transfer->source, &message)) {
         end_transfer(topics);
         return;
     }
     transfer->correlation = message.correlation;
     log_hold(&topics->log, true);
-    context_set_timer(topics->context, &transfer->timer,
-                      (TIMEOUT_MS + context_large_delay_ms(topics->context)) * MS_NS);
+    transfer->pulled_ns = topics->context->now_ns;
+    (void)await_answer(topics);
+}
+
+static void pull_next(struct topics *topics)
+{
+    topics->snapshot.repeats = 0;
+    send_pull(topics, ++topics->log.correlation);
+}
+
+/* A repeat keeps the correlation, so that a late answer still counts. */
+static void time_out(struct deadline *due)
+{
+    struct topics *topics = due->owner;
+    struct full_snapshot *transfer = &topics->snapshot;
+    if (await_answer(topics))
+        return;
+    if (transfer->generation != 0 && transfer->repeats++ < REPEATS_MAX)
+        send_pull(topics, transfer->correlation);
+    else
+        end_transfer(topics);
 }
 
 void full_snapshot_begin(struct topics *topics, uint64_t peer)
@@ -180,6 +205,8 @@ enum error full_snapshot_chunk_received(struct topics *topics, uint64_t peer,
         return ERROR_INVALID_MESSAGE;
     if (message->correlation != transfer->correlation || peer != transfer->source)
         return ERROR_OK; /* late */
+    pull_timeout_answered(topics->context, peer, transfer->pulled_ns);
+    log_count_received(&topics->log, message->body.bytes, true);
     if (transfer->generation != 0 && transfer->generation != snapshot->generation) {
         reset_cursors(topics);
         pull_next(topics);
@@ -230,30 +257,9 @@ static void load_cursors(struct topics *topics, struct span cursors)
     }
 }
 
-/* Chooses each log's part of the chunk, and sets *is_last. Returns their total size. */
-static size_t plan_sections(struct topics *topics, uint64_t forgotten, const struct log_head *heads,
-                            struct log_chunk *chunks, uint32_t count, bool *is_last)
-{
-    size_t bytes = 0;
-    *is_last = true;
-    for (uint32_t i = 0; i < count; i++) {
-        struct log_writer *log = log_writers_find(topics, heads[i].writer);
-        chunks[i] = (struct log_chunk){0};
-        if (log == NULL || !*is_last || log_writers_is_outdated(&heads[i], forgotten))
-            continue;
-        chunks[i] = log_chunk_plan(topics, log, log->snapshot.requested, 0, topics->log.reads,
-                                   bytes < CHUNK_BYTES ? CHUNK_BYTES - bytes : 0);
-        bytes += chunks[i].bytes;
-        *is_last = chunks[i].is_last;
-        if (chunks[i].last > log->snapshot.sent)
-            log->snapshot.sent = chunks[i].last;
-    }
-    return bytes;
-}
-
-/* Builds the body in the scratch arena. Returns false without memory. */
-static bool encode_sections(struct topics *topics, uint64_t forgotten, struct span *body,
-                            bool *is_last)
+/* Builds the body in the scratch arena. Returns false if memory or the link has no space. */
+static bool encode_sections(struct topics *topics, uint64_t peer, const struct log_pull *pull,
+                            struct span *body, bool *is_last)
 {
     struct arena *scratch = &topics->context->scratch;
     struct log_head *heads;
@@ -262,8 +268,20 @@ static bool encode_sections(struct topics *topics, uint64_t forgotten, struct sp
     struct log_chunk *chunks = count == 0 ? NULL : arena_new(scratch, count * sizeof *chunks);
     if (chunks == NULL)
         return false;
-    size_t capacity = plan_sections(topics, forgotten, heads, chunks, count, is_last) +
-                      (size_t)count * LOG_HEAD_BYTES_MAX;
+    for (uint32_t i = 0; i < count; i++) {
+        struct log_writer *log = log_writers_find(topics, heads[i].writer);
+        chunks[i] = (struct log_chunk){0};
+        if (log != NULL && !log_writers_is_outdated(&heads[i], pull->forgotten))
+            chunks[i] = (struct log_chunk){.log = log, .after = log->snapshot.requested};
+    }
+    if (!log_chunk_plan(topics, peer, pull, chunks, count, is_last))
+        return false;
+    size_t capacity = (size_t)count * LOG_HEAD_BYTES_MAX;
+    for (uint32_t i = 0; i < count; i++) {
+        capacity += chunks[i].bytes;
+        if (chunks[i].log != NULL && chunks[i].last > chunks[i].log->snapshot.sent)
+            chunks[i].log->snapshot.sent = chunks[i].last;
+    }
     uint8_t *bytes = arena_new_writer(scratch, capacity, &writer);
     if (bytes == NULL)
         return false;
@@ -285,8 +303,6 @@ enum error full_snapshot_pull_received(struct topics *topics, uint64_t peer,
     struct span body = {0};
     if (message->correlation == 0 || !replica_set_heads_are_valid(message->body))
         return ERROR_INVALID_MESSAGE;
-    if (!log_can_respond(&topics->log, peer))
-        return ERROR_OK; /* the peer pulls again later, or elsewhere */
     load_cursors(topics, message->body);
     struct log_snapshot snapshot = {.stream = LOG_TOPICS,
                                     .scope = LOG_SCOPE_ALL,
@@ -294,7 +310,7 @@ enum error full_snapshot_pull_received(struct topics *topics, uint64_t peer,
                                     .installed = topics->own.view.installed,
                                     .horizon_ms = receipts_gapless_ms(topics)};
     bool must_restart = pull->generation != 0 && pull->generation != snapshot.generation;
-    if (must_restart || encode_sections(topics, pull->forgotten, &body, &snapshot.is_last))
+    if (must_restart || encode_sections(topics, peer, pull, &body, &snapshot.is_last))
         log_respond_chunk(&topics->log, peer, message->correlation, &snapshot, body);
     return ERROR_OK;
 }

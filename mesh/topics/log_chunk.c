@@ -1,14 +1,28 @@
 /* log_chunk.c - a chunk never ends between an entry and a receipt of the same position. */
 #include "mesh/topics/log_chunk.h"
 
+#include "mesh/replication/followers.h"
 #include "mesh/topics/delivery/delivery.h"
+#include "mesh/topics/delivery/topic_append.h"
 #include "mesh/topics/index/eras.h"
 #include "mesh/topics/index/log_writers.h"
 #include "mesh/topics/index/receipts.h"
 #include "mesh/topics/store/topic_merge.h"
 #include "mesh/topics/write/writes.h"
 
-enum { GROUP_LENGTH_BYTES = 4 };
+enum {
+    GROUP_LENGTH_BYTES = 4,
+    LAST_CHUNK_BYTES_MAX =
+        15 * 1024 * 1024, /* with all heads, a frame that every release accepts */
+};
+
+struct plan {
+    uint64_t peer;           /* as in struct log_chunk */
+    uint8_t reads;           /* as in struct log_pull */
+    size_t bytes, bytes_max; /* the first position is included even if it is larger */
+    uint64_t growing_ns;     /* a chunk ends before a value that has been appended to since */
+    bool is_full, is_last;
+};
 
 static bool is_first_above(const struct topic *topic, uint64_t position)
 {
@@ -64,15 +78,26 @@ static bool is_withheld(const struct topics *topics, uint64_t peer, const struct
            !context_peer_takes(topics->context, peer, topic_tree_value(topic).bytes);
 }
 
-struct log_chunk log_chunk_plan(const struct topics *topics, struct log_writer *log_writer,
-                                uint64_t after, uint64_t peer, uint8_t reads, size_t bytes_max)
+static bool is_growing(const struct topic *topic, uint64_t since_ns)
 {
+    return topic_tree_has_value(topic) && topic->append != NULL &&
+           topic->append->appended_ns > since_ns;
+}
+
+static struct log_chunk plan_chunk(const struct topics *topics, struct log_writer *log_writer,
+                                   uint64_t after, struct plan *plan)
+{
+    uint64_t peer = plan->peer;
+    uint8_t reads = plan->reads;
     struct chunk_cursor at = {.topic = first_above(topics, log_writer, after)};
     if (reads >= TOPIC_ENTRY_STUB)
         at.receipt = receipts_first_above(log_writer, after);
-    struct log_chunk chunk = {
-        .begin = at, .peer = peer, .with_ttls = reads >= TOPIC_ENTRY_AMENDMENT};
-    while (bytes_max > 0 && (at.topic != NULL || at.receipt != NULL)) {
+    struct log_chunk chunk = {.log = log_writer,
+                              .after = after,
+                              .begin = at,
+                              .peer = peer,
+                              .with_ttls = reads >= TOPIC_ENTRY_AMENDMENT};
+    while (!plan->is_full && (at.topic != NULL || at.receipt != NULL)) {
         bool is_entry =
             at.receipt == NULL || (at.topic != NULL && at.topic->position <= at.receipt->position);
         uint64_t position = is_entry ? at.topic->position : at.receipt->position;
@@ -85,8 +110,13 @@ struct log_chunk log_chunk_plan(const struct topics *topics, struct log_writer *
             struct topic_receipt fields = receipts_fields_of(topics, at.receipt);
             more = GROUP_LENGTH_BYTES + schema_measure(&topic_receipt_schema, &fields);
         }
-        if (chunk.bytes > 0 && chunk.bytes + more > bytes_max && position != chunk.last)
+        if (is_entry && is_growing(at.topic, plan->growing_ns))
             break;
+        plan->is_full =
+            plan->bytes > 0 && plan->bytes + more > plan->bytes_max && position != chunk.last;
+        if (plan->is_full)
+            break;
+        plan->bytes += more;
         chunk.bytes += (uint32_t)more;
         chunk.last = position;
         if (is_entry) {
@@ -99,8 +129,46 @@ struct log_chunk log_chunk_plan(const struct topics *topics, struct log_writer *
     log_writer->next_chunk = at.topic;
     log_writer->next_receipt = at.receipt;
     chunk.end = at;
-    chunk.is_last = at.topic == NULL && at.receipt == NULL;
+    plan->is_last &= at.topic == NULL && at.receipt == NULL;
     return chunk;
+}
+
+static struct plan plan_chunks(const struct topics *topics, struct log_chunk *chunks,
+                               uint32_t count, struct plan plan, size_t bytes_max)
+{
+    plan.bytes_max = bytes_max;
+    plan.is_last = true;
+    for (struct log_chunk *chunk = chunks; chunk < chunks + count; chunk++) {
+        if (chunk->log == NULL || plan.is_full)
+            *chunk = (struct log_chunk){.log = chunk->log, .after = chunk->after};
+        else
+            *chunk = plan_chunk(topics, chunk->log, chunk->after, &plan);
+    }
+    return plan;
+}
+
+/* Each append moves a whole value to the end of its log. A few values that keep growing would thus
+ * be sent again and again, however little is written. They come last instead, in one answer. */
+bool log_chunk_plan(struct topics *topics, uint64_t peer, const struct log_pull *pull,
+                    struct log_chunk *chunks, uint32_t count, bool *is_last)
+{
+    bool is_of_all = pull->scope == LOG_SCOPE_ALL;
+    size_t bytes_max = followers_begin_answer(&topics->log, peer, is_of_all);
+    const struct link_follower *follower = followers_find(&topics->log, peer);
+    if (bytes_max == 0 || follower == NULL)
+        return false;
+    struct plan wanted = {.peer = is_of_all ? 0 : peer,
+                          .reads = is_of_all ? topics->log.reads : pull->reads,
+                          .growing_ns = follower->began_ns};
+    struct plan plan = plan_chunks(topics, chunks, count, wanted, bytes_max);
+    if (!plan.is_full && !plan.is_last) {
+        wanted.growing_ns = UINT64_MAX;
+        plan = plan_chunks(topics, chunks, count, wanted, LAST_CHUNK_BYTES_MAX);
+        if (!plan.is_last)
+            plan = plan_chunks(topics, chunks, count, wanted, bytes_max);
+    }
+    *is_last = plan.is_last;
+    return true;
 }
 
 void log_chunk_encode(const struct topics *topics, const struct log_chunk *chunk,

@@ -14,18 +14,19 @@ struct chunk_cursor {
 
 /* Valid until the next merge. */
 struct log_chunk {
+    struct log_writer *log; /* NULL: the chunk stays empty */
+    uint64_t after;         /* the position that it follows */
     struct chunk_cursor begin, end;
     uint64_t peer; /* values that its release cannot take are omitted; 0: it has this release */
     uint64_t last; /* its highest position; 0: it is empty */
     uint32_t bytes, receipts_bytes; /* in total, and of the receipts at its end */
     bool with_ttls;                 /* the peer supports them */
-    bool is_last;
 };
 
-/* Selects what follows `after`, for a peer that `reads` as in struct log_pull. Unless bytes_max is
- * 0, the first position is included even if it is larger. */
-struct log_chunk log_chunk_plan(const struct topics *topics, struct log_writer *log_writer,
-                                uint64_t after, uint64_t peer, uint8_t reads, size_t bytes_max);
+/* Plans the answer to a peer's pull, as one chunk of each log. The caller has set their `log` and
+ * `after`. Returns false if the link cannot take an answer. *is_last: no log has anything more. */
+bool log_chunk_plan(struct topics *topics, uint64_t peer, const struct log_pull *pull,
+                    struct log_chunk *chunks, uint32_t count, bool *is_last);
 
 /* Appends the chunk. The writer must have space for it. */
 void log_chunk_encode(const struct topics *topics, const struct log_chunk *chunk,

@@ -19,6 +19,7 @@
 #include "mesh/topics/store/topic_quota.h"
 #include "mesh/topics/write/collect_requests.h"
 #include "mesh/topics/write/dedup.h"
+#include "mesh/topics/write/join_trial.h"
 #include "mesh/topics/write/sequencer_takeover.h"
 #include "mesh/topics/write/write_acks.h"
 #include "mesh/topics/write/writes.h"
@@ -116,6 +117,9 @@ enum error topic_log_entries_received(struct topics *topics, uint64_t peer,
         replica, &topics->log, peer, message->correlation, &entries, message->body.bytes, &skip);
     if (verdict != REPLICA_REFUSE && entries.writer == topics->own.instance)
         write_acks_received(topics, peer, message->correlation, entries.head);
+    if (verdict != REPLICA_REFUSE && replica != NULL && entries.writer == peer)
+        join_trial_head_received(topics, log_writers_of(replica), message->correlation,
+                                 entries.head);
     if (verdict != REPLICA_REFUSE && replica != NULL)
         sequencer_takeover_head_received(topics, log_writers_of(replica));
     if (verdict != REPLICA_APPLY)
@@ -169,7 +173,11 @@ enum error topic_log_chunk_received(struct topics *topics, uint64_t peer,
         return ERROR_OK;
     }
     uint64_t before = replica->have;
-    uint64_t after = replica->in_snapshot ? position_read(replica->cursor) : before;
+    uint64_t after = replica->in_snapshot ? position_read(replica->cursor) : replica->pulled_after;
+    if (snapshot.head < after && snapshot.head < replica->known_head) {
+        replica_decline(replica, &topics->log); /* that source would set the snapshot back */
+        return ERROR_OK;
+    }
     struct reader body;
     reader_init(&body, message->body);
     struct span entries = reader_span(&body, message->body.bytes - snapshot.receipts_bytes);
@@ -183,7 +191,10 @@ enum error topic_log_chunk_received(struct topics *topics, uint64_t peer,
     if (!snapshot.is_last)
         sequencer_takeover_chunk_received(topics, log_writer);
     receipts_note_gap(topics, snapshot.horizon_ms);
-    replica_chunk_applied(replica, &topics->log, &snapshot, set_cursor(log_writer, after));
+    /* A write takes the next position, so later chunks have it. Only above the source's head may
+     * this chunk have skipped an entry. */
+    replica_chunk_applied(replica, &topics->log, &snapshot, set_cursor(log_writer, after),
+                          after <= snapshot.head);
     writes_log_advanced(topics, log_writer, before);
     return ERROR_OK;
 }
@@ -199,7 +210,6 @@ static void chunk_send(struct topics *topics, uint64_t peer, uint64_t correlatio
     log_chunk_encode(topics, &chunk, &writer);
     snapshot->horizon_ms = receipts_gapless_ms(topics);
     snapshot->receipts_bytes = chunk.receipts_bytes;
-    snapshot->is_last = chunk.is_last;
     log_respond_chunk(&topics->log, peer, correlation, snapshot, span_of(bytes, chunk.bytes));
 }
 
@@ -244,8 +254,8 @@ enum error topic_log_pull_received(struct topics *topics, uint64_t peer,
         log_respond_head(&topics->log, peer, message->correlation, pull.writer, 0);
         return ERROR_OK;
     }
-    if (log_can_respond(&topics->log, peer)) /* otherwise it pulls again later, or elsewhere */
-        chunk_send(topics, peer, message->correlation, &snapshot,
-                   log_chunk_plan(topics, log_writer, after, peer, pull.reads, LOG_CHUNK_BYTES));
+    struct log_chunk chunk = {.log = log_writer, .after = after};
+    if (log_chunk_plan(topics, peer, &pull, &chunk, 1, &snapshot.is_last))
+        chunk_send(topics, peer, message->correlation, &snapshot, chunk);
     return ERROR_OK;
 }

@@ -153,6 +153,7 @@ uint32_t topics_count(const struct topics *topics);
 uint64_t topics_hash(const struct topics *topics);         /* equal topics, equal hashes */
 uint32_t topics_full_percent(const struct topics *topics); /* of the mesh's limit of topics */
 uint64_t topics_behind(const struct topics *topics);
+const struct replica_set *topics_replicas(const struct topics *topics);
 void topics_check(const struct topics *topics);
 
 #endif

@@ -76,6 +76,7 @@ bool topic_append_add(struct topics *topics, struct topic *topic, struct span pi
     if (piece.bytes > 0)
         memcpy(topic->rest + topic->rest_bytes, piece.data, piece.bytes);
     topic->rest_bytes = (uint32_t)needed;
+    buffer->appended_ns = topics->context->now_ns;
     return true;
 }
 

@@ -69,6 +69,12 @@ bool log_writers_is_catching_up(const struct topics *topics, const struct log_wr
            topics->context->now_ns - returned_ns < (is_pulled ? PULLED_MS : PUSHED_MS) * MS_NS;
 }
 
+bool log_writers_is_abandoned(const struct topics *topics, const struct log_writer *dead)
+{
+    uint64_t since_ns = dead->adopted_ns > dead->died_ns ? dead->adopted_ns : dead->died_ns;
+    return topics->context->now_ns - since_ns >= SET_ORPHANS_MS * MS_NS;
+}
+
 struct log_writer *log_writers_next(const struct topics *topics, uint32_t *number)
 {
     struct replica *replica = replica_set_next(&topics->replicas, number);

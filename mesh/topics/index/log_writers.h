@@ -79,4 +79,7 @@ uint32_t log_writers_snapshot_heads(struct topics *topics, struct log_head **hea
 
 void log_writers_clear(struct topics *topics);
 
+/* Returns whether the successors of a dead writer have stopped copying its entries. */
+bool log_writers_is_abandoned(const struct topics *topics, const struct log_writer *dead);
+
 #endif

@@ -221,6 +221,8 @@ static void move_to_log(const struct topics *topics, struct topic *topic,
         note_elsewhere(log_writer, entry->position);
         return;
     }
+    if (log_writer != &topics->own && !log_writers_is_abandoned(topics, topic->log_writer))
+        topic->log_writer->adopted_ns = topics->context->now_ns;
     bool was_persisted = is_persisted(topic);
     struct topic *unpersisted = log_writer->unpersisted;
     note_elsewhere(topic->log_writer, topic->position);

@@ -3,7 +3,8 @@
  * so a join causes no copying.
  *
  * The path's sequencer adopts an entry at once. It may lack the entry if its collection timed out,
- * so after SET_ORPHANS_MS any node adopts what remains. Concurrent copies are identical.
+ * so any node adopts what remains after SET_ORPHANS_MS without progress. Concurrent copies are
+ * identical.
  *
  * A copy keeps its version. If the writer was not dead after all, its later writes have higher
  * versions and win. Under a new term the copy would supersede them and resurrect removed topics. */
@@ -20,7 +21,7 @@
 
 /* Limits of a slice, which takes about a millisecond. The next slice comes a tick later, so 100,000
  * small topics are copied within a second. */
-enum { SLICE_TOPICS = 2048, SLICE_WRITES = 256, SLICE_BYTES = 256 * 1024 };
+enum { SLICE_TOPICS = 2048, SLICE_WRITES = 256, SLICE_BYTES = 128 * 1024 };
 
 static void next_slice(struct topics *topics)
 {
@@ -79,7 +80,7 @@ static bool take_over_or_remove(struct topics *topics, struct topic *topic, enum
         return false;
     bool is_orphan = is_adoptable(log_writer);
     bool is_abandoned = is_orphan && topics->sequencers.state != SEQUENCING_IDLE &&
-                        topics->context->now_ns - log_writer->died_ns >= SET_ORPHANS_MS * MS_NS;
+                        log_writers_is_abandoned(topics, log_writer);
     bool is_owner_gone = topic_owners_of(topic) != NULL && topic_owners_of(topic)->is_gone;
     if (!is_orphan && !is_owner_gone)
         return false;
@@ -125,6 +126,19 @@ static struct topic *entry_after_cursor(struct topics *topics)
                : topic_tree_next_after(&topics->tree, all->swept_type, path);
 }
 
+/* Asks for a confirmation after each SLICE_BYTES, and the sweep stays within two of them. Otherwise
+ * the copies would fill the links and overflow the ring, and new writes would wait behind them. */
+static void count_copied(struct topics *topics, size_t bytes)
+{
+    struct sequencers *all = &topics->sequencers;
+    all->copied_bytes += bytes;
+    if (all->copied_bytes < SLICE_BYTES)
+        return;
+    all->copied[0] = all->copied_bytes < 2 * SLICE_BYTES ? all->copied[1] : log_head(&topics->log);
+    all->copied[1] = topics->acks.wanted = log_head(&topics->log);
+    all->copied_bytes = 0;
+}
+
 void orphans_on_timer(struct deadline *due)
 {
     struct topics *topics = due->owner;
@@ -135,27 +149,30 @@ void orphans_on_timer(struct deadline *due)
         context_set_timer(topics->context, &all->sweep, SET_ORPHANS_MS * MS_NS);
         return;
     }
+    if (topics->confirmed < all->copied[0]) {
+        context_set_timer(topics->context, &all->sweep, MS_NS);
+        return;
+    }
     struct topic *topic = entry_after_cursor(topics);
-    size_t bytes = 0;
+    uint64_t before = topics->log.written.total;
     uint32_t writes = 0;
     enum error error = ERROR_OK;
     for (uint32_t i = 0; i < SLICE_TOPICS && topic != NULL; i++) {
-        if (writes >= SLICE_WRITES || bytes >= SLICE_BYTES || views_is_changing(topics))
+        if (writes >= SLICE_WRITES || topics->log.written.total - before >= SLICE_BYTES ||
+            views_is_changing(topics))
             break;
         struct topic *next = topic_tree_next(&topics->tree, topic);
-        uint32_t rest_bytes = topic->rest_bytes;
         bool is_disowned = has_unauthorized_owner(topics, topic);
         if (is_disowned)
             sequencer_clear_owner(topics, topic);
-        if (is_disowned || take_over_or_remove(topics, topic, &error)) {
-            bytes += rest_bytes;
+        if (is_disowned || take_over_or_remove(topics, topic, &error))
             writes++;
-        }
         if (error != ERROR_OK)
             break;
         cursor_set(topics, topic);
         topic = next;
     }
+    count_copied(topics, topics->log.written.total - before);
     if (topic != NULL) {
         next_slice(topics); /* without memory the same topic is tried again at the next tick */
         return;

@@ -341,7 +341,7 @@ Test(replica, takes_chunks_only_of_the_pull_it_made_and_the_lowest_head_of_all)
                  REPLICA_IGNORE);
     cr_assert_eq(replica_check_chunk(&replica, &own, WRITER, correlation, &snapshot, 9),
                  REPLICA_APPLY);
-    replica_chunk_applied(&replica, &own, &snapshot, span_text("cursor"));
+    replica_chunk_applied(&replica, &own, &snapshot, span_text("cursor"), false);
     struct log_pull pull;
     uint64_t peer;
     cr_assert(last_pull(&pull, &peer));
@@ -353,7 +353,7 @@ Test(replica, takes_chunks_only_of_the_pull_it_made_and_the_lowest_head_of_all)
     correlation = replica.correlation;
     cr_assert_eq(replica_check_chunk(&replica, &own, WRITER, correlation, &snapshot, 9),
                  REPLICA_APPLY);
-    replica_chunk_applied(&replica, &own, &snapshot, (struct span){0});
+    replica_chunk_applied(&replica, &own, &snapshot, (struct span){0}, false);
     cr_assert_eq(replica.have, 55);
     expect_pull(WRITER, 55);
 }

@@ -1,0 +1,82 @@
+/* join_trial.c - a member's answer waits on its link behind all that it has pushed. */
+#include "mesh/topics/write/join_trial.h"
+
+#include "mesh/topics/index/log_writers.h"
+
+enum {
+    BUSY_BYTES_PER_S = 32 * 1024, /* any link that is usable for a cluster carries less */
+    PAUSE_MS = 500,
+    GROWTH_MS = 50,       /* in that pause, writes that exceed the link by a tenth cause this */
+    ROUND_MS_MAX = 10000, /* then a request may have been lost */
+};
+
+/* The trial advances after every input, so its timer only has to cause one. */
+static void wake(struct deadline *due)
+{
+    (void)due;
+}
+
+void join_trial_init(struct topics *topics)
+{
+    topics->trial.timer = deadline_make(wake, topics);
+}
+
+void join_trial_clear(struct topics *topics)
+{
+    timer_wheel_cancel(topics->context->deadlines, &topics->trial.timer);
+}
+
+static void begin_round(struct topics *topics)
+{
+    struct join_trial *trial = &topics->trial;
+    struct log_writer *member;
+    trial->correlation = ++topics->log.correlation;
+    trial->began_ns = topics->context->now_ns;
+    for (uint32_t number = 0; (member = log_writers_next(topics, &number)) != NULL;) {
+        bool is_asked = replica_write_rate(&member->replica, &topics->log) > 0 &&
+                        log_request_head(&topics->log, member->instance, trial->correlation, false);
+        member->trial_head = is_asked ? UINT64_MAX : 0;
+    }
+    context_set_timer(topics->context, &trial->timer, ROUND_MS_MAX * MS_NS);
+}
+
+void join_trial_head_received(struct topics *topics, struct log_writer *member,
+                              uint64_t correlation, uint64_t head)
+{
+    if (correlation != 0 && correlation == topics->trial.correlation)
+        member->trial_head = head;
+}
+
+/* Returns whether the round was as quick as the one before. */
+static bool end_round(struct topics *topics, bool has_reached_heads)
+{
+    struct join_trial *trial = &topics->trial;
+    uint64_t took_ns = topics->context->now_ns - trial->began_ns;
+    uint64_t snapshots = topics->context->counters[COUNTER_log_snapshots_in];
+    if (has_reached_heads && took_ns < trial->allowed_ns && snapshots == trial->snapshots)
+        return true;
+    trial->correlation = 0;
+    trial->snapshots = snapshots;
+    trial->allowed_ns =
+        has_reached_heads ? took_ns + context_stretch_ns(topics->context, GROWTH_MS) : 0;
+    context_set_timer(topics->context, &trial->timer, PAUSE_MS * MS_NS);
+    return false;
+}
+
+bool join_trial_advance(struct topics *topics)
+{
+    const struct log_writer *member;
+    uint64_t write_rate = 0;
+    bool has_reached_heads = true, is_due = !timer_wheel_is_set(&topics->trial.timer);
+    for (uint32_t number = 0; (member = log_writers_next(topics, &number)) != NULL;) {
+        write_rate += replica_write_rate(&member->replica, &topics->log);
+        has_reached_heads &= !member->is_live || member->replica.have >= member->trial_head;
+    }
+    if (write_rate < BUSY_BYTES_PER_S)
+        return true;
+    if (topics->trial.correlation != 0)
+        return (has_reached_heads || is_due) && end_round(topics, has_reached_heads);
+    if (is_due)
+        begin_round(topics);
+    return false;
+}
