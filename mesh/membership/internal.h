@@ -121,4 +121,11 @@ static inline const struct suspicion *membership_suspicion(const struct membersh
     return index == HASHMAP_NONE ? NULL : &membership->suspects.list[index].suspicion;
 }
 
+/* Returns whether a member has more peers than observers. Work that every node does in a small
+ * cluster is then left to a few. */
+static inline bool membership_is_large(const struct membership *membership)
+{
+    return members_live(&membership->members) > OBSERVERS_MAX + 1;
+}
+
 #endif

@@ -85,7 +85,7 @@ static bool has_only_crashes(const struct membership *membership)
         if (membership->suspects.list[i].suspicion.refused.count == 0)
             return false;
     }
-    return members_live(&membership->members) > OBSERVERS_MAX + 1;
+    return membership_is_large(membership);
 }
 
 static void run_round(struct deadline *due)
