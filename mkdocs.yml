@@ -93,6 +93,7 @@ nav:
       - internals/node-protocol.md
       - internals/membership.md
       - internals/overload.md
+      - internals/transfers.md
       - internals/replication.md
       - internals/views.md
       - internals/topics.md

@@ -5,7 +5,8 @@
 enum {
     TIMEOUT_MS = 2000, /* a chunk takes 65 ms at 1 MB/s, and membership detects a crash sooner */
     DOUBLINGS_MAX = 4,
-    BYTES_PER_MS_MIN = 32,     /* eight members that share 2 Mbit/s */
+    COSTLY_BYTES = 4096,   /* a smaller duplicate costs less than a longer wait for a lost answer */
+    BYTES_PER_MS_MIN = 32, /* eight members that share 2 Mbit/s */
     ANNOUNCED_MS_MAX = 120000, /* a link can also fail in the middle of an answer */
 };
 
@@ -14,20 +15,29 @@ static uint64_t first_timeout_ns(const struct context *context)
     return retry_pause_ns(context, TIMEOUT_MS + (uint32_t)context_large_delay_ms(context), 0);
 }
 
-uint64_t pull_timeout_check(struct context *context, uint64_t source, uint64_t sent_ns)
+uint64_t pull_timeout_check(struct context *context, uint64_t source, uint64_t sent_ns,
+                            uint32_t repeats)
 {
     struct link *link = links_of_instance(context->links, source);
     if (link == NULL)
         return 0;
     struct link_source *state = &link->source;
     uint64_t from_ns = state->expected_ns > sent_ns ? state->expected_ns : sent_ns;
-    uint64_t due_ns = from_ns + (first_timeout_ns(context) << state->doublings);
+    uint32_t doublings = state->doublings + repeats;
+    uint64_t due_ns = from_ns + (first_timeout_ns(context)
+                                 << (doublings < DOUBLINGS_MAX ? doublings : DOUBLINGS_MAX));
     uint64_t next_ns = context->now_ns + TIMEOUT_MS * MS_NS; /* the timeout may shrink meanwhile */
     if (context->now_ns < due_ns)
         return due_ns < next_ns ? due_ns : next_ns;
-    state->doublings += state->doublings < DOUBLINGS_MAX;
     count(context, COUNTER_log_pulls_repeated);
     return 0;
+}
+
+void pull_timeout_was_short(struct context *context, uint64_t source, size_t bytes)
+{
+    struct link *link = links_of_instance(context->links, source);
+    if (link != NULL && bytes >= COSTLY_BYTES && link->source.doublings < DOUBLINGS_MAX)
+        link->source.doublings++;
 }
 
 void pull_timeout_announced(struct context *context, uint64_t source, uint64_t bytes)

@@ -40,6 +40,7 @@ struct replica {
     struct list_node link;            /* PULLING: in the list log->pulling */
     uint64_t source, correlation;     /* peer and correlation of the last pull */
     uint64_t pulled_ns, pulled_after; /* when it was sent, and its `have` */
+    uint32_t timeouts;                /* pulls in a row that had no answer */
     bool is_repeated;    /* an earlier pull has the same correlation, and may yet be answered */
     bool has_suspended;  /* the writer's pushes, since the last pull */
     uint64_t behind_ns;  /* when it last was CURRENT, or was first followed */

@@ -221,11 +221,23 @@ static void heads_answer(const struct replica_set *replicas, uint64_t peer, uint
         send_heads(replicas->log, peer, hash, body);
 }
 
+/* Returns whether some writer's new entries may show only in a comparison. */
+static bool has_unreachable_writer(const struct replica_set *replicas)
+{
+    const struct replica *replica;
+    for (uint32_t number = 0; (replica = replica_set_next(replicas, &number)) != NULL;) {
+        if (replica->state != REPLICA_UNFOLLOWED && !replica->writer_can_reply)
+            return true;
+    }
+    return false;
+}
+
 void replica_set_compare(const struct replica_set *replicas)
 {
     uint64_t hash = hash_all(replicas);
     log_schedule_compare(replicas->log);
-    uint64_t peer = log_should_compare(replicas->log, hash) ? log_any_peer(replicas->log, 0) : 0;
+    bool is_due = log_should_compare(replicas->log, hash) || has_unreachable_writer(replicas);
+    uint64_t peer = is_due ? log_any_peer(replicas->log, 0) : 0;
     if (peer != 0)
         send_heads(replicas->log, peer, hash, (struct span){0});
 }

@@ -57,7 +57,8 @@ static void reset_cursors(struct topics *topics)
 static bool await_answer(struct topics *topics)
 {
     struct full_snapshot *transfer = &topics->snapshot;
-    uint64_t at_ns = pull_timeout_check(topics->context, transfer->source, transfer->pulled_ns);
+    uint64_t at_ns = pull_timeout_check(topics->context, transfer->source, transfer->pulled_ns,
+                                        transfer->repeats);
     if (at_ns != 0)
         timer_wheel_set(topics->context->deadlines, &transfer->timer, at_ns);
     return at_ns != 0;
@@ -203,8 +204,10 @@ enum error full_snapshot_chunk_received(struct topics *topics, uint64_t peer,
     const struct log_writer *log;
     if (message->correlation == 0 || !are_sections_valid(message->body))
         return ERROR_INVALID_MESSAGE;
-    if (message->correlation != transfer->correlation || peer != transfer->source)
-        return ERROR_OK; /* late */
+    if (message->correlation != transfer->correlation || peer != transfer->source) {
+        pull_timeout_was_short(topics->context, peer, message->body.bytes);
+        return ERROR_OK;
+    }
     pull_timeout_answered(topics->context, peer, transfer->pulled_ns);
     log_count_received(&topics->log, message->body.bytes, true);
     if (transfer->generation != 0 && transfer->generation != snapshot->generation) {

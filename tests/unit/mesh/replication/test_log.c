@@ -209,9 +209,8 @@ Test(log_of_topics, tells_where_it_stands_to_whom_a_push_passed_over)
     cr_assert_eq(frames, PEERS - 1);
     cr_assert(links_writable(context.links, full->number, CHANNEL_FORWARD));
     pull();
-    cr_assert_eq(messages, 1, "only what another sent");
-    after_ms(150);
-    cr_assert_eq(frames, PEERS, "now it sees that it lacks one");
+    cr_assert_eq(messages, 2, "the other message, and the head that reveals the gap");
+    cr_assert_eq(context.counters[COUNTER_log_entries_out], PEERS - 1);
     after_ms(1000);
     cr_assert_eq(frames, 0);
 }

@@ -1,0 +1,198 @@
+/* test_transfers.c - a joiner whose frames pass step by step receives each value about once,
+ * whatever the members write meanwhile. */
+#include <criterion/criterion.h>
+#include <stdio.h>
+
+#include "mesh/core.h"
+#include "mesh/topics/index/sequencer_map.h"
+#include "tests/unit/mesh/topics/writers.h"
+
+enum { A, B, JOINER, MEMBERS = 1 << A | 1 << B };
+enum { VALUE_BYTES = 50000 };
+
+static size_t sent[CLUSTER_NODES]; /* bytes of logs, by receiver */
+static unsigned topics;
+
+static void count_bytes(uint32_t from, uint32_t to, const struct message *message)
+{
+    (void)from;
+    if (message->kind == KIND_LOG_ENTRIES || message->kind == KIND_LOG_SNAPSHOT)
+        sent[to] += message->body.bytes;
+}
+
+static void write_at(uint32_t node, unsigned number, uint8_t mode, size_t bytes)
+{
+    static char value[2 * VALUE_BYTES + 1];
+    const struct topic_set set = {.path = span_text(pubsub_path_of(node, MEMBERS, number)),
+                                  .type = VALUE_STRING,
+                                  .mode = mode};
+    memset(value, 'v', bytes);
+    value[bytes] = '\0';
+    struct topic_result result = pubsub_set_as(clients[node], &set, value);
+    cr_assert_eq(result.code, ERROR_OK, "code %u", result.code);
+    cluster_forget(clients[node]);
+}
+
+static void fill(uint32_t min_members, uint32_t node, unsigned count, size_t bytes)
+{
+    cluster_begin();
+    for (uint32_t i = 0; i < CLUSTER_NODES; i++)
+        cluster_nodes[i].config.min_members = min_members;
+    messages_open();
+    cluster_wait_ms(SECOND);
+    writers_kill(JOINER);
+    for (uint32_t member = A; member <= B; member++) {
+        cluster_hold(member, JOINER, CHANNEL_FORWARD);
+        cluster_hold(JOINER, member, CHANNEL_FORWARD);
+    }
+    for (; topics < count; topics++)
+        write_at(node, topics, 0, bytes);
+    cluster_wait_ms(20 * SECOND); /* so that these writes are no longer part of the rate */
+    cluster_tap = count_bytes;
+}
+
+TestSuite(transfers, .fini = cluster_end);
+
+static void pass(uint32_t from, uint32_t to)
+{
+    pubsub_release(from, to);
+    cluster_hold(from, to, CHANNEL_FORWARD);
+}
+
+/* Lets the joiner's requests pass, and the answers after that delay. */
+static void round_trip(uint64_t delay_ms)
+{
+    pass(JOINER, A);
+    pass(JOINER, B);
+    cluster_wait_ms(delay_ms);
+    pass(A, JOINER);
+    pass(B, JOINER);
+}
+
+static void begin_join(void)
+{
+    pubsub_relaunch(JOINER, A);
+    for (int i = 0; sent[JOINER] < VALUE_BYTES; i++) {
+        cr_assert_lt(i, 1000);
+        round_trip(10);
+    }
+}
+
+static bool is_serving(void)
+{
+    return log_head(&cluster_nodes[JOINER].mesh->topics->log) > 0;
+}
+
+static void finish_join(size_t bytes_max)
+{
+    cluster_release_all();
+    (void)pubsub_await_ready(JOINER);
+    cr_assert(pubsub_is_same(cluster_open(A, NULL, NULL), ALL));
+    cr_assert_leq(sent[JOINER], bytes_max, "%zu bytes were sent", sent[JOINER]);
+}
+
+static void join_under_writes(uint32_t min_members)
+{
+    fill(min_members, A, 200, VALUE_BYTES);
+    begin_join();
+    while (!is_serving()) {
+        cr_assert_lt(topics, 600);
+        write_at(A, topics++, 0, VALUE_BYTES);
+        round_trip(20);
+    }
+    finish_join((size_t)(topics + 10) * VALUE_BYTES);
+}
+
+Test(transfers, writes_during_a_snapshot_cross_the_link_once)
+{
+    join_under_writes(1);
+}
+
+Test(transfers, writes_during_a_snapshot_of_all_logs_cross_the_link_once)
+{
+    join_under_writes(2);
+}
+
+static void join_under_appends(uint32_t min_members)
+{
+    enum { GROWING = 20 };
+    fill(min_members, A, 100, VALUE_BYTES);
+    begin_join();
+    for (int i = 0; !is_serving(); i++) {
+        cr_assert_lt(i, 200);
+        if (i % 40 == 0)
+            clients[A] = cluster_open(A, NULL, NULL); /* with new credit */
+        for (unsigned number = 0; number < GROWING; number++)
+            write_at(A, number, TOPIC_SET_APPEND, 1);
+        round_trip(20);
+    }
+    finish_join((size_t)(topics + GROWING) * VALUE_BYTES);
+}
+
+Test(transfers, a_snapshot_ends_while_values_keep_growing)
+{
+    join_under_appends(1);
+}
+
+Test(transfers, a_snapshot_of_all_logs_ends_while_values_keep_growing)
+{
+    join_under_appends(2);
+}
+
+Test(transfers, a_late_chunk_counts_and_lengthens_the_timeout)
+{
+    fill(1, A, 80, VALUE_BYTES);
+    begin_join();
+    for (int i = 0; !is_serving(); i++) {
+        cr_assert_lt(i, 100);
+        round_trip(3 * SECOND);
+    }
+    finish_join((size_t)(topics + 5) * VALUE_BYTES);
+}
+
+Test(transfers, a_joiner_serves_only_once_its_delay_stops_growing)
+{
+    fill(1, A, 1, VALUE_BYTES);
+    for (int i = 0; i < 20; i++)
+        write_at(A, 0, 0, VALUE_BYTES);
+    begin_join();
+    while (cluster_nodes[JOINER].mesh->topics->hash != cluster_nodes[A].mesh->topics->hash)
+        round_trip(10);
+    for (uint64_t delay_ms = 600; delay_ms < 1800; delay_ms += 100) {
+        write_at(A, 0, 0, 2 * VALUE_BYTES);
+        round_trip(delay_ms);
+        cr_assert(!is_serving());
+    }
+    finish_join(SIZE_MAX);
+}
+
+Test(transfers, a_takeover_does_not_wait_for_a_joiner_that_is_loading)
+{
+    fill(1, A, 200, VALUE_BYTES);
+    begin_join();
+    cluster_crash(B);
+    for (int i = 0; cluster_nodes[A].mesh->topics->sequencers.count > 1; i++) {
+        cr_assert_lt(i, 150);
+        round_trip(100);
+    }
+    cr_assert(!sequencer_map_is_collecting(cluster_nodes[A].mesh->topics));
+}
+
+Test(transfers, adoption_waits_for_confirmations)
+{
+    fill(1, B, 200, VALUE_BYTES);
+    begin_join();
+    finish_join(SIZE_MAX);
+    cluster_crash(B);
+    for (int ms = 0; cluster_count(A, COUNTER_topics_adopted) == 0; ms++, cluster_wait_ms(1))
+        cr_assert_lt(ms, 20 * SECOND);
+    writers_silence(A, true);
+    sent[JOINER] = 0;
+    cluster_wait_ms(SECOND);
+    cr_assert_leq(sent[JOINER], 8 * VALUE_BYTES);
+    writers_silence(A, false);
+    cluster_wait_ms(SECOND);
+    cr_assert_eq(cluster_count(A, COUNTER_topics_adopted) +
+                     cluster_count(JOINER, COUNTER_topics_adopted),
+                 topics);
+}
