@@ -520,7 +520,11 @@ void durable_node_gone(struct durable *durable, uint64_t instance, bool is_perma
     peer->in.is_broken = peer->in.is_broken || peer->in.ops.defined.count > 0;
     op_stream_reader_clear(&peer->in.ops);
     replicator_drop_peer(durable, peer, 0);
-    if (!is_permanent)
+    /* All nodes would probe all others, so those of a large cluster do so only for their
+     * sessions. */
+    if (!is_permanent &&
+        (durable->named.count > 0 ||
+         durable->env.context->peers < durable->env.context->config->direct_collect_max))
         doubt_network(durable);
     adoption_scan_replicas(durable, peer);
 }

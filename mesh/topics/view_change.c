@@ -9,6 +9,7 @@
 #include "mesh/topics/index/sequencer_map.h"
 #include "mesh/topics/index/views.h"
 #include "mesh/topics/view_coordinator.h"
+#include "mesh/topics/write/collector.h"
 #include "mesh/topics/write/orphans.h"
 #include "mesh/topics/write/quorum.h"
 #include "mesh/topics/write/sequencer_takeover.h"
@@ -36,6 +37,12 @@ void view_change_clear(struct topics *topics)
 {
     timer_wheel_cancel(topics->context->deadlines, &topics->views.timer);
     views_clear(topics);
+}
+
+static void send_status(struct topics *topics, const struct log_writer *peer, uint64_t refused)
+{
+    views_send(topics, peer, (struct log_view){.op = LOG_VIEW_STATUS, .view = refused},
+               (struct span){0});
 }
 
 static void announce_state(struct topics *topics)
@@ -169,9 +176,14 @@ static void install_if_complete(struct topics *topics, const struct view_record 
         views->rejoined_era = view->fields.view;
     own->installed = view->fields.view;
     own->installed_by = view->fields.proposer;
+    own->installations = 0;
     receipts_note_gap(topics, view->fields.horizon_ms + views_age_ms(topics, view));
     report_installation(topics, view);
-    announce_state(topics);
+    /* In a large cluster, only the proposer counts the installations, and announces the quorum. */
+    if (!collector_is_used(topics))
+        announce_state(topics);
+    else if ((peer = log_writers_find(topics, view->fields.proposer)) != NULL)
+        send_status(topics, peer, 0);
     for (uint32_t number = 0; (peer = log_writers_next(topics, &number)) != NULL;)
         quorum_answer(topics, peer);
 }
@@ -183,6 +195,11 @@ static void serve(struct topics *topics, const struct view_record *view)
     topics->views.term_limit = eras_first_term(view->fields.view + 1) - SPARE_TERMS;
     topics->sequencers.has_changed = topics->sequencers.has_moved = true;
     topics->acks.queried = 0;
+    if (collector_is_used(topics)) {
+        topics->own.view.installations = views_quorum(topics, view);
+        if (view->fields.proposer == topics->own.instance)
+            announce_state(topics);
+    }
     for (uint32_t number = 0; (peer = log_writers_next(topics, &number)) != NULL;)
         peer->view.confirmed = 0;
     orphans_restart_sweep(topics); /* paths may have moved here */
@@ -275,12 +292,6 @@ static bool promise(struct topics *topics, const struct log_writer *proposer, ui
     return true;
 }
 
-static void send_status(struct topics *topics, const struct log_writer *peer, uint64_t refused)
-{
-    views_send(topics, peer, (struct log_view){.op = LOG_VIEW_STATUS, .view = refused},
-               (struct span){0});
-}
-
 static void poll_received(struct topics *topics, const struct log_writer *peer,
                           const struct log_view *fields)
 {
@@ -304,7 +315,11 @@ static void note_state(struct topics *topics, struct log_writer *peer,
     if (fields->installed > peer->view.installed) { /* messages that wait for a disk arrive late */
         peer->view.installed = fields->installed;
         peer->view.installed_by = fields->installed_by;
+        peer->view.installations = 0;
     }
+    if (fields->installed == peer->view.installed &&
+        fields->installations > peer->view.installations)
+        peer->view.installations = fields->installations;
     if (!views->is_enabled)
         return;
     view_coordinator_note_support(topics, peer, fields);

@@ -7,6 +7,7 @@
 #include "mesh/topics/index/receipts.h"
 #include "mesh/topics/index/sequencer_map.h"
 #include "mesh/topics/index/views.h"
+#include "mesh/topics/write/collector.h"
 #include "mesh/write_timeouts.h"
 #include "proto/hash.h"
 
@@ -25,9 +26,18 @@ static uint64_t elapsed_ms(const struct topics *topics, uint64_t since_ns)
     return (topics->context->now_ns - since_ns) / MS_NS;
 }
 
+/* Returns the least time between two proposals or polls. Members tend to be lost together, and a
+ * large cluster would otherwise change its view for each of them. */
+static uint64_t spacing_ns(const struct topics *topics)
+{
+    return collector_is_used(topics) ? retry_pause_ns(topics->context, VIEW_TICK_MS, 0) : 0;
+}
+
 static void poll_soon(struct topics *topics)
 {
-    topics->views.poll_ns = 0;
+    uint64_t soon_ns = topics->views.asked_ns + spacing_ns(topics);
+    if (soon_ns < topics->views.poll_ns)
+        topics->views.poll_ns = soon_ns;
     topics->views.poll_ms = VIEW_TICK_MS;
 }
 
@@ -176,6 +186,7 @@ static void propose(struct topics *topics, uint32_t failures)
     for (uint32_t number = 0; (peer = log_writers_next(topics, &number)) != NULL;)
         peer->promise = (struct view_promise){.is_listed = log_writers_is_serving(peer)};
     poll_soon(topics);
+    topics->views.poll_ns = 0; /* that poll requests the promises */
 }
 
 static void propose_if_needed(struct topics *topics)
@@ -184,6 +195,8 @@ static void propose_if_needed(struct topics *topics)
     const struct view_record *view = views_newest(topics);
     if (!proposal->has_served && view != NULL && view->fields.view == proposal->era)
         proposal->has_served = views_is_installed_by_quorum(topics, view);
+    if (is_coordinator(topics) && topics->context->now_ns - proposal->began_ns < spacing_ns(topics))
+        return;
     uint64_t patience_ms = (uint64_t)VIEW_PATIENCE_MS << proposal->failures;
     if (!is_coordinator(topics) || proposal->is_outdated || highest_era(topics) > proposal->era ||
         proposal->quorum != topics->context->config->min_members)
@@ -272,18 +285,23 @@ static bool is_candidate(struct topics *topics)
 }
 
 /* A member without a view polls too, because the answers replace any message that it has missed.
- * The others poll only peers whose setting may rule views out. */
+ * In a large cluster, it begins with only its coordinator. The others poll only peers whose setting
+ * may rule views out. */
 static void poll_members(struct topics *topics, bool seeks_support)
 {
     struct views *views = &topics->views;
     const struct log_view request = {.op = LOG_VIEW_POLL,
                                      .view = is_coordinator(topics) ? views->proposal.era : 0,
                                      .is_candidate = seeks_support};
-    bool is_for_all = seeks_support || is_coordinator(topics) || views_is_changing(topics);
+    bool is_for_all = seeks_support || is_coordinator(topics) ||
+                      (views_is_changing(topics) &&
+                       (!collector_is_used(topics) || views->poll_ms >= VIEW_POLL_MS));
+    uint64_t coordinator = views_is_changing(topics) ? views->coordinator : 0;
     const struct log_writer *peer;
     uint64_t pause_ns = retry_pause_ns(topics->context, (uint32_t)views->poll_ms, 0);
     if (is_coordinator(topics) && pause_ns > VIEW_POLL_MS * MS_NS)
         pause_ns = VIEW_POLL_MS * MS_NS; /* its polls are also its heartbeat */
+    views->asked_ns = topics->context->now_ns;
     views->poll_ns = topics->context->now_ns + pause_ns;
     if (views->candidate_ns > topics->context->now_ns && views->candidate_ns < views->poll_ns)
         views->poll_ns = views->candidate_ns;
@@ -291,7 +309,8 @@ static void poll_members(struct topics *topics, bool seeks_support)
     if (views->proposal.is_open)
         request_promises(topics);
     for (uint32_t number = 0; (peer = log_writers_next(topics, &number)) != NULL;) {
-        if (log_writers_is_serving(peer) && (is_for_all || peer->view.min_members <= 1))
+        if (log_writers_is_serving(peer) &&
+            (is_for_all || peer->instance == coordinator || peer->view.min_members <= 1))
             views_send(topics, peer, request, (struct span){0});
     }
 }

@@ -542,6 +542,7 @@ int main(int count, char **words)
         fputs("weftsim: a broken invariant of the core will not name its seed\n", stderr);
     if (arguments.measure != NULL) {
         const struct measure_options measure = {.what = arguments.measure,
+                                                .has_majority = arguments.run.has_majority,
                                                 .seed = arguments.run.seed,
                                                 .nodes =
                                                     arguments.has_nodes ? arguments.run.nodes : 0,

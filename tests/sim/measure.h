@@ -13,6 +13,7 @@ struct measure_options {
     const char *what;
     uint64_t seed;
     uint32_t nodes, runs; /* 0: the experiment's own choice */
+    bool has_majority;    /* scale: writes.min_members is a majority */
     bool is_alone; /* membership alone; in crash, vanish, outage, split, idle the nodes know each
                              other */
 };

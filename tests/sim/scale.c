@@ -157,8 +157,12 @@ static bool run_event(struct trial *trial, const struct scale_event *event)
     forward = (world_counter(world, COUNTER_forward_frames_in) - forward) / trial->running;
     gossip = (world_counter(world, COUNTER_gossip_frames_in) - gossip) / trial->running;
     uint64_t factor = event->is_per_peer ? trial->running : 1;
+    /* The coordinator of the views polls each member twice a second, and changes the view. */
+    uint64_t forward_max = event->forward_max * factor;
+    if (world->min_members > 1)
+        forward_max = 2 * forward_max + 4 * (uint64_t)(took_s + HOLD_MS / 1000.0);
     bool has_passed = is_settled && (trial->false_deaths == 0 || event->may_kill) &&
-                      trial->alone == 0 && forward <= event->forward_max * factor &&
+                      trial->alone == 0 && forward <= forward_max &&
                       gossip <= event->gossip_max * factor;
     printf("  %s %-20s %s after %4.1f s; frames per node: forward %4" PRIu64 ", gossip %4" PRIu64
            "; %" PRIu64 " false deaths, %" PRIu64 " alone\n",
@@ -169,10 +173,12 @@ static bool run_event(struct trial *trial, const struct scale_event *event)
     return has_passed;
 }
 
-static bool run_trial(uint64_t seed, uint32_t nodes)
+static bool run_trial(uint64_t seed, uint32_t nodes, bool has_majority)
 {
     struct trial trial = {.world = world_new(seed, nodes), .running = 1};
     bool has_passed = true;
+    if (has_majority)
+        trial.world->min_members = nodes / 2 + 1;
     processors_set(trial.world, count_processors(trial.world), INPUT_NS);
     printf("scale: %" PRIu32 " nodes on %" PRIu32 " processors, seed %" PRIu64 "\n", nodes,
            count_processors(trial.world), seed);
@@ -195,6 +201,7 @@ bool scale_measure(const struct measure_options *options)
 {
     bool has_passed = true;
     for (uint32_t run = 0; run == 0 || run < options->runs; run++)
-        has_passed &= run_trial(options->seed + run, options->nodes == 0 ? 100 : options->nodes);
+        has_passed &= run_trial(options->seed + run, options->nodes == 0 ? 100 : options->nodes,
+                                options->has_majority);
     return has_passed;
 }

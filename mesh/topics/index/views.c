@@ -110,8 +110,14 @@ bool views_is_installed_at(const struct view_record *view, const struct log_writ
 bool views_is_installed_by_quorum(struct topics *topics, const struct view_record *view)
 {
     uint32_t installed = 0;
-    for (uint32_t i = 0; i < view->member_count; i++)
-        installed += views_is_installed_at(view, log_writers_find(topics, view->members[i]));
+    for (uint32_t i = 0; i < view->member_count; i++) {
+        const struct log_writer *member = log_writers_find(topics, view->members[i]);
+        if (member == NULL || !views_is_installed_at(view, member))
+            continue;
+        if (member->view.installations >= views_quorum(topics, view))
+            return true;
+        installed++;
+    }
     return installed >= views_quorum(topics, view);
 }
 
@@ -178,6 +184,7 @@ void views_send(struct topics *topics, const struct log_writer *peer, struct log
     fields.known = newest == NULL ? 0 : newest->fields.view;
     fields.installed = topics->own.view.installed;
     fields.installed_by = topics->own.view.installed_by;
+    fields.installations = topics->own.view.installations;
     fields.supports = topics->views.is_enabled && (peer->instance == topics->views.coordinator ||
                                                    views_has_lost_coordinator(topics));
     const struct outgoing message = {

@@ -13,6 +13,7 @@
 #include "mesh/service_base/tombstones.h"
 #include "mesh/sessions/session_terms.h"
 #include "mesh/topics/index/sequencer_map.h"
+#include "mesh/topics/index/views.h"
 #include "mesh/topics/store/grant_store.h"
 
 enum { SUBSCRIPTIONS_BYTES = 2048 }; /* a device has at most ten short ones */
@@ -269,7 +270,8 @@ void inspect_reassigned(const struct mesh *mesh, inspect_message_fn *visit, void
 
 bool inspect_orders_writes(const struct mesh *mesh)
 {
-    return topics_are_synced(mesh->topics);
+    return topics_are_synced(mesh->topics) &&
+           (!views_is_changing(mesh->topics) || !topics_has_min_members(mesh->topics));
 }
 
 uint64_t inspect_sequencer(const struct mesh *mesh, struct span path)
