@@ -53,7 +53,7 @@ enum topic_entry_type {
     TOPIC_ENTRY_MESSAGE = 4,   /* a message was published */
     TOPIC_ENTRY_RULE = 5,      /* a retention rule */
     TOPIC_ENTRY_FLOOR = 6,     /* the path's messages up to this version are gone */
-    TOPIC_ENTRY_PIECE = 7,     /* an append; only in LOG_ENTRIES, after the value that it extends */
+    TOPIC_ENTRY_PIECE = 7,     /* an append, after the value that it extends */
     TOPIC_ENTRY_STUB = 8,      /* the last message of a run, trimmed to its number */
     TOPIC_ENTRY_AMENDMENT = 9, /* a message that erases or replaces an earlier one */
     TOPIC_ENTRY_GRANT = 10,    /* an authorization grant */
@@ -79,7 +79,9 @@ struct topic_parts {
     uint64_t amended_ms; /* MESSAGE: `at_ms` of the amendment that replaced its value */
     uint32_t
         last; /* RULE: as in struct topic_rule. MESSAGE: 1 if a configured rule may retain it */
-    uint32_t from;     /* PIECE: length of the previous value */
+    /* PIECE: length of the previous value. In a snapshot, it combines several appends, and `number`
+     * is the n since which the value has only been appended to. */
+    uint32_t from;
     uint8_t type;      /* MESSAGE: enum value_type */
     bool authors;      /* RULE: as in struct topic_rule */
     bool is_removed;   /* RULE: it is removed. FLOOR: the messages were deleted, not expired */
@@ -124,6 +126,7 @@ struct topic_entry {
     /* only decoded: the bytes of a SET's `rest` that topic_entry_store leaves out */
     uint16_t transient_bytes;
     struct session_id creator; /* SET; none: the topic outlives the session */
+    uint64_t base_n;           /* only decoded: `number` in the parts of a PIECE */
     struct span parts;         /* SET, MESSAGE, RULE, FLOOR, PIECE: encoded fields */
     struct span value;         /* SET, MESSAGE, PIECE */
 };

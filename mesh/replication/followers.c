@@ -62,7 +62,6 @@ size_t followers_begin_answer(const struct log *log, uint64_t peer, bool is_of_a
     uint64_t took_ms = (now_ns - follower->answered_ns) / MS_NS, rtt_ms = link->clock.rtt_min_ms;
     if (follower->chunk_bytes == 0) {
         follower->chunk_bytes = LOG_CHUNK_BYTES;
-        follower->began_ns = now_ns;
     } else {
         follower->chunk_bytes = adapt_chunk(follower->chunk_bytes, took_ms, rtt_ms);
         if (took_ms < SLOW_MS + ROUND_TRIPS_MIN * rtt_ms && written > follower->written_at_answer)

@@ -226,9 +226,9 @@ static struct log_entries head_only(const struct log *log, uint64_t writer, uint
 }
 
 /* Queues the head, even on a congested link. */
-static void send_notice(struct log *log, uint64_t peer, size_t coming_bytes)
+static void send_notice(struct log *log, uint64_t peer, uint64_t head, size_t coming_bytes)
 {
-    struct log_entries entries = head_only(log, log->context->instance, log_head(log));
+    struct log_entries entries = head_only(log, log->context->instance, head);
     struct outgoing message = entries_message(&entries, LOG_NOTICE, (struct span){0});
     entries.coming_bytes = (uint32_t)coming_bytes;
     (void)links_send(log->context->links, peer, &message);
@@ -245,7 +245,7 @@ static void notify_follower(struct log *log, struct link *link)
     if (follower->notified_head == 0 || log->context->now_ns >= due_ns) {
         follower->notified_head = log_head(log);
         follower->notified_ns = log->context->now_ns;
-        send_notice(log, link->instance, 0);
+        send_notice(log, link->instance, log_head(log), 0);
     } else if (!timer_wheel_is_set(&log->notice) || log->notice.at_ns > due_ns) {
         timer_wheel_set(log->context->deadlines, &log->notice, due_ns);
     }
@@ -282,8 +282,10 @@ static void push_to_all(struct log *log, const struct log_entries *entries, stru
         bool is_due = body.bytes <= CLIENT_MESSAGE_BYTES_MAX ||
                       (pushed_bytes < LARGE_MESSAGE_BYTES_MAX &&
                        context_peer_takes(log->context, link->instance, body.bytes));
-        if (is_due && !followers_at(log, link)->is_pulling && link_accepts(log, link) &&
-            send_queue_send(&link->forward, &message) == ERROR_OK) {
+        is_due = is_due && !followers_at(log, link)->is_pulling && link_accepts(log, link);
+        if (is_due && body.bytes > FORWARD_FRAME_BYTES_AIM)
+            send_notice(log, link->instance, entries->first - 1, body.bytes);
+        if (is_due && send_queue_send(&link->forward, &message) == ERROR_OK) {
             log->context->counters[COUNTER_log_entries_out] += entries->last - entries->first + 1;
             pushed_bytes += body.bytes;
         } else {
@@ -396,7 +398,7 @@ static bool send_answer(struct log *log, uint64_t peer, const struct outgoing *m
                         bool is_last)
 {
     if (message->body.bytes > FORWARD_FRAME_BYTES_AIM)
-        send_notice(log, peer, message->body.bytes);
+        send_notice(log, peer, log_head(log), message->body.bytes);
     if (is_last)
         followers_end_transfer(log, peer);
     return links_send(log->context->links, peer, message);

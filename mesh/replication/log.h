@@ -34,6 +34,7 @@ struct log {
     uint64_t correlation;    /* of this node's newest pull */
     uint8_t reads;           /* sent with each pull: struct log_pull */
     uint8_t scope;           /* likewise */
+    uint32_t suffixes;       /* likewise */
     bool is_paced;           /* pushed by a timer; otherwise by log_flush */
     uint64_t direct_peer;    /* last peer of log_push_to, and the newest version sent to it */
     uint64_t direct_head;

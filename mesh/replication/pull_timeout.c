@@ -22,7 +22,8 @@ uint64_t pull_timeout_check(struct context *context, uint64_t source, uint64_t s
     if (link == NULL)
         return 0;
     struct link_source *state = &link->source;
-    uint64_t from_ns = state->expected_ns > sent_ns ? state->expected_ns : sent_ns;
+    uint64_t from_ns =
+        link->forward_up && state->expected_ns > sent_ns ? state->expected_ns : sent_ns;
     uint32_t doublings = state->doublings + repeats;
     uint64_t due_ns = from_ns + (first_timeout_ns(context)
                                  << (doublings < DOUBLINGS_MAX ? doublings : DOUBLINGS_MAX));
@@ -35,6 +36,8 @@ uint64_t pull_timeout_check(struct context *context, uint64_t source, uint64_t s
 
 void pull_timeout_was_short(struct context *context, uint64_t source, size_t bytes)
 {
+    if (bytes > FORWARD_FRAME_BYTES_AIM)
+        pull_timeout_arrived(context, source);
     struct link *link = links_of_instance(context->links, source);
     if (link != NULL && bytes >= COSTLY_BYTES && link->source.doublings < DOUBLINGS_MAX)
         link->source.doublings++;
@@ -49,14 +52,26 @@ void pull_timeout_announced(struct context *context, uint64_t source, uint64_t b
             context->now_ns + (ms < ANNOUNCED_MS_MAX ? ms : ANNOUNCED_MS_MAX) * MS_NS;
 }
 
+bool pull_timeout_is_expected(const struct context *context, uint64_t source)
+{
+    const struct link *link = links_of_instance(context->links, source);
+    return link != NULL && link->forward_up && link->source.expected_ns > context->now_ns;
+}
+
+void pull_timeout_arrived(struct context *context, uint64_t source)
+{
+    struct link *link = links_of_instance(context->links, source);
+    if (link != NULL && link->source.expected_ns > context->now_ns)
+        link->source.expected_ns = context->now_ns; /* answers may have waited behind it */
+}
+
 void pull_timeout_answered(struct context *context, uint64_t source, uint64_t sent_ns)
 {
     struct link *link = links_of_instance(context->links, source);
     if (link == NULL)
         return;
     struct link_source *state = &link->source;
-    if (state->expected_ns > context->now_ns)
-        state->expected_ns = context->now_ns; /* other answers have waited behind this one */
+    pull_timeout_arrived(context, source);
     if (state->doublings > 0 && 4 * (context->now_ns - sent_ns) < first_timeout_ns(context)
                                                                       << state->doublings)
         state->doublings--;

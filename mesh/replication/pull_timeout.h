@@ -21,4 +21,8 @@ void pull_timeout_announced(struct context *context, uint64_t source, uint64_t b
 void pull_timeout_answered(struct context *context, uint64_t source, uint64_t sent_ns);
 void pull_timeout_reset(struct context *context, uint64_t source);
 
+/* Returns whether announced data is still on its way. pull_timeout_arrived ends that. */
+bool pull_timeout_is_expected(const struct context *context, uint64_t source);
+void pull_timeout_arrived(struct context *context, uint64_t source);
+
 #endif

@@ -70,6 +70,7 @@ static void send_pull(struct topics *topics, uint64_t correlation)
     struct log_head *cursors;
     const struct log_pull pull = {.stream = LOG_TOPICS,
                                   .scope = LOG_SCOPE_ALL,
+                                  .suffixes = topics->log.suffixes,
                                   .generation = transfer->generation,
                                   .forgotten = topics->persist.forgotten};
     struct outgoing message = {.kind = KIND_LOG_PULL,
@@ -161,8 +162,8 @@ static bool is_wanted(const struct topics *topics, const struct log_head *head)
            !log_writers_is_outdated(head, topics->persist.forgotten);
 }
 
-/* Returns false without memory. */
-static bool merge_sections(struct topics *topics, struct span body)
+/* Fails as log_chunk_merge does. */
+static enum error merge_sections(struct topics *topics, struct span body)
 {
     struct section section;
     enum error error;
@@ -171,15 +172,16 @@ static bool merge_sections(struct topics *topics, struct span body)
             continue;
         struct log_writer *log = log_writers_learn(topics, &section.head);
         if (log == NULL)
-            return false;
+            return ERROR_LIMIT_REACHED;
         uint64_t last = log->snapshot.received;
         replica_witnessed(&log->replica, &topics->log, topics->snapshot.source, section.head.have);
         sequencer_takeover_head_received(topics, log);
-        if (log_chunk_merge(topics, log, section.entries, section.receipts, &last) != ERROR_OK)
-            return false;
+        error = log_chunk_merge(topics, log, section.entries, section.receipts, &last);
+        if (error != ERROR_OK)
+            return error;
         log->snapshot.received = last;
     }
-    return true;
+    return ERROR_OK;
 }
 
 static void advance_heads(struct topics *topics, struct span body)
@@ -217,9 +219,10 @@ enum error full_snapshot_chunk_received(struct topics *topics, uint64_t peer,
     }
     transfer->generation = snapshot->generation;
     receipts_note_gap(topics, snapshot->horizon_ms);
-    if (!merge_sections(topics, message->body)) {
+    enum error error = merge_sections(topics, message->body);
+    if (error == ERROR_LIMIT_REACHED) {
         count(topics->context, COUNTER_log_rejected); /* the timeout delays the next attempt */
-    } else if (!snapshot->is_last) {
+    } else if (error != ERROR_OK || !snapshot->is_last) {
         for (uint32_t number = 0; (log = log_writers_next(topics, &number)) != NULL;)
             sequencer_takeover_chunk_received(topics, log);
         pull_next(topics);

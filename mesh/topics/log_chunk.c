@@ -3,26 +3,14 @@
 
 #include "mesh/replication/followers.h"
 #include "mesh/topics/delivery/delivery.h"
-#include "mesh/topics/delivery/topic_append.h"
 #include "mesh/topics/index/eras.h"
 #include "mesh/topics/index/log_writers.h"
 #include "mesh/topics/index/receipts.h"
+#include "mesh/topics/sent_prefixes.h"
 #include "mesh/topics/store/topic_merge.h"
 #include "mesh/topics/write/writes.h"
 
-enum {
-    GROUP_LENGTH_BYTES = 4,
-    LAST_CHUNK_BYTES_MAX =
-        15 * 1024 * 1024, /* with all heads, a frame that every release accepts */
-};
-
-struct plan {
-    uint64_t peer;           /* as in struct log_chunk */
-    uint8_t reads;           /* as in struct log_pull */
-    size_t bytes, bytes_max; /* the first position is included even if it is larger */
-    uint64_t growing_ns;     /* a chunk ends before a value that has been appended to since */
-    bool is_full, is_last;
-};
+enum { GROUP_LENGTH_BYTES = 4 };
 
 static bool is_first_above(const struct topic *topic, uint64_t position)
 {
@@ -66,8 +54,13 @@ static struct topic *first_above(const struct topics *topics, const struct log_w
 }
 
 static struct topic_entry entry_of(const struct topics *topics, const struct topic *topic,
-                                   bool with_ttl, uint8_t parts[TOPIC_MERGE_TTL_BYTES])
+                                   const struct log_chunk *chunk,
+                                   uint8_t parts[TOPIC_MERGE_TTL_BYTES])
 {
+    struct topic_entry suffix;
+    bool with_ttl = chunk->with_ttls;
+    if (sent_prefixes_make_suffix(topics, chunk->receiver, topic, parts, &suffix))
+        return suffix;
     return with_ttl ? topic_merge_entry_with_ttl(topics, topic, parts)
                     : topic_merge_entry_of(topic);
 }
@@ -78,110 +71,75 @@ static bool is_withheld(const struct topics *topics, uint64_t peer, const struct
            !context_peer_takes(topics->context, peer, topic_tree_value(topic).bytes);
 }
 
-static bool is_growing(const struct topic *topic, uint64_t since_ns)
+/* Extends the chunk while the answer's *bytes stay within bytes_max. The answer's first position is
+ * included even if it is larger. Returns whether the log has nothing more. */
+static bool plan_chunk(const struct topics *topics, struct log_chunk *chunk, uint8_t reads,
+                       size_t bytes_max, size_t *bytes)
 {
-    return topic_tree_has_value(topic) && topic->append != NULL &&
-           topic->append->appended_ns > since_ns;
-}
-
-static struct log_chunk plan_chunk(const struct topics *topics, struct log_writer *log_writer,
-                                   uint64_t after, struct plan *plan)
-{
-    uint64_t peer = plan->peer;
-    uint8_t reads = plan->reads;
-    struct chunk_cursor at = {.topic = first_above(topics, log_writer, after)};
+    struct chunk_cursor at = {.topic = first_above(topics, chunk->log, chunk->after)};
     if (reads >= TOPIC_ENTRY_STUB)
-        at.receipt = receipts_first_above(log_writer, after);
-    struct log_chunk chunk = {.log = log_writer,
-                              .after = after,
-                              .begin = at,
-                              .peer = peer,
-                              .with_ttls = reads >= TOPIC_ENTRY_AMENDMENT};
-    while (!plan->is_full && (at.topic != NULL || at.receipt != NULL)) {
+        at.receipt = receipts_first_above(chunk->log, chunk->after);
+    chunk->begin = at;
+    chunk->with_ttls = reads >= TOPIC_ENTRY_AMENDMENT;
+    while (at.topic != NULL || at.receipt != NULL) {
         bool is_entry =
             at.receipt == NULL || (at.topic != NULL && at.topic->position <= at.receipt->position);
         uint64_t position = is_entry ? at.topic->position : at.receipt->position;
         size_t more;
         if (is_entry) {
             uint8_t parts[TOPIC_MERGE_TTL_BYTES] MEMORY_UNINITIALIZED;
-            struct topic_entry entry = entry_of(topics, at.topic, chunk.with_ttls, parts);
-            more = is_withheld(topics, peer, at.topic) ? 0 : topic_entry_measure(&entry);
+            struct topic_entry entry = entry_of(topics, at.topic, chunk, parts);
+            more = is_withheld(topics, chunk->peer, at.topic) ? 0 : topic_entry_measure(&entry);
         } else {
             struct topic_receipt fields = receipts_fields_of(topics, at.receipt);
             more = GROUP_LENGTH_BYTES + schema_measure(&topic_receipt_schema, &fields);
         }
-        if (is_entry && is_growing(at.topic, plan->growing_ns))
+        if (*bytes > 0 && *bytes + more > bytes_max && position != chunk->last)
             break;
-        plan->is_full =
-            plan->bytes > 0 && plan->bytes + more > plan->bytes_max && position != chunk.last;
-        if (plan->is_full)
-            break;
-        plan->bytes += more;
-        chunk.bytes += (uint32_t)more;
-        chunk.last = position;
+        *bytes += more;
+        chunk->bytes += (uint32_t)more;
+        chunk->last = position;
         if (is_entry) {
             at.topic = at.topic->newer;
         } else {
             at.receipt = receipts_next_in_log(at.receipt);
-            chunk.receipts_bytes += (uint32_t)more;
+            chunk->receipts_bytes += (uint32_t)more;
         }
     }
-    log_writer->next_chunk = at.topic;
-    log_writer->next_receipt = at.receipt;
-    chunk.end = at;
-    plan->is_last &= at.topic == NULL && at.receipt == NULL;
-    return chunk;
+    chunk->log->next_chunk = at.topic;
+    chunk->log->next_receipt = at.receipt;
+    chunk->end = at;
+    return at.topic == NULL && at.receipt == NULL;
 }
 
-static struct plan plan_chunks(const struct topics *topics, struct log_chunk *chunks,
-                               uint32_t count, struct plan plan, size_t bytes_max)
-{
-    plan.bytes_max = bytes_max;
-    plan.is_last = true;
-    for (struct log_chunk *chunk = chunks; chunk < chunks + count; chunk++) {
-        if (chunk->log == NULL || plan.is_full)
-            *chunk = (struct log_chunk){.log = chunk->log, .after = chunk->after};
-        else
-            *chunk = plan_chunk(topics, chunk->log, chunk->after, &plan);
-    }
-    return plan;
-}
-
-/* Each append moves a whole value to the end of its log. A few values that keep growing would thus
- * be sent again and again, however little is written. They come last instead, in one answer. */
 bool log_chunk_plan(struct topics *topics, uint64_t peer, const struct log_pull *pull,
                     struct log_chunk *chunks, uint32_t count, bool *is_last)
 {
     bool is_of_all = pull->scope == LOG_SCOPE_ALL;
-    size_t bytes_max = followers_begin_answer(&topics->log, peer, is_of_all);
-    const struct link_follower *follower = followers_find(&topics->log, peer);
-    if (bytes_max == 0 || follower == NULL)
+    uint8_t reads = is_of_all ? topics->log.reads : pull->reads;
+    size_t bytes = 0, bytes_max = followers_begin_answer(&topics->log, peer, is_of_all);
+    if (bytes_max == 0)
         return false;
-    struct plan wanted = {.peer = is_of_all ? 0 : peer,
-                          .reads = is_of_all ? topics->log.reads : pull->reads,
-                          .growing_ns = follower->began_ns};
-    struct plan plan = plan_chunks(topics, chunks, count, wanted, bytes_max);
-    if (!plan.is_full && !plan.is_last) {
-        wanted.growing_ns = UINT64_MAX;
-        plan = plan_chunks(topics, chunks, count, wanted, LAST_CHUNK_BYTES_MAX);
-        if (!plan.is_last)
-            plan = plan_chunks(topics, chunks, count, wanted, bytes_max);
+    *is_last = true;
+    for (struct log_chunk *chunk = chunks; chunk < chunks + count && *is_last; chunk++) {
+        chunk->peer = is_of_all ? 0 : peer;
+        chunk->receiver = sent_prefixes_receiver(peer, pull);
+        *is_last = chunk->log == NULL || plan_chunk(topics, chunk, reads, bytes_max, &bytes);
     }
-    *is_last = plan.is_last;
     return true;
 }
 
-void log_chunk_encode(const struct topics *topics, const struct log_chunk *chunk,
-                      struct writer *writer)
+void log_chunk_encode(struct topics *topics, const struct log_chunk *chunk, struct writer *writer)
 {
     struct chunk_cursor at = chunk->begin;
     for (; at.topic != chunk->end.topic; at.topic = at.topic->newer) {
         uint8_t parts[TOPIC_MERGE_TTL_BYTES] MEMORY_UNINITIALIZED;
-        struct topic_entry entry = entry_of(topics, at.topic, chunk->with_ttls, parts);
+        struct topic_entry entry = entry_of(topics, at.topic, chunk, parts);
         if (is_withheld(topics, chunk->peer, at.topic))
             context_note_withheld(topics->context, chunk->peer, entry.path);
         else
             topic_entry_encode(&entry, writer);
+        sent_prefixes_record(topics, chunk->receiver, at.topic);
     }
     for (; at.receipt != chunk->end.receipt; at.receipt = receipts_next_in_log(at.receipt)) {
         struct topic_receipt fields = receipts_fields_of(topics, at.receipt);
@@ -196,7 +154,7 @@ static bool entries_are_valid(struct span body, uint64_t after)
     enum error error;
     while (topic_entry_next(&body, &entry, &error)) {
         if (entry.position <= after || entry.type == TOPIC_ENTRY_SERVING ||
-            entry.type == TOPIC_ENTRY_PIECE || entry.term > TOPICS_TERM_MAX)
+            (entry.type == TOPIC_ENTRY_PIECE && entry.base_n == 0) || entry.term > TOPICS_TERM_MAX)
             return false;
         after = entry.position;
     }
@@ -245,6 +203,7 @@ enum error log_chunk_merge(struct topics *topics, struct log_writer *log_writer,
         error = topic_merge_entry(topics, log_writer, &entry);
         topics->is_catching_up = false;
         delivery_report_missed(topics);
+        topics->log.suffixes += error == ERROR_NO_SUCH_TOPIC;
         if (error != ERROR_OK)
             return error;
         *last = entry.position;

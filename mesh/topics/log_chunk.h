@@ -17,8 +17,9 @@ struct log_chunk {
     struct log_writer *log; /* NULL: the chunk stays empty */
     uint64_t after;         /* the position that it follows */
     struct chunk_cursor begin, end;
-    uint64_t peer; /* values that its release cannot take are omitted; 0: it has this release */
-    uint64_t last; /* its highest position; 0: it is empty */
+    uint64_t peer;     /* values that its release cannot take are omitted; 0: it has this release */
+    uint64_t receiver; /* see sent_prefixes.h */
+    uint64_t last;     /* its highest position; 0: it is empty */
     uint32_t bytes, receipts_bytes; /* in total, and of the receipts at its end */
     bool with_ttls;                 /* the peer supports them */
 };
@@ -29,13 +30,13 @@ bool log_chunk_plan(struct topics *topics, uint64_t peer, const struct log_pull 
                     struct log_chunk *chunks, uint32_t count, bool *is_last);
 
 /* Appends the chunk. The writer must have space for it. */
-void log_chunk_encode(const struct topics *topics, const struct log_chunk *chunk,
-                      struct writer *writer);
+void log_chunk_encode(struct topics *topics, const struct log_chunk *chunk, struct writer *writer);
 
 /* Returns whether both parts are well-formed, and their positions ascend from `after` on. */
 bool log_chunk_is_valid(struct span entries, struct span receipts, uint64_t after);
 
-/* Merges a valid chunk, and sets *last to its highest position. Fails only without memory. */
+/* Merges a valid chunk, and sets *last to its highest position. Fails without memory, or with
+ * ERROR_NO_SUCH_TOPIC if it has a suffix of a missing value. The next pull then gets that whole. */
 enum error log_chunk_merge(struct topics *topics, struct log_writer *log_writer,
                            struct span entries, struct span receipts, uint64_t *last);
 

@@ -182,11 +182,16 @@ enum error topic_log_chunk_received(struct topics *topics, uint64_t peer,
     reader_init(&body, message->body);
     struct span entries = reader_span(&body, message->body.bytes - snapshot.receipts_bytes);
     struct span receipts = reader_rest(&body);
-    bool is_valid = log_chunk_is_valid(entries, receipts, after);
-    if (!is_valid || log_chunk_merge(topics, log_writer, entries, receipts, &after) != ERROR_OK) {
+    if (!log_chunk_is_valid(entries, receipts, after)) {
         replica_not_applied(replica, &topics->log);
         count(topics->context, COUNTER_log_rejected);
-        return is_valid ? ERROR_OK : ERROR_INVALID_MESSAGE;
+        return ERROR_INVALID_MESSAGE;
+    }
+    enum error error = log_chunk_merge(topics, log_writer, entries, receipts, &after);
+    if (error != ERROR_OK) {
+        replica_decline(replica, &topics->log);
+        topics->context->counters[COUNTER_log_rejected] += error != ERROR_NO_SUCH_TOPIC;
+        return ERROR_OK;
     }
     if (!snapshot.is_last)
         sequencer_takeover_chunk_received(topics, log_writer);

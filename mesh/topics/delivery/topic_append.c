@@ -50,6 +50,7 @@ static struct append_buffer *buffer_new(struct topics *topics, struct topic *top
     if (buffer == NULL)
         return NULL;
     buffer->topic = topic;
+    buffer->base_n = topic->version.n;
     buffer->capacity = topic->rest_bytes;
     buffer->delivered = topic->version;
     buffer->delivered_bytes = (uint32_t)topic_tree_value(topic).bytes;
@@ -76,7 +77,6 @@ bool topic_append_add(struct topics *topics, struct topic *topic, struct span pi
     if (piece.bytes > 0)
         memcpy(topic->rest + topic->rest_bytes, piece.data, piece.bytes);
     topic->rest_bytes = (uint32_t)needed;
-    buffer->appended_ns = topics->context->now_ns;
     return true;
 }
 

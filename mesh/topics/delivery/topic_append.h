@@ -23,7 +23,7 @@ struct append_buffer {
     struct topic *topic;
     struct list_node link;          /* in struct append_queue */
     uint64_t due_ns;                /* time of the next delivery; 0: not queued */
-    uint64_t appended_ns;           /* time of the last piece */
+    uint64_t base_n;                /* of the version since which the value has only grown */
     uint32_t capacity;              /* bytes of the block topic->rest */
     uint32_t delivered_bytes;       /* length of the delivered prefix */
     struct topic_version delivered; /* version of that prefix */

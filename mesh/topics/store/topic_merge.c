@@ -144,6 +144,8 @@ static void install_entry(struct topics *topics, struct topic *topic, struct log
         topic->backoff = (struct delta_backoff){0};
         topic->expires_ns = 0;
     }
+    if (exists && topic->append != NULL)
+        topic->append->base_n = entry->n;
     topic->type = is_message(entry) ? (uint8_t)TOPIC_ENTRY_MESSAGE : entry->type;
     topic->version =
         (struct topic_version){.term = entry->term, .instance = entry->instance, .n = entry->n};
@@ -287,25 +289,43 @@ static enum error allocate_entry(struct topics *topics, const struct topic_entry
     return ERROR_LIMIT_REACHED;
 }
 
+/* Returns whether the piece continues the topic's value. One from a snapshot may overlap it. */
+static bool is_continued_by(const struct topic *topic, const struct topic_entry *entry)
+{
+    if (!topic_tree_has_value(topic) || entry->from + entry->value.bytes > TOPIC_VALUE_BYTES_MAX)
+        return false;
+    size_t bytes = topic_tree_value(topic).bytes;
+    if (entry->base_n == 0)
+        return is_successor(&topic->version, entry) && bytes == entry->from;
+    return topic->version.term == entry->term && topic->version.instance == entry->instance &&
+           topic->version.n >= entry->base_n && bytes >= entry->from &&
+           bytes <= entry->from + entry->value.bytes;
+}
+
 /* Merges a piece, whose base value precedes it in the same log. If the base is absent, a later
  * version from another log has superseded it, and therefore the piece too. The exception is an
- * expiry, which supersedes only the base: ERROR_NO_SUCH_TOPIC then asks for the whole value. */
+ * expiry, which supersedes only the base: ERROR_NO_SUCH_TOPIC then asks for the whole value. So it
+ * does for a piece from a snapshot. */
 static enum error merge_piece(struct topics *topics, struct log_writer *log_writer,
                               const struct topic_entry *entry, struct topic *topic)
 {
     if (topic != NULL && topic->type == TOPIC_ENTRY_REMOVED && topic->version.term == entry->term &&
         topic->version.instance == entry->instance)
         return ERROR_NO_SUCH_TOPIC;
-    if (!topic_tree_has_value(topic) || !is_successor(&topic->version, entry) ||
-        topic_tree_value(topic).bytes != entry->from ||
-        topic_tree_value(topic).bytes + entry->value.bytes > TOPIC_VALUE_BYTES_MAX) {
+    if (!is_continued_by(topic, entry)) {
+        if (entry->base_n != 0)
+            return ERROR_NO_SUCH_TOPIC;
         count(topics->context, COUNTER_log_rejected);
         return ERROR_OK;
     }
-    if (!topic_append_add(topics, topic, entry->value))
+    struct span added = entry->value;
+    size_t known_bytes = topic_tree_value(topic).bytes - entry->from;
+    if (known_bytes > 0)
+        added = span_of(added.data + known_bytes, added.bytes - known_bytes);
+    if (!topic_append_add(topics, topic, added))
         return ERROR_LIMIT_REACHED;
     topics->hash -= hash_of(topic);
-    topics->quota.bytes += entry->value.bytes;
+    topics->quota.bytes += added.bytes;
     list_leave(topic);
     topic->version.n = entry->n;
     topic->is_emitted = false;

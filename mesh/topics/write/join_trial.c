@@ -7,6 +7,7 @@ enum {
     BUSY_BYTES_PER_S = 32 * 1024, /* any link that is usable for a cluster carries less */
     PAUSE_MS = 500,
     GROWTH_MS = 50,       /* in that pause, writes that exceed the link by a tenth cause this */
+    DELAY_MS_MAX = 2000,  /* a forwarded write must have time to begin */
     ROUND_MS_MAX = 10000, /* then a request may have been lost */
 };
 
@@ -53,7 +54,8 @@ static bool end_round(struct topics *topics, bool has_reached_heads)
     struct join_trial *trial = &topics->trial;
     uint64_t took_ns = topics->context->now_ns - trial->began_ns;
     uint64_t snapshots = topics->context->counters[COUNTER_log_snapshots_in];
-    if (has_reached_heads && took_ns < trial->allowed_ns && snapshots == trial->snapshots)
+    if (has_reached_heads && took_ns < trial->allowed_ns && took_ns < DELAY_MS_MAX * MS_NS &&
+        snapshots == trial->snapshots)
         return true;
     trial->correlation = 0;
     trial->snapshots = snapshots;

@@ -5,6 +5,7 @@
 
 #include "mesh/core.h"
 #include "mesh/topics/index/sequencer_map.h"
+#include "mesh/topics/index/topic_tree.h"
 #include "tests/unit/mesh/topics/writers.h"
 
 enum { A, B, JOINER, MEMBERS = 1 << A | 1 << B };
@@ -26,11 +27,20 @@ static void write_at(uint32_t node, unsigned number, uint8_t mode, size_t bytes)
     const struct topic_set set = {.path = span_text(pubsub_path_of(node, MEMBERS, number)),
                                   .type = VALUE_STRING,
                                   .mode = mode};
-    memset(value, 'v', bytes);
+    static unsigned writes;
+    memset(value, 'a' + (int)(writes++ % 26), bytes);
     value[bytes] = '\0';
     struct topic_result result = pubsub_set_as(clients[node], &set, value);
     cr_assert_eq(result.code, ERROR_OK, "code %u", result.code);
     cluster_forget(clients[node]);
+}
+
+static void hold_joiner(void)
+{
+    for (uint32_t member = A; member <= B; member++) {
+        cluster_hold(member, JOINER, CHANNEL_FORWARD);
+        cluster_hold(JOINER, member, CHANNEL_FORWARD);
+    }
 }
 
 static void fill(uint32_t min_members, uint32_t node, unsigned count, size_t bytes)
@@ -41,10 +51,7 @@ static void fill(uint32_t min_members, uint32_t node, unsigned count, size_t byt
     messages_open();
     cluster_wait_ms(SECOND);
     writers_kill(JOINER);
-    for (uint32_t member = A; member <= B; member++) {
-        cluster_hold(member, JOINER, CHANNEL_FORWARD);
-        cluster_hold(JOINER, member, CHANNEL_FORWARD);
-    }
+    hold_joiner();
     for (; topics < count; topics++)
         write_at(node, topics, 0, bytes);
     cluster_wait_ms(20 * SECOND); /* so that these writes are no longer part of the rate */
@@ -83,11 +90,22 @@ static bool is_serving(void)
     return log_head(&cluster_nodes[JOINER].mesh->topics->log) > 0;
 }
 
+static struct span value_at(uint32_t node, struct span path)
+{
+    const struct topic *topic =
+        topic_tree_find(&cluster_nodes[node].mesh->topics->tree, TOPIC_ENTRY_SET, path);
+    return topic_tree_has_value(topic) ? topic_tree_value(topic) : (struct span){0};
+}
+
 static void finish_join(size_t bytes_max)
 {
     cluster_release_all();
     (void)pubsub_await_ready(JOINER);
     cr_assert(pubsub_is_same(cluster_open(A, NULL, NULL), ALL));
+    for (unsigned number = 0; number < topics; number++) {
+        struct span path = span_text(pubsub_path_of(A, MEMBERS, number));
+        cr_assert(span_equal(value_at(JOINER, path), value_at(A, path)));
+    }
     cr_assert_leq(sent[JOINER], bytes_max, "%zu bytes were sent", sent[JOINER]);
 }
 
@@ -113,30 +131,57 @@ Test(transfers, writes_during_a_snapshot_of_all_logs_cross_the_link_once)
     join_under_writes(2);
 }
 
-static void join_under_appends(uint32_t min_members)
+/* Loses the next chunk, and lets the joiner repeat its pull at the same source. */
+static void lose_answers(void)
+{
+    pass(JOINER, A);
+    pass(JOINER, B);
+    cluster_drop_held();
+    hold_joiner();
+    cluster_break_forward(A, JOINER);
+    cluster_mend_forward(A, JOINER);
+}
+
+static void join_under_appends(uint32_t min_members, bool loses_chunk)
 {
     enum { GROWING = 20 };
+    bool has_lost = false;
     fill(min_members, A, 100, VALUE_BYTES);
     begin_join();
     for (int i = 0; !is_serving(); i++) {
-        cr_assert_lt(i, 200);
+        cr_assert_lt(i, 300);
         if (i % 40 == 0)
             clients[A] = cluster_open(A, NULL, NULL); /* with new credit */
         for (unsigned number = 0; number < GROWING; number++)
             write_at(A, number, TOPIC_SET_APPEND, 1);
+        if (loses_chunk && !has_lost && sent[JOINER] > (topics - GROWING / 2) * VALUE_BYTES) {
+            lose_answers();
+            has_lost = true;
+        }
         round_trip(20);
     }
-    finish_join((size_t)(topics + GROWING) * VALUE_BYTES);
+    cr_assert_eq(cluster_nodes[JOINER].mesh->topics->log.suffixes > 1, loses_chunk);
+    finish_join((size_t)(topics + (loses_chunk ? 2 * GROWING : 10)) * VALUE_BYTES);
 }
 
 Test(transfers, a_snapshot_ends_while_values_keep_growing)
 {
-    join_under_appends(1);
+    join_under_appends(1, false);
 }
 
 Test(transfers, a_snapshot_of_all_logs_ends_while_values_keep_growing)
 {
-    join_under_appends(2);
+    join_under_appends(2, false);
+}
+
+Test(transfers, a_suffix_whose_prefix_was_lost_is_replaced_by_the_value)
+{
+    join_under_appends(1, true);
+}
+
+Test(transfers, so_it_is_in_a_snapshot_of_all_logs)
+{
+    join_under_appends(2, true);
 }
 
 Test(transfers, a_late_chunk_counts_and_lengthens_the_timeout)
