@@ -31,7 +31,7 @@ INVARIANTS_OF_CHECK = {
     "ready": "I81", "rebalance": "I97", "replay": "I64", "restored": "I91", "shedding": "I95",
     "stored": "I64", "stranger": "I84", "unacked": "I61", "unhosted": "I95", "unique": "I69",
     "volumes": "I82", "wanted": "I61", "will": "I70", "wills": "I87", "require": "I30",
-    "crash": "I30",
+    "crash": "I30", "transfers": "I130", "transferred": "I131", "undisturbed": "I130",
 }
 
 

@@ -111,6 +111,8 @@ static const struct argp_option options[] = {
      "devices with passwords lose a node and fill another, instead of --faults and --minutes", 0},
     {"elastic", KEY_SUBJECT + SUBJECT_ELASTIC, NULL, 0,
      "nodes drain together, fill up and rebalance, instead of --nodes, --faults and --minutes", 0},
+    {"transfers", KEY_SUBJECT + SUBJECT_TRANSFERS, NULL, 0,
+     "nodes join and return over slow links under writes, instead of --faults and --minutes", 0},
     {"bursts", KEY_SUBJECT + SUBJECT_BURSTS, NULL, 0,
      "slow clients receive more than their queues hold, and handlers hang", 0},
     {"traces", KEY_SUBJECT + SUBJECT_TRACES, NULL, 0, "an operator traces other clients", 0},
@@ -247,6 +249,8 @@ static void check_combination(struct argp_state *state, const struct arguments *
         argp_error(state, "--measure scale needs whole nodes, and does not go with --alone");
     if (arguments->run.subject == SUBJECT_LOGINS && arguments->run.nodes < 2)
         argp_error(state, "--logins takes at least 2 nodes");
+    if (arguments->run.subject == SUBJECT_TRANSFERS && arguments->run.nodes < 2)
+        argp_error(state, "--transfers needs at least 2 nodes");
     if (arguments->run.outlasts_hints && arguments->run.subject < SUBJECT_EMIT)
         argp_error(state, "--outlast goes with --emit, --mqtt, --control or --splits");
     if (arguments->run.is_safe && arguments->run.subject == SUBJECT_EMIT)

@@ -30,6 +30,7 @@ enum {
     STALL_END_MS = 15000,   /* TCP_MAXRT: the link breaks */
     WINDOW_FRAMES = 10,     /* sent into a one-way cut before the sender waits */
     PIPE_FRAMES = 128,      /* both high-water marks */
+    TURN_MS = 4,            /* of one connection on a limited downlink */
     HANDSHAKE_TRIPS = 3,
     HANDSHAKE_END_MS = 5000, /* HANDSHAKE_IVL: then anew */
 };
@@ -105,6 +106,7 @@ static void drop_frames(struct sim_link *l)
     }
     l->last = NULL;
     l->queued = 0;
+    l->crossed_bytes = l->crossed_ns = 0;
     l->is_pumping = l->is_leaving = false;
     l->pump++;
 }
@@ -332,6 +334,36 @@ static bool is_leaving(struct world *world, uint32_t node, uint32_t link, uint32
     return true;
 }
 
+/* Returns whether the head is still crossing its receiver's limited downlink. Connections take
+ * short turns there, as TCP's segments do, so a large frame blocks only its own connection. */
+static bool is_crossing(struct world *world, uint32_t node, uint32_t link, uint32_t channel)
+{
+    struct sim_link *l = link_at(world, node, link, channel);
+    struct world_node *peer = &world->nodes[l->peer];
+    if (peer->downlink_bytes_per_s == 0) {
+        l->crossed_bytes = 0;
+        return false;
+    }
+    if (l->crossed_ns <= world->now_ns && l->crossed_bytes >= l->first->bytes) {
+        l->crossed_bytes -= l->first->bytes;
+        return false;
+    }
+    if (l->crossed_ns <= world->now_ns) {
+        uint64_t most = l->crossed_bytes + 1 + peer->downlink_bytes_per_s * TURN_MS / 1000;
+        uint64_t queued = 0;
+        for (const struct sim_frame *f = l->first; f != NULL && queued < most; f = f->next)
+            queued += f->bytes;
+        uint64_t bytes = (queued < most ? queued : most) - l->crossed_bytes;
+        if (peer->downlink_free_ns < world->now_ns)
+            peer->downlink_free_ns = world->now_ns;
+        peer->downlink_free_ns += bytes * 1000 * MS / peer->downlink_bytes_per_s;
+        l->crossed_bytes += bytes;
+        l->crossed_ns = peer->downlink_free_ns;
+    }
+    plan_pump(world, l->crossed_ns - world->now_ns, node, link, channel);
+    return true;
+}
+
 /* Sends the first frame. Returns false if its receiver closes the connection because of it. */
 static bool send_head(struct world *world, uint32_t node, struct sim_link *l, uint32_t channel)
 {
@@ -440,7 +472,7 @@ static bool pump_out(struct world *world, uint32_t node, uint32_t link, uint32_t
             return true;
         }
         l->stall_ms = 0;
-        if (is_leaving(world, node, link, channel))
+        if (is_leaving(world, node, link, channel) || is_crossing(world, node, link, channel))
             return true;
         if (!send_head(world, node, l, channel)) {
             world->links_reset++;

@@ -62,6 +62,7 @@ struct sim_link {
     uint32_t queued;
     uint64_t stalled_since_ns;
     uint64_t last_arrival_ns;
+    uint64_t crossed_bytes, crossed_ns; /* so much of the pipe has crossed the downlink by then */
     struct sim_frame *first, *last;
 };
 

@@ -70,6 +70,7 @@ struct world_node {
     uint64_t service_ns, busy_until_ns; /* time for each input */
     uint64_t behind_until_ns;           /* inputs wait longer than a ping may */
     uint64_t uplink_bytes_per_s, uplink_free_ns;
+    uint64_t downlink_bytes_per_s, downlink_free_ns; /* for all frames from peers; 0: no limit */
     struct sim_clock clock;
     int32_t drift_ppm;             /* of its clock on a good day */
     uint64_t clock_wrong_until_ns; /* it stood, or ran too fast or slow; UINT64_MAX: still does */
@@ -113,6 +114,7 @@ enum world_subject {
     SUBJECT_EXPIRY,
     SUBJECT_CHURN,
     SUBJECT_ELASTIC,
+    SUBJECT_TRANSFERS,
     SUBJECT_EMIT,
     SUBJECT_MQTT,
     SUBJECTS

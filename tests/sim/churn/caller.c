@@ -109,6 +109,12 @@ void caller_open(struct caller *caller, uint32_t node, const char *name)
         caller->session = welcome.session;
 }
 
+void caller_grant_all(struct caller *caller)
+{
+    const struct client_grant grant = {.messages_limit = UINT32_MAX, .bytes_limit = UINT32_MAX};
+    send_message(caller, KIND_GRANT, 0, &client_grant_schema, &grant, (struct span){0});
+}
+
 void caller_close(struct caller *caller)
 {
     clients_hang_up(caller->world, 0);

@@ -7,7 +7,7 @@
 #include "proto/kind.h"
 #include "tests/sim/world.h"
 
-enum { CALLER_ANSWER_BYTES = 64 * 1024 };
+enum { CALLER_ANSWER_BYTES = CLIENT_FRAME_BYTES_MAX };
 
 struct caller {
     struct world *world;
@@ -23,6 +23,9 @@ void caller_init(struct caller *caller, struct world *world);
 /* Opens a session at a node. With a name, it is durable. */
 void caller_open(struct caller *caller, uint32_t node, const char *name);
 void caller_close(struct caller *caller);
+
+/* Lets a new session receive more than its initial credit of 1 MiB. */
+void caller_grant_all(struct caller *caller);
 
 /* Returns the answer, which is valid until the next call. */
 const struct message *caller_call(struct caller *caller, enum kind kind,
