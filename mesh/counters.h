@@ -265,6 +265,11 @@ X(fetches_refused, "Fetches refused at the limit of concurrent fetches.")       
     X(departures, "Times that this node marked a member as dead or as having left.")               \
     X(refutations, "Times that this node refuted a report that it was suspect or dead.")           \
     X(joins_refused, "Join attempts of other nodes that this node refused.")                       \
+    X(sync_active, "1 while this node joins or catches up with the other members.")                \
+    X(sync_behind, "1 while the members keep writing faster than this node catches up.")           \
+    X(sync_received_bytes, "Bytes received in the current synchronization; otherwise 0.")          \
+    X(sync_receive_rate, "Bytes per second that this node receives while it synchronizes.")        \
+    X(sync_write_rate, "Bytes per second that the members write while this node synchronizes.")    \
     X(links_up, "Outgoing links to other nodes that were established.")                            \
     X(links_lost, "Outgoing links to other nodes that were lost.")                                 \
     X(timer_stretch, "Factor by which overload stretches retries and probes; 1 without overload.") \

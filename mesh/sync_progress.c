@@ -22,7 +22,7 @@ static void log_progress(struct sync_progress *progress, const struct context *c
     }
 }
 
-void sync_progress_update(struct mesh *mesh)
+static void measure_progress(struct mesh *mesh)
 {
     struct sync_progress *progress = &mesh->sync;
     struct mesh_sync_stats stats = {.is_active = mesh->stage == MESH_SYNCING};
@@ -47,4 +47,16 @@ void sync_progress_update(struct mesh *mesh)
     stats.is_behind = now_ns - progress->gained_ns >= BEHIND_NS;
     progress->stats = stats;
     log_progress(progress, &mesh->context);
+}
+
+void sync_progress_update(struct mesh *mesh)
+{
+    const struct mesh_sync_stats *stats = &mesh->sync.stats;
+    uint64_t *counters = mesh->context.counters;
+    measure_progress(mesh);
+    counters[COUNTER_sync_active] = stats->is_active;
+    counters[COUNTER_sync_behind] = stats->is_behind;
+    counters[COUNTER_sync_received_bytes] = stats->received_bytes;
+    counters[COUNTER_sync_receive_rate] = stats->receive_rate;
+    counters[COUNTER_sync_write_rate] = stats->write_rate;
 }

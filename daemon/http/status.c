@@ -74,6 +74,17 @@ static void status_add_stats(cJSON *root, const struct mesh_stats *mesh)
                                 (double)mesh->counters[i]);
 }
 
+static void status_add_sync(cJSON *root, const struct mesh_sync_stats *stats)
+{
+    if (!stats->is_active)
+        return;
+    cJSON *progress = cJSON_AddObjectToObject(root, "sync");
+    cJSON_AddNumberToObject(progress, "received_bytes", (double)stats->received_bytes);
+    cJSON_AddNumberToObject(progress, "receive_rate", (double)stats->receive_rate);
+    cJSON_AddNumberToObject(progress, "write_rate", (double)stats->write_rate);
+    cJSON_AddBoolToObject(progress, "behind", stats->is_behind);
+}
+
 void status_write(struct bytebuf *out, const struct node_identity *identity,
                   const struct node_stats *stats, uint64_t now_ns)
 {
@@ -88,6 +99,7 @@ void status_write(struct bytebuf *out, const struct node_identity *identity,
     cJSON_AddNumberToObject(root, "started_ms", (double)identity->started_ms);
     cJSON_AddBoolToObject(root, "ready", is_ready);
     cJSON_AddStringToObject(root, "state", state);
+    status_add_sync(root, &stats->mesh.sync);
     status_add_stats(root, &stats->mesh);
     status_add_members(root, stats->mesh.member_rows);
     char *text = cJSON_PrintUnformatted(root);

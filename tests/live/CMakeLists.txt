@@ -53,7 +53,7 @@ elseif(WEFT_PROFILE STREQUAL "dev")
       chat_example chat_long_offline storage_round_trip moves_absence moves_matrix moves_long_matrix
       library_deltas library_examples library_retry libraries_of_others node_losses
       partitions_sessions partitions_long_sessions partitions_long_majority partitions_writers
-      transfers_joins transfers_recoveries transfers_long_catch_up
+      transfers_dashboard transfers_joins transfers_recoveries transfers_long_catch_up
       ${released})
   # CI runs the tests labelled quick in this build. Invalid input is what sanitizers are for.
   get_directory_property(hostile TESTS)

@@ -59,3 +59,11 @@ test('MQTT filters become selectors', () => {
     assert.deepEqual(['#', 'a/+/#', '/a//#', 'a#', 'a/', ''].map(text => toSelector(text)),
         ['**', 'a/+/**', '#e/a/#e/**', 'a#', 'a/', '']);
 });
+
+test('a node that synchronizes is one problem, and an error if it cannot catch up', () => {
+    const c = { sync_active: 1, sync_received_bytes: 9, sync_receive_rate: 2, sync_write_rate: 1 };
+    const status = [{ node: 'c', isReady: false, configVersions: [], topicsFull: 0 }];
+    assert.deepEqual(found({ c }, { status }), ['warn: c is synchronizing']);
+    assert.deepEqual(found({ c: { ...c, sync_behind: 1 } }), ['error: c cannot catch up']);
+    assert.deepEqual(found({ c: {} }, { status }), ['warn: c is not ready']);
+});

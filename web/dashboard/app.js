@@ -13,6 +13,7 @@ import { Rates, showRates } from './rates.js';
 import { Room, Rooms } from './rooms.js';
 import { Session } from './session.js';
 import { Sessions } from './sessions.js';
+import { followSync } from './sync.js';
 import { Topic } from './topic.js';
 import { Topics } from './topics.js';
 import { Trace } from './trace.js';
@@ -153,8 +154,24 @@ function showState({ state, error }) {
     get('verdict').className = 'warn';
 }
 
+/** Logs in. A node refuses that while it synchronizes, so its progress is shown until then. */
+async function loginWhenSynced() {
+    for (;;) {
+        try {
+            return await login();
+        } catch (error) {
+            const hasWaited = await followSync(problem => {
+                showVerdict([], [problem]);
+                say(get('failure'), problem.more ?? '');
+            });
+            say(get('failure'), '');
+            if (!hasWaited) throw error;
+        }
+    }
+}
+
 async function begin() {
-    weft = await login();
+    weft = await loginWhenSynced();
     weft.on('state', showState);
     weft.on('ended', ({ what, error }) =>
         tell('warn', `This page's ${what}`, `ended: ${error?.message}`));

@@ -2,6 +2,7 @@
 import { to } from './address.js';
 import { el, get, say, show } from './dom.js';
 import { age, count, duration, percent, some } from './format.js';
+import { ofSync } from './sync.js';
 
 const LATE_US = 100000, FULL_PERCENT = 90, MANY_FAIL = 0.01, NAMES = 3;
 const UNSAVED_ERROR_S = 60, EVICTION_RECENT_S = 3600; // as in `weftctl check cluster --storage`
@@ -47,14 +48,15 @@ function ofLinks({ nodes, counters }) {
         more: 'The lines with link-failed in their logs name the port and the direction.' }];
 }
 
-/** @param {StatusRow[]} status @returns {Problem[]} */
-function ofStatus(status) {
+/** @param {State} state @returns {Problem[]} */
+function ofStatus({ status, counters }) {
     /** @type {Problem[]} */
     const problems = [];
     const torn = status.find(({ configVersions }) => configVersions.length > 1);
     const refusing = status.filter(node => node.isConfigRefused).map(({ node }) => node);
     const full = Math.max(0, ...status.map(({ topicsFull }) => topicsFull));
-    const starting = status.filter(({ isReady }) => !isReady).map(({ node }) => node);
+    const starting = status.filter(({ isReady }) => !isReady).map(({ node }) => node)
+        .filter(node => !counters[node]?.sync_active);
     if (torn) problems.push({ level: 'warn',
         what: `Configurations ${torn.configVersions.join(' and ')} conflict`,
         more: 'Only permissions granted by all of them apply. To resolve:',
@@ -172,16 +174,17 @@ function ofExpiry(counters, name, subject, days) {
 
 /** @param {State} state @returns {Problem[]} */
 export function findProblems(state) {
-    const { nodes, status, served, behind, lost, gone, counters } = state;
+    const { nodes, served, behind, lost, gone, counters } = state;
     /** @type {Problem[]} */
     const problems = [...nodes.map(ofNode).filter(problem => problem !== null),
         ...Object.entries(counters).flatMap(([node, each]) => ofDisk(node, each)),
+        ...Object.entries(counters).flatMap(([node, each]) => ofSync(node, each)),
         ...ofLinks(state), ...ofMessages(state), ...ofSessions(state),
         ...Object.entries(counters).flatMap(([node, each]) => ofLimits(node, each)),
         ...ofExpiry(counters, 'certificate_ends_s', 'A server certificate', 2),
         ...ofExpiry(counters, 'client_ca_ends_s', 'An authority in mqtt.client_ca', 30),
         ...ofExpiry(counters, 'revocation_list_ends_s', 'A revocation list', 2),
-        ...ofHistory(counters), ...ofStatus(status)];
+        ...ofHistory(counters), ...ofStatus(state)];
     for (const { path, failing, rate, lastError } of served)
         if (failing > MANY_FAIL) problems.push({ level: 'warn',
             what: `${percent(failing)} of the requests to ${path} fail`,

@@ -8,6 +8,7 @@ the nodes' logs."""
 import asyncio
 import contextlib
 import dataclasses
+import json
 import math
 import os
 import re
@@ -18,8 +19,8 @@ from typing import Any
 
 import _partitions
 from _loads import Load, connect
-from _machines import metrics
-from _mesh import BIN, IS_LONG, Failed, Mesh, check, outlast_cold_start
+from _machines import http, metrics
+from _mesh import BIN, IS_LONG, Failed, Mesh, check, outlast_cold_start, wait_until
 from _python import LIMIT_S, weft
 from _shaping import Link, Network, run_helper
 
@@ -51,6 +52,10 @@ def report(what: str, figure: float, goal: float, unit: str) -> None:
 def is_ready(node: Any) -> bool:
     check(node.process.poll() is None, f"{node.name} runs")
     return " info ready" in node.log()
+
+
+def sync_status(node: Any) -> Any:
+    return json.loads(http(node, "status.json")).get("sync")
 
 
 class Transfer:
@@ -190,6 +195,10 @@ async def join_behind(cluster: Cluster) -> None:
         check(not is_ready(joiner), "a node that cannot keep up does not serve")
         await transfer.pause("the new node logs sync-behind")
     print(f"  {warning[0]}; {transfer}")
+    while not (status := sync_status(joiner))["behind"]:
+        await transfer.pause("/status.json shows that the node cannot catch up")
+    check(0 < status["receive_rate"] < status["write_rate"] and
+          0 < status["received_bytes"] <= transfer.link.carried_bytes(), f"plausible: {status}")
     await asyncio.sleep(30 if IS_LONG else 0)
     check(not is_ready(joiner), "a node that cannot keep up does not serve")
     cluster.load.rate = cluster.setup.mbit * MB / 8 / 10
@@ -199,6 +208,7 @@ async def join_behind(cluster: Cluster) -> None:
         await asyncio.sleep(0.1)
     report("ready after the writes slowed", transfer.elapsed_s(), cluster.setup.goal_s(), "s")
     joiner.wait_log(r"info syncing received_bytes=[1-9]\d* receive_rate=[1-9]\d* write_rate=\d+")
+    await asyncio.to_thread(wait_until, lambda: sync_status(joiner) is None, "the status ends")
 
 
 async def return_from_partition(cluster: Cluster) -> None:
