@@ -217,10 +217,24 @@ static void raise_suspicion(struct membership *membership, uint32_t slot,
     }
 }
 
+/* Returns whether the suspicion is one other node's word, which the member has had no time to
+ * refute. A node with a congested uplink gets no answers, and its suspicions and verdicts then
+ * arrive together, seconds late. */
+static bool is_hearsay(const struct membership *membership, uint32_t slot)
+{
+    const struct suspicion *suspicion = membership_suspicion(membership, slot);
+    const struct context *context = membership->context;
+    return suspicion != NULL && suspicion->accusers.count == 1 && suspicion->refused.count == 0 &&
+           !witnesses_has(&suspicion->accusers, context->instance) &&
+           context->now_ns - suspicion->started_ns <
+               membership_config(membership)->period_ms * MS_NS;
+}
+
 /* (E4) */
 static bool accepts_death(const struct membership *membership, uint32_t slot)
 {
-    if (members_entry(&membership->members, slot).state == MEMBER_SUSPECT)
+    if (members_entry(&membership->members, slot).state == MEMBER_SUSPECT &&
+        !is_hearsay(membership, slot))
         return true;
     const struct peer *peer = members_peer_if_any(&membership->members, slot);
     return peer != NULL && peer->is_link_lost;

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "mesh/membership/local_member.h"
+#include "mesh/membership/witnesses.h"
 #include "tests/unit/mesh/membership/world.h"
 
 static struct world *mesh_of(uint32_t count, uint64_t seed)
@@ -98,6 +99,22 @@ Test(identity, newer_evidence_of_a_death_keeps_late_news_of_life_from_reviving_a
     world_tell(world, 0, 1, &dead);
     world_tell(world, 0, 1, &alive);
     cr_assert_eq(world_state(world, 1, 2), MEMBER_DEAD);
+    world_destroy(&world);
+}
+
+Test(identity, a_member_may_refute_a_verdict_that_arrives_with_its_only_accusation)
+{
+    struct world *world = mesh_of(3, 6);
+    struct member_record suspect = world_record(world, 2, MEMBER_SUSPECT);
+    struct member_record dead = world_record(world, 2, MEMBER_DEAD);
+    struct witnesses accusers = {0};
+    uint8_t bytes[WITNESSES_BYTES_MAX];
+    witnesses_add(&accusers, world_instance(world, 0));
+    suspect.accusers = witnesses_encode(&accusers, bytes);
+    world_tell(world, 0, 1, &suspect);
+    world_tell(world, 0, 1, &dead);
+    cr_assert_eq(world_state(world, 1, 2), MEMBER_SUSPECT);
+    cr_assert(world_run_until(world, world_agrees, 1000));
     world_destroy(&world);
 }
 
