@@ -11,10 +11,11 @@ import dataclasses
 import json
 import math
 import os
+import random
 import re
 import shutil
 import time
-from collections.abc import AsyncIterator, Callable, Coroutine
+from collections.abc import AsyncIterator, Callable, Coroutine, Iterable
 from typing import Any
 
 import _partitions
@@ -128,15 +129,17 @@ class Cluster:
             rows = await client.fetch(selector, without_values=True)
             return {row.path: row.version for row in rows}
 
+        def outdated(found: dict[str, Any], paths: Iterable[str]) -> list[str]:
+            return [path for path in paths if found.get(path, weft.Version()) < wanted[path]]
+
         wanted = await versions(self.load.clients[0])
         async with connect(node.clients) as client:
             check(client.node == node.node_name, f"{node.name} serves its client")
-            found = await versions(client)
-            for path, version in wanted.items():
-                while found.get(path, weft.Version()) < version:
-                    found |= await versions(client, path)
-                    if found.get(path, weft.Version()) < version:
-                        await transfer.pause(f"{node.name} catches up")
+            while paths := outdated(await versions(client), wanted):
+                path = random.choice(paths)  # polling all of them would slow the load down
+                await transfer.pause(f"{node.name} catches up")
+                while outdated(await versions(client, path), [path]):
+                    await transfer.pause(f"{node.name} catches up")
 
     @contextlib.asynccontextmanager
     async def timing_requests(self) -> AsyncIterator[None]:
