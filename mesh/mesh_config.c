@@ -4,13 +4,34 @@
 #include "mesh/mesh_config.h"
 
 #include "mesh/base/hashmap.h"
+#include "mesh/directory/directory_shard.h"
 #include "mesh/filter/filter.h"
+#include "mesh/requests/scatter.h"
 #include "mesh/sessions/auth_chain.h"
 #include "mesh/sessions/permissions.h"
 #include "mesh/sessions/properties.h"
+#include "mesh/sessions/session_capacity.h"
+#include "mesh/topics/index/topic_tree.h"
 #include "proto/envelope.h"
 #include "proto/path.h"
+#include "proto/request.h"
 #include "proto/selector.h"
+
+_Static_assert(SHARD_SESSIONS_MAX >= SETTING_SESSIONS_MAX + SPARE_SLOTS,
+               "the directory lists every session of a node");
+_Static_assert(SHARD_PSEUDO_MAX >= 2 * (SETTING_SESSIONS_MAX + SPARE_SLOTS),
+               "the directory lists their names and wills");
+_Static_assert(SCATTER_SENT_MAX >= SETTING_SESSIONS_MAX + SPARE_SLOTS,
+               "a request can reach every session of a node");
+_Static_assert(TREE_ENTRIES_MAX >= 2 * SETTING_TOPICS_MAX,
+               "the tree holds all topics, and as many tombstones");
+_Static_assert(LARGE_MESSAGE_BYTES_MAX >= (int)SETTING_MESSAGE_BYTES_MAX,
+               "frames and blocks hold the largest message");
+_Static_assert(REQUEST_TIMEOUT_MS_MAX >= (int)SETTING_REQUEST_TIMEOUT_MS_MAX &&
+                   REQUEST_TIMEOUT_MS_MAX >= (int)SETTING_STEP_TIMEOUT_MS_MAX,
+               "peers accept every configured timeout");
+_Static_assert(GOSSIP_FRAME_BYTES_MAX >= 2 * SETTING_PIGGYBACK_BYTES_MAX,
+               "a frame holds a probe and its updates");
 
 /* Membership. These times depend on each other: a whole probe (tries, gaps, helpers) fits into one
  * period. */

@@ -10,6 +10,24 @@ enum { MESH_SEED_BYTES = 32, MESH_SEEDS_MAX = 64, MESH_ADDRESSES_PER_SEED_MAX = 
  * partition may exceed it. */
 enum { FULL_MESH_MAX = 300 };
 
+/* The highest values of the settings on which an internal bound depends. Each such bound has a
+ * static assertion, beside it or in mesh_config.c, so that no range outgrows it unnoticed. */
+enum {
+    SETTING_SESSIONS_MAX = 1000000,
+    SETTING_INBOX_MESSAGES_MAX = 10000000,
+    SETTING_MESSAGE_BYTES_MAX = 16 * 1024 * 1024,
+    SETTING_COPIES_MAX = 3,
+    SETTING_TOPICS_MAX = 4194304,
+    SETTING_IN_FLIGHT_MAX = 2097152,
+    SETTING_REQUEST_TIMEOUT_MS_MAX = 300000,
+    SETTING_STEP_TIMEOUT_MS_MAX = 30000,
+    SETTING_REBALANCE_RATE_MAX = 100000,
+    SETTING_MEMBERS_MAX = 10000,
+    SETTING_TOMBSTONES_MAX = 1048576,
+    SETTING_PIGGYBACK_BYTES_MAX = 32768,
+    SETTING_WEB_THREADS_MAX = 16,
+};
+
 /* Higher values of `tries`, `helpers` and `fanout` have the effect of these. */
 enum { PROBE_TRIES_MAX = 8, PROBE_HELPERS_MAX = 8, FANOUT_MAX = 16 };
 

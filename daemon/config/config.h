@@ -129,8 +129,8 @@ enum config_type {
     X(USERS_GRACE, "auth.users_grace", DURATION, mesh.users_grace_ms, 0, 2592000000,               \
       "How long the durable sessions of a user who has disappeared from `auth.users_file` or the " \
       "shared configuration wait for the same line to return. 0 ends them at once.")               \
-    X(STEP_TIMEOUT, "auth.step_timeout", DURATION, mesh.auth_step_timeout_ms, 10, 30000,           \
-      "How long a login waits for an authentication handler.")                                     \
+    X(STEP_TIMEOUT, "auth.step_timeout", DURATION, mesh.auth_step_timeout_ms, 10,                  \
+      SETTING_STEP_TIMEOUT_MS_MAX, "How long a login waits for an authentication handler.")        \
     X(ON_TIMEOUT, "auth.on_timeout", TEXT, on_timeout, 1, 16,                                      \
       "Result when a handler times out or is unreachable: `deny` rejects the login, and "          \
       "`abstain` continues with the next step.")                                                   \
@@ -168,7 +168,7 @@ enum config_type {
     X(TOPICS_FILE, "topics.file", PATH, topics_file, 0, 255,                                       \
       "File in which this node persists all topics. If empty, topics are lost when the last "      \
       "node stops.")                                                                               \
-    X(TOPICS_MAX, "topics.max", NUMBER, mesh.topics_max, 1, 4194304,                               \
+    X(TOPICS_MAX, "topics.max", NUMBER, mesh.topics_max, 1, SETTING_TOPICS_MAX,                    \
       "Maximum topics in the cluster, including retained messages. Further ones fail with "        \
       "`LIMIT_REACHED`. Set it equally on all nodes, because the smallest value applies.")         \
     X(TOPICS_FSYNC, "topics.fsync", TEXT, topics_fsync, 0, 16,                                     \
@@ -188,7 +188,7 @@ enum config_type {
       "A write is acknowledged once this many nodes have it.")                                     \
     X(AUTH_THREADS, "auth.threads", NUMBER, mesh.auth_threads, 1, 32,                              \
       "Threads that verify passwords. Each uses the memory cost of a hash, by default 64 MiB.")    \
-    X(SESSIONS_MAX, "sessions.max", NUMBER, mesh.sessions_max, 1, 1000000,                         \
+    X(SESSIONS_MAX, "sessions.max", NUMBER, mesh.sessions_max, 1, SETTING_SESSIONS_MAX,            \
       "Maximum sessions on this node, including offline ones. New ones are then refused with "     \
       "`LIMIT_REACHED`; clients can still resume, and operators can log in.")                      \
     X(PER_ADDRESS, "sessions.per_address", NUMBER, sessions_per_address, 0, 1000000,               \
@@ -220,7 +220,8 @@ enum config_type {
     X(WILL_GRACE, "sessions.will_grace", DURATION, mesh.will_grace_ms, 0, 3600000,                 \
       "How long clients may take to reconnect after their node was lost or has stopped, before "   \
       "their wills are emitted.")                                                                  \
-    X(MESSAGE_BYTES, "messages.max_bytes", SIZE, mesh.message_bytes_max, 1048576, 16777216,        \
+    X(MESSAGE_BYTES, "messages.max_bytes", SIZE, mesh.message_bytes_max, 1048576,                  \
+      SETTING_MESSAGE_BYTES_MAX,                                                                   \
       "Largest message, value, request or response, with its path and headers. The lowest value "  \
       "among the members applies. Unless they are set, `sessions.queue_bytes` and "                \
       "`sessions.inbox_bytes` grow to eight times as much.")                                       \
@@ -231,7 +232,8 @@ enum config_type {
     X(QUEUE_BYTES, "sessions.queue_bytes", SIZE, mesh.session_queue_bytes, 2097152, 1073741824,    \
       "Like `sessions.queue_messages`, in bytes. The minimum holds one frame of the largest "      \
       "size.")                                                                                     \
-    X(INBOX_MESSAGES, "sessions.inbox_messages", NUMBER, mesh.inbox_messages, 4, 10000000,         \
+    X(INBOX_MESSAGES, "sessions.inbox_messages", NUMBER, mesh.inbox_messages, 4,                   \
+      SETTING_INBOX_MESSAGES_MAX,                                                                  \
       "Maximum unacknowledged emitted messages per session. Further ones are dropped for that "    \
       "session, and counted in the publisher's `dropped`.")                                        \
     X(INBOX_BYTES, "sessions.inbox_bytes", SIZE, mesh.inbox_bytes, 2097152, 1073741824,            \
@@ -281,7 +283,7 @@ enum config_type {
     X(COPIES, "memory.copies", SIZE64, mesh.copies_memory_max, 0, 1099511627776,                   \
       "Memory for replicas of other nodes' sessions, about 500 bytes each. At the limit "          \
       "replicas are refused (`copies_refused`), and their sessions cannot fail over.")             \
-    X(COPIES_NUMBER, "copies.number", NUMBER, mesh.copies_number, 0, 3,                            \
+    X(COPIES_NUMBER, "copies.number", NUMBER, mesh.copies_number, 0, SETTING_COPIES_MAX,           \
       "Number of other nodes that hold a replica of each session for failover. 2 survives the "    \
       "loss of two nodes within seconds. Set it equally on all nodes.")                            \
     X(ROOMS_GRACE, "rooms.grace", DURATION, mesh.rooms_grace_ms, 0, 600000,                        \
@@ -295,9 +297,10 @@ enum config_type {
     X(ROOMS_EVERYONE, "rooms.everyone", TEXT, rooms_everyone, 0, 200,                              \
       "Room, such as `online`, that every session with a principal enters automatically if "       \
       "permitted. Set it equally on all nodes.")                                                   \
-    X(TIMEOUT, "requests.timeout", DURATION, mesh.request_timeout_ms, 1, 300000,                   \
-      "Timeout of requests that specify none.")                                                    \
-    X(IN_FLIGHT, "requests.in_flight", NUMBER, mesh.requests_in_flight_max, 1, 2097152,            \
+    X(TIMEOUT, "requests.timeout", DURATION, mesh.request_timeout_ms, 1,                           \
+      SETTING_REQUEST_TIMEOUT_MS_MAX, "Timeout of requests that specify none.")                    \
+    X(IN_FLIGHT, "requests.in_flight", NUMBER, mesh.requests_in_flight_max, 1,                     \
+      SETTING_IN_FLIGHT_MAX,                                                                       \
       "Maximum requests in flight from all callers on this node. Further ones fail with "          \
       "`OVERLOADED`.")                                                                             \
     X(SYNC_GRACE, "requests.sync_grace", DURATION, mesh.sync_grace_ms, 0, 60000,                   \
@@ -312,8 +315,8 @@ enum config_type {
     X(REBALANCE_AUTO, "rebalance.auto", SWITCH, mesh.rebalances, 0, 1,                             \
       "Starts a rebalancing round in the cluster once membership has been stable for 30 s after "  \
       "a change.")                                                                                 \
-    X(REBALANCE_RATE, "rebalance.rate", NUMBER, mesh.rebalance_rate, 1, 100000,                    \
-      "Clients that a round moves per second, in the whole cluster.")                              \
+    X(REBALANCE_RATE, "rebalance.rate", NUMBER, mesh.rebalance_rate, 1,                            \
+      SETTING_REBALANCE_RATE_MAX, "Clients that a round moves per second, in the whole cluster.")  \
     X(REBALANCE_EXCLUDE, "rebalance.exclude", TEXT, rebalance_exclude, 0, 4095,                    \
       "Session filter for the clients that a round never moves.")                                  \
     CONFIG_JWT_LIST(X)                                                                             \
@@ -375,7 +378,7 @@ enum config_type {
       "Allows WebSocket sessions. Without a certificate it defaults to false if the node has "     \
       "CURVE keys, and on a non-loopback address unless `auth`, `permissions`, and "               \
       "`web.proxies` or `insecure` are set.")                                                      \
-    X(WEB_THREADS, "web.threads", NUMBER, web_threads, 0, 16,                                      \
+    X(WEB_THREADS, "web.threads", NUMBER, web_threads, 0, SETTING_WEB_THREADS_MAX,                 \
       "Number of I/O threads. 0 selects half the number of cores, at most 8.")                     \
     X(WEB_INLINE, "web.inline", SWITCH, web_inline, 0, 1,                                          \
       "Runs WebSockets and MQTT connections on the main thread, which saves two thread wake-ups "  \
@@ -495,7 +498,8 @@ enum config_type {
     X(G_RESEND, "gossip.resend", NUMBER, mesh.gossip.resend, 1, 64,                                \
       "Each update is sent this factor x ceil(log10(members + 1)) times. With 4 and 100 "          \
       "nodes, 1 in 160,000 is missed.")                                                            \
-    X(G_PIGGYBACK, "gossip.piggyback_bytes", NUMBER, mesh.gossip.piggyback_bytes, 200, 32768,      \
+    X(G_PIGGYBACK, "gossip.piggyback_bytes", NUMBER, mesh.gossip.piggyback_bytes, 200,             \
+      SETTING_PIGGYBACK_BYTES_MAX,                                                                 \
       "Bytes of membership updates per frame. The default fits one network segment.")              \
     X(G_SYNC, "gossip.sync_ms", NUMBER, mesh.gossip.sync_ms, 100, 600000,                          \
       "Interval for comparing the member table with another member.")                              \
@@ -506,9 +510,9 @@ enum config_type {
       "A timer that fires this late indicates that the node itself was stalled.")                  \
     X(G_TOMB_H, "gossip.tombstone_h", NUMBER, mesh.gossip.tombstone_h, 1, 8760,                    \
       "Hours for which dead members are remembered, so that stale updates cannot revive them.")    \
-    X(G_TOMBS, "gossip.tombstones_max", NUMBER, mesh.gossip.tombstones_max, 16, 1048576,           \
-      "Maximum number of dead members remembered.")                                                \
-    X(G_MEMBERS, "gossip.members_max", NUMBER, mesh.gossip.members_max, 2, 10000,                  \
+    X(G_TOMBS, "gossip.tombstones_max", NUMBER, mesh.gossip.tombstones_max, 16,                    \
+      SETTING_TOMBSTONES_MAX, "Maximum number of dead members remembered.")                        \
+    X(G_MEMBERS, "gossip.members_max", NUMBER, mesh.gossip.members_max, 2, SETTING_MEMBERS_MAX,    \
       "Maximum members. Further nodes are refused with `LIMIT_REACHED`, as they always are "       \
       "beyond 300 members.")
 

@@ -9,6 +9,9 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+_Static_assert(IO_POOL_THREADS_MAX >= (int)SETTING_WEB_THREADS_MAX,
+               "the pool holds all web.threads");
+
 enum {
     GATEWAY_THREADS_USUAL_MAX = 8, /* the loop cannot feed more */
     GATEWAY_INLINE_CORES_MAX = 2,  /* with more, I/O threads work in parallel with the core */

@@ -11,6 +11,7 @@
 #include "daemon/http/api_values.h"
 #include "daemon/http/json_slice.h"
 #include "daemon/http/json_write.h"
+#include "mesh/mesh_config.h"
 #include "proto/client.h"
 #include "proto/kind.h"
 #include "proto/room.h"
@@ -358,6 +359,8 @@ static void render_response(struct bytebuf *out, const struct message *reply,
 }
 
 enum { PARTS_BYTES_MAX = 16 * 1024 * 1024 };
+
+_Static_assert(PARTS_BYTES_MAX >= (int)SETTING_MESSAGE_BYTES_MAX, "the largest response fits");
 
 void api_routes_collect_part(struct bytebuf *parts, const struct message *message)
 {

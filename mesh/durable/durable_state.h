@@ -31,6 +31,10 @@ enum {
     STRANDED_MS = 1000, /* an offline member looks for a connected one to take its messages */
 };
 
+_Static_assert(TARGETS_OF_BUCKET_MAX >= (int)SETTING_COPIES_MAX &&
+                   HOLDERS_MAX >= 2 * SETTING_COPIES_MAX,
+               "a session has space for its present and its former replicas");
+
 /* For outbox_charge: looking at a session, and opening, sending or closing one. */
 enum { VISIT_WORK = 8, MOVE_WORK = 500 };
 

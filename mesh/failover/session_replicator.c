@@ -27,6 +27,8 @@ enum {
     CONFIRMED_TIMES = 5, /* renewals per lease */
 };
 
+_Static_assert(REPLICAS_MAX >= (int)SETTING_COPIES_MAX, "a bucket has space for all replicas");
+
 /* A frame costs a member as much as 30 records, so changes are batched for this long. */
 #define BATCH_NS (20 * MS_NS)
 #define RETRY_NS (100 * MS_NS) /* until a link may be up, or have space */

@@ -10,7 +10,7 @@
 
 #define MEMBER_NONE UINT32_MAX
 
-enum { DESCRIPTORS_MAX = 1 << 20, DESCRIPTORS_CHUNK = 256, DESCRIPTOR_STRINGS = 6 };
+enum { DESCRIPTORS_MAX = 17 << 16, DESCRIPTORS_CHUNK = 256, DESCRIPTOR_STRINGS = 6 };
 
 struct descriptor {
     uint64_t instance; /* 0: a free row */

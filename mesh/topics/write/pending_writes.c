@@ -12,6 +12,9 @@
 #include "mesh/write_timeouts.h"
 #include "proto/kind.h"
 
+_Static_assert(PARKED_BYTES_MAX >= SETTING_MESSAGE_BYTES_MAX + MESSAGE_FIELDS_BYTES_MAX,
+               "the largest write can wait for its sequencer");
+
 _Static_assert(OPERATIONS_MAX == 16384 && OPERATIONS_OF_ONE_MAX == 4096,
                "refusals say the numbers");
 

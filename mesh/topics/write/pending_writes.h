@@ -18,7 +18,7 @@ enum {
     OPERATIONS_OF_ONE_MAX = 4096, /* per session */
     OPERATIONS_OF_NODE_OWN_MAX = OPERATIONS_MAX / 2, /* beyond it, retained messages are retried */
     PARKED_MAX = 1024,                               /* then CLUSTER_REPARTITION */
-    PARKED_BYTES_MAX = 16 * 1024 * 1024,
+    PARKED_BYTES_MAX = 16 * 1024 * 1024 + MESSAGE_FIELDS_BYTES_MAX,
     WALKING_MAX = 64, /* REMOVEs that scan in slices; then LIMIT_REACHED */
     /* per session, so that one cannot starve the others */
     WALKING_OF_ONE_MAX = 16,
