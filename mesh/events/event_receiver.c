@@ -23,11 +23,13 @@
 
 #include "mesh/events/event_sender.h"
 #include "mesh/events/event_subscriptions.h"
+#include "mesh/node/retry.h"
 #include "mesh/service_base/tombstones.h"
 
-/* A slice arrives within milliseconds. Half of this causes needless retries in a busy mesh; twice
- * as much makes a client wait longer after a loss. */
-#define SLICE_RETRY_NS (2000 * MS_NS)
+/* A slice usually arrives within milliseconds. A timeout restarts the snapshot, so once that has
+ * begun, a slice may also wait behind a value of 1 MiB at 2 Mbit/s. Each timeout doubles both. */
+enum { FIRST_SLICE_MS = 2000, NEXT_SLICE_MS = 6000, DOUBLINGS_MAX = 3 };
+
 #define FULL_WAIT_NS (20 * MS_NS)     /* a client reads about 1,000 events meanwhile */
 #define LAGGING_WAIT_NS (100 * MS_NS) /* restarting costs all slices: not more often */
 
@@ -117,7 +119,9 @@ static void send_listen(struct event_service *events, struct event_feed *feed)
             span_of(subscription->text + subscription->filter_bytes, subscription->keys_bytes);
     }
     feed->state = FEED_REQUESTED;
-    context_set_timer(events->env.context, &feed->deadline, SLICE_RETRY_NS);
+    uint32_t wait_ms = feed->slice == 0 ? FIRST_SLICE_MS : NEXT_SLICE_MS;
+    context_set_timer(events->env.context, &feed->deadline,
+                      retry_pause_ns(events->env.context, wait_ms << feed->timeouts, 0));
     if (feed->instance == events->env.context->instance) {
         event_sender_listen(events, feed->instance, &listen);
         return;
@@ -404,6 +408,7 @@ static void slice_done(struct event_service *events, struct event_feed *feed, bo
 {
     if (is_last) {
         feed->state = FEED_LIVE;
+        feed->timeouts = 0;
         timer_wheel_cancel(events->env.context->deadlines, &feed->deadline);
         if (feed->epoch > 1)
             sweep_begin(events, feed, FEED_SWEEP_UNSEEN);
@@ -604,6 +609,7 @@ static void feed_due(struct event_service *events, struct event_feed *feed)
     }
     switch (feed->state) {
     case FEED_REQUESTED: /* no reply came */
+        feed->timeouts += feed->timeouts < DOUBLINGS_MAX;
         event_receiver_begin(events, feed);
         break;
     case FEED_FULL:

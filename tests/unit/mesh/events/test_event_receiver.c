@@ -278,3 +278,17 @@ Test(event_receiver, have_a_limit_of_listeners_on_a_node_with_an_answer)
     cr_assert_not_null(cluster_find(last, KIND_DONE, 9), "a place is free again");
     cluster_wait_ms(1000);
 }
+
+Test(event_receiver, a_snapshot_completes_on_a_link_that_delays_every_slice)
+{
+    (void)heard_events_listen(0, "has tier", "tier");
+    struct event_feed *feed =
+        event_receiver_find(subscription_at(0), mesh_instance(cluster_nodes[2].mesh));
+    cr_assert_not_null(feed);
+    cluster_hold(2, 0, CHANNEL_FORWARD);
+    event_receiver_begin(&cluster_nodes[0].mesh->services->events, feed);
+    cluster_wait_ms(5500); /* the second attempt has been under way for 3.5 s */
+    cluster_release_all();
+    cr_assert_eq(feed->state, FEED_LIVE);
+    cr_assert_eq(cluster_count(0, COUNTER_session_event_resyncs), 2);
+}
