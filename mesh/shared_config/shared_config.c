@@ -9,6 +9,7 @@
 #include "mesh/shared_config/shared_config.h"
 
 #include "mesh/node/features.h"
+#include "mesh/node/retry.h"
 #include "mesh/shared_config/shared_merge.h"
 #include "mesh/shared_config/shared_versions.h"
 #include "proto/kind.h"
@@ -559,7 +560,34 @@ static bool may_answer(struct shared_config *config)
     return config->answers++ < ANSWERS_MAX;
 }
 
-static enum error pull_receive(struct shared_config *config, const struct shared_member *member,
+/* Returns whether to send the document, and records that. A member repeats its pull long before a
+ * large one has crossed a slow link, and each further answer would only queue behind the first. */
+static bool admit_answer(struct shared_config *config, struct shared_member *member,
+                         const struct shared_held *held)
+{
+    enum { SMALL_BYTES = 16 * 1024, SLOW_BYTES_PER_MS = 125, DOUBLINGS_MAX = 4 };
+    const struct context *context = config->context;
+    const struct link *link = links_of_instance(context->links, member->instance);
+    const uint64_t version = held->document.version;
+    struct shared_answer *answer = &member->answers[0];
+    if (held->group_bytes < SMALL_BYTES || link == NULL)
+        return may_answer(config);
+    for (uint32_t i = 1; i < SHARED_CURRENT_MAX && answer->version != version; i++) {
+        if (member->answers[i].version == version || member->answers[i].sent_ns < answer->sent_ns)
+            answer = &member->answers[i];
+    }
+    bool is_repeat = answer->version == version && answer->sent_ns >= link->forward_up_ns;
+    uint32_t wait_ms = (uint32_t)(held->group_bytes / SLOW_BYTES_PER_MS) << answer->repeats;
+    if ((is_repeat && context->now_ns - answer->sent_ns < retry_pause_ns(context, wait_ms, 0)) ||
+        !may_answer(config))
+        return false;
+    answer->repeats = is_repeat ? answer->repeats + (answer->repeats < DOUBLINGS_MAX) : 0;
+    answer->version = version;
+    answer->sent_ns = context->now_ns;
+    return true;
+}
+
+static enum error pull_receive(struct shared_config *config, struct shared_member *member,
                                const struct message *message)
 {
     struct shared_pull pull;
@@ -571,7 +599,7 @@ static enum error pull_receive(struct shared_config *config, const struct shared
         send_heads(config, member, false, message->correlation);
         return ERROR_OK;
     }
-    if (!may_answer(config))
+    if (!admit_answer(config, member, held))
         return ERROR_OK;
     struct outgoing answer = {
         .kind = KIND_SHARED_DOCUMENT,

@@ -27,6 +27,11 @@ struct shared_member {
     uint8_t versions[SHARED_VERSIONS_BYTES_MAX];
     uint8_t versions_bytes;
     uint64_t confirmed; /* a bit for the slot of each waiting push that it has applied */
+    struct shared_answer {
+        uint64_t version; /* of a large document that was sent to it; 0: none */
+        uint64_t sent_ns;
+        uint32_t repeats;
+    } answers[SHARED_CURRENT_MAX];
 };
 
 /* A document that is being fetched. */

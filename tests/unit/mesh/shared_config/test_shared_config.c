@@ -552,3 +552,30 @@ Test(shared_config, a_push_is_confirmed_when_every_session_has_its_permissions)
     cr_assert(!mesh_is_reloading(cluster_nodes[0].mesh) &&
               !mesh_is_reloading(cluster_nodes[1].mesh));
 }
+
+static uint32_t documents_sent;
+
+static void count_documents(uint32_t from, uint32_t to, const struct message *message)
+{
+    documents_sent += from == 0 && to == 1 && message->kind == KIND_SHARED_DOCUMENT;
+}
+
+Test(shared_config, a_large_document_is_sent_once_while_it_crosses_a_slow_link)
+{
+    static char text[50000];
+    uint32_t at[2];
+    for (size_t bytes = 0; bytes + 200 < sizeof text;)
+        bytes += (size_t)snprintf(text + bytes, sizeof text - bytes, "user u%0100zu\n", bytes);
+    start(2, at);
+    cluster_tap = count_documents;
+    cluster_hold(1, 0, CHANNEL_FORWARD);
+    push(at[0], NULL, 0, text);
+    cluster_hold(0, 1, CHANNEL_FORWARD);
+    cluster_nodes[1].waits_to[0] = 0;
+    cluster_release();
+    cluster_wait_ms(350);
+    cr_assert_eq(documents_sent, 1);
+    cluster_drop_held();
+    cluster_wait_ms(500);
+    cr_assert_gt(cluster_nodes[1].config.denied_count, 0, "a lost one is sent again");
+}
