@@ -269,6 +269,7 @@ struct transfer {
     uint32_t dropped;
     uint8_t level;
     bool was_sent;
+    bool has_hint;
 };
 
 /* An addressed delivery of a window entry, or a hint (hints.h). */
@@ -343,6 +344,7 @@ struct emit_peer {
         uint64_t progress_ns; /* of the last acknowledgement or probe */
         uint64_t
             acknowledged_ns; /* of the last acknowledgement, or when it last had no transfers */
+        uint64_t hint_bytes; /* of the transfers that carry hints */
     } out;
 
     struct {

@@ -7,6 +7,7 @@
 enum {
     TARGETS_MAX = 1024, /* of at most 52 bytes each, in fields of at most 64 KiB */
     PROBE_MS = 250,
+    HINT_BYTES_MAX = 512 * 1024, /* unacknowledged; other frames wait behind them */
     /* Above the limit of level 0, which therefore cannot starve the other levels. */
     LINK_BYTES_MAX = EMIT_LINK_BYTES_MAX + 1024 * 1024,
 };
@@ -28,7 +29,7 @@ bool transfers_is_full(const struct emitter *emitter, const struct emit_peer *pe
 bool transfers_is_busy(const struct emitter *emitter, const struct emit_peer *peer)
 {
     return peer->out.transfers.count > emitter->env.context->config->emit_window / 16 ||
-           peer->out.bytes > EMIT_WINDOW_BYTES_MAX / 16;
+           peer->out.bytes > EMIT_WINDOW_BYTES_MAX / 16 || peer->out.hint_bytes > HINT_BYTES_MAX;
 }
 
 static deadline_fn retry_transfers;
@@ -70,8 +71,14 @@ struct transfer *transfers_open(struct emitter *emitter, struct emit_peer *peer,
 struct transfer *transfers_open_for(struct emitter *emitter, struct emit_peer *peer,
                                     const struct target *target)
 {
-    return open_transfer(emitter, peer, target->message, target->seq,
-                         target->entry != NULL ? target->entry->level : target->message->level);
+    struct transfer *transfer =
+        open_transfer(emitter, peer, target->message, target->seq,
+                      target->entry != NULL ? target->entry->level : target->message->level);
+    if (target->entry == NULL && !transfer->has_hint) {
+        transfer->has_hint = true;
+        peer->out.hint_bytes += transfer->message->bytes;
+    }
+    return transfer;
 }
 
 void transfers_pop(struct emitter *emitter, struct emit_peer *peer)
@@ -82,6 +89,7 @@ void transfers_pop(struct emitter *emitter, struct emit_peer *peer)
     list_remove(&peer->out.transfers, &transfer->of_peer);
     peer->out.acknowledged = transfer->link_seq;
     peer->out.bytes -= transfer->message->bytes;
+    peer->out.hint_bytes -= transfer->has_hint ? transfer->message->bytes : 0;
     peer->out.progress_ns = peer->out.acknowledged_ns = emit_now_ns(emitter);
     if (peer->out.transfers.count == 0)
         list_remove(&emitter->sending, &peer->out.active);

@@ -35,7 +35,8 @@ void transfers_probe(struct emitter *emitter, struct emit_peer *peer);
 /* Returns whether the member holds its whole share of the window, which is half. */
 bool transfers_is_full(const struct emitter *emitter, const struct emit_peer *peer);
 
-/* Returns whether it holds an eighth of that share, beyond which no hints are sent. */
+/* Returns whether it holds an eighth of that share, or 512 KiB of hints. It then gets no more
+ * hints. */
 bool transfers_is_busy(const struct emitter *emitter, const struct emit_peer *peer);
 
 static inline struct transfer *transfers_first(const struct emit_peer *peer)
