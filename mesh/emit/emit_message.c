@@ -95,6 +95,11 @@ struct emit_message *emit_message_hold(struct emit_message *message)
     return message;
 }
 
+uint32_t emit_message_references(struct emit_message *message)
+{
+    return shared_of(message)->references;
+}
+
 void emit_message_release(struct shared_pool *pool, struct emit_message *message)
 {
     if (message != NULL)

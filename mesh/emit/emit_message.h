@@ -38,6 +38,8 @@ struct span emit_message_decode(const struct emit_message *message, struct emit_
 struct emit_message *emit_message_hold(struct emit_message *message);
 void emit_message_release(struct shared_pool *pool, struct emit_message *message); /* takes NULL */
 
+uint32_t emit_message_references(struct emit_message *message);
+
 /* Returns the deadline of a message of that age; 0 if it has no TTL. */
 uint64_t emit_message_expiry_ns(uint64_t now_ns, uint64_t ttl_ms, uint64_t age_ms);
 

@@ -1,4 +1,5 @@
-/* inbox.c - a ring indexed by position. Slots outside first .. next are zeroed. */
+/* inbox.c - a ring indexed by position. Slots outside first .. next are undefined, so that
+ * growing a large ring touches no new pages. */
 #include "mesh/emit/inbox.h"
 
 enum { CAPACITY_MIN = 8 };
@@ -32,24 +33,44 @@ static void grow_ring(struct memory *memory, struct inbox *inbox, uint64_t span)
     require(span <= UINT32_MAX / 2);
     while (capacity < span)
         capacity *= 2;
-    struct inbox_entry *ring = memory_new(memory, MEMORY_INBOXES, capacity * sizeof *ring);
+    struct inbox_entry *ring =
+        memory_extend(memory, MEMORY_INBOXES, inbox->ring, inbox->capacity * sizeof *ring,
+                      capacity * sizeof *ring);
     require_memory(ring);
-    for (uint64_t at = inbox->first; at < inbox->next; at++)
-        ring[at & (capacity - 1)] = inbox->ring[at & (inbox->capacity - 1)];
-    memory_free(memory, MEMORY_INBOXES, inbox->ring, inbox->capacity * sizeof *ring);
+    uint32_t head = (uint32_t)(inbox->first - inbox->base) & (inbox->capacity - 1);
+    uint64_t end = head + (inbox->next - inbox->first);
+    /* If the entries wrap around, the smaller of their two parts moves. */
+    if (end > inbox->capacity && end - inbox->capacity <= inbox->capacity - head) {
+        memcpy(ring + inbox->capacity, ring, (end - inbox->capacity) * sizeof *ring);
+    } else if (end > inbox->capacity) {
+        uint32_t moved = inbox->capacity - head;
+        memcpy(ring + capacity - moved, ring + head, moved * sizeof *ring);
+        head = capacity - moved;
+    }
+    inbox->base = (uint32_t)inbox->first - head;
     inbox->ring = ring;
     inbox->capacity = capacity;
+}
+
+/* Marks the positions from `next` up to that one as settled. The ring has space for them. */
+static void add_holes(struct inbox *inbox, uint64_t position)
+{
+    for (; inbox->next < position; inbox->next++)
+        inbox_slot(inbox, inbox->next)->level = 0;
 }
 
 struct inbox_entry *inbox_put(struct inbox_store *store, struct inbox *inbox, uint64_t position,
                               const struct inbox_entry *entry)
 {
     require(position >= inbox->next && entry->level > 0 && !entry->is_stub_due);
-    if (inbox->count == 0)
+    if (inbox->count == 0) {
         inbox->first = inbox->cursor = inbox->next = position;
+        inbox->base = (uint32_t)position;
+    }
     if (position - inbox->first >= inbox->capacity)
         grow_ring(store->pool.memory, inbox, position - inbox->first + 1);
-    struct inbox_entry *stored = &inbox->ring[position & (inbox->capacity - 1)];
+    add_holes(inbox, position);
+    struct inbox_entry *stored = inbox_slot(inbox, position);
     *stored = *entry;
     stored->is_skipped = false;
     inbox->next = position + 1;
@@ -68,10 +89,10 @@ void inbox_skip_to(struct inbox_store *store, struct inbox *inbox, uint64_t posi
 {
     require(position >= inbox->next);
     if (inbox->count == 0)
-        inbox->first = inbox->cursor = position;
+        inbox->first = inbox->cursor = inbox->next = position;
     else if (position - inbox->first > inbox->capacity)
         grow_ring(store->pool.memory, inbox, position - inbox->first);
-    inbox->next = position;
+    add_holes(inbox, position);
 }
 
 void inbox_release_message(struct inbox_store *store, struct inbox *inbox,
@@ -115,6 +136,31 @@ void inbox_make_stub(struct inbox_store *store, struct inbox *inbox, uint64_t po
         entry->is_stub_due = true;
         inbox->stubs_due++;
     }
+}
+
+/* Returns the position of the entry that reaches the cost, or `next`. */
+static uint64_t find_cost(const struct inbox *inbox, uint64_t from, uint64_t cost)
+{
+    uint64_t at = from > inbox->first ? from : inbox->first;
+    for (uint64_t sum = 0; at < inbox->next; at++) {
+        const struct inbox_entry *entry = inbox_at(inbox, at);
+        sum += entry == NULL ? 1 : INBOX_MESSAGE_COST;
+        sum += entry == NULL || entry->message == NULL ? 0 : entry->message->bytes;
+        if (sum >= cost)
+            break;
+    }
+    return at;
+}
+
+uint64_t inbox_slice_end(const struct inbox *inbox, uint64_t from, uint64_t cost)
+{
+    uint64_t at = find_cost(inbox, from, cost);
+    return at < inbox->next ? at + 1 : inbox->next;
+}
+
+bool inbox_rest_is_below(const struct inbox *inbox, uint64_t from, uint64_t cost)
+{
+    return inbox_cost(inbox) < cost || find_cost(inbox, from, cost) >= inbox->next;
 }
 
 void inbox_advance(struct inbox *inbox)

@@ -35,6 +35,7 @@ struct inbox_entry {
 struct inbox {
     struct inbox_entry *ring;
     uint32_t capacity;            /* 0 or a power of two */
+    uint32_t base;                /* the low bits of a position that has the first slot */
     uint64_t first, cursor, next; /* positions; the entry at `first` is not settled */
     uint64_t sent;                /* the highest position that the client may have */
     uint64_t unsent;              /* the entries below it were sent or reassigned */
@@ -82,12 +83,17 @@ struct inbox_entry *inbox_put(struct inbox_store *store, struct inbox *inbox, ui
 /* Treats the positions from `next` up to that one as settled. */
 void inbox_skip_to(struct inbox_store *store, struct inbox *inbox, uint64_t position);
 
+static inline struct inbox_entry *inbox_slot(const struct inbox *inbox, uint64_t position)
+{
+    return &inbox->ring[(position - inbox->base) & (inbox->capacity - 1)];
+}
+
 /* Returns the entry at any position; NULL if it is settled or out of range. */
 static inline struct inbox_entry *inbox_at(const struct inbox *inbox, uint64_t position)
 {
     if (position < inbox->first || position >= inbox->next)
         return NULL;
-    struct inbox_entry *entry = &inbox->ring[position & (inbox->capacity - 1)];
+    struct inbox_entry *entry = inbox_slot(inbox, position);
     return entry->level == 0 ? NULL : entry;
 }
 
@@ -98,6 +104,12 @@ void inbox_make_stub(struct inbox_store *store, struct inbox *inbox, uint64_t po
 /* Reduces an entry that was sent to a stub, which the client gets only on a later connection. */
 void inbox_release_message(struct inbox_store *store, struct inbox *inbox,
                            struct inbox_entry *entry);
+
+/* Returns the position after the entries from `from` on that first reach this cost, or `next`. */
+uint64_t inbox_slice_end(const struct inbox *inbox, uint64_t from, uint64_t cost);
+
+/* Returns whether the positions from `from` on cost less than that. O(cost). */
+bool inbox_rest_is_below(const struct inbox *inbox, uint64_t from, uint64_t cost);
 
 /* Moves the cursor past one position. */
 void inbox_advance(struct inbox *inbox);
