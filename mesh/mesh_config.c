@@ -96,6 +96,7 @@ void mesh_config_defaults(struct mesh_config *config)
         .emit_link_delay_ms = 2,
         .inbox_messages = 10000,
         .inbox_bytes = 16 * 1024 * 1024,
+        .inbox_slice_bytes = 64 * 1024,
         .inbox_memory_max = UINT64_C(1024) * 1024 * 1024,
         /* as many as one node may have, and two for each of a million devices elsewhere */
         .subscription_memory_max = UINT64_C(8192) * 1024 * 1024,

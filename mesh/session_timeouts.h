@@ -75,6 +75,10 @@ enum {
     REPLICA_FULL_MS = 10000,       /* likewise, after it had no memory for the stream */
     REPLICA_HINTS_FULL_MS = 60000, /* likewise for hint queues, which all move with their holder */
 
+    /* An inbox is copied in slices (inbox_copy.c, replicator.c): */
+    COPY_UNUSED_MS = 120000, /* a complete copy waits for its use; MQTT libraries back off so far */
+    COPY_NOTICE_MS = 1000,   /* while commits wait for one, members are notified this often */
+
     /* A node remembers a lost member (durable.c): */
     PEER_LOST_MS = 60000,              /* for the logins and handovers that consult it */
     PEER_OUSTED_MS = 24 * 3600 * 1000, /* to report what it has missed, if it had replicas here */
@@ -170,6 +174,7 @@ _Static_assert(HANDOVER_ORPHANED_MS > LOST_OFFER_MS + 2000 &&
                    HANDOVER_ORPHANED_MS < ROUTE_PARKED_MS,
                "members get a lost receiver's listing before the sender's goes, and hints name it");
 _Static_assert(HANDOVER_REPLICA_MS < HANDOVER_RELEASE_MS, "a missing replica fails no handover");
+_Static_assert(3 * COPY_NOTICE_MS < HANDOVER_RELEASE_MS, "a slow replica fails no handover");
 _Static_assert(HANDOVER_BROKEN_MS < HANDOVER_LISTED_MS, "a broken stream shortens the wait");
 _Static_assert(HANDOVER_LISTED_MS < ROUTE_REFUSED_MS, "messages outlast a former host's listing");
 _Static_assert(PEER_LOST_MS >= HANDOVER_LISTED_MS && PEER_LOST_MS >= LOGIN_ADOPTION_MS,

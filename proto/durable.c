@@ -57,6 +57,8 @@ FIELDS(durable_op) = {
     FIELD(durable_op, 30, gaps, BYTES, OPTIONAL, UINT32_MAX),
     FIELD(durable_op, 31, served_version, UINT, OPTIONAL, UINT64_MAX),
     FIELD(durable_op, 32, epoch, UINT, OPTIONAL, UINT32_MAX),
+    FIELD(durable_op, 33, stage, UINT, OPTIONAL, UINT64_MAX),
+    FIELD(durable_op, 34, kept_stage, UINT, OPTIONAL, UINT64_MAX),
 };
 SCHEMA_COMPILED(durable_op);
 

@@ -97,6 +97,10 @@ enum durable_op_type {
      * its copies of lost nodes' sessions have reached a host. */
     DURABLE_LEASE = 42,
     DURABLE_LEASED = 43, /* confirms the LEASE `handle` */
+    /* Adds `entries` up to `last` to the partial inbox `stage`, and removes those below `number`.
+     * With `is_whole`, it starts that inbox, or drops it if `number` is 0. Never in a file. */
+    DURABLE_SLICE = 44,
+    DURABLE_COPYING = 45, /* the sender's commits, and thus its RELEASEs, wait for slices */
 };
 
 /* Why a STATE transfers the session to its receiver. */
@@ -147,6 +151,8 @@ struct durable_op {
     /* POLL, as in struct durable_record: */
     uint64_t served_version;
     uint32_t epoch;
+    uint64_t stage;      /* of a whole STATE: its `entries` follow those of this partial inbox */
+    uint64_t kept_stage; /* of a handover: the sender keeps the entries as this partial inbox */
 };
 
 /* A group: what a named session consists of, besides its inbox. */

@@ -5,6 +5,7 @@
 #include "mesh/durable/handover.h"
 #include "mesh/durable/host_state.h"
 #include "mesh/durable/hosting.h"
+#include "mesh/durable/inbox_copy.h"
 #include "mesh/durable/merge.h"
 #include "mesh/durable/name_index.h"
 #include "mesh/durable/name_tombstones.h"
@@ -591,11 +592,13 @@ static bool offer_orphan(struct durable *durable, struct named *named, enum dura
     if (host == NULL || !host->is_member || host->out.has_failed ||
         host->out.ops.bytes >= OFFERS_BYTES_MAX ||
         (replica->offered_ns != 0 && now_ns - replica->offered_ns < OFFER_REPEAT_MS * MS_NS) ||
-        !named_note_offer(durable, named))
+        (replica->offered_ns != 0 && host->out.ops.bulk_bytes > 0 &&
+         !inbox_copy_exists(named, host)) ||
+        !inbox_copy_prepare(durable, named, host) || !named_note_offer(durable, named))
         return false;
     outbox_charge(durable->env.context->outbox, MOVE_WORK);
-    state_codec_write(durable, named, peer_stream_writer(durable, host, false),
-                      &(struct state_cursor){0}, (uint8_t)offer, DURABLE_MERGE);
+    inbox_copy_write(durable, named, peer_stream_writer(durable, host, false),
+                     &(struct state_cursor){0}, (uint8_t)offer, DURABLE_MERGE);
     return true;
 }
 

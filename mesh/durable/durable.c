@@ -8,6 +8,8 @@
 #include "mesh/durable/hint_queues.h"
 #include "mesh/durable/host_state.h"
 #include "mesh/durable/hosting.h"
+#include "mesh/durable/inbox_copy.h"
+#include "mesh/durable/inbox_stage.h"
 #include "mesh/durable/isolation.h"
 #include "mesh/durable/name_index.h"
 #include "mesh/durable/name_tombstones.h"
@@ -23,6 +25,7 @@
 #include "mesh/durable/session_backup.h"
 #include "mesh/durable/session_file.h"
 #include "mesh/durable/shard_file.h"
+#include "mesh/durable/state_draft.h"
 #include "mesh/durable/survivors.h"
 #include "mesh/durable/tombstone_file.h"
 #include "mesh/durable/will.h"
@@ -242,8 +245,11 @@ void durable_destroy(struct durable **durable)
         named_destroy(self, item);
     for (uint32_t slot = 0; (item = slots_next(&self->peers, &slot)) != NULL;)
         peer_stream_destroy(self, item);
+    inbox_copy_clear(self);
+    inbox_stage_clear(self);
     durable_pull_ended(self);
     for (int channel = 0; channel < DURABLE_CHANNELS; channel++) {
+        state_draft_clear(&self->file.drafts[channel]);
         op_stream_writer_clear(&self->file.writers[channel]);
         op_stream_reader_clear(&self->file.readers[channel]);
         shard_file_clear(self, (enum durable_channel)channel);
@@ -753,6 +759,7 @@ void durable_flush(struct durable *durable)
         return;
     hint_queues_flush(durable);
     replicator_flush(durable);
+    inbox_stage_update(durable);
     bool is_taken = durable->taken == durable->ticket;
     durable->ticket += is_taken;
     track_saved_tickets(durable);

@@ -67,6 +67,22 @@ struct state_cursor {
     uint32_t kept_bytes; /* of the record's subscriptions; see record_delta.h */
 };
 
+/* A pass over an inbox that continues across iterations, while the inbox changes. */
+struct inbox_walk {
+    struct named *named;     /* NULL: it has not begun, or the session has gone */
+    struct inbox_walk *next; /* of the same session */
+    uint64_t position;       /* the next entry; 0: it starts over, because the inbox was replaced */
+    uint64_t peer;           /* of an inbox_copy.h; 0: it is a draft */
+};
+
+/* A STATE for a file whose entries are being collected; see state_draft.h. Zeroed: none. */
+struct state_draft {
+    struct inbox_walk walk;
+    struct op_writer rows;
+    uint64_t since, forgets; /* of the cursor and of the writer, when it began */
+    uint64_t seen;           /* the end of the inbox at the last slice */
+};
+
 /* A member that stores a replica of a hosted session. */
 struct holder {
     struct durable_peer *peer;
@@ -157,13 +173,14 @@ struct hosted_part {
     struct {
         uint64_t receiver; /* see host_state_receiver */
         uint64_t sent_ns, version, stream;
+        uint64_t end_bytes; /* it has arrived when the stream has popped so many */
         enum durable_transfer kind;
     } transfer; /* the last one, which matters only while the session is frozen */
     struct state_cursor replicated; /* what its holders have been sent */
     uint32_t holder_count;
     struct holder holders[HOLDERS_MAX]; /* by rank; former ones come last */
     struct list *dirty;                 /* durable->urgent or ->lazy; NULL: neither */
-    struct list_node in_dirty, in_placing, in_awake;
+    struct list_node in_dirty, in_placing, in_blocking, in_awake;
 };
 
 /* The part of a session that another node hosts, or that was read from the file. */
@@ -203,6 +220,7 @@ struct named {
     struct state_cursor saved;         /* in the file */
     bool is_in_file;
     struct list_node in_unsaved;
+    struct inbox_walk *walks;
     struct deadline timer;
     struct session *session; /* NULL: it is a replica */
     union {
@@ -258,7 +276,10 @@ struct durable_peer {
         uint64_t placement;     /* of the last DURABLE_SWEEP */
         bool has_failed;        /* it gets no replicas until it answers after pause_ns */
         bool needs_sweep;
-        struct chain ousts; /* until they are acknowledged */
+        bool has_bulk;         /* it has carried slices since it was last idle */
+        uint8_t timeouts;      /* of streams since then */
+        uint64_t window_extra; /* see peer_stream_has_bulk_space */
+        struct chain ousts;    /* until they are acknowledged */
         bool has_new_ousts;
     } out;
 
@@ -271,6 +292,7 @@ struct durable_peer {
         uint32_t replicas;
         uint64_t refusals;        /* DURABLE_REFUSED sent for this stream */
         uint64_t refused_buckets; /* of which it may therefore lack replicas */
+        uint64_t copying_ns;      /* of its last DURABLE_COPYING */
         bool must_acknowledge, has_gap, is_broken, is_full;
     } in;
 
@@ -357,6 +379,7 @@ struct durable {
     struct durable_iteration {
         bool has_slice, has_refused;
         uint32_t logins, settlements; /* advanced so far */
+        uint32_t entries;             /* see durable_admit_entry */
     } iteration;
     uint64_t handles; /* the last one given; they begin at a random number */
     uint64_t run_base_ms, run_since_ns;
@@ -400,6 +423,14 @@ struct durable {
     struct list returning;  /* replicas of handovers that wait for a released session to close */
     struct op_chunk *spent; /* a link may refer to them until the pull ends */
     uint64_t stop_ticket;
+
+    struct {
+        struct list copies;            /* see inbox_copy.h */
+        struct list stages, discarded; /* see inbox_stage.h */
+        uint64_t discarded_bytes;
+        struct list blocking; /* sessions without whose new replicas nothing commits */
+        uint64_t notice_ns;   /* when DURABLE_COPYING is due */
+    } slices;
 
     struct list orphans;      /* replicas whose source is lost */
     struct hashmap offered;   /* those that were sent to a host, by handle */
@@ -479,6 +510,7 @@ struct durable {
         struct disk_progress tickets;
         struct op_writer writers[DURABLE_CHANNELS];
         struct op_reader readers[DURABLE_CHANNELS];
+        struct state_draft drafts[DURABLE_CHANNELS];
         struct list shards[DURABLE_CHANNELS]; /* see shard_file.h */
         struct tombstone_log tombstones[TOMBSTONE_KINDS];
         uint64_t age_ms;  /* of the last block that was restored */
@@ -561,6 +593,29 @@ static inline bool durable_admit_slice(struct durable *durable, uint64_t *last)
     *last = durable->round;
     durable->iteration.has_slice = true;
     return true;
+}
+
+static inline uint64_t durable_slice_bytes(const struct durable *durable)
+{
+    return durable->env.context->config->inbox_slice_bytes;
+}
+
+/* Returns whether the inbox from that position on is small enough to be written in one step. */
+static inline bool durable_fits_step(const struct durable *durable, const struct inbox *inbox,
+                                     uint64_t from)
+{
+    return inbox_rest_is_below(inbox, from, 2 * durable_slice_bytes(durable));
+}
+
+enum { ENTRIES_AT_ONCE = 16384 }; /* about a millisecond of work */
+
+/* Returns whether this iteration may duplicate or free another entry, or else requests the next. */
+static inline bool durable_admit_entry(struct durable *durable)
+{
+    if (durable->iteration.entries++ < ENTRIES_AT_ONCE)
+        return true;
+    durable_tick_in(durable, 0);
+    return false;
 }
 
 /* Returns whether this node is about to adopt sessions. */

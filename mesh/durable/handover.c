@@ -87,6 +87,7 @@ void handover_send(struct durable *durable, struct named *named, uint64_t instan
     host->transfer.version = named->version;
     host->transfer.stream = peer->out.stream;
     replicator_transfer(durable, named, peer, kind);
+    host->transfer.end_bytes = peer->out.ops.popped_bytes + peer->out.ops.bytes;
     durable_arm(durable, &named->timer, host->transfer.sent_ns + 100 * MS_NS);
 }
 
@@ -118,6 +119,21 @@ void handover_released(struct durable *durable, uint64_t instance, const struct 
     if (is_replaced)
         session_routes_note_merge(durable->emitter, named->id, durable->env.context->instance);
     handover_close(durable, named, is_replaced ? CLOSE_REASON_REPLACED : CLOSE_REASON_MOVED);
+}
+
+/* Restarts the wait for RELEASE while the transfer is advancing on a slow link, or while its
+ * receiver is copying an inbox to a replica. */
+static void note_progress(const struct durable *durable, struct named *named)
+{
+    struct hosted_part *host = &named->host;
+    const struct durable_peer *peer = durable_peer_of(durable, host_state_receiver(durable, named));
+    if (peer == NULL || peer->out.stream != host->transfer.stream)
+        return;
+    uint64_t progress_ns = peer->out.ops.popped_bytes < host->transfer.end_bytes
+                               ? peer->out.progress_ns
+                               : peer->in.copying_ns;
+    if (progress_ns > host->transfer.sent_ns)
+        host->transfer.sent_ns = progress_ns;
 }
 
 /* Returns whether RELEASE may still come. */
@@ -246,7 +262,8 @@ static enum handover_verdict lose(struct durable *durable, struct named *named,
         thaw(durable, named);
         return is_same ? VERDICT_MOVED : VERDICT_REPLACED;
     }
-    handover_send(durable, named, winner->instance, DURABLE_MERGE);
+    if (replicator_prepare_transfer(durable, named, winner->instance, DURABLE_MERGE))
+        handover_send(durable, named, winner->instance, DURABLE_MERGE);
     return VERDICT_WAITS;
 }
 
@@ -390,6 +407,7 @@ enum handover_verdict handover_review(struct durable *durable, struct named *nam
         expiry_reset(named);
         durable_arm(durable, &named->timer, next_review_ns(durable, named));
     }
+    note_progress(durable, named);
     if (host_state_is_frozen(durable, named) && awaits_release(durable, named, winner))
         return VERDICT_WAITS;
     /* A receiver that has not answered may be serving the client behind a partition. */

@@ -6,6 +6,7 @@
 #include "mesh/durable/expiry.h"
 #include "mesh/durable/handover.h"
 #include "mesh/durable/host_state.h"
+#include "mesh/durable/inbox_stage.h"
 #include "mesh/durable/merge.h"
 #include "mesh/durable/name_index.h"
 #include "mesh/durable/name_tombstones.h"
@@ -233,7 +234,7 @@ static void destroy(struct durable *durable, struct named *named)
         name_tombstones_write(durable, named);
     replicator_forget(durable, named);
     if (host_state_is_frozen(durable, named)) /* its groups' messages have gone with it */
-        inbox_clear(&durable->emitter->store, named_inbox(durable, named));
+        inbox_stage_discard(durable, named_inbox(durable, named));
     if (host->taker.instance != 0 && host->reason != CLOSE_REASON_MOVED)
         report_gone(durable, named);
     named_wake_login(durable, &named->key);
@@ -414,6 +415,8 @@ static void advance_offline(struct durable *durable, struct named *named)
     if (host->taker.instance == durable->env.context->instance) {
         release_to_login(durable, named);
     } else if (host->settling == 0 && has_drained(durable, named)) {
+        if (!replicator_prepare_transfer(durable, named, host->taker.instance, DURABLE_HANDOVER))
+            return; /* the end of the copy wakes it, and so does the next TAKE */
         if (host->is_will_out)
             will_finished(durable, named); /* it stays in the window, and must not be repeated */
         will_supersede_former_host(durable, named);

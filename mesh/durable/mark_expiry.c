@@ -148,12 +148,18 @@ static bool knows_all_pins(const struct durable *durable)
 }
 
 /* If a former host of the session returns, its inbox is merged by these marks. They therefore
- * outlast the messages that it may have. */
-static void keep_queued_origins(struct durable *durable, struct inbox *inbox)
+ * outlast the messages that it may have. Returns false if the next slice must continue.
+ *   owner  identifies the inbox, whose slot may have another one by then */
+static bool keep_queued_origins(struct durable *durable, struct inbox *inbox, uint64_t owner)
 {
-    uint64_t last = 0;
-    durable->mark_expiry.work += inbox->next - inbox->first;
-    for (uint64_t at = inbox->first; at < inbox->next; at++) {
+    struct mark_expiry *expiry = &durable->mark_expiry;
+    bool continues = expiry->owner == owner && expiry->position > inbox->first &&
+                     expiry->position <= inbox->next;
+    uint64_t at = continues ? expiry->position : inbox->first, last = 0;
+    expiry->position = inbox->next - at > ENTRIES_AT_ONCE ? at + ENTRIES_AT_ONCE : inbox->next;
+    expiry->owner = expiry->position < inbox->next ? owner : 0;
+    expiry->work += expiry->position - at;
+    for (; at < expiry->position; at++) {
         const struct inbox_entry *entry = inbox_at(inbox, at);
         if (entry == NULL || entry->message == NULL)
             continue;
@@ -170,6 +176,7 @@ static void keep_queued_origins(struct durable *durable, struct inbox *inbox)
         if (mark != NULL && !is_member(durable, last))
             mark->expires_s = now_s(durable) + MARK_QUEUED_S;
     }
+    return expiry->owner == 0;
 }
 
 static void sweep_marks(struct durable *durable, struct marks *marks)
@@ -199,7 +206,6 @@ static void sweep_recipient(struct durable *durable, struct recipient *recipient
 {
     for (struct list_node *at = recipient->keys.first; at != NULL; at = at->next)
         pin_intent(durable, CONTAINER_OF(at, struct window_key, of_recipient)->origin);
-    keep_queued_origins(durable, &recipient->inbox);
     sweep_marks(durable, &recipient->inbox.marks);
 }
 
@@ -223,7 +229,6 @@ static void sweep_replica(struct durable *durable, struct replica_part *replica)
         (void)reader_u64(&intent); /* its key */
         pin_intent(durable, reader_u64(&intent));
     }
-    keep_queued_origins(durable, &replica->inbox);
     sweep_marks(durable, &replica->inbox.marks);
 }
 
@@ -234,16 +239,23 @@ static bool sweep_next(struct durable *durable)
     expiry->work++;
     if (expiry->session_slot < sessions_used(durable->env.sessions)) {
         struct recipient *recipient = durable->emitter->recipients[expiry->session_slot++];
-        if (recipient != NULL)
+        if (recipient != NULL &&
+            !keep_queued_origins(durable, &recipient->inbox, recipient->number))
+            expiry->session_slot--;
+        else if (recipient != NULL)
             sweep_recipient(durable, recipient);
         return true;
     }
     struct named *named = slots_next(&durable->named, &expiry->named_slot);
-    if (named != NULL && name_index_is_queue(&named->key))
+    if (named == NULL || named->session != NULL)
+        return named != NULL;
+    if (name_index_is_queue(&named->key))
         pin_hints(durable, &named->replica.inbox);
-    else if (named != NULL && named->session == NULL)
+    else if (keep_queued_origins(durable, &named->replica.inbox, named->handle))
         sweep_replica(durable, &named->replica);
-    return named != NULL;
+    else
+        expiry->named_slot--;
+    return true;
 }
 
 static void sweep_in(struct durable *durable, uint64_t ms)

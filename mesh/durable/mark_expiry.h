@@ -23,6 +23,7 @@ struct mark_expiry {
     struct list pins; /* oldest first */
     struct deadline timer;
     uint32_t session_slot, named_slot; /* where the running sweep continues */
+    uint64_t owner, position;          /* and within a large inbox; owner 0: at its start */
     uint64_t work;                     /* that it has done */
     bool needs_sweep;                  /* another one must follow */
     bool is_whole;                     /* no node is missing */

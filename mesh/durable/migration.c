@@ -4,7 +4,9 @@
 
 #include "mesh/durable/handover.h"
 #include "mesh/durable/host_state.h"
+#include "mesh/durable/inbox_copy.h"
 #include "mesh/durable/named.h"
+#include "mesh/durable/replicator.h"
 #include "mesh/sessions/session_capacity.h"
 #include "mesh/sessions/session_overrides.h"
 #include "mesh/sessions/session_table.h"
@@ -88,7 +90,7 @@ static struct durable_peer *find_emptiest(const struct durable *durable, enum pu
     return best;
 }
 
-/* Prefers a holder, which has the inbox already. */
+/* Prefers a holder, which has the inbox already, and then a member that has a part of it. */
 static struct durable_peer *choose_receiver(const struct durable *durable,
                                             const struct named *named, enum push_reason reason)
 {
@@ -96,6 +98,12 @@ static struct durable_peer *choose_receiver(const struct durable *durable,
         struct durable_peer *peer = named->host.holders[i].peer;
         if (can_receive(durable, peer, reason) && load_of(durable, peer) < HIGH_PPM &&
             (peer->status.state == STATUS_SERVING || !session_overrides_exist(named->session)))
+            return peer;
+    }
+    struct durable_peer *peer;
+    for (uint32_t slot = 0;
+         named->walks != NULL && (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+        if (inbox_copy_exists(named, peer) && can_receive(durable, peer, reason))
             return peer;
     }
     return find_emptiest(durable, reason);
@@ -175,7 +183,8 @@ static bool may_push(const struct durable *durable, const struct named *named,
                                  !(terms->has_will && host->grace_ns != 0));
 }
 
-static void push_session(struct durable *durable, struct named *named, enum push_reason reason)
+/* Returns false while the inbox is being copied ahead of the session. */
+static bool push_session(struct durable *durable, struct named *named, enum push_reason reason)
 {
     struct migration *migration = &durable->migration;
     struct durable_peer *peer = choose_receiver(durable, named, reason);
@@ -183,7 +192,9 @@ static void push_session(struct durable *durable, struct named *named, enum push
     require(peer != NULL);
     uint64_t load = load_of(durable, peer) + cost_of(durable, 1, bytes, peer->status.sessions_max);
     if (reason == PUSH_SHED && load + cost_of(durable, 1, bytes, 0) > own_load(durable))
-        return; /* so large an inbox would only make the receiver the fuller node */
+        return true; /* so large an inbox would only make the receiver the fuller node */
+    if (!replicator_prepare_transfer(durable, named, peer->instance, DURABLE_HANDOVER))
+        return false;
     peer->push.expected_ppm = load;
     peer->push.expected_until_ns = durable_now_ns(durable) + PUSH_STATUS_MS * MS_NS;
     if (reason == PUSH_REBALANCE) {
@@ -197,6 +208,7 @@ static void push_session(struct durable *durable, struct named *named, enum push
     migration->bytes += bytes;
     outbox_charge(durable->env.context->outbox, MOVE_WORK);
     handover_send(durable, named, peer->instance, DURABLE_HANDOVER);
+    return true;
 }
 
 static void complete_pushes(struct durable *durable)
@@ -236,7 +248,10 @@ static uint64_t push_some(struct durable *durable, enum push_reason reason)
             return is_urgent(reason) ? PASS_PAUSE_MS : 1000;
         }
         if (may_push(durable, named, reason)) {
-            push_session(durable, named, reason);
+            if (!push_session(durable, named, reason)) {
+                migration->cursor = named->slot;
+                break;
+            }
             reason = find_reason(durable);
         }
     }

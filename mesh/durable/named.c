@@ -2,6 +2,7 @@
  * costs O(1), and one that is undone before the next write is never written. */
 #include "mesh/durable/named.h"
 
+#include "mesh/durable/inbox_stage.h"
 #include "mesh/durable/name_index.h"
 #include "mesh/durable/unhosted.h"
 #include "mesh/emit/recipient.h"
@@ -224,6 +225,7 @@ static void clear_hosted(struct durable *durable, struct named *named)
     durable->env.context->counters[COUNTER_sessions_offline] -= host->life != HOST_CONNECTED;
     set_dirty(named, NULL);
     list_remove(&durable->placing, &host->in_placing);
+    list_remove(&durable->slices.blocking, &host->in_blocking);
     list_remove(&durable->awake, &host->in_awake);
     named_clear_overdue(durable, named);
     hashmap_remove(&durable->by_handle, own_key(durable, named->handle));
@@ -257,10 +259,12 @@ void named_destroy(struct durable *durable, struct named *named)
     if (named->session != NULL) {
         clear_hosted(durable, named);
     } else {
-        inbox_clear(&durable->emitter->store, &named->replica.inbox);
+        inbox_stage_discard(durable, &named->replica.inbox);
         clear_replica(durable, named);
     }
     named_drop_from_file(durable, named);
+    for (struct inbox_walk *walk = named->walks; walk != NULL; walk = walk->next)
+        walk->named = NULL;
     timer_wheel_cancel(context->deadlines, &named->timer);
     slots_remove(&durable->named, named->slot);
     memory_free(&context->memory, MEMORY_TABLES, named, sizeof *named);
@@ -373,9 +377,35 @@ void named_changed(struct durable *durable, struct named *named, unsigned change
     }
 }
 
+void named_begin_walk(struct named *named, struct inbox_walk *walk)
+{
+    walk->named = named;
+    walk->next = named->walks;
+    named->walks = walk;
+}
+
+void named_end_walk(struct inbox_walk *walk)
+{
+    if (walk->named == NULL)
+        return;
+    struct inbox_walk **at = &walk->named->walks;
+    while (*at != walk)
+        at = &(*at)->next;
+    *at = walk->next;
+    walk->named = NULL;
+}
+
+void named_restart_walks(struct named *named)
+{
+    named->saved = (struct state_cursor){0};
+    for (struct inbox_walk *walk = named->walks; walk != NULL; walk = walk->next)
+        walk->position = 0;
+}
+
 void named_rewrite(struct durable *durable, struct named *named)
 {
-    named->saved = named->host.replicated = (struct state_cursor){0};
+    named_restart_walks(named);
+    named->host.replicated = (struct state_cursor){0};
     named_changed(durable, named, RECIPIENT_CHANGED_RECORD | RECIPIENT_CHANGED_KEYS);
 }
 

@@ -87,6 +87,13 @@ void named_changed(struct durable *durable, struct named *named, unsigned change
 /* Makes the holders and the file get the whole session again, after its inbox was replaced. */
 void named_rewrite(struct durable *durable, struct named *named);
 
+/* Attach a walk to a session, and detach it if it still is attached. */
+void named_begin_walk(struct named *named, struct inbox_walk *walk);
+void named_end_walk(struct inbox_walk *walk);
+
+/* Makes the file get the whole session again, and all walks start over. */
+void named_restart_walks(struct named *named);
+
 /* Starts replicating and persisting a hosted session. */
 void named_store(struct durable *durable, struct named *named);
 

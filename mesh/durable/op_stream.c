@@ -4,6 +4,11 @@
 enum {
     CHUNK_BYTES_MIN = 512, /* most chunks hold the changes of one loop iteration */
     PIECE_BYTES = 512 * 1024,
+    /* Beyond this, only widely shared messages are remembered, because growing a map of millions
+     * stalls the node. The others may be defined twice, which a reader ignores. */
+    DEFINED_MAX = 65536,
+    ENTRIES_TAG = 11,       /* in durable_op_schema */
+    ENTRIES_HEAD_BYTES = 6, /* the tag, 255 and a u32 length: see proto/schema.h */
 };
 
 /* ---- writing ---- */
@@ -14,13 +19,15 @@ void op_stream_writer_init(struct op_writer *writer, struct memory *memory, uint
     hashmap_init_trusted(&writer->defined, memory, MEMORY_INBOXES, salt);
 }
 
-struct op_chunk *op_stream_pop(struct op_writer *writer)
+static struct op_chunk *unlink_chunk(struct op_writer *writer)
 {
     struct op_chunk *chunk = writer->first;
     writer->first = chunk->next;
     if (writer->first == NULL)
         writer->last = NULL;
     writer->bytes -= chunk->bytes;
+    writer->bulk_bytes -= chunk->is_bulk ? chunk->bytes : 0;
+    writer->popped_bytes += chunk->bytes;
     return chunk;
 }
 
@@ -32,16 +39,17 @@ void op_stream_free_chunk(struct memory *memory, struct op_chunk *chunk)
 void op_stream_writer_clear(struct op_writer *writer)
 {
     while (writer->first != NULL)
-        op_stream_free_chunk(writer->memory, op_stream_pop(writer));
+        op_stream_free_chunk(writer->memory, unlink_chunk(writer));
     hashmap_clear(&writer->defined);
     writer->defined_bytes = 0;
+    writer->forgets++;
 }
 
 /* Returns a chunk with that much space. Successive chunks grow fourfold. */
 static struct op_chunk *reserve(struct op_writer *writer, size_t bytes)
 {
     struct op_chunk *last = writer->is_sealed ? NULL : writer->last;
-    if (last != NULL && last->capacity - last->bytes >= bytes)
+    if (last != NULL && last->is_bulk == writer->is_bulk && last->capacity - last->bytes >= bytes)
         return last;
     size_t capacity = last == NULL ? CHUNK_BYTES_MIN : 4 * (size_t)last->capacity;
     capacity = capacity < OP_CHUNK_BYTES ? capacity : OP_CHUNK_BYTES;
@@ -49,6 +57,7 @@ static struct op_chunk *reserve(struct op_writer *writer, size_t bytes)
     struct op_chunk *chunk = memory_new(writer->memory, MEMORY_INBOXES, sizeof *chunk + capacity);
     require_memory(chunk);
     chunk->capacity = (uint32_t)capacity;
+    chunk->is_bulk = writer->is_bulk;
     *(writer->last == NULL ? &writer->first : &writer->last->next) = chunk;
     writer->is_sealed = false;
     return writer->last = chunk;
@@ -74,12 +83,15 @@ static void append(struct op_writer *writer, const struct durable_op *op, size_t
     chunk->bytes += (uint32_t)bytes;
     chunk->ticket = chunk->ticket != 0 ? chunk->ticket : writer->ticket;
     writer->bytes += bytes;
+    writer->bulk_bytes += writer->is_bulk ? bytes : 0;
 }
 
 void op_stream_write(struct op_writer *writer, const struct durable_op *op)
 {
     size_t bytes = measure(op);
-    if (bytes <= DURABLE_OP_BYTES_MAX) {
+    bool is_paced = writer->is_bulk && op->type == DURABLE_MESSAGE;
+    size_t step = is_paced ? OP_CHUNK_BYTES : PIECE_BYTES;
+    if (bytes <= (is_paced ? step : DURABLE_OP_BYTES_MAX)) {
         append(writer, op, bytes);
         return;
     }
@@ -90,10 +102,10 @@ void op_stream_write(struct op_writer *writer, const struct durable_op *op)
      * the next. If both have the same size, the remaining offsets fit together, and only a number
      * keeps the reader from joining them into a message that nobody has published. */
     uint64_t number = writer->peer == 0 ? ++writer->split_count : 0;
-    for (size_t at = 0; at < bytes; at += PIECE_BYTES) {
+    for (size_t at = 0; at < bytes; at += step) {
         const struct durable_op piece = {
             .type = DURABLE_PIECE,
-            .bytes = span_of(whole + at, bytes - at < PIECE_BYTES ? bytes - at : PIECE_BYTES),
+            .bytes = span_of(whole + at, bytes - at < step ? bytes - at : step),
             .number = number,
             .offset = (uint32_t)at,
             .total = (uint32_t)bytes,
@@ -103,12 +115,122 @@ void op_stream_write(struct op_writer *writer, const struct durable_op *op)
     memory_free(writer->memory, MEMORY_INBOXES, whole, bytes);
 }
 
-void op_stream_define(struct op_writer *writer, struct session_id id,
-                      const struct emit_message *message, uint64_t now_ns)
+uint8_t *op_stream_add_rows(struct op_writer *rows, size_t bytes)
+{
+    struct op_chunk *chunk = reserve(rows, bytes);
+    chunk->bytes += (uint32_t)bytes;
+    rows->bytes += bytes;
+    return chunk->data + chunk->bytes - bytes;
+}
+
+static void add_bytes(struct op_writer *rows, const uint8_t *data, size_t bytes)
+{
+    for (size_t at = 0; at < bytes; at += PIECE_BYTES) {
+        size_t part = bytes - at < PIECE_BYTES ? bytes - at : PIECE_BYTES;
+        memcpy(op_stream_add_rows(rows, part), data + at, part);
+    }
+}
+
+/* Moves all chunks to the writer, as pieces from that offset on. Returns the next offset. */
+static uint32_t move_pieces(struct op_writer *writer, struct op_writer *from, uint32_t offset,
+                            uint32_t total)
+{
+    while (from->first != NULL) {
+        struct op_chunk *chunk = unlink_chunk(from);
+        if (chunk->bytes == 0) {
+            op_stream_free_chunk(from->memory, chunk);
+            continue;
+        }
+        chunk->next = NULL;
+        chunk->piece.number = writer->split_count;
+        chunk->piece.offset = offset;
+        chunk->piece.total = total;
+        offset += chunk->bytes;
+        *(writer->last == NULL ? &writer->first : &writer->last->next) = chunk;
+        writer->last = chunk;
+        writer->bytes += chunk->bytes;
+    }
+    writer->is_sealed = true;
+    return offset;
+}
+
+/* Encodes the operation without entries, and puts the rows between its fields. */
+static void splice_rows(struct op_writer *writer, const struct durable_op *op,
+                        struct op_writer *rows)
+{
+    const struct durable_op before = {.type = op->type,
+                                      .handle = op->handle,
+                                      .age_ms = op->age_ms,
+                                      .version = op->version,
+                                      .is_whole = op->is_whole,
+                                      .transfer = op->transfer,
+                                      .rank = op->rank,
+                                      .record = op->record};
+    size_t bytes = measure(op), head_bytes = measure(&before);
+    uint32_t total = (uint32_t)(bytes + ENTRIES_HEAD_BYTES + rows->bytes);
+    uint8_t *fields = memory_new(writer->memory, MEMORY_INBOXES, bytes);
+    struct op_writer head = {.memory = writer->memory};
+    struct writer out;
+    require_memory(fields);
+    encode(op, fields, bytes);
+    writer_init(&out, fields, sizeof total);
+    writer_u32(&out, total - (uint32_t)sizeof total);
+    add_bytes(&head, fields, head_bytes);
+    writer_init(&out, op_stream_add_rows(&head, ENTRIES_HEAD_BYTES), ENTRIES_HEAD_BYTES);
+    writer_u8(&out, ENTRIES_TAG);
+    writer_u8(&out, UINT8_MAX);
+    writer_u32(&out, (uint32_t)rows->bytes);
+    add_bytes(rows, fields + head_bytes, bytes - head_bytes);
+    memory_free(writer->memory, MEMORY_INBOXES, fields, bytes);
+    writer->split_count++;
+    (void)move_pieces(writer, rows, move_pieces(writer, &head, 0, total), total);
+}
+
+void op_stream_write_joined(struct op_writer *writer, const struct durable_op *op,
+                            struct op_writer *rows)
+{
+    require(writer->peer == 0 && writer->memory == rows->memory && op->entries.bytes == 0);
+    if (rows->bytes > DURABLE_OP_BYTES_MAX) {
+        splice_rows(writer, op, rows);
+        return;
+    }
+    struct durable_op joined = *op;
+    uint8_t *entries = memory_new(writer->memory, MEMORY_INBOXES, rows->bytes);
+    require_memory(entries);
+    joined.entries = span_of(entries, rows->bytes);
+    for (size_t at = 0; rows->first != NULL;) {
+        struct op_chunk *chunk = unlink_chunk(rows);
+        memcpy(entries + at, chunk->data, chunk->bytes);
+        at += chunk->bytes;
+        op_stream_free_chunk(rows->memory, chunk);
+    }
+    op_stream_write(writer, &joined);
+    memory_free(writer->memory, MEMORY_INBOXES, entries, joined.entries.bytes);
+}
+
+struct op_chunk *op_stream_pop(struct op_writer *writer)
+{
+    struct op_chunk *chunk = unlink_chunk(writer);
+    if (chunk->piece.total == 0)
+        return chunk;
+    struct op_writer one = {.memory = writer->memory};
+    const struct durable_op piece = {.type = DURABLE_PIECE,
+                                     .bytes = span_of(chunk->data, chunk->bytes),
+                                     .number = chunk->piece.number,
+                                     .offset = chunk->piece.offset,
+                                     .total = chunk->piece.total};
+    append(&one, &piece, measure(&piece));
+    op_stream_free_chunk(writer->memory, chunk);
+    return one.first;
+}
+
+void op_stream_define(struct op_writer *writer, struct session_id id, struct emit_message *message,
+                      uint64_t now_ns)
 {
     if (hashmap_get(&writer->defined, hashmap_key_of_id(id)) != HASHMAP_NONE)
         return;
-    if (!hashmap_put(&writer->defined, hashmap_key_of_id(id), 0))
+    if ((writer->defined.count < DEFINED_MAX || emit_message_references(message) > 2) &&
+        !hashmap_put(&writer->defined, hashmap_key_of_id(id), 0))
         require_memory_failed();
     writer->defined_bytes += sizeof *message + message->bytes;
     op_stream_write(writer, &(struct durable_op){.type = DURABLE_MESSAGE,
@@ -123,6 +245,7 @@ void op_stream_forget(struct op_writer *writer)
         return;
     hashmap_clear(&writer->defined);
     writer->defined_bytes = 0;
+    writer->forgets++;
     op_stream_write(writer, &(struct durable_op){.type = DURABLE_FORGET});
 }
 

@@ -14,6 +14,12 @@ enum { OP_CHUNK_BYTES = 64 * 1024 }; /* a chunk is larger only for a single oper
 struct op_chunk {
     struct op_chunk *next;
     uint64_t ticket; /* that waits for its acknowledgment; 0: none */
+    uint64_t sent_ns;
+    struct {
+        uint64_t number;
+        uint32_t offset, total; /* total 0: `data` has whole operations */
+    } piece;                    /* see op_stream_write_joined */
+    bool is_bulk;
     uint32_t bytes, capacity;
     uint8_t data[];
 };
@@ -24,7 +30,11 @@ struct op_writer {
     struct op_chunk *first, *last;
     bool is_sealed;  /* `last` takes no more */
     uint64_t ticket; /* of what is written from now on */
-    uint64_t bytes;
+    bool
+        is_bulk; /* what is written from now on is paced, so messages are split into small pieces */
+    uint64_t bytes, bulk_bytes;
+    uint64_t popped_bytes;  /* in total */
+    uint64_t forgets;       /* counts the times that `defined` was emptied */
     struct hashmap defined; /* the ids of the messages since the last FORGET */
     uint64_t defined_bytes;
     uint64_t split_count; /* operations that were written to a file in pieces */
@@ -47,9 +57,17 @@ void op_stream_writer_clear(struct op_writer *writer);
 
 void op_stream_write(struct op_writer *writer, const struct durable_op *op);
 
+/* Appends space for packed rows to a writer that holds nothing else, and returns it. */
+uint8_t *op_stream_add_rows(struct op_writer *rows, size_t bytes);
+
+/* Writes a STATE to a file, with those rows as its entries, and empties `rows`. Many rows are not
+ * copied now: each of their chunks becomes a PIECE when it is popped. */
+void op_stream_write_joined(struct op_writer *writer, const struct durable_op *op,
+                            struct op_writer *rows);
+
 /* Writes MESSAGE, unless the reader has that id already. */
-void op_stream_define(struct op_writer *writer, struct session_id id,
-                      const struct emit_message *message, uint64_t now_ns);
+void op_stream_define(struct op_writer *writer, struct session_id id, struct emit_message *message,
+                      uint64_t now_ns);
 
 /* Lets the reader release the messages that were defined. */
 void op_stream_forget(struct op_writer *writer);

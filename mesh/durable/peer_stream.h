@@ -3,7 +3,8 @@
  *     REPLICATE (stream, index, operations)  ->
  *                                            <-  REPLICATED (stream, next index)
  *
- * A stream that makes no progress for 2 s is abandoned, and the next one begins with nothing. */
+ * A stream that makes no progress for 2 s is abandoned, and the next one begins with nothing.
+ * One that carries slices or large messages gets longer, and twice as long after each timeout. */
 #ifndef WEFT_MESH_DURABLE_PEER_STREAM_H
 #define WEFT_MESH_DURABLE_PEER_STREAM_H
 
@@ -19,6 +20,13 @@ void peer_stream_destroy(struct durable *durable, struct durable_peer *peer);
  * the current ticket commits only after their acknowledgment. */
 struct op_writer *peer_stream_writer(struct durable *durable, struct durable_peer *peer,
                                      bool gates_commit);
+
+/* Returns the writer for slices, which nothing waits for. They are sent within a window, so that
+ * other frames on the link can pass them. */
+struct op_writer *peer_stream_bulk_writer(struct durable *durable, struct durable_peer *peer);
+
+/* Returns whether that window has space. It holds two slices, and more on a fast link. */
+bool peer_stream_has_bulk_space(const struct durable *durable, const struct durable_peer *peer);
 
 /* Writes one operation that nothing waits for. Does nothing unless the instance is a member. */
 void peer_stream_send(struct durable *durable, uint64_t instance, const struct durable_op *op);

@@ -8,6 +8,8 @@
 #include "mesh/durable/hint_queues.h"
 #include "mesh/durable/host_state.h"
 #include "mesh/durable/hosting.h"
+#include "mesh/durable/inbox_copy.h"
+#include "mesh/durable/inbox_stage.h"
 #include "mesh/durable/merge.h"
 #include "mesh/durable/name_index.h"
 #include "mesh/durable/named.h"
@@ -25,6 +27,7 @@ static void refuse_state(struct durable *durable, struct durable_peer *peer, str
                          const struct durable_op *op)
 {
     count(durable->env.context, COUNTER_copies_refused);
+    inbox_stage_drop(durable, peer->instance, op->stage);
     if (!handover_refuse(durable, peer, op))
         peer->in.is_broken = peer->in.is_full = true;
     /* This node must not claim to have survived the session (survivors.h). */
@@ -75,6 +78,8 @@ static void apply_state(struct durable *durable, struct durable_peer *peer,
     named->replica.stream = peer->in.stream;
     named->replica.is_continued = false; /* its source had only been cut off */
     named->replica.successor = 0;
+    if (op->transfer == DURABLE_HANDOVER && op->kept_stage != 0)
+        inbox_copy_note_kept(durable, named, op->kept_stage);
     if (op->transfer != DURABLE_STAYS)
         adoption_accept(durable, named, (enum durable_transfer)op->transfer);
 }
@@ -119,6 +124,12 @@ static void apply_op(struct durable *durable, struct durable_peer *peer,
     switch (op->type) {
     case DURABLE_STATE:
         apply_state(durable, peer, op);
+        break;
+    case DURABLE_SLICE:
+        peer->in.is_broken = !state_codec_apply_slice(durable, peer, op);
+        break;
+    case DURABLE_COPYING:
+        peer->in.copying_ns = durable_now_ns(durable);
         break;
     case DURABLE_DROP:
         if ((named = named_find_replica(durable, peer, op->handle)) != NULL)

@@ -2,6 +2,7 @@
 #include "mesh/durable/replicator.h"
 
 #include "mesh/durable/host_state.h"
+#include "mesh/durable/inbox_copy.h"
 #include "mesh/durable/named.h"
 #include "mesh/durable/peer_stream.h"
 #include "mesh/durable/state_codec.h"
@@ -320,19 +321,79 @@ static bool is_in_transfer(const struct durable *durable, const struct named *na
     return receiver != NULL && receiver->is_member && durable->quorum.replicas == 0;
 }
 
-/* Moves the targets to the front of the holders. The record lists them, so it changes. */
-static void place(struct durable *durable, struct named *named)
+/* The record lists the holders, so it changes with them. */
+static void note_new_holders(struct durable *durable, struct named *named)
+{
+    named->record_count++;
+    named_mark_unsaved(durable, named);
+    named_await(
+        durable, &durable->committing,
+        &(struct settlement){.ticket = durable_take_ticket(durable), .handle = named->handle});
+}
+
+/* Makes the sender of a handover the first holder, if it has kept the inbox for that. */
+static void add_keeper(struct durable *durable, struct named *named)
+{
+    struct hosted_part *host = &named->host;
+    struct durable_peer *peer = host->holder_count == 0 ? inbox_copy_keeper(durable, named) : NULL;
+    if (peer == NULL || !is_usable(peer))
+        return;
+    host->holders[host->holder_count++] = (struct holder){.peer = peer};
+    note_new_holders(durable, named);
+}
+
+/* Returns whether all targets can be given the session now. */
+static bool prepare_targets(struct durable *durable, struct named *named,
+                            const struct replica_targets *targets)
+{
+    bool are_ready = true;
+    for (uint32_t i = 0; i < targets->count; i++) {
+        if (find_holder(named, targets->peers[i]) == named->host.holder_count)
+            are_ready = inbox_copy_prepare(durable, named, targets->peers[i]) && are_ready;
+    }
+    return are_ready;
+}
+
+/* Holds all commits back until the session is placed, or lets them continue. The tickets that have
+ * waited then commit only together with the one that carries the session. */
+static void set_blocking(struct durable *durable, struct named *named, bool is_blocking)
+{
+    struct list *blocking = &durable->slices.blocking;
+    named->host.must_place = is_blocking;
+    if (is_blocking == list_has(blocking, &named->host.in_blocking))
+        return;
+    if (blocking->count == 0)
+        durable->slices.notice_ns = durable_now_ns(durable) + COPY_NOTICE_MS * MS_NS;
+    if (is_blocking) {
+        list_append(blocking, &named->host.in_blocking);
+    } else {
+        list_remove(blocking, &named->host.in_blocking);
+        durable->quorum.ticket = durable_take_ticket(durable);
+    }
+}
+
+/* Moves the targets to the front of the holders. Returns false, and leaves the session queued,
+ * while its inbox is being copied to one of them. */
+static bool place(struct durable *durable, struct named *named)
 {
     struct hosted_part *host = &named->host;
     prune_holders(durable, named);
     const struct replica_targets targets = targets_of(durable, named);
-    list_remove(&durable->placing, &host->in_placing);
     if (!host->must_place && host->holder_count == 0)
         note_only_copy(durable, named);
-    host->must_place = false;
-    if (host_state_is_released(durable, named) || is_in_transfer(durable, named) ||
-        is_settled(named, &targets))
-        return;
+    bool is_done = host_state_is_released(durable, named) || is_in_transfer(durable, named) ||
+                   is_settled(named, &targets);
+    if (!is_done && !prepare_targets(durable, named, &targets)) {
+        bool is_awaited = host->must_place || lacks_quorum(durable, named) ||
+                          list_has(&durable->slices.blocking, &host->in_blocking);
+        set_blocking(durable, named, is_awaited && host->holder_count < targets.count);
+        replicator_place_later(durable, named);
+        return false;
+    }
+    set_blocking(durable, named, false);
+    list_remove(&durable->placing, &host->in_placing);
+    if (is_done)
+        return true;
     for (uint32_t rank = 0; rank < targets.count; rank++) {
         struct holder holder = {.peer = targets.peers[rank]};
         uint32_t at = find_holder(named, holder.peer);
@@ -346,11 +407,8 @@ static void place(struct durable *durable, struct named *named)
                 (host->holder_count++ - rank) * sizeof holder);
         host->holders[rank] = holder;
     }
-    named->record_count++;
-    named_mark_unsaved(durable, named);
-    named_await(
-        durable, &durable->committing,
-        &(struct settlement){.ticket = durable_take_ticket(durable), .handle = named->handle});
+    note_new_holders(durable, named);
+    return true;
 }
 
 /* ---- writing ---- */
@@ -360,8 +418,10 @@ static void write_changes(struct durable *durable, struct named *named)
     struct hosted_part *host = &named->host;
     if (durable->hosted_scan.is_running)
         prune_holders(durable, named);
+    if (host->must_place)
+        add_keeper(durable, named);
     if (host->must_place || lacks_quorum(durable, named))
-        place(durable, named);
+        (void)place(durable, named);
     if (host->dirty != NULL)
         list_remove(host->dirty, &host->in_dirty);
     host->dirty = NULL;
@@ -371,14 +431,29 @@ static void write_changes(struct durable *durable, struct named *named)
         host->replicated.kept_bytes = named_recipient(durable, named)->kept_bytes;
     for (uint32_t rank = 0; rank < host->holder_count; rank++) {
         struct holder *holder = &host->holders[rank];
-        state_codec_write(durable, named, peer_stream_writer(durable, holder->peer, true),
-                          holder->ticket == 0 ? &nothing : &host->replicated, (uint8_t)rank,
-                          DURABLE_STAYS);
+        inbox_copy_write(durable, named, peer_stream_writer(durable, holder->peer, true),
+                         holder->ticket == 0 ? &nothing : &host->replicated, (uint8_t)rank,
+                         DURABLE_STAYS);
         holder->ticket = holder->ticket != 0 ? holder->ticket : durable_take_ticket(durable);
     }
     host->replicated = state_codec_cursor(durable, named);
     if (has_record)
         emit_subscriptions_replicated(named_recipient(durable, named));
+}
+
+bool replicator_prepare_transfer(struct durable *durable, struct named *named, uint64_t instance,
+                                 enum durable_transfer kind)
+{
+    struct durable_peer *peer = durable_peer_of(durable, instance);
+    if (peer == NULL || !peer->is_member ||
+        durable_fits_step(durable, named_inbox(durable, named), 0))
+        return true;
+    prune_holders(durable, named);
+    bool has_inbox =
+        find_holder(named, peer) < named->host.holder_count && durable->quorum.replicas == 0;
+    return (has_inbox || inbox_copy_prepare(durable, named, peer)) &&
+           (kind != DURABLE_HANDOVER || durable_replicas_wanted(durable) == 0 ||
+            inbox_copy_prepare_kept(durable, named, peer));
 }
 
 void replicator_transfer(struct durable *durable, struct named *named, struct durable_peer *peer,
@@ -403,8 +478,8 @@ void replicator_transfer(struct durable *durable, struct named *named, struct du
     named->record_count++; /* the receiver needs the times that are left now */
     host->must_place = false;
     write_changes(durable, named);
-    state_codec_write(durable, named, peer_stream_writer(durable, peer, was_holder), &since, 0,
-                      kind);
+    inbox_copy_write(durable, named, peer_stream_writer(durable, peer, was_holder), &since, 0,
+                     kind);
 }
 
 static bool has_backlog(const struct durable *durable, const struct named *named)
@@ -428,8 +503,28 @@ static void place_some(struct durable *durable)
             durable_tick_in(durable, 0);
             return;
         }
-        place(durable, named);
+        if (!place(durable, named))
+            return; /* likewise */
         write_changes(durable, named);
+    }
+}
+
+/* Places the sessions for which commits wait. The senders of handovers wait for those commits, and
+ * without a notice they would send their sessions again. */
+static void place_blocking(struct durable *durable)
+{
+    const struct durable_peer *peer;
+    struct named *named;
+    while ((named = EMIT_ITEM(durable->slices.blocking.first, named, host.in_blocking)) != NULL &&
+           place(durable, named))
+        write_changes(durable, named);
+    if (named == NULL || durable_now_ns(durable) < durable->slices.notice_ns)
+        return;
+    durable->slices.notice_ns = durable_now_ns(durable) + COPY_NOTICE_MS * MS_NS;
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+        if (is_usable(peer))
+            peer_stream_send(durable, peer->instance,
+                             &(struct durable_op){.type = DURABLE_COPYING});
     }
 }
 
@@ -493,7 +588,9 @@ void replicator_flush(struct durable *durable)
         write_some(durable, &durable->lazy, LAZY_AT_ONCE);
     if (durable->lazy.count > 0)
         durable_arm(durable, &durable->tick, durable->lazy_ns);
+    place_blocking(durable);
     place_some(durable);
+    inbox_copy_update(durable);
     if (!durable->reports_buckets && durable->named.count > 0 &&
         durable->env.context->config->persists_topics)
         durable->reports_buckets = durable->needs_sweep = true;

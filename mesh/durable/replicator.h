@@ -31,6 +31,11 @@ void replicator_confirm(struct durable *durable, struct named *named);
 /* Makes all holders drop a session. */
 void replicator_forget(struct durable *durable, struct named *named);
 
+/* Returns whether replicator_transfer would be a small step. Otherwise the inbox is being copied
+ * in slices (inbox_copy.h), and the caller asks again. */
+bool replicator_prepare_transfer(struct durable *durable, struct named *named, uint64_t instance,
+                                 enum durable_transfer kind);
+
 /* Sends a session to a member that will host or merge it. That one ceases to be a holder. */
 void replicator_transfer(struct durable *durable, struct named *named, struct durable_peer *peer,
                          enum durable_transfer kind);

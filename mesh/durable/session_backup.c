@@ -5,6 +5,7 @@
 
 #include "mesh/durable/name_index.h"
 #include "mesh/durable/state_codec.h"
+#include "mesh/durable/state_draft.h"
 
 enum {
     PRESERVED_BYTES_MAX = 64 * 1024 * 1024,
@@ -22,6 +23,7 @@ void session_backup_begin(struct durable *durable, struct session_backup *backup
 
 void session_backup_end(struct durable *durable)
 {
+    state_draft_clear(&durable->backup->draft);
     op_stream_writer_clear(&durable->backup->ops);
     hashmap_clear(&durable->backup->preserved);
     durable->backup = NULL;
@@ -72,8 +74,14 @@ static void walk_sessions(struct durable *durable, struct session_backup *backup
             backup->is_walked = true;
             return;
         }
-        if (is_needed(backup, named))
-            write_session(durable, named);
+        if (!is_needed(backup, named))
+            continue;
+        if (!state_draft_write(durable, &backup->draft, named, &backup->ops,
+                               &(struct state_cursor){0}, 0)) {
+            backup->cursor = named->slot;
+            return;
+        }
+        backup->sessions += named->session != NULL;
     }
 }
 

@@ -12,6 +12,7 @@
 struct session_backup {
     struct memory memory;
     struct op_writer ops;
+    struct state_draft draft; /* of the session at `cursor` */
     struct hashmap preserved; /* the handles of the sessions that were copied early */
     uint32_t cursor;          /* the next slot of the walk */
     uint32_t sessions;        /* encoded so far */

@@ -15,6 +15,7 @@
 #include "mesh/durable/named.h"
 #include "mesh/durable/shard_file.h"
 #include "mesh/durable/state_codec.h"
+#include "mesh/durable/state_draft.h"
 #include "mesh/durable/tombstone_file.h"
 #include "mesh/service_base/lost_reports.h"
 
@@ -43,12 +44,23 @@ static uint8_t rank_of(const struct named *named)
     return rank < UINT8_MAX ? (uint8_t)rank : UINT8_MAX;
 }
 
-static void write_session(struct durable *durable, struct named *named,
+/* Returns false if the session continues in the next block. */
+static bool write_session(struct durable *durable, struct named *named,
                           enum durable_channel channel, const struct state_cursor *since)
 {
-    state_codec_write(durable, named, &durable->file.writers[channel], since, rank_of(named),
-                      DURABLE_STAYS);
+    if (!state_draft_write(durable, &durable->file.drafts[channel], named,
+                           &durable->file.writers[channel], since, rank_of(named)))
+        return false;
     named->is_in_file = true;
+    return true;
+}
+
+/* Returns whether to write more sessions. A draft advances with every block, or else the messages
+ * that keep arriving would make its slices ever larger. */
+static bool may_write(const struct durable *durable, enum durable_channel channel)
+{
+    return durable->file.writers[channel].bytes < MESH_PERSIST_PART_BYTES ||
+           durable->file.drafts[channel].walk.named != NULL;
 }
 
 /* Writes the members and the expected nodes if they have changed. The stream of changes always ends
@@ -119,19 +131,22 @@ size_t session_file_changes(struct durable *durable, uint8_t *block)
     if (!durable->file.is_continuing || (durable->file.round_left == 0 && ops->first == NULL) ||
         durable->env.context->disk.files[MESH_FILE_SESSIONS].is_awaited)
         durable->file.round_left = unsaved->count;
-    for (; durable->file.round_left > 0 && ops->bytes < MESH_PERSIST_PART_BYTES;
+    for (; durable->file.round_left > 0 && may_write(durable, DURABLE_CHANGES);
          durable->file.round_left--) {
         struct named *named = EMIT_ITEM(unsaved->first, named, in_unsaved);
         if (named == NULL)
             continue;
+        if (!write_session(durable, named, DURABLE_CHANGES, &named->saved))
+            break;
         list_remove(unsaved, &named->in_unsaved);
-        write_session(durable, named, DURABLE_CHANGES, &named->saved);
         named->saved = state_codec_cursor(durable, named);
         if (named->handle == durable->file.dumping)
             durable->file.is_dump_outdated = true;
     }
-    if (durable->file.round_left == 0)
+    if (durable->file.round_left == 0) {
+        state_draft_clear(&durable->file.drafts[DURABLE_CHANGES]);
         op_stream_forget(ops);
+    }
     write_nodes(durable, DURABLE_CHANGES);
     shard_file_write(durable, DURABLE_CHANGES);
     durable->file.is_continuing = false;
@@ -159,26 +174,40 @@ static void finish_dump(struct durable *durable)
     durable->file.dumping = 0;
 }
 
+/* Writes sessions for one block. Returns the last one that is complete, or NULL. */
+static const struct named *dump_sessions(struct durable *durable, uint32_t *cursor)
+{
+    struct state_draft *draft = &durable->file.drafts[DURABLE_DUMP];
+    const struct named *last = NULL;
+    while (may_write(durable, DURABLE_DUMP)) {
+        struct named *named =
+            draft->walk.named != NULL ? draft->walk.named : slots_next(&durable->named, cursor);
+        if (named != NULL && is_stored(durable, named) && !durable->file.is_emptied) {
+            if (!write_session(durable, named, DURABLE_DUMP, &(struct state_cursor){0}))
+                break;
+            last = named;
+        }
+        state_draft_clear(draft);
+        if (named == NULL)
+            break;
+    }
+    return last;
+}
+
 size_t session_file_all(struct durable *durable, uint8_t *block, uint32_t *cursor)
 {
     struct op_writer *ops = &durable->file.writers[DURABLE_DUMP];
-    struct named *named = NULL, *last = NULL;
     session_file_restored(durable);
     if (*cursor == 0) {
         op_stream_writer_clear(ops);
+        state_draft_clear(&durable->file.drafts[DURABLE_DUMP]);
         shard_file_clear(durable, DURABLE_DUMP);
         op_stream_forget(&durable->file.writers[DURABLE_CHANGES]); /* the new file lacks them */
         durable->file.dumping = durable->file.nodes_saved[DURABLE_DUMP] = 0;
     }
     if (durable->file.dumping != 0 && ops->first == NULL)
         finish_dump(durable);
-    while (durable->file.dumping == 0 && ops->bytes < MESH_PERSIST_PART_BYTES &&
-           (named = slots_next(&durable->named, cursor)) != NULL) {
-        if (!is_stored(durable, named) || durable->file.is_emptied)
-            continue;
-        write_session(durable, named, DURABLE_DUMP, &(struct state_cursor){0});
-        last = named;
-    }
+    const struct named *last = durable->file.dumping == 0 ? dump_sessions(durable, cursor) : NULL;
     if (ops->first == NULL) { /* all sessions are written */
         if (*cursor != UINT32_MAX)
             tombstone_file_write(durable, DURABLE_DUMP);
@@ -313,7 +342,7 @@ void session_file_correct_downtime(struct durable *durable)
                 require_memory_failed();
             emit_message_reduce_age(message, durable->run_since_ns, lead_ms);
         }
-        named->saved = (struct state_cursor){0}; /* the file has the wrong ages by now */
+        named_restart_walks(named); /* the file has the wrong ages by now */
         named_mark_unsaved(durable, named);
     }
     hashmap_clear(&corrected);

@@ -1,6 +1,7 @@
 /* state_codec.c - each part of STATE is packed into one buffer, which is measured first. */
 #include "mesh/durable/state_codec.h"
 
+#include "mesh/durable/inbox_stage.h"
 #include "mesh/durable/name_index.h"
 #include "mesh/durable/named.h"
 #include "mesh/durable/record_delta.h"
@@ -240,12 +241,13 @@ static void write_marks(const struct marks *marks, uint64_t since, struct writer
         op->gaps = write_gaps(marks->gaps, writer);
 }
 
-static struct span write_entries(struct durable *durable, const struct session *session,
-                                 const struct inbox *inbox, uint64_t from, struct op_writer *stream,
-                                 struct writer *writer)
+struct span state_codec_write_entries(struct durable *durable, struct named *named, uint64_t from,
+                                      uint64_t end, struct op_writer *stream, struct writer *writer)
 {
+    const struct session *session = named->session;
+    const struct inbox *inbox = named_inbox(durable, named);
     const struct writer before = *writer;
-    for (uint64_t position = from; position < inbox->next; position++) {
+    for (uint64_t position = from; position < end; position++) {
         const struct inbox_entry *entry = inbox_at(inbox, position);
         struct session_id id = {0};
         if (entry == NULL)
@@ -325,6 +327,13 @@ void state_codec_write(struct durable *durable, struct named *named, struct op_w
                        const struct state_cursor *since, uint8_t rank,
                        enum durable_transfer transfer)
 {
+    state_codec_write_rest(durable, named, writer, since, rank, transfer, (struct state_prefix){0});
+}
+
+void state_codec_write_rest(struct durable *durable, struct named *named, struct op_writer *writer,
+                            const struct state_cursor *since, uint8_t rank,
+                            enum durable_transfer transfer, struct state_prefix prefix)
+{
     const struct inbox *inbox = named_inbox(durable, named);
     struct durable_op op = {.type = DURABLE_STATE,
                             .handle = named->handle,
@@ -334,6 +343,8 @@ void state_codec_write(struct durable *durable, struct named *named, struct op_w
                             .rank = rank,
                             .last = inbox->next - 1,
                             .sent = inbox->sent,
+                            .stage = prefix.stage,
+                            .kept_stage = prefix.kept_stage,
                             .has_intents = since->keys != named->keys_count};
     if (transfer != DURABLE_STAYS && named->session != NULL && durable->quorum.replicas > 0)
         op.handle |= TRANSFER_HANDLE_BIT;
@@ -356,8 +367,11 @@ void state_codec_write(struct durable *durable, struct named *named, struct op_w
     require_memory(buffer);
     writer_init(&parts, buffer, bytes);
     write_parts(durable, named, since, &parts, &op);
-    op.entries = write_entries(durable, named->session, inbox, from, writer, &parts);
-    op_stream_write(writer, &op);
+    op.entries = state_codec_write_entries(durable, named, from, inbox->next, writer, &parts);
+    if (prefix.rows != NULL)
+        op_stream_write_joined(writer, &op, prefix.rows);
+    else
+        op_stream_write(writer, &op);
     if (buffer != small)
         memory_free(memory, MEMORY_INBOXES, buffer, bytes);
 }
@@ -490,7 +504,16 @@ static bool has_space(const struct durable *durable, const struct inbox *inbox, 
         excess = limit + IN_TRANSIT_BYTES;
     else if (used > limit && named_find_login(durable, &named->key) != NULL)
         excess = limit;
-    return used < limit + excess + durable->emitter->window.bytes + hints;
+    return used < limit + excess + durable->emitter->window.bytes + hints +
+                      durable->slices.discarded_bytes;
+}
+
+/* A host that needs this replica could commit nothing after a refusal, not even the logins of
+ * the clients that would empty its inboxes. Its own limits bound what it sends. An offer must
+ * fit too, because its orphan stays until it is accepted. */
+static bool must_accept(const struct durable *durable, const struct durable_op *op)
+{
+    return op->transfer != DURABLE_HANDOVER && durable->quorum.replicas > 0;
 }
 
 static uint32_t apply_entries(struct durable *durable, struct inbox *inbox,
@@ -498,10 +521,7 @@ static uint32_t apply_entries(struct durable *durable, struct inbox *inbox,
 {
     struct reader reader;
     uint32_t omitted = 0;
-    /* A host that needs this replica could commit nothing after a refusal, not even the logins of
-     * the clients that would empty its inboxes. Its own limits bound what it sends. An offer must
-     * fit too, because its orphan stays until it is accepted. */
-    bool is_required = op->transfer != DURABLE_HANDOVER && durable->quorum.replicas > 0;
+    bool is_required = op->type == DURABLE_SLICE || must_accept(durable, op);
     reader_init(&reader, op->entries);
     while (reader.left > 0) {
         uint64_t position = reader_u64(&reader);
@@ -528,6 +548,50 @@ static uint32_t apply_entries(struct durable *durable, struct inbox *inbox,
     if (inbox->next <= op->last && (inbox->count == 0 || op->last - inbox->first < SPAN_MAX))
         inbox_skip_to(&durable->emitter->store, inbox, op->last + 1);
     return omitted;
+}
+
+/* A stage may be about to replace a stale replica, so only its STATE applies has_space. */
+static bool has_space_for_stage(const struct durable *durable)
+{
+    const struct context *context = durable->env.context;
+    const struct emitter *emitter = durable->emitter;
+    return durable->quorum.replicas > 0 ||
+           context->memory.used[MEMORY_INBOXES] <
+               3 * context->config->inbox_memory_max + IN_TRANSIT_BYTES + emitter->window.bytes +
+                   emitter->hints.bytes + emitter->hints.replica_bytes;
+}
+
+bool state_codec_apply_slice(struct durable *durable, const struct durable_peer *peer,
+                             const struct durable_op *op)
+{
+    if (op->last >= POSITION_MAX || op->entries.bytes % DURABLE_ENTRY_BYTES != 0)
+        return false;
+    struct inbox_stage *stage = op->is_whole ? inbox_stage_new(durable, peer->instance, op->stage)
+                                             : inbox_stage_find(durable, peer->instance, op->stage);
+    if (stage == NULL)
+        return true;
+    stage->stream = peer->in.stream;
+    reduce(&durable->emitter->store, &stage->inbox, 0, op->number, false);
+    if (op->number == 0 || !has_space_for_stage(durable) ||
+        apply_entries(durable, &stage->inbox, &peer->in.ops, op) > 0)
+        inbox_stage_drop(durable, peer->instance, op->stage);
+    else
+        inbox_stage_charge(durable, stage);
+    return true;
+}
+
+/* Empties a replica's inbox for a whole STATE, and gives it the entries that were sent ahead.
+ * Returns false if those are missing or do not fit. */
+static bool replace_inbox(struct durable *durable, struct named *named, const struct durable_op *op)
+{
+    struct replica_part *replica = &named->replica;
+    inbox_stage_discard(durable, &replica->inbox);
+    inbox_init(&replica->inbox, 1);
+    named_restart_walks(named);
+    return op->stage == 0 ||
+           (replica->source != NULL &&
+            inbox_stage_take(durable, replica->source->instance, op->stage, &replica->inbox) &&
+            (must_accept(durable, op) || has_space(durable, &replica->inbox, 0)));
 }
 
 static void apply_gaps(struct memory *memory, struct marks *marks, struct span rows)
@@ -565,11 +629,7 @@ uint32_t state_codec_apply(struct durable *durable, struct named *named,
     struct replica_part *replica = &named->replica;
     struct inbox_store *store = &durable->emitter->store;
     struct durable_record record;
-    if (op->is_whole) {
-        inbox_clear(store, &replica->inbox);
-        inbox_init(&replica->inbox, 1);
-        named->saved = (struct state_cursor){0};
-    }
+    bool is_complete = !op->is_whole || replace_inbox(durable, named, op);
     if (op->record.bytes > 0) {
         struct name_key key;
         require(decode_record(op->record, &record, &key));
@@ -605,7 +665,7 @@ uint32_t state_codec_apply(struct durable *durable, struct named *named,
     if (replica->inbox.capacity > RING_KEPT)
         inbox_shrink(store, &replica->inbox);
     named_mark_unsaved(durable, named);
-    return omitted;
+    return omitted + !is_complete;
 }
 
 static uint64_t reduced(uint64_t left_ms, uint64_t age_ms)

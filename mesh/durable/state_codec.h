@@ -15,6 +15,27 @@ void state_codec_write(struct durable *durable, struct named *named, struct op_w
                        const struct state_cursor *since, uint8_t rank,
                        enum durable_transfer transfer);
 
+/* Where the entries before a cursor's position are, if the reader's copy lacks them. */
+struct state_prefix {
+    uint64_t stage, kept_stage; /* as in struct durable_op */
+    struct op_writer *rows;     /* of a draft, which has all entries; NULL: none */
+};
+
+/* Like state_codec_write, for a session whose inbox was written in slices. */
+void state_codec_write_rest(struct durable *durable, struct named *named, struct op_writer *writer,
+                            const struct state_cursor *since, uint8_t rank,
+                            enum durable_transfer transfer, struct state_prefix prefix);
+
+/* Packs the entries from `from` to before `end`, and defines their messages in the stream. */
+struct span state_codec_write_entries(struct durable *durable, struct named *named, uint64_t from,
+                                      uint64_t end, struct op_writer *stream,
+                                      struct writer *writer);
+
+/* Applies SLICE. A stage that does not fit is dropped, so that its STATE will be refused. Returns
+ * false if the operation is malformed. */
+bool state_codec_apply_slice(struct durable *durable, const struct durable_peer *peer,
+                             const struct durable_op *op);
+
 /* Encodes a hosted session's record in scratch memory. Empty without memory. */
 struct span state_codec_encode_record(const struct durable *durable, const struct named *named);
 

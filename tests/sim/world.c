@@ -232,6 +232,17 @@ bool world_could_tell_time(const struct world *world, uint32_t node, uint64_t si
 
 /* ---- starting and ending ---------------------------------------------------------------------*/
 
+/* Lets some seeds take the paths that otherwise need large clusters or much data. */
+static void lower_thresholds(const struct world *world, struct world_node *n)
+{
+    if (world->seed % 7 == 5) /* inboxes of two to ten messages are then copied in slices */
+        n->config.inbox_slice_bytes = 128U << world->seed / 7 % 4;
+    if (world->seed % 4 == 3) /* three subscribers then make a broadcast */
+        n->config.emit_slice = 4;
+    if (world->seed % 5 == 2) /* even two nodes then use a collector */
+        n->config.direct_collect_max = 1;
+}
+
 static void configure(struct world *world, struct world_node *n)
 {
     static const char *const zones[] = {"a", "b", "c"};
@@ -255,10 +266,7 @@ static void configure(struct world *world, struct world_node *n)
         n->config.session_queue_bytes = world->queue_bytes;
     if (world->copies > 0 || world->has_splits)
         n->config.copies_number = world->copies;
-    if (world->seed % 4 == 3) /* three subscribers then make a broadcast */
-        n->config.emit_slice = 4;
-    if (world->seed % 5 == 2) /* even two nodes then use a collector */
-        n->config.direct_collect_max = 1;
+    lower_thresholds(world, n);
     if (world->inbox_messages > 0)
         n->config.inbox_messages = world->inbox_messages;
     if (world->outlasts_hints)

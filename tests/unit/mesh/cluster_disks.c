@@ -6,7 +6,7 @@
 
 #include "mesh/base/timer_wheel.h"
 
-enum { BLOCKS_MAX = 64 };
+enum { BLOCKS_MAX = 256 };
 
 static struct file {
     struct {
@@ -45,11 +45,19 @@ static void append_block(struct file *file, size_t bytes)
     file->blocks[file->count++].bytes = bytes;
 }
 
+bool cluster_disks_save_block(uint32_t node)
+{
+    size_t bytes = mesh_persist_session_changes(cluster_nodes[node].mesh, block);
+    if (bytes > 0)
+        append_block(&files[node], bytes);
+    return bytes > 0;
+}
+
 bool cluster_disks_save(uint32_t node)
 {
-    size_t before = files[node].count, bytes;
-    while ((bytes = mesh_persist_session_changes(cluster_nodes[node].mesh, block)) > 0)
-        append_block(&files[node], bytes);
+    size_t before = files[node].count;
+    while (cluster_disks_save_block(node))
+        continue;
     return files[node].count > before;
 }
 

@@ -13,6 +13,9 @@ void cluster_disks_clear(void);
 /* Appends the node's unsaved changes to its file. Returns whether there were any. */
 bool cluster_disks_save(uint32_t node);
 
+/* Appends only their next block. */
+bool cluster_disks_save_block(uint32_t node);
+
 /* Replaces the node's file by a dump of all that it has. */
 void cluster_disks_compact(uint32_t node);
 
