@@ -127,6 +127,8 @@ static void apply_op(struct durable *durable, struct durable_peer *peer,
         break;
     case DURABLE_SLICE:
         peer->in.is_broken = !state_codec_apply_slice(durable, peer, op);
+        /* The messages of 1 KiB of rows have taken about 25 us to read. */
+        outbox_charge(durable->env.context->outbox, (uint32_t)(op->entries.bytes / 1024) * 250);
         break;
     case DURABLE_COPYING:
         peer->in.copying_ns = durable_now_ns(durable);
