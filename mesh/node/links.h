@@ -24,9 +24,10 @@ struct peer_clock {
 
 /* The peer as a receiver of one of this node's logs; see mesh/replication/followers.h. */
 struct link_follower {
-    bool is_pulling;                                   /* pushes are suspended */
-    uint32_t chunk_bytes;                              /* 0: no transfer is in progress */
-    uint64_t answered_ns;                              /* when the latest chunk was sent */
+    bool is_pulling;      /* pushes are suspended */
+    bool is_quick;        /* the last chunk of this transfer has taken little time */
+    uint32_t chunk_bytes; /* 0: no transfer is in progress */
+    uint64_t answered_ns; /* when the latest chunk was sent */
     uint64_t written_at_suspension, written_at_answer; /* byte counts of the log */
     uint64_t notified_head, notified_ns;               /* of the last LOG_NOTICE */
 };

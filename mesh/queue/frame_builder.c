@@ -96,6 +96,13 @@ uint32_t frame_builder_measure(const struct send_queue *queue, size_t *bytes)
     return messages;
 }
 
+void frame_builder_end_frame(struct send_queue *queue)
+{
+    size_t bytes = envelope_bytes(queue->envelope.channel) + queue->urgent_bytes + queue->bytes;
+    if (bytes < queue->frame_bytes_aim)
+        queue->frame_bytes_aim = bytes;
+}
+
 /* Writes a shared update with marks among its fields, and patches their length in the header. */
 static void marked_write(const struct queued *record, struct writer *writer)
 {
@@ -260,6 +267,8 @@ static void messages_write(struct send_queue *queue, uint32_t messages, struct w
 void frame_builder_write(struct send_queue *queue, uint32_t messages, void *frame, size_t bytes)
 {
     struct writer writer;
+    if (queue->output_type == MESH_SEND)
+        queue->frame_bytes_aim = outgoing_frame_aim(queue->envelope.channel);
     if (frame == NULL) {
         messages_write(queue, messages, NULL);
         return;

@@ -12,4 +12,7 @@ uint32_t frame_builder_measure(const struct send_queue *queue, size_t *bytes);
  * holds them for resending. frame: NULL if nothing is to be written. */
 void frame_builder_write(struct send_queue *queue, uint32_t messages, void *frame, size_t bytes);
 
+/* Ends the next frame after the messages that are waiting now, if they fit into one. */
+void frame_builder_end_frame(struct send_queue *queue);
+
 #endif

@@ -60,6 +60,7 @@ size_t followers_begin_answer(const struct log *log, uint64_t peer, bool is_of_a
     uint64_t now_ns = log->context->now_ns, extra = 0;
     uint64_t written = log->written.total + (is_of_all ? log->received.total : 0);
     uint64_t took_ms = (now_ns - follower->answered_ns) / MS_NS, rtt_ms = link->clock.rtt_min_ms;
+    follower->is_quick = follower->chunk_bytes != 0 && took_ms < QUICK_MS;
     if (follower->chunk_bytes == 0) {
         follower->chunk_bytes = LOG_CHUNK_BYTES;
     } else {

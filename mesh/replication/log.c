@@ -8,7 +8,9 @@
  * node whose client waits for a SET receives the entries at once, in the frame with the result. */
 #include "mesh/replication/log.h"
 
+#include "mesh/queue/frame_builder.h"
 #include "mesh/replication/followers.h"
+#include "mesh/replication/pull_timeout.h"
 #include "mesh/write_timeouts.h"
 #include "proto/kind.h"
 
@@ -393,12 +395,18 @@ void log_count_received(struct log *log, size_t bytes, bool is_pulled)
     log->context->counters[COUNTER_log_pulled_bytes] += is_pulled ? bytes : 0;
 }
 
-/* A smaller answer would share its frame with the announcement. */
+/* Announces an answer that may take long. The announcement must not share its frame. */
 static bool send_answer(struct log *log, uint64_t peer, const struct outgoing *message,
                         bool is_last)
 {
-    if (message->body.bytes > FORWARD_FRAME_BYTES_AIM)
+    struct link *link = links_of_instance(log->context->links, peer);
+    if (link == NULL || !link->forward_up)
+        return false;
+    if (message->body.bytes >= (followers_at(log, link)->is_quick ? (size_t)FORWARD_FRAME_BYTES_AIM
+                                                                  : ANNOUNCED_BYTES_MIN)) {
         send_notice(log, peer, log_head(log), message->body.bytes);
+        frame_builder_end_frame(&link->forward);
+    }
     if (is_last)
         followers_end_transfer(log, peer);
     return links_send(log->context->links, peer, message);

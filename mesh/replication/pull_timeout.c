@@ -5,8 +5,8 @@
 enum {
     TIMEOUT_MS = 2000, /* a chunk takes 65 ms at 1 MB/s, and membership detects a crash sooner */
     DOUBLINGS_MAX = 4,
-    COSTLY_BYTES = 4096,   /* a smaller duplicate costs less than a longer wait for a lost answer */
-    BYTES_PER_MS_MIN = 32, /* eight members that share 2 Mbit/s */
+    COSTLY_BYTES = 4096,  /* a smaller duplicate costs less than a longer wait for a lost answer */
+    BYTES_PER_MS_MIN = 8, /* thirty members that share 2 Mbit/s */
     ANNOUNCED_MS_MAX = 120000, /* a link can also fail in the middle of an answer */
 };
 
@@ -36,7 +36,7 @@ uint64_t pull_timeout_check(struct context *context, uint64_t source, uint64_t s
 
 void pull_timeout_was_short(struct context *context, uint64_t source, size_t bytes)
 {
-    if (bytes > FORWARD_FRAME_BYTES_AIM)
+    if (bytes >= ANNOUNCED_BYTES_MIN)
         pull_timeout_arrived(context, source);
     struct link *link = links_of_instance(context->links, source);
     if (link != NULL && bytes >= COSTLY_BYTES && link->source.doublings < DOUBLINGS_MAX)

@@ -8,6 +8,8 @@
 
 #include "mesh/node/context.h"
 
+enum { ANNOUNCED_BYTES_MIN = 16 * 1024 }; /* less arrives within the first timeout on any link */
+
 /* Returns when to check again on a pull that was sent at that time, or 0 if it is overdue. */
 uint64_t pull_timeout_check(struct context *context, uint64_t source, uint64_t sent_ns,
                             uint32_t repeats);

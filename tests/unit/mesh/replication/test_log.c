@@ -148,6 +148,20 @@ Test(log, answers_a_pull_from_the_ring_or_says_that_nothing_is_missing)
     cr_assert(!log_serve_pull(&own, &own.ring, 3, 1, &ask), "in the middle of a snapshot");
 }
 
+Test(log, announces_a_large_answer_in_an_earlier_frame)
+{
+    static uint8_t large[40000];
+    const struct log_pull ask = {.writer = context.instance, .stream = LOG_OWNERSHIP};
+    log_append(&own, span_of(large, sizeof large));
+    pull();
+    cr_assert(log_serve_pull(&own, &own.ring, 3, 1, &ask));
+    pull();
+    cr_assert_eq(messages, 2);
+    cr_assert_eq(frames, 2);
+    cr_assert_eq(links_of_instance(context.links, 3)->forward.frame_bytes_aim,
+                 FORWARD_FRAME_BYTES_AIM);
+}
+
 Test(log, goes_on_without_memory_for_its_ring)
 {
     context.memory.limit[MEMORY_DIRECTORY] = 0;
