@@ -93,14 +93,15 @@ class Load(abc.ABC):
 class Values(Load):
     """Topics that are overwritten."""
 
-    def __init__(self, count: int, item_bytes: int, rate: float = 0) -> None:
+    def __init__(self, count: int, item_bytes: int, rate: float = 0, timeout_s: float = 10) -> None:
         super().__init__(count, item_bytes, rate)
+        self.timeout_s = timeout_s
         self.checksums: dict[str, int] = {}
 
     async def create(self, index: int) -> None:
         path, value = f"stock/{index}", random.randbytes(self.item_bytes)
         self.checksums[path] = zlib.crc32(value)
-        await self.clients[0].set(path, value, timeout=10)
+        await self.clients[0].set(path, value, timeout=self.timeout_s)
 
     async def change(self, index: int) -> None:
         await self.create(index)

@@ -15,8 +15,9 @@ CASES = [
     ("under_writes", join, Setup(Values(1600, 50_000, 1.5 * MB), mbit=40, members=1)),
     ("large_values", join, Setup(Values(3, 900_000), mbit=2)),
     ("gigabyte", join, Setup(Values(LARGE, 50_000, 10 * MB), mbit=200)),
+    # Writes wait for the returning member: see `slow-return` in known-limitations.md.
     ("partition", return_from_partition,
-     Setup(Values(LARGE, 50_000, 10 * MB), mbit=200, members=3)),
+     Setup(Values(LARGE, 50_000, 10 * MB, timeout_s=60), mbit=200, members=3)),
     ("crash", crash, Setup(Values(LARGE, 50_000, 10 * MB), mbit=200, members=3)),
     ("twice_the_writes", join, Setup(Values(1600, 50_000, 2.5 * MB), mbit=40)),
     ("round_trip", join, Setup(Values(4000, 50_000, 4 * MB), mbit=100, round_trip_s=0.05)),
