@@ -623,6 +623,7 @@ void pending_writes_check(const struct topics *topics)
                 sessions_at(topics->sessions, operation->session)->operations > 0);
     }
     require(count == all->count && parked == all->parked.count && bytes == all->parked_bytes);
-    require(collecting == 0 || topics->views.is_enabled || sequencer_map_is_collecting(topics));
+    require(collecting == 0 || topics->is_sealed || topics->views.is_enabled ||
+            sequencer_map_is_collecting(topics));
     require(walking == all->walking);
 }
