@@ -336,9 +336,7 @@ static bool end_context(void *context, uint32_t clients)
 static int run(const struct options *options, struct config *config, struct ports *ports,
                struct files *files)
 {
-    int descriptors = raise_descriptors(); /* before libzmq takes any */
-    bool has_descriptors = descriptors >= FDS_LEAST;
-    process_reserve_descriptors(descriptors);
+    bool has_descriptors = raise_descriptors() >= FDS_LEAST; /* before libzmq takes any */
     struct loop *loop = has_descriptors ? calloc(1, sizeof(*loop)) : NULL;
     if (loop == NULL) {
         keyring_destroy(&files->keyring);

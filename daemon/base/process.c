@@ -38,14 +38,6 @@ uint64_t process_resident_bytes(const struct process *process)
     return strtoull(line + strcspn(line, " "), NULL, 10) * process->page_bytes;
 }
 
-void process_reserve_descriptors(int limit)
-{
-    int count = limit < PROCESS_RESERVED_DESCRIPTORS ? limit : PROCESS_RESERVED_DESCRIPTORS;
-    int fd = fcntl(STDERR_FILENO, F_DUPFD_CLOEXEC, count - 1);
-    if (fd >= 0)
-        close(fd); /* the table never shrinks */
-}
-
 /* Returns the size of the descriptor table; 0 if unknown. */
 static uint32_t read_fd_table_size(void)
 {

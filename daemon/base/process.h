@@ -33,11 +33,6 @@ uint64_t process_resident_bytes(const struct process *process);
 /* Measures everything in a few microseconds, however many descriptors are open. */
 struct process_use process_measure(struct process *process);
 
-/* Grows the descriptor table for a large cluster. Call it before any thread starts: after that,
- * each doubling blocks for an RCU grace period, which takes seconds on an overloaded machine. */
-enum { PROCESS_RESERVED_DESCRIPTORS = 8192 }; /* each member takes ten */
-void process_reserve_descriptors(int limit);
-
 /* For kernels before 6.2, which do not report the number of open descriptors: scans the next
  * PROCESS_SCAN_MAX entries of the descriptor table, and sets `descriptors` after the last one. */
 enum { PROCESS_SCAN_MAX = 8192 }; /* takes half a millisecond if all are in use */
