@@ -33,10 +33,24 @@ static bool has_sent_recently(const struct durable *durable, const struct sessio
            (named == NULL || session->last_seen_ns > named->host.connected_ns);
 }
 
+/* In a large cluster, a member's frame counts like a client's. Otherwise all nodes would probe all
+ * others at each loss, and again whenever that load makes a replica late. */
+static bool has_recent_input(const struct durable *durable)
+{
+    enum { PROBED_PEERS_MAX = 8 };
+    const struct context *context = durable->env.context;
+    const struct link *link = NULL;
+    while (context->peers > PROBED_PEERS_MAX && (link = links_next(context->links, link)) != NULL) {
+        if (link->forward_up && is_recent(durable, link->received_ns))
+            return true;
+    }
+    return is_recent(durable, durable->emitter->heard_ns);
+}
+
 static bool has_contact(const struct durable *durable)
 {
     const struct durable_peer *peer;
-    if (is_recent(durable, durable->emitter->heard_ns))
+    if (has_recent_input(durable))
         return true;
     for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
         if (peer->is_member && peer->has_streams && peer->sync.answered == peer->sync.probe)
@@ -83,7 +97,7 @@ void isolation_suspect(struct durable *durable)
                            .lacks_contact = true};
     durable->emitter->held_seq = durable->emitter->seq;
     durable->has_work = true;
-    if (!is_recent(durable, durable->emitter->heard_ns))
+    if (!has_recent_input(durable))
         peer_sync_probe_members(durable);
 }
 

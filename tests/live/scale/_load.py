@@ -127,10 +127,7 @@ def lose_zone(mesh: Mesh, nodes: int, zones: int, sessions: int, is_timed: bool)
     other sessions, nor the last writes through the victims. Unless `is_timed`, calls may be slow
     and false deaths are only printed."""
     victims = range(1, nodes, zones)
-    # Real clients have their own machines. Here a thousand share a process, which at the nodes'
-    # priority would get a hundredth of the CPU time and notice its own timeouts seconds late.
-    kind = weftd(BIN, zones, nice=8 if is_timed else 0)
-    with Cluster(kind, hold_s=5 if is_timed else 2) as cluster:
+    with Cluster(weftd(BIN, zones), hold_s=5 if is_timed else 2) as cluster:
         report(f"{nodes} nodes start", cluster.start(nodes), is_timed)
         cluster.begin_phase()
         with Load(mesh, cluster, sessions, size("TIMEOUT", 10 if is_timed else 60)) as load:
