@@ -161,6 +161,8 @@ void replica_set_add_progress(const struct replica_set *replicas, struct mesh_sy
     stats->receive_rate += rate_per_second(&log->received, now_ns);
     for (uint32_t number = 0; (replica = replica_set_next(replicas, &number)) != NULL;) {
         uint64_t reported = replica_write_rate(replica, log);
+        if (replica->state == REPLICA_CURRENT && now_ns - replica->write_rate_ns > 11000 * MS_NS)
+            reported = 0; /* pushes carry no rate, and a joiner on trial asks more often */
         stats->write_rate += reported > 0 ? reported : rate_per_second(&replica->pushed, now_ns);
         stats->is_active |= replica->state != REPLICA_UNFOLLOWED &&
                             replica->have < replica->known_head &&
