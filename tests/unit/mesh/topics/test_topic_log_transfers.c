@@ -4,8 +4,10 @@
 #include <stdio.h>
 
 #include "mesh/core.h"
+#include "mesh/topics/index/log_writers.h"
 #include "mesh/topics/index/sequencer_map.h"
 #include "mesh/topics/index/topic_tree.h"
+#include "mesh/topics/store/topic_merge.h"
 #include "tests/unit/mesh/topics/writers.h"
 
 enum { A, B, JOINER, MEMBERS = 1 << A | 1 << B };
@@ -240,4 +242,27 @@ Test(transfers, adoption_waits_for_confirmations)
     cr_assert_eq(cluster_count(A, COUNTER_topics_adopted) +
                      cluster_count(JOINER, COUNTER_topics_adopted),
                  topics);
+}
+
+static void skip_sweep(struct deadline *due)
+{
+    (void)due;
+}
+
+Test(transfers, a_joiner_awaits_what_is_adopted_while_it_pulls_a_dead_log)
+{
+    fill(1, B, 100, VALUE_BYTES);
+    struct topics *source = cluster_nodes[A].mesh->topics;
+    struct log_writer *dead = log_writers_find(source, mesh_instance(cluster_nodes[B].mesh));
+    source->sequencers.sweep.expire = skip_sweep;
+    writers_kill(B);
+    begin_join();
+    while (dead->oldest != NULL)
+        cr_assert_eq(topic_merge_write_copy(source, dead->oldest), ERROR_OK);
+    const struct topics *joiner = cluster_nodes[JOINER].mesh->topics;
+    for (int i = 0; !topics_are_synced(joiner); i++) {
+        cr_assert_lt(i, 1000);
+        round_trip(20);
+    }
+    cr_assert_eq(topics_count(joiner), topics, "it has %u", topics_count(joiner));
 }
