@@ -196,7 +196,7 @@ enum error topic_log_chunk_received(struct topics *topics, uint64_t peer,
     if (!snapshot.is_last)
         sequencer_takeover_chunk_received(topics, log_writer);
     else
-        sequencer_takeover_snapshot_ended(topics, log_writer, replica->in_snapshot);
+        sequencer_takeover_snapshot_ended(topics, log_writer);
     receipts_note_gap(topics, snapshot.horizon_ms);
     /* A write takes the next position, so later chunks have it. Only above the source's head may
      * this chunk have skipped an entry. */

@@ -27,6 +27,13 @@ void join_trial_clear(struct topics *topics)
     timer_wheel_cancel(topics->context->deadlines, &topics->trial.timer);
 }
 
+/* Returns the member's last reported rate, however old it is. A silent member need not be idle:
+ * its answers may be waiting behind its writes. */
+static uint32_t write_rate_of(const struct log_writer *member)
+{
+    return member->is_live ? member->replica.write_rate : 0;
+}
+
 static void begin_round(struct topics *topics)
 {
     struct join_trial *trial = &topics->trial;
@@ -34,7 +41,7 @@ static void begin_round(struct topics *topics)
     trial->correlation = ++topics->log.correlation;
     trial->began_ns = topics->context->now_ns;
     for (uint32_t number = 0; (member = log_writers_next(topics, &number)) != NULL;) {
-        bool is_asked = replica_write_rate(&member->replica, &topics->log) > 0 &&
+        bool is_asked = write_rate_of(member) > 0 &&
                         log_request_head(&topics->log, member->instance, trial->correlation, false);
         member->trial_head = is_asked ? UINT64_MAX : 0;
     }
@@ -71,7 +78,7 @@ bool join_trial_advance(struct topics *topics)
     uint64_t write_rate = 0;
     bool has_reached_heads = true, is_due = !timer_wheel_is_set(&topics->trial.timer);
     for (uint32_t number = 0; (member = log_writers_next(topics, &number)) != NULL;) {
-        write_rate += replica_write_rate(&member->replica, &topics->log);
+        write_rate += write_rate_of(member);
         has_reached_heads &= !member->is_live || member->replica.have >= member->trial_head;
     }
     if (write_rate < BUSY_BYTES_PER_S)

@@ -70,8 +70,7 @@ enum error sequencer_takeover_collected_received(struct topics *topics, uint64_t
 
 void sequencer_takeover_check(const struct topics *topics);
 
-/* Call it at the last chunk of a log. was_long: other chunks have preceded it. */
-void sequencer_takeover_snapshot_ended(struct topics *topics, const struct log_writer *dead,
-                                       bool was_long);
+/* Handles the last chunk of a log. If a collection needed it, the heads are requested again. */
+void sequencer_takeover_snapshot_ended(struct topics *topics, const struct log_writer *dead);
 
 #endif

@@ -197,7 +197,7 @@ Test(transfers, a_late_chunk_counts_and_lengthens_the_timeout)
     finish_join((size_t)(topics + 5) * VALUE_BYTES);
 }
 
-Test(transfers, a_joiner_serves_only_once_its_delay_stops_growing)
+static void begin_trial(void)
 {
     fill(1, A, 1, VALUE_BYTES);
     for (int i = 0; i < 20; i++)
@@ -205,6 +205,19 @@ Test(transfers, a_joiner_serves_only_once_its_delay_stops_growing)
     begin_join();
     while (cluster_nodes[JOINER].mesh->topics->hash != cluster_nodes[A].mesh->topics->hash)
         round_trip(10);
+}
+
+Test(transfers, a_joiner_does_not_take_silent_members_for_idle)
+{
+    begin_trial();
+    cluster_wait_ms(40 * SECOND);
+    cr_assert(!is_serving());
+    finish_join(SIZE_MAX);
+}
+
+Test(transfers, a_joiner_serves_only_once_its_delay_stops_growing)
+{
+    begin_trial();
     for (uint64_t delay_ms = 600; delay_ms < 1800; delay_ms += 100) {
         write_at(A, 0, 0, 2 * VALUE_BYTES);
         round_trip(delay_ms);
@@ -265,4 +278,42 @@ Test(transfers, a_joiner_awaits_what_is_adopted_while_it_pulls_a_dead_log)
         round_trip(20);
     }
     cr_assert_eq(topics_count(joiner), topics, "it has %u", topics_count(joiner));
+}
+
+Test(transfers, a_joiner_awaits_what_a_third_member_adopts_from_a_short_dead_log)
+{
+    const struct topic_entry orphan = {.type = TOPIC_ENTRY_SET,
+                                       .position = 2,
+                                       .term = 1,
+                                       .instance = 77,
+                                       .n = 1,
+                                       .path = span_text("orphan"),
+                                       .value_type = VALUE_STRING,
+                                       .value = span_text("v"),
+                                       .rest = span_of("\2\0\0v", 4)};
+    struct log_writer *dead = NULL;
+    fill(1, A, 0, 0);
+    for (uint32_t member = A; member <= B; member++) {
+        struct topics *holder = cluster_nodes[member].mesh->topics;
+        holder->sequencers.sweep.expire = skip_sweep;
+        dead = log_writers_learn(holder, &(struct log_head){.writer = orphan.instance});
+        cr_assert_eq(topic_merge_entry(holder, dead, &orphan), ERROR_OK);
+        dead->replica.have = dead->replica.known_head = orphan.position;
+        dead->replica.is_complete = true;
+    }
+    pubsub_relaunch(JOINER, A);
+    struct topics *joiner = cluster_nodes[JOINER].mesh->topics;
+    for (int i = 0; log_writers_find(joiner, orphan.instance) == NULL; i++) {
+        cr_assert_lt(i, 1000);
+        round_trip(10);
+    }
+    cr_assert_eq(topic_merge_write_copy(cluster_nodes[B].mesh->topics, dead->oldest), ERROR_OK);
+    write_at(B, 0, 0, 1); /* which pushes the copy to A */
+    for (int i = 0; i < 20; i++) {
+        pass(JOINER, A);
+        pass(A, JOINER);
+        cr_assert(!topics_are_synced(joiner) || value_at(JOINER, orphan.path).bytes == 1);
+        cluster_wait_ms(10);
+    }
+    finish_join(SIZE_MAX);
 }
