@@ -23,27 +23,50 @@
  * small topics are copied within a second. */
 enum { SLICE_TOPICS = 2048, SLICE_WRITES = 256, SLICE_BYTES = 128 * 1024 };
 
-static void next_slice(struct topics *topics)
+void orphans_init(struct topics *topics)
 {
-    struct context *context = topics->context;
-    timer_wheel_set(context->deadlines, &topics->sequencers.sweep, context->now_ns);
+    topics->orphans.adoption.timer = deadline_make(orphans_on_timer, topics);
+    topics->orphans.owners.timer = deadline_make(orphans_on_timer, topics);
+}
+
+void orphans_clear(struct topics *topics)
+{
+    timer_wheel_cancel(topics->context->deadlines, &topics->orphans.adoption.timer);
+    timer_wheel_cancel(topics->context->deadlines, &topics->orphans.owners.timer);
+}
+
+static void next_slice(struct topics *topics, struct sweep *sweep)
+{
+    timer_wheel_set(topics->context->deadlines, &sweep->timer, topics->context->now_ns);
+}
+
+static void start_sweep(struct topics *topics, struct sweep *sweep)
+{
+    sweep->is_running = true;
+    sweep->is_repeated = false;
+    sweep->path_bytes = 0;
+    sweep->type = 0;
+    next_slice(topics, sweep);
 }
 
 void orphans_restart_sweep(struct topics *topics)
 {
-    topics->sequencers.is_sweeping = true;
-    topics->sequencers.sweeps_again = false;
-    topics->sequencers.swept_bytes = 0;
-    topics->sequencers.swept_type = 0;
-    next_slice(topics);
+    start_sweep(topics, &topics->orphans.adoption);
+    if (topics->orphans.owners.is_running || topics->owners_by_id.count > 0)
+        start_sweep(topics, &topics->orphans.owners);
 }
 
-void orphans_request_sweep(struct topics *topics)
+void orphans_review_owners(struct topics *topics)
 {
-    if (topics->sequencers.is_sweeping)
-        topics->sequencers.sweeps_again = true;
+    if (topics->orphans.owners.is_running)
+        topics->orphans.owners.is_repeated = true;
     else
-        orphans_restart_sweep(topics);
+        start_sweep(topics, &topics->orphans.owners);
+}
+
+void orphans_resume(struct topics *topics)
+{
+    next_slice(topics, &topics->orphans.adoption);
 }
 
 /* The entries of a provisional file stay in its log, so that they can still be discarded. */
@@ -59,8 +82,8 @@ void orphans_sweep_if_needed(struct topics *topics)
     bool has_orphans = false;
     while ((log_writer = log_writers_next(topics, &number)) != NULL)
         has_orphans = has_orphans || (is_adoptable(log_writer) && log_writer->count > 0);
-    if (has_orphans && !topics->sequencers.is_sweeping)
-        orphans_restart_sweep(topics);
+    if (has_orphans && !topics->orphans.adoption.is_running)
+        start_sweep(topics, &topics->orphans.adoption);
 }
 
 /* Copies the entry into this node's own log. */
@@ -71,14 +94,15 @@ static enum error adopt_entry(struct topics *topics, const struct topic *topic)
 }
 
 /* Adopts or removes the entry if that is this node's task. Returns whether it tried. */
-static bool take_over_or_remove(struct topics *topics, struct topic *topic, enum error *error)
+static bool take_over_or_remove(struct topics *topics, struct topic *topic, bool adopts,
+                                enum error *error)
 {
     const struct log_writer *log_writer = topic->log_writer;
     if (log_writer == NULL)
         return false; /* a history head; its messages are entries of their own */
     if (log_writer->file_term != 0 && !topics->sequencers.is_open)
         return false;
-    bool is_orphan = is_adoptable(log_writer);
+    bool is_orphan = adopts && is_adoptable(log_writer);
     bool is_abandoned = is_orphan && topics->sequencers.state != SEQUENCING_IDLE &&
                         log_writers_is_abandoned(topics, log_writer);
     bool is_owner_gone = topic_owners_of(topic) != NULL && topic_owners_of(topic)->is_gone;
@@ -107,30 +131,28 @@ static bool has_unauthorized_owner(const struct topics *topics, const struct top
                                   topic_tree_path(topic));
 }
 
-static void cursor_set(struct topics *topics, const struct topic *topic)
+static void cursor_set(struct sweep *sweep, const struct topic *topic)
 {
-    struct sequencers *all = &topics->sequencers;
     struct span path = topic_tree_path(topic);
-    memcpy(all->swept, path.data, path.bytes);
-    all->swept_bytes = (uint16_t)path.bytes;
-    all->swept_type = topic->type;
-    all->swept_version = topic->version;
+    memcpy(sweep->path, path.data, path.bytes);
+    sweep->path_bytes = (uint16_t)path.bytes;
+    sweep->type = topic->type;
+    sweep->version = topic->version;
 }
 
-static struct topic *entry_after_cursor(struct topics *topics)
+static struct topic *entry_after_cursor(struct topics *topics, const struct sweep *sweep)
 {
-    const struct sequencers *all = &topics->sequencers;
-    struct span path = span_of(all->swept, all->swept_bytes);
-    return all->swept_type == TOPIC_ENTRY_MESSAGE
-               ? topic_tree_next_after_message(&topics->tree, path, &all->swept_version)
-               : topic_tree_next_after(&topics->tree, all->swept_type, path);
+    struct span path = span_of(sweep->path, sweep->path_bytes);
+    return sweep->type == TOPIC_ENTRY_MESSAGE
+               ? topic_tree_next_after_message(&topics->tree, path, &sweep->version)
+               : topic_tree_next_after(&topics->tree, sweep->type, path);
 }
 
 /* Asks for a confirmation after each SLICE_BYTES, and the sweep stays within two of them. Otherwise
  * the copies would fill the links and overflow the ring, and new writes would wait behind them. */
 static void count_copied(struct topics *topics, size_t bytes)
 {
-    struct sequencers *all = &topics->sequencers;
+    struct orphans *all = &topics->orphans;
     all->copied_bytes += bytes;
     if (all->copied_bytes < SLICE_BYTES)
         return;
@@ -142,18 +164,17 @@ static void count_copied(struct topics *topics, size_t bytes)
 void orphans_on_timer(struct deadline *due)
 {
     struct topics *topics = due->owner;
-    struct sequencers *all = &topics->sequencers;
-    if (!all->is_sweeping || sequencer_map_is_collecting(topics) || views_is_changing(topics))
+    struct sweep *sweep = CONTAINER_OF(due, struct sweep, timer);
+    bool adopts = sweep == &topics->orphans.adoption;
+    if (!sweep->is_running || sequencer_map_is_collecting(topics) || views_is_changing(topics))
         return; /* the sweep restarts when the collection ends, and when a view serves */
     if (!sequencer_map_has_min_members(topics)) { /* the owners may be on the other side */
-        context_set_timer(topics->context, &all->sweep, SET_ORPHANS_MS * MS_NS);
+        context_set_timer(topics->context, due, SET_ORPHANS_MS * MS_NS);
         return;
     }
-    if (topics->confirmed < all->copied[0]) {
-        context_set_timer(topics->context, &all->sweep, MS_NS);
-        return;
-    }
-    struct topic *topic = entry_after_cursor(topics);
+    if (adopts && topics->confirmed < topics->orphans.copied[0])
+        return; /* until orphans_resume */
+    struct topic *topic = entry_after_cursor(topics, sweep);
     uint64_t before = topics->log.written.total;
     uint32_t writes = 0;
     enum error error = ERROR_OK;
@@ -162,23 +183,23 @@ void orphans_on_timer(struct deadline *due)
             views_is_changing(topics))
             break;
         struct topic *next = topic_tree_next(&topics->tree, topic);
-        bool is_disowned = has_unauthorized_owner(topics, topic);
+        bool is_disowned = !adopts && has_unauthorized_owner(topics, topic);
         if (is_disowned)
             sequencer_clear_owner(topics, topic);
-        if (is_disowned || take_over_or_remove(topics, topic, &error))
+        if (is_disowned || take_over_or_remove(topics, topic, adopts, &error))
             writes++;
         if (error != ERROR_OK)
             break;
-        cursor_set(topics, topic);
+        cursor_set(sweep, topic);
         topic = next;
     }
     count_copied(topics, topics->log.written.total - before);
     if (topic != NULL) {
-        next_slice(topics); /* without memory the same topic is tried again at the next tick */
+        next_slice(topics, sweep); /* without memory, the same topic is tried again */
         return;
     }
-    all->is_sweeping = false;
+    sweep->is_running = false;
     log_writers_prune(topics);
-    if (all->sweeps_again)
-        orphans_restart_sweep(topics);
+    if (sweep->is_repeated)
+        start_sweep(topics, sweep);
 }

@@ -1,22 +1,28 @@
-/* orphans.h - background sweep that adopts the entries of dead nodes into this node's log, and
- * removes the topics of ended sessions. It also clears the owner of a topic whose local owner has
- * lost the permission to remove it. The sweep runs in slices, so that other work does not wait. */
+/* orphans.h - two background sweeps, which run in slices so that other work does not wait. One
+ * adopts the entries of dead nodes into this node's log, as fast as a peer confirms them. The other
+ * removes the topics of ended sessions, and clears the owner of a topic whose local owner has lost
+ * the permission to remove it. */
 #ifndef WEFT_MESH_TOPICS_WRITE_ORPHANS_H
 #define WEFT_MESH_TOPICS_WRITE_ORPHANS_H
 
 #include "mesh/topics/internal.h"
 
-/* Starts the sweep, or restarts it from the first entry. */
+void orphans_init(struct topics *topics);
+void orphans_clear(struct topics *topics);
+
+/* Starts both sweeps, or restarts them from the first entry. */
 void orphans_restart_sweep(struct topics *topics);
 
-/* Starts the sweep, or schedules another after it, so that frequent requests cannot starve it. */
-void orphans_request_sweep(struct topics *topics);
+/* Starts the sweep of owners. A running one ends first, so that frequent calls cannot starve it. */
+void orphans_review_owners(struct topics *topics);
 
-/* Starts the sweep if a dead node still has current entries. Called periodically. O(log
- * writers). */
+/* Starts adoption if a dead node still has current entries. Called periodically. O(log writers). */
 void orphans_sweep_if_needed(struct topics *topics);
 
-/* Runs the next slice. */
+/* Continues an adoption that has waited for a confirmation. */
+void orphans_resume(struct topics *topics);
+
+/* Runs the next slice of a sweep. */
 void orphans_on_timer(struct deadline *due);
 
 #endif

@@ -238,7 +238,7 @@ Test(transfers, a_takeover_does_not_wait_for_a_joiner_that_is_loading)
     cr_assert(!sequencer_map_is_collecting(cluster_nodes[A].mesh->topics));
 }
 
-Test(transfers, adoption_waits_for_confirmations)
+static void begin_adoption(void)
 {
     fill(1, B, 200, VALUE_BYTES);
     begin_join();
@@ -246,6 +246,24 @@ Test(transfers, adoption_waits_for_confirmations)
     cluster_crash(B);
     for (int ms = 0; cluster_count(A, COUNTER_topics_adopted) == 0; ms++, cluster_wait_ms(1))
         cr_assert_lt(ms, 20 * SECOND);
+}
+
+Test(transfers, an_ephemeral_topic_ends_while_adoption_waits)
+{
+    begin_adoption();
+    writers_silence(A, true);
+    const struct topic_set set = {.path = span_text(pubsub_path_of(A, ALL, topics)),
+                                  .remove_with_session = true};
+    (void)writers_send(clients[A], set, "here");
+    cr_assert_eq(value_at(A, set.path).bytes, 4);
+    cluster_say(clients[A], KIND_GOODBYE, 0, NULL, NULL, NULL);
+    cluster_wait_ms(3 * SECOND);
+    cr_assert_eq(value_at(A, set.path).bytes, 0);
+}
+
+Test(transfers, adoption_waits_for_confirmations)
+{
+    begin_adoption();
     writers_silence(A, true);
     sent[JOINER] = 0;
     cluster_wait_ms(SECOND);
@@ -267,7 +285,7 @@ Test(transfers, a_joiner_awaits_what_is_adopted_while_it_pulls_a_dead_log)
     fill(1, B, 100, VALUE_BYTES);
     struct topics *source = cluster_nodes[A].mesh->topics;
     struct log_writer *dead = log_writers_find(source, mesh_instance(cluster_nodes[B].mesh));
-    source->sequencers.sweep.expire = skip_sweep;
+    source->orphans.adoption.timer.expire = skip_sweep;
     writers_kill(B);
     begin_join();
     while (dead->oldest != NULL)
@@ -295,7 +313,7 @@ Test(transfers, a_joiner_awaits_what_a_third_member_adopts_from_a_short_dead_log
     fill(1, A, 0, 0);
     for (uint32_t member = A; member <= B; member++) {
         struct topics *holder = cluster_nodes[member].mesh->topics;
-        holder->sequencers.sweep.expire = skip_sweep;
+        holder->orphans.adoption.timer.expire = skip_sweep;
         dead = log_writers_learn(holder, &(struct log_head){.writer = orphan.instance});
         cr_assert_eq(topic_merge_entry(holder, dead, &orphan), ERROR_OK);
         dead->replica.have = dead->replica.known_head = orphan.position;
