@@ -249,6 +249,8 @@ static bool parts_decode(struct topic_entry *entry)
     entry->value_type = parts.type;
     entry->from = parts.from;
     entry->base_n = parts.number;
+    if (entry->type == TOPIC_ENTRY_PIECE)
+        entry->ttl_ms = parts.ttl_ms;
     entry->is_identified = !session_id_is_none(parts.producer);
     entry->is_erased = parts.is_erased;
     if (entry->type == TOPIC_ENTRY_AMENDMENT && (parts.number == 0 || parts.amends_term == 0 ||

@@ -75,7 +75,8 @@ struct topic_parts {
     uint64_t seq;
     uint64_t settled; /* with a producer: as in struct topic_set */
     uint64_t ttl_ms;  /* SET: the time until the value expires; 0: it does not */
-    uint64_t amends_term, amends_instance, amends_n; /* AMENDMENT: the version of its target */
+    /* AMENDMENT: the version of its target. PIECE that begins a term: that of the previous value */
+    uint64_t amends_term, amends_instance, amends_n;
     uint64_t amended_ms; /* MESSAGE: `at_ms` of the amendment that replaced its value */
     uint32_t
         last; /* RULE: as in struct topic_rule. MESSAGE: 1 if a configured rule may retain it */
@@ -122,7 +123,7 @@ struct topic_entry {
     bool is_erased;             /* only decoded: as in the parts */
     bool is_emitted;            /* only decoded: as in the parts of a SET */
     bool is_retry;              /* only decoded: as in the parts of a SET */
-    uint64_t ttl_ms;            /* only decoded: as in the parts of a SET */
+    uint64_t ttl_ms;            /* only decoded: as in the parts of a SET or PIECE */
     /* only decoded: the bytes of a SET's `rest` that topic_entry_store leaves out */
     uint16_t transient_bytes;
     struct session_id creator; /* SET; none: the topic outlives the session */

@@ -389,6 +389,14 @@ bool log_request_head(struct log *log, uint64_t peer, uint64_t correlation, bool
     return log_send(log, peer, &message);
 }
 
+bool log_claim_copies(struct log *log)
+{
+    if (log->whole_pulls == 0)
+        return log->has_copies;
+    log->whole_pulls--;
+    return false;
+}
+
 void log_count_received(struct log *log, size_t bytes, bool is_pulled)
 {
     rate_add(&log->received, log->context->now_ns, bytes);

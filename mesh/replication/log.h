@@ -35,8 +35,10 @@ struct log {
     uint8_t reads;           /* sent with each pull: struct log_pull */
     uint8_t scope;           /* likewise */
     uint32_t suffixes;       /* likewise */
-    bool is_paced;           /* pushed by a timer; otherwise by log_flush */
-    uint64_t direct_peer;    /* last peer of log_push_to, and the newest version sent to it */
+    bool has_copies;         /* likewise, except for the next `whole_pulls` */
+    uint32_t whole_pulls;
+    bool is_paced;        /* pushed by a timer; otherwise by log_flush */
+    uint64_t direct_peer; /* last peer of log_push_to, and the newest version sent to it */
     uint64_t direct_head;
     uint64_t horizon_position, horizon_ns; /* see log_move_horizon */
     struct rate written;                   /* to this log */
@@ -119,5 +121,8 @@ uint64_t log_any_peer(struct log *log, uint64_t except);
 
 /* Returns how long to wait between two pushes, N/2 ms among N nodes. */
 uint64_t log_push_interval_ns(const struct log *log);
+
+/* Returns `has_copies` for a pull that is about to be sent. */
+bool log_claim_copies(struct log *log);
 
 #endif

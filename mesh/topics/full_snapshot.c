@@ -71,6 +71,7 @@ static void send_pull(struct topics *topics, uint64_t correlation)
     const struct log_pull pull = {.stream = LOG_TOPICS,
                                   .scope = LOG_SCOPE_ALL,
                                   .suffixes = topics->log.suffixes,
+                                  .has_copies = log_claim_copies(&topics->log),
                                   .generation = transfer->generation,
                                   .forgotten = topics->persist.forgotten};
     struct outgoing message = {.kind = KIND_LOG_PULL,
@@ -177,9 +178,9 @@ static enum error merge_sections(struct topics *topics, struct span body)
         replica_witnessed(&log->replica, &topics->log, topics->snapshot.source, section.head.have);
         sequencer_takeover_head_received(topics, log);
         error = log_chunk_merge(topics, log, section.entries, section.receipts, &last);
+        log->snapshot.received = last;
         if (error != ERROR_OK)
             return error;
-        log->snapshot.received = last;
     }
     return ERROR_OK;
 }

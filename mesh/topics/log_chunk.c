@@ -4,13 +4,18 @@
 #include "mesh/replication/followers.h"
 #include "mesh/topics/delivery/delivery.h"
 #include "mesh/topics/index/eras.h"
+#include "mesh/topics/index/expiry_index.h"
 #include "mesh/topics/index/log_writers.h"
 #include "mesh/topics/index/receipts.h"
 #include "mesh/topics/sent_prefixes.h"
 #include "mesh/topics/store/topic_merge.h"
 #include "mesh/topics/write/writes.h"
 
-enum { GROUP_LENGTH_BYTES = 4 };
+enum {
+    GROUP_LENGTH_BYTES = 4,
+    OMITTED_BYTES_MIN = 128, /* a smaller value costs about as much as the rest of its entry */
+    WHOLE_PULLS = 32, /* after a missing copy; a node that lacks all wastes 3% of its pulls */
+};
 
 static bool is_first_above(const struct topic *topic, uint64_t position)
 {
@@ -53,12 +58,32 @@ static struct topic *first_above(const struct topics *topics, const struct log_w
     return topic;
 }
 
+/* Each side of a partition adopts the other side's values, and after a restart every node offers
+ * its file. The receiver has nearly all of these copies, and needs only their new positions. */
+static bool is_omitted(const struct log_chunk *chunk, const struct topic *topic)
+{
+    return chunk->omits_copies && topic_tree_has_value(topic) &&
+           topic->version.instance != chunk->log->instance &&
+           topic->rest_bytes >= OMITTED_BYTES_MIN;
+}
+
+static struct topic_entry reference_to(const struct topics *topics, const struct topic *topic,
+                                       uint8_t parts[TOPIC_MERGE_TTL_BYTES])
+{
+    const struct topic_parts fields = {.from = (uint32_t)topic_tree_value(topic).bytes,
+                                       .number = topic->version.n,
+                                       .ttl_ms = expiry_index_left_ms(topics, topic)};
+    return sent_prefixes_piece(topic, &fields, parts);
+}
+
 static struct topic_entry entry_of(const struct topics *topics, const struct topic *topic,
                                    const struct log_chunk *chunk,
                                    uint8_t parts[TOPIC_MERGE_TTL_BYTES])
 {
     struct topic_entry suffix;
     bool with_ttl = chunk->with_ttls;
+    if (is_omitted(chunk, topic))
+        return reference_to(topics, topic, parts);
     if (sent_prefixes_make_suffix(topics, chunk->receiver, topic, parts, &suffix))
         return suffix;
     return with_ttl ? topic_merge_entry_with_ttl(topics, topic, parts)
@@ -124,6 +149,7 @@ bool log_chunk_plan(struct topics *topics, uint64_t peer, const struct log_pull 
     for (struct log_chunk *chunk = chunks; chunk < chunks + count && *is_last; chunk++) {
         chunk->peer = is_of_all ? 0 : peer;
         chunk->receiver = sent_prefixes_receiver(peer, pull);
+        chunk->omits_copies = pull->has_copies;
         *is_last = chunk->log == NULL || plan_chunk(topics, chunk, reads, bytes_max, &bytes);
     }
     return true;
@@ -179,13 +205,14 @@ bool log_chunk_is_valid(struct span entries, struct span receipts, uint64_t afte
     return entries_are_valid(entries, after) && receipts_are_valid(receipts, after);
 }
 
-/* Records a chunk's receipts, and raises *last to the position of the last one. */
+/* Records a chunk's receipts below position `end`, and raises *last to that of the last one. */
 static void record_receipts(struct topics *topics, struct log_writer *log_writer,
-                            struct span groups, uint64_t *last)
+                            struct span groups, uint64_t end, uint64_t *last)
 {
     struct topic_receipt receipt;
     enum error error;
-    while (schema_group_next(&topic_receipt_schema, &groups, &receipt, &error)) {
+    while (schema_group_next(&topic_receipt_schema, &groups, &receipt, &error) &&
+           receipt.position < end) {
         if (receipt.age_ms < RECEIPT_TTL_MS)
             receipts_add(topics, log_writer, &receipt, ERROR_OK);
         *last = receipt.position > *last ? receipt.position : *last;
@@ -203,11 +230,15 @@ enum error log_chunk_merge(struct topics *topics, struct log_writer *log_writer,
         error = topic_merge_entry(topics, log_writer, &entry);
         topics->is_catching_up = false;
         delivery_report_missed(topics);
-        topics->log.suffixes += error == ERROR_NO_SUCH_TOPIC;
+        if (error == ERROR_NO_SUCH_TOPIC && entry.value.bytes == 0)
+            topics->log.whole_pulls = WHOLE_PULLS;
+        else if (error == ERROR_NO_SUCH_TOPIC)
+            topics->log.suffixes++;
         if (error != ERROR_OK)
-            return error;
+            break;
         *last = entry.position;
     }
-    record_receipts(topics, log_writer, receipts, last);
-    return ERROR_OK;
+    record_receipts(topics, log_writer, receipts, error == ERROR_OK ? UINT64_MAX : entry.position,
+                    last);
+    return error;
 }

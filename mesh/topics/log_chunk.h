@@ -22,6 +22,7 @@ struct log_chunk {
     uint64_t last;     /* its highest position; 0: it is empty */
     uint32_t bytes, receipts_bytes; /* in total, and of the receipts at its end */
     bool with_ttls;                 /* the peer supports them */
+    bool omits_copies;              /* the peer probably has the values that the log has adopted */
 };
 
 /* Plans the answer to a peer's pull, as one chunk of each log. The caller has set their `log` and
@@ -35,8 +36,9 @@ void log_chunk_encode(struct topics *topics, const struct log_chunk *chunk, stru
 /* Returns whether both parts are well-formed, and their positions ascend from `after` on. */
 bool log_chunk_is_valid(struct span entries, struct span receipts, uint64_t after);
 
-/* Merges a valid chunk, and sets *last to its highest position. Fails without memory, or with
- * ERROR_NO_SUCH_TOPIC if it has a suffix of a missing value. The next pull then gets that whole. */
+/* Merges a valid chunk, and sets *last to the position up to which it got. Fails without memory,
+ * or with ERROR_NO_SUCH_TOPIC if the chunk omits all or part of a value that this node lacks. The
+ * next pull then gets that value whole. */
 enum error log_chunk_merge(struct topics *topics, struct log_writer *log_writer,
                            struct span entries, struct span receipts, uint64_t *last);
 

@@ -188,9 +188,13 @@ enum error topic_log_chunk_received(struct topics *topics, uint64_t peer,
         return ERROR_INVALID_MESSAGE;
     }
     enum error error = log_chunk_merge(topics, log_writer, entries, receipts, &after);
+    if (error == ERROR_NO_SUCH_TOPIC) { /* the next pull gets that value whole */
+        snapshot.is_last = false;
+        error = ERROR_OK;
+    }
     if (error != ERROR_OK) {
         replica_decline(replica, &topics->log);
-        topics->context->counters[COUNTER_log_rejected] += error != ERROR_NO_SUCH_TOPIC;
+        count(topics->context, COUNTER_log_rejected);
         return ERROR_OK;
     }
     if (!snapshot.is_last)

@@ -265,7 +265,6 @@ void topic_append_deliver_replaced(struct topics *topics, const struct topic *to
                                    struct topic_delta *delta)
 {
     struct append_buffer *buffer = topic->append;
-    buffer->capacity = topic->rest_bytes;
     for (struct late_reader *at = buffer->late; at != NULL; at = at->next)
         at->from = 0;
     deliver_from(topics, buffer, 0, is_resync, delta);

@@ -51,7 +51,7 @@ void topic_append_deliver(struct topics *topics, struct topic *topic);
 /* Delivers pending pieces now, before the value is replaced or removed. */
 void topic_append_flush(struct topics *topics, const struct topic *topic);
 
-/* Delivers a value that has replaced an appended one. */
+/* Delivers a value that has replaced an appended one, or continues it in another term. */
 void topic_append_deliver_replaced(struct topics *topics, const struct topic *topic, bool is_resync,
                                    struct topic_delta *delta);
 

@@ -216,6 +216,7 @@ static struct log_writer *log_writer_of_file(struct topics *topics)
     if (log_writer != NULL && log_writer->replica.have == 0) {
         log_writer->lost_ns = topics->context->now_ns; /* keeps it available to peers for a while */
         log_writer->replica.is_complete = true;
+        topics->log.has_copies = true;
         log_writer->replica.have = 1; /* position 1 is reserved for SERVING */
     }
     return log_writer;

@@ -144,8 +144,10 @@ static void install_entry(struct topics *topics, struct topic *topic, struct log
         topic->backoff = (struct delta_backoff){0};
         topic->expires_ns = 0;
     }
-    if (exists && topic->append != NULL)
+    if (exists && topic->append != NULL) {
         topic->append->base_n = entry->n;
+        topic->append->capacity = topic->rest_bytes;
+    }
     topic->type = is_message(entry) ? (uint8_t)TOPIC_ENTRY_MESSAGE : entry->type;
     topic->version =
         (struct topic_version){.term = entry->term, .instance = entry->instance, .n = entry->n};
@@ -289,6 +291,17 @@ static enum error allocate_entry(struct topics *topics, const struct topic_entry
     return ERROR_LIMIT_REACHED;
 }
 
+/* Returns whether the piece follows the version directly. The first of a term names its base. */
+static bool is_next_piece(const struct topic_version *before, const struct topic_entry *entry)
+{
+    struct topic_parts parts MEMORY_UNINITIALIZED;
+    if (entry->n > 1)
+        return is_successor(before, entry);
+    return schema_decode(&topic_parts_schema, entry->parts, &parts) == ERROR_OK &&
+           parts.amends_term == before->term && parts.amends_instance == before->instance &&
+           parts.amends_n == before->n;
+}
+
 /* Returns whether the piece continues the topic's value. One from a snapshot may overlap it. */
 static bool is_continued_by(const struct topic *topic, const struct topic_entry *entry)
 {
@@ -296,7 +309,7 @@ static bool is_continued_by(const struct topic *topic, const struct topic_entry 
         return false;
     size_t bytes = topic_tree_value(topic).bytes;
     if (entry->base_n == 0)
-        return is_successor(&topic->version, entry) && bytes == entry->from;
+        return is_next_piece(&topic->version, entry) && bytes == entry->from;
     return topic->version.term == entry->term && topic->version.instance == entry->instance &&
            topic->version.n >= entry->base_n && bytes >= entry->from &&
            bytes <= entry->from + entry->value.bytes;
@@ -305,7 +318,7 @@ static bool is_continued_by(const struct topic *topic, const struct topic_entry 
 /* Merges a piece, whose base value precedes it in the same log. If the base is absent, a later
  * version from another log has superseded it, and therefore the piece too. The exception is an
  * expiry, which supersedes only the base: ERROR_NO_SUCH_TOPIC then asks for the whole value. So it
- * does for a piece from a snapshot. */
+ * does for a piece from a snapshot, and for the first of a term, whose base may be in any log. */
 static enum error merge_piece(struct topics *topics, struct log_writer *log_writer,
                               const struct topic_entry *entry, struct topic *topic)
 {
@@ -313,7 +326,7 @@ static enum error merge_piece(struct topics *topics, struct log_writer *log_writ
         topic->version.instance == entry->instance)
         return ERROR_NO_SUCH_TOPIC;
     if (!is_continued_by(topic, entry)) {
-        if (entry->base_n != 0)
+        if (entry->base_n != 0 || entry->n == 1)
             return ERROR_NO_SUCH_TOPIC;
         count(topics->context, COUNTER_log_rejected);
         return ERROR_OK;
@@ -322,17 +335,25 @@ static enum error merge_piece(struct topics *topics, struct log_writer *log_writ
     size_t known_bytes = topic_tree_value(topic).bytes - entry->from;
     if (known_bytes > 0)
         added = span_of(added.data + known_bytes, added.bytes - known_bytes);
+    if (entry->n == 1 && topic->append != NULL)
+        topic_append_flush(topics, topic);
     if (!topic_append_add(topics, topic, added))
         return ERROR_LIMIT_REACHED;
     topics->hash -= hash_of(topic);
     topics->quota.bytes += added.bytes;
     list_leave(topic);
-    topic->version.n = entry->n;
+    topic->version = (struct topic_version){entry->term, entry->instance, entry->n};
     topic->is_emitted = false;
     topic->position = entry->position;
     list_enter(topic, log_writer);
     topics->hash += hash_of(topic);
-    topic_append_deliver(topics, topic);
+    if (entry->n > 1) {
+        topic_append_deliver(topics, topic);
+    } else {
+        struct topic_delta delta = delivery_delta_from(topic);
+        topic->append->base_n = 1;
+        topic_append_deliver_replaced(topics, topic, true, &delta);
+    }
     return ERROR_OK;
 }
 

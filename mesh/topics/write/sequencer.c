@@ -19,6 +19,8 @@ enum {
     NUMBER_BYTES = 8, /* of an int64 or a double */
     /* A SET of the whole value must fit into a message of 1 MiB: its fields beside the path. */
     GROWN_FIELDS_BYTES = 256,
+    /* A smaller value begins a term whole, because a peer that lacks the base needs a snapshot. */
+    REBASED_BYTES_MIN = 4096,
 };
 
 const char *const sequencer_unsupported =
@@ -225,15 +227,18 @@ static struct session_id owner_after(const struct topic *topic, const struct top
     return owner;
 }
 
-/* Returns whether the delta alone can be logged: the same log must hold its base value, and every
- * member must support deltas. */
+/* Returns whether the delta alone can be logged. Every member must support that, and releases up to
+ * 0.6.0 need its base value in the same term. */
 static bool can_log_delta(const struct topics *topics, const struct topic *topic,
                           const struct topic_entry *entry)
 {
     const struct session_id no_session = {0};
     struct session_id owner = topic->owner == NULL ? no_session : topic->owner->session;
     bool has_pieces = features_of_all(&topics->context->features, FEATURE_PIECES);
-    return has_pieces && entry->n > 1 && session_id_equal(owner, entry->creator);
+    bool has_base =
+        entry->n > 1 || (topic->rest_bytes >= REBASED_BYTES_MIN &&
+                         features_of_all(&topics->context->features, FEATURE_REBASED_PIECES));
+    return has_pieces && has_base && session_id_equal(owner, entry->creator);
 }
 
 static enum error write_entry(struct topics *topics, struct topic_entry *entry,
@@ -280,6 +285,12 @@ static enum error write_append(struct topics *topics, const struct topic *topic,
     struct writer writer;
     if (can_log_delta(topics, topic, entry)) {
         entry->type = TOPIC_ENTRY_PIECE;
+        if (entry->n == 1) {
+            parts.amends_term = topic->version.term;
+            parts.amends_instance = topic->version.instance;
+            parts.amends_n = topic->version.n;
+            topics->has_logged_rebase = true;
+        }
         topics->has_logged_parts = true;
         topic_entry_identify(&parts, set);
         return topic_merge_write_parts(topics, entry, &parts);

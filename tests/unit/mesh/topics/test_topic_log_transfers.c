@@ -335,3 +335,95 @@ Test(transfers, a_joiner_awaits_what_a_third_member_adopts_from_a_short_dead_log
     }
     finish_join(SIZE_MAX);
 }
+
+static void fill_three(uint32_t min_members, unsigned count, size_t bytes)
+{
+    fill(min_members, A, count, bytes);
+    pubsub_relaunch(JOINER, A);
+    finish_join(SIZE_MAX);
+    cluster_wait_ms(SECOND);
+    clients[A] = cluster_open(A, NULL, NULL);
+    memset(sent, 0, sizeof sent);
+}
+
+static void expect_agreement(size_t bytes_max)
+{
+    cluster_wait_ms(10 * SECOND);
+    finish_join(bytes_max);
+    for (uint32_t node = A; node <= B; node++)
+        cr_assert_leq(sent[node], bytes_max, "%zu bytes were sent", sent[node]);
+}
+
+static void return_after_adoption(uint32_t min_members, bool loses_value)
+{
+    fill_three(min_members, 200, VALUE_BYTES);
+    cluster_cut_off(A);
+    cluster_wait_ms(30 * SECOND);
+    cr_assert_gt(cluster_count(B, COUNTER_topics_adopted), 0);
+    for (uint32_t node = B; node <= JOINER; node++)
+        log_empty_ring(&cluster_nodes[node].mesh->topics->log);
+    struct topics *absent = cluster_nodes[A].mesh->topics;
+    if (loses_value)
+        topic_merge_drop(absent, absent->own.newest);
+    memset(sent, 0, sizeof sent);
+    cluster_heal(A);
+    cluster_wait_ms(30 * SECOND);
+    expect_agreement((size_t)(loses_value ? 50 : 2) * VALUE_BYTES);
+}
+
+Test(transfers, a_returning_member_is_not_sent_the_values_that_were_adopted_from_it)
+{
+    return_after_adoption(1, false);
+}
+
+Test(transfers, a_snapshot_of_all_logs_omits_adopted_values)
+{
+    return_after_adoption(2, false);
+}
+
+Test(transfers, an_omitted_value_that_is_missing_is_sent_whole)
+{
+    return_after_adoption(1, true);
+}
+
+Test(transfers, an_omitted_value_is_also_recovered_by_a_snapshot_of_all_logs)
+{
+    return_after_adoption(2, true);
+}
+
+static void append_in_new_view(void)
+{
+    for (unsigned number = 0; number < topics; number++) {
+        write_at(A, number, TOPIC_SET_APPEND, 1);
+        write_at(A, number, TOPIC_SET_APPEND, 1);
+        cr_assert_eq(value_at(A, span_text(pubsub_path_of(A, MEMBERS, number))).bytes,
+                     VALUE_BYTES + 2);
+    }
+}
+
+Test(transfers, the_first_append_of_a_view_sends_only_the_piece)
+{
+    fill_three(2, 10, VALUE_BYTES);
+    append_in_new_view();
+    expect_agreement(VALUE_BYTES);
+}
+
+Test(transfers, a_member_that_lacks_the_base_of_that_piece_gets_the_value)
+{
+    fill_three(2, 10, VALUE_BYTES);
+    struct topics *lacking = cluster_nodes[B].mesh->topics;
+    topic_merge_drop(lacking,
+                     log_writers_find(lacking, mesh_instance(cluster_nodes[A].mesh))->oldest);
+    append_in_new_view();
+    expect_agreement(2 * VALUE_BYTES);
+}
+
+Test(transfers, an_older_member_gets_the_first_append_of_a_view_whole)
+{
+    fill_three(2, 10, VALUE_BYTES);
+    for (uint32_t node = A; node <= JOINER; node += 2)
+        features_member_joined(&cluster_nodes[node].mesh->context.features,
+                               mesh_instance(cluster_nodes[B].mesh), "0.6.0");
+    append_in_new_view();
+    cr_assert_geq(sent[B], topics * VALUE_BYTES);
+}
