@@ -22,6 +22,20 @@ static void log_progress(struct sync_progress *progress, const struct context *c
     }
 }
 
+/* A value counts only when all of it has arrived, so the measured rate misses one that has been
+ * under way for long. Returns the highest rate at which such values can be arriving. */
+static uint64_t unmeasured_rate(const struct context *context)
+{
+    enum { MEASURED_MS = 5000 }; /* the shortest window of rate.h */
+    uint64_t rate = 0;
+    for (const struct link *link = NULL; (link = links_next(context->links, link)) != NULL;) {
+        uint64_t ms = (context->now_ns - link->source.announced_ns) / MS_NS;
+        if (link->source.expected_ns > context->now_ns && ms >= MEASURED_MS)
+            rate += link->source.announced_bytes * 1000 / ms;
+    }
+    return rate;
+}
+
 static void measure_progress(struct mesh *mesh)
 {
     struct sync_progress *progress = &mesh->sync;
@@ -44,7 +58,8 @@ static void measure_progress(struct mesh *mesh)
         stats.receive_rate = stats.received_bytes * 1000 / ms;
     if (stats.receive_rate >= stats.write_rate)
         progress->gained_ns = now_ns;
-    stats.is_behind = now_ns - progress->gained_ns >= BEHIND_NS;
+    stats.is_behind = now_ns - progress->gained_ns >= BEHIND_NS &&
+                      unmeasured_rate(&mesh->context) < stats.write_rate;
     progress->stats = stats;
     log_progress(progress, &mesh->context);
 }

@@ -732,6 +732,22 @@ static enum verdict verdict_of_error(enum weft_error error)
     return error == WEFT_ACCESS_DENIED ? VERDICT_UNKNOWN : VERDICT_CRITICAL;
 }
 
+/* Names the members that have answered, but are not ready. */
+static void append_unready_note(const struct weft_result *result, char *text, size_t bytes)
+{
+    struct weft_node_answer answer = {0};
+    struct weft_status_row row;
+    const char *separator = "; not ready: ";
+    while (coverage_next(result, &answer)) {
+        if (answer.error != WEFT_OK || !weft_next_status(&answer.rows, &row) || row.is_ready)
+            continue;
+        size_t used = strlen(text);
+        (void)snprintf(text + used, bytes - used, "%s%.*s", separator, (int)answer.node.bytes,
+                       answer.node.data);
+        separator = ", ";
+    }
+}
+
 /* Probes the cluster once. Describes the result in *text, and overdue sessions in *note. */
 static enum verdict probe_cluster(struct ctl *ctl, uint32_t expected, char *text, size_t text_bytes,
                                   char *note)
@@ -753,6 +769,7 @@ static enum verdict probe_cluster(struct ctl *ctl, uint32_t expected, char *text
         (void)snprintf(text, text_bytes, "%u of %u nodes ready; %u answered of %u members",
                        view.ready, expected, view.answered, view.nodes);
     bool has_failed_link = append_link_note(result, text, text_bytes);
+    append_unready_note(result, text, text_bytes);
     if (view.ready < expected || !are_all_ready || has_failed_link)
         return VERDICT_CRITICAL;
     uint64_t due = replica_backlog(result);

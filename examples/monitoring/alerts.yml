@@ -20,6 +20,14 @@ groups:
           summary: "{{ $labels.instance }} serves no clients"
           todo: "curl http://{{ $labels.instance }}/readyz says what it waits for. 'expecting': start the missing nodes, or lower `expect`. 'joining': check `seeds` and the gossip ports."
 
+      - alert: WeftNodeCannotCatchUp
+        expr: weft_sync_behind == 1
+        for: 1m
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ $labels.instance }} receives less than the members write"
+          todo: "`sync-behind` in its log has both rates. Give it a link that carries twice the write rate, or reduce the writes. It needs no restart."
+
       - alert: WeftMemberDead
         # During a split, each part holds the other one dead: WeftMeshSplit tells of that.
         expr: |

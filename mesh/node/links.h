@@ -35,6 +35,7 @@ struct link_follower {
 /* The peer as a source of this node's pulls; see mesh/replication/pull_timeout.h. */
 struct link_source {
     uint64_t expected_ns; /* when the answer that it has announced should have arrived */
+    uint64_t announced_ns, announced_bytes;
     uint32_t doublings;
 };
 

@@ -47,9 +47,12 @@ void pull_timeout_announced(struct context *context, uint64_t source, uint64_t b
 {
     struct link *link = links_of_instance(context->links, source);
     uint64_t ms = bytes / BYTES_PER_MS_MIN;
-    if (link != NULL)
-        link->source.expected_ns =
-            context->now_ns + (ms < ANNOUNCED_MS_MAX ? ms : ANNOUNCED_MS_MAX) * MS_NS;
+    if (link == NULL)
+        return;
+    link->source.announced_ns = context->now_ns;
+    link->source.announced_bytes = bytes;
+    link->source.expected_ns =
+        context->now_ns + (ms < ANNOUNCED_MS_MAX ? ms : ANNOUNCED_MS_MAX) * MS_NS;
 }
 
 bool pull_timeout_is_expected(const struct context *context, uint64_t source)

@@ -72,6 +72,7 @@ HEALTHY |= at_a(
 ILL = {
     "WeftNodeDown": {'up{job="weft",instance="a"}': "0x80"},
     "WeftNodeNotReady": {'weft_ready{job="weft",instance="a"}': "0x80"},
+    "WeftNodeCannotCatchUp": at_a(sync_behind="1x80"),
     "WeftMemberDead": {'weft_members{job="weft",instance="a",state="dead"}': "1x80"},
     "WeftMeshSplit": {'weft_members{job="weft",instance="b",state="alive"}': "1x80"},
     "WeftLinkFailed": at_a(links_failed="1x80"),

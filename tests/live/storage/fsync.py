@@ -110,7 +110,8 @@ def sessions_avoid_a_failing_disk(mesh):
         wait_until(lambda: mesh.counters(a)["sessions_unreplicated"] == 1,
                    "the missing replica is reported")
         words = "-t", "2s", "check", "cluster", "--nodes", "2"
-        wait_until(lambda: "1 of 2 nodes ready; 2 answered" in mesh.ctl(a, *words, code=None)[0],
+        verdict = "1 of 2 nodes ready; 2 answered of 2 members; not ready: "
+        wait_until(lambda: verdict in mesh.ctl(a, *words, code=None)[0],
                    "the check agrees with /readyz")
 
 

@@ -26,6 +26,7 @@ from _python import LIMIT_S, weft
 from _shaping import Link, Network, run_helper
 
 MB = 1_000_000
+RING_BYTES = 8 << 20
 # A link may carry this multiple of the stored and written bytes, plus gossip.
 OVERHEAD, GOSSIP_BYTES_PER_S = 1.5, 10_000
 COUNTERS = "log_snapshots_in", "log_pulled_bytes", "log_pulls_repeated", "topics_adopted"
@@ -218,6 +219,7 @@ async def return_from_partition(cluster: Cluster) -> None:
     """The last member is cut off until it has missed more than the others' rings hold."""
     *others, absent = cluster.nodes
     link = cluster.limit(len(others)).link
+    written_before = cluster.load.written_bytes
     _partitions.cut(others, [absent])
     await cluster.wait_dead(absent)
     for node in others:
@@ -233,6 +235,8 @@ async def return_from_partition(cluster: Cluster) -> None:
         print(f"  has what it missed: {transfer}")
         await cluster.wait_current(absent, transfer)
         print(f"  has what was written meanwhile: {transfer}")
+        needed = cluster.load.written_bytes - written_before + RING_BYTES * len(cluster.nodes)
+        check(transfer.count_bytes()[0] < OVERHEAD * needed, "adopted values are not sent back")
 
 
 async def crash(cluster: Cluster) -> None:

@@ -324,11 +324,11 @@ Test(topic_log, whose_sessions_end_all_the_time_keep_no_topic)
     context.now_ns += 2000 * MS_NS;
     for (uint32_t i = 1; i <= SESSIONS; i++) {
         topics_update_owner(topics, (struct session_id){PEER, i}, TOPIC_OWNER_GONE, 0, false);
-        orphans_on_timer(&topics->orphans.adoption.timer);
+        orphans_on_timer(&topics->orphans.owners.timer);
     }
     cr_assert_lt(topics_count(topics), OTHERS + SESSIONS);
     for (uint32_t i = 0; i < SESSIONS; i++)
-        orphans_on_timer(&topics->orphans.adoption.timer);
+        orphans_on_timer(&topics->orphans.owners.timer);
     cr_assert_eq(topics_count(topics), OTHERS);
 }
 

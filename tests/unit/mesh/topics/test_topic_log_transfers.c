@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "mesh/core.h"
+#include "mesh/replication/pull_timeout.h"
 #include "mesh/topics/index/log_writers.h"
 #include "mesh/topics/index/sequencer_map.h"
 #include "mesh/topics/index/topic_tree.h"
@@ -252,11 +253,14 @@ Test(transfers, an_ephemeral_topic_ends_while_adoption_waits)
 {
     begin_adoption();
     writers_silence(A, true);
-    const struct topic_set set = {.path = span_text(pubsub_path_of(A, ALL, topics)),
-                                  .remove_with_session = true};
+    const struct topic_set set = {
+        .path = span_text(pubsub_path_of(A, 1 << A | 1 << JOINER, 2 * topics)),
+        .remove_with_session = true};
     (void)writers_send(clients[A], set, "here");
     cr_assert_eq(value_at(A, set.path).bytes, 4);
-    cluster_say(clients[A], KIND_GOODBYE, 0, NULL, NULL, NULL);
+    cluster_say(clients[A], KIND_GOODBYE, 0, &client_goodbye_schema,
+                &(struct client_goodbye){.reason = CLOSE_REASON_CLOSED_BY_CLIENT},
+                (struct span){0});
     cluster_wait_ms(3 * SECOND);
     cr_assert_eq(value_at(A, set.path).bytes, 0);
 }
@@ -426,4 +430,26 @@ Test(transfers, an_older_member_gets_the_first_append_of_a_view_whole)
                                mesh_instance(cluster_nodes[B].mesh), "0.6.0");
     append_in_new_view();
     cr_assert_geq(sent[B], topics * VALUE_BYTES);
+}
+
+static bool warns_while_awaiting(uint64_t announced_bytes)
+{
+    fill(1, A, 100, VALUE_BYTES);
+    write_at(A, 0, 0, VALUE_BYTES);
+    begin_join();
+    pull_timeout_announced(&cluster_nodes[JOINER].mesh->context,
+                           mesh_instance(cluster_nodes[A].mesh), announced_bytes);
+    for (int i = 0; i < 28; i++, cluster_wait_ms(SECOND))
+        sync_progress_update(cluster_nodes[JOINER].mesh);
+    return cluster_heard(JOINER, NOTICE_SYNC_BEHIND);
+}
+
+Test(transfers, a_large_value_that_takes_long_is_no_reason_to_warn)
+{
+    cr_assert(!warns_while_awaiting(15000000));
+}
+
+Test(transfers, a_value_that_is_slower_than_the_writes_causes_a_warning)
+{
+    cr_assert(warns_while_awaiting(300000));
 }
