@@ -223,6 +223,7 @@ static struct log_entries head_only(const struct log *log, uint64_t writer, uint
                                 .first = head + 1,
                                 .last = head,
                                 .head = head,
+                                .has_orphans = log->has_orphans,
                                 .write_rate =
                                     writer == log->context->instance ? write_rate(log) : 0};
 }
@@ -443,6 +444,7 @@ bool log_serve_pull(struct log *log, const struct ring *ring, uint64_t peer, uin
         !entries_gather(log, ring, pull->writer, pull->have, bytes_max, &entries, &body))
         return true;
     entries.write_rate = write_rate(log);
+    entries.has_orphans = log->has_orphans;
     struct outgoing message = entries_message(&entries, correlation, body);
     if (send_answer(log, peer, &message, entries.last == entries.head))
         log->context->counters[COUNTER_log_entries_out] += entries.last - entries.first + 1;
@@ -469,6 +471,7 @@ void log_respond_chunk(struct log *log, uint64_t peer, uint64_t correlation,
                                .fields = &fields,
                                .body = body};
     fields.write_rate = write_rate(log);
+    fields.has_orphans = log->has_orphans;
     if (send_answer(log, peer, &message, snapshot->is_last) && snapshot->is_last)
         count(log->context, COUNTER_log_snapshots_out);
     if (snapshot->writer == log->context->instance)

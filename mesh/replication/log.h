@@ -37,6 +37,7 @@ struct log {
     uint32_t suffixes;       /* likewise */
     bool has_copies;         /* likewise, except for the next `whole_pulls` */
     uint32_t whole_pulls;
+    bool has_orphans;     /* sent with each answer: struct log_entries */
     bool is_paced;        /* pushed by a timer; otherwise by log_flush */
     uint64_t direct_peer; /* last peer of log_push_to, and the newest version sent to it */
     uint64_t direct_head;

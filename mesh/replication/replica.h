@@ -46,6 +46,7 @@ struct replica {
     uint64_t behind_ns;  /* when it last was CURRENT, or was first followed */
     uint32_t write_rate; /* as the writer has last reported it */
     uint64_t write_rate_ns;
+    bool has_orphans;       /* as the writer has last reported it */
     struct rate pushed;     /* the writes of a writer that reports none */
     uint32_t attempts;      /* pulls in a row that brought nothing */
     bool in_snapshot;       /* the last chunk of a snapshot has not come yet */

@@ -14,12 +14,13 @@
 #include "mesh/topics/index/eras.h"
 #include "mesh/topics/index/log_writers.h"
 #include "mesh/topics/index/receipts.h"
+#include "mesh/topics/join_trial.h"
 #include "mesh/topics/log_chunk.h"
 #include "mesh/topics/store/topic_merge.h"
 #include "mesh/topics/store/topic_quota.h"
 #include "mesh/topics/write/collect_requests.h"
 #include "mesh/topics/write/dedup.h"
-#include "mesh/topics/write/join_trial.h"
+#include "mesh/topics/write/orphans.h"
 #include "mesh/topics/write/sequencer_takeover.h"
 #include "mesh/topics/write/write_acks.h"
 #include "mesh/topics/write/writes.h"
@@ -243,6 +244,8 @@ enum error topic_log_pull_received(struct topics *topics, uint64_t peer,
     if (pull.scope == LOG_SCOPE_ALL)
         return full_snapshot_pull_received(topics, peer, &pull, message);
     topic_quota_pull_received(topics, peer);
+    if (pull.writer == topics->own.instance)
+        topics->log.has_orphans = orphans_may_be_large(topics);
     enum pull_verdict verdict =
         must_skip_ring(topics, message, &pull)
             ? PULL_CHUNK

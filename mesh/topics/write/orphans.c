@@ -86,6 +86,19 @@ void orphans_sweep_if_needed(struct topics *topics)
         start_sweep(topics, &topics->orphans.adoption);
 }
 
+bool orphans_may_be_large(const struct topics *topics)
+{
+    enum { FEW_BYTES_MAX = 256 * 1024 }; /* a second at 2 Mbit/s */
+    const struct log_writer *log_writer;
+    if (topics->quota.bytes + topics->histories.bytes <= FEW_BYTES_MAX)
+        return false;
+    for (uint32_t number = 0; (log_writer = log_writers_next(topics, &number)) != NULL;) {
+        if (!log_writer->is_live && log_writer->count > 0)
+            return true;
+    }
+    return false;
+}
+
 /* Copies the entry into this node's own log. */
 static enum error adopt_entry(struct topics *topics, const struct topic *topic)
 {

@@ -19,6 +19,9 @@ void orphans_review_owners(struct topics *topics);
 /* Starts adoption if a dead node still has current entries. Called periodically. O(log writers). */
 void orphans_sweep_if_needed(struct topics *topics);
 
+/* Returns whether pulling the dead nodes' logs and the files may take seconds. */
+bool orphans_may_be_large(const struct topics *topics);
+
 /* Continues an adoption that has waited for a confirmation. */
 void orphans_resume(struct topics *topics);
 

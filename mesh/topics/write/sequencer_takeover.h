@@ -55,7 +55,10 @@ void sequencer_takeover_chunk_received(struct topics *topics, const struct log_w
  * have joined since the last collection, because their files may hold newer topics. */
 bool sequencer_takeover_open(struct topics *topics);
 
-/* Starts serving, or ends a collection, if that has become possible. Called between inputs. */
+/* Writes SERVING, the first entry of this node's log, which makes it a sequencer. */
+void sequencer_takeover_start_serving(struct topics *topics);
+
+/* Ends a collection, if that has become possible. Called between inputs. */
 void sequencer_takeover_advance(struct topics *topics);
 
 /* Applies what a member's LOG_COLLECT reports of its file, before the answer. */

@@ -284,6 +284,19 @@ static void skip_sweep(struct deadline *due)
     (void)due;
 }
 
+Test(transfers, a_joiner_pulls_a_large_dead_log_before_writes_depend_on_it)
+{
+    fill(1, B, 100, VALUE_BYTES);
+    cluster_nodes[A].mesh->topics->orphans.adoption.timer.expire = skip_sweep;
+    writers_kill(B);
+    begin_join();
+    for (int i = 0; !is_serving(); i++) {
+        cr_assert_lt(i, 1000);
+        round_trip(20);
+    }
+    cr_assert_eq(topics_count(cluster_nodes[JOINER].mesh->topics), topics);
+}
+
 Test(transfers, a_joiner_awaits_what_is_adopted_while_it_pulls_a_dead_log)
 {
     fill(1, B, 100, VALUE_BYTES);

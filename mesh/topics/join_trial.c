@@ -1,7 +1,9 @@
 /* join_trial.c - a member's answer waits on its link behind all that it has pushed. */
-#include "mesh/topics/write/join_trial.h"
+#include "mesh/topics/join_trial.h"
 
+#include "mesh/topics/full_snapshot.h"
 #include "mesh/topics/index/log_writers.h"
+#include "mesh/topics/write/sequencer_takeover.h"
 
 enum {
     BUSY_BYTES_PER_S = 32 * 1024, /* any link that is usable for a cluster carries less */
@@ -72,7 +74,27 @@ static bool end_round(struct topics *topics, bool has_reached_heads)
     return false;
 }
 
-bool join_trial_advance(struct topics *topics)
+/* Returns whether a snapshot is bringing the entries that are in no live member's log. The first
+ * collection would pull them too, but by then writes wait for this node. Among starting nodes, one
+ * with a file must not stay away, because the others would begin without that file. */
+static bool preload_orphans(struct topics *topics)
+{
+    const struct log_writer *member;
+    if (topics->trial.has_preloaded)
+        return topics->snapshot.correlation != 0;
+    for (uint32_t number = 0; (member = log_writers_next(topics, &number)) != NULL;) {
+        bool is_starting = member->replica.known_head <= 1;
+        if (member->is_live && member->replica.has_orphans &&
+            (topics->persist.term == 0 || !is_starting)) {
+            full_snapshot_begin(topics, member->instance); /* unless one is running */
+            topics->trial.has_preloaded = topics->snapshot.correlation != 0;
+        }
+    }
+    return topics->trial.has_preloaded;
+}
+
+/* Continues the trial. Returns true once the node has passed it. */
+static bool run_trial(struct topics *topics)
 {
     const struct log_writer *member;
     uint64_t write_rate = 0;
@@ -88,4 +110,13 @@ bool join_trial_advance(struct topics *topics)
     if (is_due)
         begin_round(topics);
     return false;
+}
+
+void join_trial_advance(struct topics *topics)
+{
+    if (!topics->has_joined || !replica_set_are_synced(&topics->replicas) ||
+        preload_orphans(topics) || !run_trial(topics))
+        return;
+    join_trial_clear(topics);
+    sequencer_takeover_start_serving(topics);
 }

@@ -4,16 +4,17 @@
  * fall behind again, and writes to its paths would fail on all nodes. If the members write much, a
  * joiner therefore measures twice how long it takes to reach their heads, and serves only if that
  * time has not grown. */
-#ifndef WEFT_MESH_TOPICS_WRITE_JOIN_TRIAL_H
-#define WEFT_MESH_TOPICS_WRITE_JOIN_TRIAL_H
+#ifndef WEFT_MESH_TOPICS_JOIN_TRIAL_H
+#define WEFT_MESH_TOPICS_JOIN_TRIAL_H
 
 #include "mesh/topics/internal.h"
 
 void join_trial_init(struct topics *topics);
 void join_trial_clear(struct topics *topics);
 
-/* Continues the trial of a node that has received every log. Returns true once it has passed. */
-bool join_trial_advance(struct topics *topics);
+/* Lets the node begin to serve once it has all logs, including large ones of dead nodes, and has
+ * passed the trial. Call it after each input until then. */
+void join_trial_advance(struct topics *topics);
 
 /* Records a head that a member has sent of its own log. */
 void join_trial_head_received(struct topics *topics, struct log_writer *member,
