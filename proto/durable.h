@@ -98,7 +98,8 @@ enum durable_op_type {
     DURABLE_LEASE = 42,
     DURABLE_LEASED = 43, /* confirms the LEASE `handle` */
     /* Adds `entries` up to `last` to the partial inbox `stage`, and removes those below `number`.
-     * With `is_whole`, it starts that inbox, or drops it if `number` is 0. Never in a file. */
+     * With `is_whole`, it starts that inbox, or drops it if `number` is 0. With a `handle`, the
+     * receiver takes the entries from its replica of that session. Never in a file. */
     DURABLE_SLICE = 44,
     DURABLE_COPYING = 45, /* the sender's commits, and thus its RELEASEs, wait for slices */
 };

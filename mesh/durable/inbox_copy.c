@@ -20,7 +20,8 @@ struct inbox_copy {
     bool is_at_keeper; /* the peer has filled the stage itself */
     bool was_ready;
     uint64_t stage, stream;
-    uint64_t used_ns; /* when it was last asked for, or first ready */
+    uint64_t used_ns;   /* when it was last asked for, or first ready */
+    uint64_t end_bytes; /* its last full reference has arrived when the stream has popped so many */
 };
 
 static struct inbox_copy *find_copy(const struct named *named, const struct durable_peer *peer,
@@ -93,7 +94,46 @@ static void send_slice(struct durable *durable, struct inbox_copy *copy, struct 
     copy->walk.position = end;
 }
 
-/* Adds entries to the stage on this node, as a peer would read them. They share their messages. */
+/* Returns the position below which the peer's replica has all entries by the time that it reads
+ * the next operation of its stream, or 0 if it is no holder. */
+static uint64_t replicated_end(const struct named *named, const struct durable_peer *peer)
+{
+    for (uint32_t i = 0; named->session != NULL && i < named->host.holder_count; i++) {
+        const struct holder *holder = &named->host.holders[i];
+        if (holder->peer == peer && holder->ticket != 0 && holder->ticket >= peer->out.first_ticket)
+            return named->host.replicated.position;
+    }
+    return 0;
+}
+
+/* Lets a holder take the next slice from its replica. Returns false if that lacks the slice. A
+ * reference is too small for the window to pace it, so a full one awaits its acknowledgment. */
+static bool send_reference(struct durable *durable, struct inbox_copy *copy,
+                           struct durable_peer *peer)
+{
+    enum { BYTES_PER_ENTRY = 4 }; /* a slice of the usual size then has ENTRIES_AT_ONCE */
+    struct named *named = copy->walk.named;
+    const struct inbox *inbox = named_inbox(durable, named);
+    uint64_t from = copy->walk.position > inbox->first ? copy->walk.position : inbox->first;
+    uint64_t end = replicated_end(named, peer);
+    uint64_t limit = from + durable_slice_bytes(durable) / BYTES_PER_ENTRY;
+    if (end <= from)
+        return false;
+    end = end < limit ? end : limit;
+    op_stream_write(peer_stream_writer(durable, peer, false),
+                    &(struct durable_op){.type = DURABLE_SLICE,
+                                         .handle = named->handle,
+                                         .stage = copy->stage,
+                                         .is_whole = copy->walk.position == 0,
+                                         .number = inbox->first,
+                                         .last = end - 1});
+    copy->walk.position = end;
+    if (end == limit)
+        copy->end_bytes = peer->out.ops.popped_bytes + peer->out.ops.bytes;
+    return true;
+}
+
+/* Adds entries to the stage on this node. */
 static void keep_entries(struct durable *durable, struct inbox_copy *copy, bool needs_all)
 {
     struct inbox_store *store = &durable->emitter->store;
@@ -105,17 +145,8 @@ static void keep_entries(struct durable *durable, struct inbox_copy *copy, bool 
     while (kept->count > 0 && kept->first < inbox->first)
         inbox_settle(store, kept, kept->first);
     uint64_t at = kept->next > inbox->first ? kept->next : inbox->first;
-    for (; at < inbox->next && (needs_all || durable_admit_entry(durable)); at++) {
-        const struct inbox_entry *entry = inbox_at(inbox, at);
-        if (entry != NULL)
-            (void)inbox_put(store, kept, at,
-                            &(struct inbox_entry){.message = entry->message,
-                                                  .tag = entry->tag,
-                                                  .group = entry->group,
-                                                  .level = entry->level,
-                                                  .is_replay = entry->is_replay,
-                                                  .was_sent = entry->message == NULL});
-    }
+    for (; at < inbox->next && (needs_all || durable_admit_entry(durable)); at++)
+        inbox_stage_share(durable, stage, inbox, at);
     inbox_skip_to(store, kept, at);
     copy->walk.position = at;
 }
@@ -128,7 +159,11 @@ static bool advance_copy(struct durable *durable, struct inbox_copy *copy,
     if (copy->kind == COPY_KEEPING)
         keep_entries(durable, copy, false);
     while (!durable_fits_step(durable, inbox, copy->walk.position)) {
-        if (copy->kind != COPY_REMOTE || !peer_stream_has_bulk_space(durable, peer))
+        if (copy->kind != COPY_REMOTE || peer->out.ops.popped_bytes < copy->end_bytes)
+            return false;
+        if (send_reference(durable, copy, peer))
+            continue;
+        if (!peer_stream_has_bulk_space(durable, peer))
             return false;
         send_slice(durable, copy, peer);
     }

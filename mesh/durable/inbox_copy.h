@@ -6,6 +6,9 @@
  * A copy only shortens that STATE, which means the same with or without one. So whoever is about
  * to send a whole session just waits until inbox_copy_prepare returns true.
  *
+ * A holder that is part of a quorum keeps its replica during a transfer, which it may refuse. Its
+ * slices are only *references*, for which it duplicates the entries of that replica.
+ *
  * The receiver of a handover needs a replica before it commits anything. The sender therefore
  * *keeps* a large inbox as a stage of its own, and becomes the first holder without a transfer. */
 #ifndef WEFT_MESH_DURABLE_INBOX_COPY_H

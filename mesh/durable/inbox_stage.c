@@ -41,6 +41,20 @@ struct inbox_stage *inbox_stage_find(const struct durable *durable, uint64_t pee
     return stage;
 }
 
+void inbox_stage_share(struct durable *durable, struct inbox_stage *stage, const struct inbox *from,
+                       uint64_t position)
+{
+    const struct inbox_entry *entry = inbox_at(from, position);
+    if (entry != NULL)
+        (void)inbox_put(&durable->emitter->store, &stage->inbox, position,
+                        &(struct inbox_entry){.message = entry->message,
+                                              .tag = entry->tag,
+                                              .group = entry->group,
+                                              .level = entry->level,
+                                              .is_replay = entry->is_replay,
+                                              .was_sent = entry->message == NULL});
+}
+
 void inbox_stage_charge(struct durable *durable, struct inbox_stage *stage)
 {
     durable->emitter->superseded_bytes -= stage->charged_bytes;

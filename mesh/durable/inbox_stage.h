@@ -23,6 +23,11 @@ struct inbox_stage *inbox_stage_new(struct durable *durable, uint64_t peer, uint
 /* Returns a stage, or NULL. O(stages), which are few because a peer fills one after another. */
 struct inbox_stage *inbox_stage_find(const struct durable *durable, uint64_t peer, uint64_t id);
 
+/* Adds the entry that another inbox has at that position, if any, as a peer would read it. Both
+ * share its message. */
+void inbox_stage_share(struct durable *durable, struct inbox_stage *stage, const struct inbox *from,
+                       uint64_t position);
+
 /* Accounts for the messages that a peer has added. */
 void inbox_stage_charge(struct durable *durable, struct inbox_stage *stage);
 

@@ -561,6 +561,21 @@ static bool has_space_for_stage(const struct durable *durable)
                    emitter->hints.bytes + emitter->hints.replica_bytes;
 }
 
+/* Adds the entries of a slice that refers to a replica. Returns false if that lacks them. */
+static bool share_entries(struct durable *durable, const struct durable_peer *peer,
+                          struct inbox_stage *stage, const struct durable_op *op)
+{
+    const struct named *named = named_find_replica(durable, peer, op->handle);
+    if (named == NULL || named_is_stale(&named->replica) || named->replica.inbox.next <= op->last ||
+        (stage->inbox.count > 0 && op->last - stage->inbox.first >= SPAN_MAX))
+        return false;
+    const struct inbox *inbox = &named->replica.inbox;
+    uint64_t at = stage->inbox.next > inbox->first ? stage->inbox.next : inbox->first;
+    for (at = at > op->number ? at : op->number; at <= op->last; at++)
+        inbox_stage_share(durable, stage, inbox, at);
+    return true;
+}
+
 bool state_codec_apply_slice(struct durable *durable, const struct durable_peer *peer,
                              const struct durable_op *op)
 {
@@ -573,6 +588,7 @@ bool state_codec_apply_slice(struct durable *durable, const struct durable_peer 
     stage->stream = peer->in.stream;
     reduce(&durable->emitter->store, &stage->inbox, 0, op->number, false);
     if (op->number == 0 || !has_space_for_stage(durable) ||
+        (op->handle != 0 && !share_entries(durable, peer, stage, op)) ||
         apply_entries(durable, &stage->inbox, &peer->in.ops, op) > 0)
         inbox_stage_drop(durable, peer->instance, op->stage);
     else

@@ -2,6 +2,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "mesh/core.h"
+#include "mesh/durable/durable_state.h"
 #include "tests/unit/mesh/durable/devices.h"
 
 enum { MESSAGES = 40, VALUE_BYTES = 70000, INBOX_BYTES = MESSAGES * VALUE_BYTES, TRIP_MS = 400 };
@@ -177,6 +179,48 @@ Test(inbox_copy, a_quorum_acknowledges_nothing_before_the_copy_is_complete)
     }
     cluster_release_all();
     devices_await(publisher, KIND_EMITTED);
+}
+
+/* The slices of node 0 are so small that its replica needs several steps to fill a stage. */
+static uint32_t start_majority(void)
+{
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++) {
+        cluster_nodes[node].config.min_members = 2;
+        cluster_nodes[node].config.drain_limit_ms = 5000;
+    }
+    cluster_nodes[0].config.inbox_slice_bytes = 32;
+    return start_with_inbox(3);
+}
+
+Test(inbox_copy, a_majority_hands_over_to_a_replica_without_a_copy)
+{
+    uint32_t holder = start_majority(), publisher = emitters_open(0);
+    cluster_hold(0, holder, CHANNEL_FORWARD);
+    uint32_t device = devices_hello(holder, DURABLE());
+    for (int i = 0; i < 8; i++) {
+        publish(publisher, 8);
+        round_trip(0, holder, 20);
+    }
+    cluster_release_all();
+    cr_assert_str_eq(devices_answer(device), "resumed");
+    cr_assert_lt(sent_bytes[0][holder] + sent_bytes[holder][0], VALUE_BYTES);
+    cluster_disconnect(device);
+    expect_all_messages(holder);
+}
+
+Test(inbox_copy, a_replica_stays_complete_while_it_fills_a_stage)
+{
+    uint32_t holder = start_majority();
+    const struct durable *durable = cluster_nodes[holder].mesh->services->durable;
+    cluster_hold(0, holder, CHANNEL_FORWARD);
+    cluster_tell(cluster_connect(0), MESH_DRAIN);
+    for (int trips = 0; durable->slices.stages.count == 0; trips++) {
+        cr_assert_lt(trips, 100);
+        round_trip(0, holder, 100);
+    }
+    cluster_crash(0);
+    cluster_drop_held();
+    expect_all_messages(holder);
 }
 
 Test(inbox_copy, a_large_message_may_take_longer_than_a_small_one)
