@@ -91,6 +91,7 @@ static enum error dispatch_service_message(struct mesh *mesh, uint64_t sender,
     case KIND_RECORD:
         return failover_record_from_node(&services->failover, node, message);
     case KIND_COPY:
+        session_replicator_from_node(&services->failover, node, message);
         return session_replicas_from_node(&services->failover, node, message);
     case KIND_GRANTS_CHECK:
     case KIND_GRANTS_CHECKED:

@@ -6,9 +6,11 @@
  * its successor has had all records for a while, and is then released. Leases are renewed
  * periodically, so the stale replicas of an unreachable member expire.
  *
- * (P1) in a list, no session whose record is due comes after one whose record is not */
+ * (P1) in a list, no session whose record is due comes after one whose record is not
+ * (P2) nor does one that has changed come after one that is only due for a new round */
 #include "mesh/failover/session_replicator.h"
 
+#include "mesh/failover/copy_window.h"
 #include "mesh/failover/session_replicas.h"
 #include "mesh/failover/session_snapshot.h"
 #include "mesh/node/peer_clock.h"
@@ -93,9 +95,14 @@ static struct bucket *bucket_of(const struct failover *failover, const struct se
     return &failover->replicator->buckets[session_replicas_bucket(session->id)];
 }
 
+static bool has_changed(const struct session *session)
+{
+    return session->replica.change != session->change;
+}
+
 static bool is_due(const struct bucket *bucket, const struct session *session)
 {
-    return session->replica.round != bucket->round || session->replica.change != session->change;
+    return session->replica.round != bucket->round || has_changed(session);
 }
 
 static void schedule_send(struct session_replicator *replicator, bool is_urgent)
@@ -112,11 +119,12 @@ void session_replicator_changed(struct failover *failover, struct session *sessi
 {
     struct bucket *bucket = bucket_of(failover, session);
     bool was_due = session->replica.is_listed && is_due(bucket, session);
+    bool had_changed = was_due && has_changed(session);
     session->change++;
     if (!session->can_move || session->reconnect_ms == 0)
         return;
     schedule_send(failover->replicator, is_urgent);
-    if (was_due)
+    if (had_changed)
         return;
     if (session->replica.is_listed)
         list_remove(&bucket->members, &session->replica.link);
@@ -124,7 +132,7 @@ void session_replicator_changed(struct failover *failover, struct session *sessi
         bucket->count++;
     session->replica.is_listed = true;
     list_prepend(&bucket->members, &session->replica.link);
-    bucket->due++;
+    bucket->due += !was_due;
 }
 
 static void begin_round(struct session_replicator *replicator, struct bucket *bucket)
@@ -303,18 +311,52 @@ static size_t send_record(struct failover *failover, const struct session *sessi
     return group.bytes;
 }
 
-/* Sends the record that has waited longest in its bucket. */
-static size_t send_first_due(struct failover *failover, struct bucket *bucket)
+static void mark_sent(struct bucket *bucket, struct session *session)
 {
-    struct session *session = CONTAINER_OF(bucket->members.first, struct session, replica.link);
-    size_t bytes = send_record(failover, session);
-    if (bytes == 0)
-        return 0;
     session->replica.round = bucket->round;
     session->replica.change = session->change;
     bucket->due--;
     list_remove(&bucket->members, &session->replica.link);
     list_append(&bucket->members, &session->replica.link);
+}
+
+/* Drops the changes of a bucket without targets. Its first target gets them in a paced round. */
+static void skip_changes(struct bucket *bucket)
+{
+    struct session *session;
+    while ((session = LIST_ITEM(bucket->members.first, struct session, replica.link)) != NULL &&
+           has_changed(session))
+        mark_sent(bucket, session);
+}
+
+/* Returns whether the windows of all targets admit another record. */
+static bool admit_record(const struct failover *failover, const struct bucket *bucket)
+{
+    bool is_admitted = true;
+    for (uint32_t i = 0; i < bucket->target_count; i++) {
+        const struct replica_node *target = &bucket->targets[i];
+        if (target->has_begun && !copy_window_admit(failover->env.peers, target->instance))
+            is_admitted = false;
+    }
+    return is_admitted;
+}
+
+/* Sends the bucket's first record, and returns its size, or 0 if it must wait. A change never waits
+ * for a window, because the leases promise that the replicas are current. */
+static size_t send_first_due(struct failover *failover, struct bucket *bucket)
+{
+    struct session *session = CONTAINER_OF(bucket->members.first, struct session, replica.link);
+    bool is_bulk = !has_changed(session);
+    if (is_bulk && !admit_record(failover, bucket))
+        return 0;
+    size_t bytes = send_record(failover, session);
+    if (bytes == 0)
+        return 0;
+    for (uint32_t i = 0; is_bulk && i < bucket->target_count; i++) {
+        if (bucket->targets[i].has_begun)
+            copy_window_charge(failover->env.peers, bucket->targets[i].instance, bytes);
+    }
+    mark_sent(bucket, session);
     return bytes;
 }
 
@@ -399,13 +441,15 @@ static void run_slice(struct failover *failover)
     for (uint32_t i = 0; i < RECORD_BUCKETS; i++) {
         uint8_t number = (uint8_t)((replicator->next_bucket + i) % RECORD_BUCKETS);
         struct bucket *bucket = &replicator->buckets[number];
+        if (bucket->target_count == 0)
+            skip_changes(bucket);
         bool is_ready =
             !is_settled(bucket) && prepare_targets(failover, number, LINK_BYTES_MAX) > 0;
         while (is_ready && bucket->due > 0 && records < SLICE_RECORDS && bytes < SLICE_BYTES) {
             size_t sent = send_first_due(failover, bucket);
             is_ready = sent > 0;
             bytes += sent;
-            records++;
+            records += is_ready;
         }
         waiting += !is_settled(bucket);
         sessions += bucket->count;
@@ -439,6 +483,13 @@ void session_replicator_update(struct failover *failover)
     replicator->has_pending = false;
     run_slice(failover);
     failover->env.context->counters[COUNTER_copies_due] = session_replicator_waiting(failover);
+}
+
+void session_replicator_from_node(struct failover *failover, struct node *node,
+                                  const struct message *message)
+{
+    if (copy_window_receive(failover->env.peers, node, message))
+        failover->replicator->has_pending = true;
 }
 
 static void wake_replicator(struct deadline *due)
@@ -501,11 +552,13 @@ void session_replicator_check(const struct failover *failover)
 {
     for (uint32_t i = 0; i < RECORD_BUCKETS; i++) {
         const struct bucket *bucket = &failover->replicator->buckets[i];
-        uint32_t count = 0, due = 0;
+        uint32_t count = 0, due = 0, changed = 0;
         for (struct list_node *at = bucket->members.first; at != NULL; at = at->next, count++) {
             const struct session *session = CONTAINER_OF(at, struct session, replica.link);
             require(session->phase == SESSION_PHASE_OPEN && bucket_of(failover, session) == bucket);
-            require(!is_due(bucket, session) || due == count); /* P1 */
+            require(!is_due(bucket, session) || due == count);  /* P1 */
+            require(!has_changed(session) || changed == count); /* P2 */
+            changed += has_changed(session);
             due += is_due(bucket, session);
         }
         require(count == bucket->count && due == bucket->due);

@@ -23,6 +23,10 @@ void session_replicator_ended(struct failover *failover, struct session *session
 void session_replicator_members_changed(struct failover *failover);
 void session_replicator_link_lost(struct failover *failover, uint64_t instance);
 
+/* Handles the flow control in a COPY (copy_window.h). */
+void session_replicator_from_node(struct failover *failover, struct node *node,
+                                  const struct message *message);
+
 /* Sends what is due, as far as the links accept it. Called between two inputs. */
 void session_replicator_update(struct failover *failover);
 

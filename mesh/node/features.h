@@ -33,6 +33,7 @@ enum feature {
     FEATURE_OFFERS = 1 << 12, /* hosts disconnected unnamed sessions, and reads `unseen_epochs` */
     FEATURE_REBASED_PIECES = 1 << 16, /* reads a piece that begins a term */
     FEATURE_INBOX_SLICES = 1 << 28,   /* reads DURABLE_SLICE */
+    FEATURE_COPY_WINDOW = 1 << 26,    /* answers a COPY that requests it */
     FEATURE_COLLECTOR = 1 << 13,      /* reads LOG_GATHER, and repeats LOG_COLLECT with backoff */
 };
 

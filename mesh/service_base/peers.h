@@ -9,6 +9,14 @@
 
 #define NODE_NONE UINT32_MAX
 
+/* The member as a receiver of session records; see mesh/failover/copy_window.h. */
+struct copy_window {
+    size_t bytes; /* sent since the last acknowledgment */
+    uint32_t doublings;
+    uint64_t closed_ns; /* when it became full, which is also the correlation; 0: it is open */
+    uint64_t active_ns; /* of the last record, request or acknowledgment */
+};
+
 struct node {
     uint64_t instance;    /* 0: the slot is free */
     uint64_t joined_ns;   /* when it became a member here */
@@ -20,6 +28,7 @@ struct node {
     bool is_suspected;
     uint8_t name_bytes, zone_bytes;
     char name[NAME_BYTES_MAX], zone[NAME_BYTES_MAX];
+    struct copy_window copies;
 };
 
 struct peers {

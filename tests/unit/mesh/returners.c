@@ -128,7 +128,7 @@ void returners_set_property(uint32_t asker, const struct returner *returner, con
 {
     const struct command set = {.verb = COMMAND_SET_PROPERTIES, .session = returner->session};
     const struct property property = {.key = span_text(key), .value = span_text(value)};
-    uint8_t body[128];
+    uint8_t body[1200];
     struct writer writer;
     writer_init(&writer, body, sizeof body);
     schema_group_encode(&property_schema, &property, &writer);
