@@ -6,6 +6,7 @@
 FIELDS(shared_heads) = {
     FIELD(shared_heads, 1, versions, BYTES, OPTIONAL, SHARED_VERSIONS_BYTES_MAX),
     FIELD(shared_heads, 2, is_refused, BOOL, OPTIONAL, 0),
+    FIELD(shared_heads, 3, largest_bytes, UINT, OPTIONAL, UINT32_MAX),
 };
 SCHEMA(shared_heads);
 

@@ -26,10 +26,11 @@ struct shared_heads {
     struct span versions; /* the highest first; empty: no document */
     /* the sender could not apply them, because they conflict with its local files */
     bool is_refused;
+    uint32_t largest_bytes; /* of its documents; 0: unknown */
 };
 
 /* KIND_SHARED_PULL requests a document. The answer is SHARED_DOCUMENT, whose body is one group of
- * struct shared_document, or SHARED_HEADS if the node lacks it. */
+ * struct shared_document, or SHARED_HEADS if the node lacks it or declines. */
 struct shared_pull {
     uint64_t version; /* of the requested document */
 };

@@ -328,7 +328,8 @@ void shared_config_check(const struct shared_config *config)
  *     a link comes up, or an anti-entropy round   SHARED_HEADS, answered by SHARED_HEADS
  *     documents were validated here               SHARED_HEADS to all
  *     a member advertises a missing document      SHARED_PULL -> SHARED_DOCUMENT; after 200 ms,
- *                                                 from the next member that advertised it */
+ *                                                 or longer for a large one, from the next member
+ *                                                 that advertised it */
 
 #define FETCH_NS (200 * MS_NS)         /* a document takes a few milliseconds */
 #define POLL_NS (500 * MS_NS)          /* for members that have not replied */
@@ -339,6 +340,10 @@ enum {
     /* Documents served per ANSWERS_NS: 10 MB. Other nodes fetch from members that have them by
      * then. */
     ANSWERS_MAX = 32,
+    SMALL_BYTES = 16 * 1024, /* such a document crosses a slow link within FETCH_NS */
+    LARGEST_BYTES = SHARED_TEXT_BYTES_MAX + SHARED_CHANGES_BYTES_MAX,
+    SLOW_BYTES_PER_MS = 125, /* 1 Mbit/s; a slower link needs the doublings */
+    DOUBLINGS_MAX = 4,
     /* Correlations of requests. Other modules' numbers are higher (mesh/base/records.h). */
     CORRELATION_HEADS = 1,
     CORRELATION_DOCUMENT = 2,
@@ -392,6 +397,10 @@ static void send_heads(struct shared_config *config, const struct shared_member 
         .versions = span_of(config->versions, config->versions_bytes),
         .is_refused = config->is_refused,
     };
+    for (uint32_t i = 0; i < config->documents.count; i++) {
+        if (config->documents.held[i]->group_bytes > heads.largest_bytes)
+            heads.largest_bytes = (uint32_t)config->documents.held[i]->group_bytes;
+    }
     struct outgoing message = {
         .kind = KIND_SHARED_HEADS,
         .flags = wants_reply ? MESSAGE_WANTS_ANSWER : 0,
@@ -429,8 +438,12 @@ static void request_document(struct shared_config *config, struct shared_wanted 
         .schema = &shared_pull_schema,
         .fields = &pull,
     };
+    uint32_t bytes = member->largest_bytes < LARGEST_BYTES ? member->largest_bytes : LARGEST_BYTES;
+    uint64_t wait_ms = (uint64_t)(bytes / SLOW_BYTES_PER_MS + 1) << wanted->timeouts;
+    bool is_sent = links_send(config->context->links, member->instance, &message);
     wanted->source = member->instance;
-    (void)links_send(config->context->links, member->instance, &message);
+    wanted->due_ns =
+        is_sent && bytes >= SMALL_BYTES ? config->context->now_ns + wait_ms * MS_NS : 0;
 }
 
 /* -- wanted documents -- */
@@ -456,7 +469,7 @@ static void fetch_document(struct shared_config *config, uint64_t version,
     for (uint32_t i = 0; i < SHARED_CURRENT_MAX; i++) {
         if (config->wanted[i].version != 0)
             continue;
-        config->wanted[i].version = version;
+        config->wanted[i] = (struct shared_wanted){.version = version};
         request_document(config, &config->wanted[i], member);
         if (!timer_wheel_is_set(&config->fetch))
             timer_wheel_set(deadlines, &config->fetch, config->context->now_ns + FETCH_NS);
@@ -499,6 +512,21 @@ static const struct shared_member *member_with(const struct shared_config *confi
     return NULL;
 }
 
+/* Requests the document from that member, unless the last source's answer may still be under
+ * way. */
+static void repeat_request(struct shared_config *config, struct shared_wanted *wanted,
+                           const struct shared_member *member)
+{
+    const struct link *link = links_of_instance(config->context->links, wanted->source);
+    if (wanted->due_ns != 0 && link != NULL && link->forward_up &&
+        shared_config_members_find(config, wanted->source) != NULL) {
+        if (config->context->now_ns < wanted->due_ns)
+            return;
+        wanted->timeouts += wanted->timeouts < DOUBLINGS_MAX;
+    }
+    request_document(config, wanted, member);
+}
+
 static void retry_fetches(struct shared_config *config)
 {
     bool is_any = false;
@@ -510,7 +538,7 @@ static void retry_fetches(struct shared_config *config)
         if (member == NULL)
             wanted->version = 0;
         else
-            request_document(config, wanted, member);
+            repeat_request(config, wanted, member);
         is_any = is_any || member != NULL;
     }
     if (is_any)
@@ -540,6 +568,12 @@ static enum error heads_receive(struct shared_config *config, struct shared_memb
         memcpy(member->versions, heads.versions.data, heads.versions.bytes);
     member->versions_bytes = (uint8_t)heads.versions.bytes;
     member->is_refused = heads.is_refused;
+    member->largest_bytes = heads.largest_bytes;
+    for (uint32_t i = 0; i < SHARED_CURRENT_MAX; i++) {
+        if (message->correlation == CORRELATION_DOCUMENT &&
+            config->wanted[i].source == member->instance)
+            config->wanted[i].due_ns = 0; /* it has declined a pull */
+    }
     member->has_answered = true;
     member->is_unsupported = false;
     fetch_advertised(config, member);
@@ -560,12 +594,11 @@ static bool may_answer(struct shared_config *config)
     return config->answers++ < ANSWERS_MAX;
 }
 
-/* Returns whether to send the document, and records that. A member repeats its pull long before a
+/* Returns whether to send the document, and records that. A member may repeat its pull before a
  * large one has crossed a slow link, and each further answer would only queue behind the first. */
 static bool admit_answer(struct shared_config *config, struct shared_member *member,
                          const struct shared_held *held)
 {
-    enum { SMALL_BYTES = 16 * 1024, SLOW_BYTES_PER_MS = 125, DOUBLINGS_MAX = 4 };
     const struct context *context = config->context;
     const struct link *link = links_of_instance(context->links, member->instance);
     const uint64_t version = held->document.version;
@@ -595,12 +628,10 @@ static enum error pull_receive(struct shared_config *config, struct shared_membe
     if (error != ERROR_OK)
         return error;
     const struct shared_held *held = shared_documents_find(&config->documents, pull.version);
-    if (held == NULL) {
+    if (held == NULL || !admit_answer(config, member, held)) {
         send_heads(config, member, false, message->correlation);
         return ERROR_OK;
     }
-    if (!admit_answer(config, member, held))
-        return ERROR_OK;
     struct outgoing answer = {
         .kind = KIND_SHARED_DOCUMENT,
         .correlation = message->correlation,

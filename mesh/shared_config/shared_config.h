@@ -26,7 +26,8 @@ struct shared_member {
     bool is_refused;     /* it could not apply its documents */
     uint8_t versions[SHARED_VERSIONS_BYTES_MAX];
     uint8_t versions_bytes;
-    uint64_t confirmed; /* a bit for the slot of each waiting push that it has applied */
+    uint32_t largest_bytes; /* as in struct shared_heads */
+    uint64_t confirmed;     /* a bit for the slot of each waiting push that it has applied */
     struct shared_answer {
         uint64_t version; /* of a large document that was sent to it; 0: none */
         uint64_t sent_ns;
@@ -38,6 +39,8 @@ struct shared_member {
 struct shared_wanted {
     uint64_t version; /* 0: none */
     uint64_t source;  /* instance of the member that was last asked for it */
+    uint64_t due_ns;  /* until then, its answer may be crossing a slow link; 0: none is expected */
+    uint32_t timeouts;
 };
 
 /* A push that awaits its result. */

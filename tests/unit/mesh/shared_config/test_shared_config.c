@@ -557,7 +557,8 @@ static uint32_t documents_sent;
 
 static void count_documents(uint32_t from, uint32_t to, const struct message *message)
 {
-    documents_sent += from == 0 && to == 1 && message->kind == KIND_SHARED_DOCUMENT;
+    (void)from;
+    documents_sent += to == 1 && message->kind == KIND_SHARED_DOCUMENT;
 }
 
 Test(shared_config, a_large_document_is_sent_once_while_it_crosses_a_slow_link)
@@ -578,4 +579,41 @@ Test(shared_config, a_large_document_is_sent_once_while_it_crosses_a_slow_link)
     cluster_drop_held();
     cluster_wait_ms(500);
     cr_assert_gt(cluster_nodes[1].config.denied_count, 0, "a lost one is sent again");
+}
+
+/* Lets node 1 pull a document of 60 KB, which two members have, and holds all frames to it. */
+static void pull_slowly(void)
+{
+    static char text[60000];
+    uint32_t at[3];
+    for (size_t bytes = 0; bytes + 200 < sizeof text;)
+        bytes += (size_t)snprintf(text + bytes, sizeof text - bytes, "user u%0100zu\n", bytes);
+    start(3, at);
+    cluster_tap = count_documents;
+    cluster_hold(1, 0, CHANNEL_FORWARD);
+    push(at[0], NULL, 0, text);
+    cluster_hold(0, 1, CHANNEL_FORWARD);
+    cluster_hold(2, 1, CHANNEL_FORWARD);
+    cluster_nodes[1].waits_to[0] = 0;
+    cluster_release();
+}
+
+Test(shared_config, a_large_document_is_pulled_from_one_member_at_a_time)
+{
+    pull_slowly();
+    cluster_wait_ms(450);
+    cr_assert_eq(documents_sent, 1);
+    cluster_nodes[2].waits_to[1] = 0;
+    cluster_release();
+    cluster_wait_ms(500);
+    cr_assert_eq(cluster_count(1, COUNTER_shared_pulls), 1, "a silent source is replaced");
+}
+
+Test(shared_config, a_lost_source_of_a_large_document_is_replaced_at_once)
+{
+    pull_slowly();
+    cluster_crash(0);
+    cluster_drop_held();
+    cluster_wait_ms(300);
+    cr_assert_eq(cluster_count(1, COUNTER_shared_pulls), 1);
 }
