@@ -223,6 +223,17 @@ static void report_overrides(struct durable *durable, const struct named *named)
     }
 }
 
+/* Returns whether mesh/emit has nothing to pass on or to report when the inbox ends. */
+static bool lacks_group_messages(const struct inbox *inbox)
+{
+    for (uint64_t at = inbox->first; at < inbox->next; at++) {
+        const struct inbox_entry *entry = inbox_at(inbox, at);
+        if (entry != NULL && entry->group != 0)
+            return false;
+    }
+    return true;
+}
+
 static void destroy(struct durable *durable, struct named *named)
 {
     const struct hosted_part *host = &named->host;
@@ -233,7 +244,8 @@ static void destroy(struct durable *durable, struct named *named)
     if (host_state_ends_here(durable, named))
         name_tombstones_write(durable, named);
     replicator_forget(durable, named);
-    if (host_state_is_frozen(durable, named)) /* its groups' messages have gone with it */
+    /* The group messages of a frozen session have gone with it. */
+    if (host_state_is_frozen(durable, named) || lacks_group_messages(named_inbox(durable, named)))
         inbox_stage_discard(durable, named_inbox(durable, named));
     if (host->taker.instance != 0 && host->reason != CLOSE_REASON_MOVED)
         report_gone(durable, named);

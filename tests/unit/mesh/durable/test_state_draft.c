@@ -124,3 +124,15 @@ Test(state_draft, a_compaction_makes_the_slices_start_over)
     restart();
     cr_assert_eq(inbox()->count, MESSAGES + 1);
 }
+
+Test(state_draft, the_inbox_of_a_session_that_ends_is_freed_in_slices)
+{
+    append(2 * MESSAGES);
+    (void)devices_hello(0, DURABLE(.is_fresh = true));
+    const struct inbox_store *store = &durable()->emitter->store;
+    for (int ms = 0; ms < 5000 && store->entries > UINT64_C(2) * MESSAGES; ms++)
+        cluster_wait_ms(1);
+    cr_assert_gt(store->entries, 0);
+    cluster_wait_ms(20);
+    cr_assert_eq(store->entries, 0);
+}
