@@ -446,8 +446,8 @@ static inline const char *mesh_denial_text(uint64_t denial)
       "flight, requests aborted at `drain.limit`, and offline sessions handed over.", "")          \
     /* stopped: values: sessions */                                                                \
     X(DRAIN_INCOMPLETE, error, "drain-incomplete", "sessions",                                     \
-      "The node stops, although no staying member with room has these sessions, or a quorum "      \
-      "still needs its copy of their large inboxes. It exits with code 1.",                        \
+      "The node stops, although no staying member with room has these sessions. It exits with "    \
+      "code 1.",                                                                                   \
       "start this node again with its files; then add capacity or raise drain.limit")              \
     X(LEFT, info, "left", "",                                                                      \
       "The node left the cluster as requested. This appears as `stopped` in the log.", "")         \

@@ -3,7 +3,6 @@
 
 #include "mesh/durable/hint_queues.h"
 #include "mesh/durable/host_state.h"
-#include "mesh/durable/name_index.h"
 #include "mesh/durable/named.h"
 #include "mesh/durable/peer_stream.h"
 #include "mesh/node/disk_sync.h"
@@ -108,21 +107,6 @@ static bool is_at_risk(const struct durable *durable, const struct named *named)
            !has_staying_receiver(durable, named);
 }
 
-/* Returns whether a quorum still includes this node's copy of a large inbox. Without it, the
- * session's next host commits nothing until it has copied the inbox to another member. */
-static bool is_needed_by_quorum(const struct durable *durable, struct named *named)
-{
-    if (durable->quorum.replicas == 0 || name_index_is_queue(&named->key) ||
-        durable_fits_step(durable, named_inbox(durable, named), 0) ||
-        count_staying(durable) <= durable->quorum.replicas)
-        return false;
-    if (named->session != NULL)
-        return named->host.is_stored && is_resumable(durable, named) &&
-               !has_staying_receiver(durable, named);
-    return named->replica.source != NULL && member_status_is_staying(named->replica.source) &&
-           !named_is_stale(&named->replica);
-}
-
 /* Returns whether a hosted session's replicas would repeat what is still on its way to other nodes,
  * or, once the node has stopped sequencing, whether it is at risk until its transfer arrives. */
 static bool is_unsettled(const struct durable *durable, const struct named *named)
@@ -140,14 +124,13 @@ bool departure_audit(struct durable *durable, bool may_wait)
     if (departure->slot == 0)
         departure->at_risk = 0;
     for (uint32_t left = context_slice(durable->env.context, AUDIT_WORK); left > 0; left--) {
-        struct named *named = slots_next(&durable->named, &departure->slot);
+        const struct named *named = slots_next(&durable->named, &departure->slot);
         if (named == NULL || (named->session != NULL && may_wait && is_unsettled(durable, named))) {
             departure->slot = 0;
             return named == NULL;
         }
-        if (departure->is_draining)
-            departure->at_risk += (named->session != NULL && is_at_risk(durable, named)) ||
-                                  is_needed_by_quorum(durable, named);
+        if (named->session != NULL && departure->is_draining)
+            departure->at_risk += is_at_risk(durable, named);
     }
     return false;
 }

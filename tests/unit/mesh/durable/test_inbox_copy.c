@@ -223,29 +223,6 @@ Test(inbox_copy, a_replica_stays_complete_while_it_fills_a_stage)
     expect_all_messages(holder);
 }
 
-Test(inbox_copy, a_drain_is_incomplete_while_the_quorum_needs_its_replica)
-{
-    uint32_t holder = start_majority(), other = 3 - holder;
-    cluster_hold(holder, other, CHANNEL_FORWARD);
-    cluster_tell(cluster_connect(0), MESH_DRAIN);
-    for (int trips = 0; !cluster_nodes[0].is_stopped; trips++) {
-        cr_assert_lt(trips, 100);
-        round_trip(holder, other, 800);
-    }
-    cr_assert_eq(devices_replicas_at(other), 0);
-    cr_assert_eq(cluster_nodes[0].stopped_with, NOTICE_DRAIN_INCOMPLETE);
-    expect_all_messages(holder);
-}
-
-Test(inbox_copy, a_drain_is_complete_once_the_staying_members_are_a_quorum)
-{
-    uint32_t holder = start_majority();
-    cluster_tell(cluster_connect(0), MESH_DRAIN);
-    cluster_wait_ms(8000);
-    cr_assert_eq(cluster_nodes[0].stopped_with, NOTICE_LEFT);
-    expect_all_messages(3 - holder);
-}
-
 Test(inbox_copy, a_large_message_may_take_longer_than_a_small_one)
 {
     (void)start_with_inbox(2);
