@@ -8,6 +8,9 @@ enum {
     /* One per period: 4.5 s by default. With up to 3.5 s until a first probe fails and 1.5 s of
      * suspicion, the loss is known within 10 s. */
     ROUNDS = 9,
+    /* Its verdicts follow that of the first failed probe by its length, and must be within
+     * PAUSE_PARTITION_MS of it. Overload therefore at most triples it. */
+    STRETCH_MAX = 3,
     /* Packet loss looks similar at first, and more frames on stalled links would delay refutations.
      * It also causes so much gossip that listening for a while usually ends the roll call. */
     LISTENING_ROUNDS = 3,
@@ -88,6 +91,22 @@ static bool has_only_crashes(const struct membership *membership)
     return membership_is_large(membership);
 }
 
+static uint64_t round_ns(const struct membership *membership)
+{
+    uint32_t stretch = context_stretch(membership->context);
+    return membership_config(membership)->period_ms * MS_NS *
+           (stretch < STRETCH_MAX ? stretch : STRETCH_MAX);
+}
+
+/* Overload beyond STRETCH_MAX reduces the pings to one without helpers, and one with them. */
+static bool is_ping_due(const struct membership *membership)
+{
+    uint32_t round = membership->roll_call.rounds;
+    if (context_stretch(membership->context) <= STRETCH_MAX)
+        return round > LISTENING_ROUNDS;
+    return round == DIRECT_ROUNDS || round == ROUNDS;
+}
+
 static void run_round(struct deadline *due)
 {
     struct membership *membership = due->owner;
@@ -100,12 +119,10 @@ static void run_round(struct deadline *due)
         suspect_absent(membership);
         call->is_running = false;
     } else {
-        if (call->rounds > LISTENING_ROUNDS)
+        if (is_ping_due(membership))
             ping_absent(membership);
-        membership_set_deadline(
-            membership, due, run_round,
-            membership->context->now_ns +
-                context_stretch_ns(membership->context, membership_config(membership)->period_ms));
+        membership_set_deadline(membership, due, run_round,
+                                membership->context->now_ns + round_ns(membership));
     }
 }
 

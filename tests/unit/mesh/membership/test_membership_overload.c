@@ -1,6 +1,7 @@
 /* test_membership_overload.c - slow nodes are neither declared dead nor given up as seeds. */
 #include <criterion/criterion.h>
 
+#include "mesh/session_timeouts.h"
 #include "tests/unit/mesh/membership/world.h"
 
 static struct world *world;
@@ -61,6 +62,37 @@ Test(overload, stretches_detection_within_the_bound_that_sessions_rely_on)
     start(2);
     uint64_t ms = time_to_death_ms(be_late);
     cr_assert(ms > 9000 && ms <= 15000, "%u ms", (unsigned)ms);
+}
+
+static void run_late(uint64_t ms)
+{
+    for (; ms >= 100; ms -= 100) {
+        be_late();
+        world_run_ms(world, 100);
+    }
+}
+
+static uint32_t count_dead(void)
+{
+    uint32_t dead = 0;
+    for (uint32_t node = 1; node < world->count; node++)
+        dead += world_state(world, 0, node) == MEMBER_DEAD;
+    return dead;
+}
+
+Test(overload, the_members_behind_one_cut_still_count_as_one_loss)
+{
+    enum { FIRST_MS_MAX = 4500 + 4500 + 9000 }; /* as for a node with the worst local health */
+    start(12);
+    run_late(10000);
+    cr_assert_eq(context_stretch(&world->nodes[0].context), 9);
+    world_split(world, 1);
+    for (uint64_t ms = 0; count_dead() == 0; ms += 100) {
+        cr_assert_leq(ms, FIRST_MS_MAX);
+        run_late(100);
+    }
+    run_late(PAUSE_PARTITION_MS - 100);
+    cr_assert_eq(count_dead(), world->count - 1);
 }
 
 Test(overload, kills_no_member_when_all_answers_take_seconds)
