@@ -393,18 +393,6 @@ static void limit_lost_peers(struct durable *durable)
         peer_stream_destroy(durable, first);
 }
 
-/* A silent member may mean that this node is cut off. With writes.min_members, nothing commits
- * until that many have answered. */
-static void doubt_network(struct durable *durable)
-{
-    if (durable->env.context->config->min_members <= 1) {
-        isolation_suspect(durable);
-    } else if (!durable->sync.lacks_answers) {
-        durable->sync.lacks_answers = true;
-        peer_sync_probe_members(durable);
-    }
-}
-
 /* Reports that commits no longer wait for this member. After its stream has failed, none did. */
 static void report_silent_replica(struct context *context, const struct durable_peer *peer)
 {
@@ -429,7 +417,7 @@ static void review_peers(struct durable *durable)
                    peer_stream_has_timed_out(durable, peer)) {
             report_silent_replica(durable->env.context, peer);
             replicator_drop_peer(durable, peer, 0);
-            doubt_network(durable);
+            isolation_note_silence(durable);
         } else if (peer->out.full_until_ns != 0 &&
                    durable_now_ns(durable) >= peer->out.full_until_ns) {
             replicator_retry_peer(durable, peer);
@@ -526,12 +514,8 @@ void durable_node_gone(struct durable *durable, uint64_t instance, bool is_perma
     peer->in.is_broken = peer->in.is_broken || peer->in.ops.defined.count > 0;
     op_stream_reader_clear(&peer->in.ops);
     replicator_drop_peer(durable, peer, 0);
-    /* All nodes would probe all others, so those of a large cluster do so only for their
-     * sessions. */
-    if (!is_permanent &&
-        (durable->named.count > 0 ||
-         durable->env.context->peers < durable->env.context->config->direct_collect_max))
-        doubt_network(durable);
+    if (!is_permanent)
+        isolation_note_death(durable);
     adoption_scan_replicas(durable, peer);
 }
 
@@ -679,7 +663,7 @@ static void update_node(struct durable *durable)
     durable->is_tick_due = false;
     adoption_accept_returning(durable);
     if (durable->sync.lacks_answers)
-        peer_sync_count_answers(durable);
+        isolation_count_members(durable);
     if (isolation_is_suspected(durable))
         isolation_update(durable);
     if (durable->has_new_peers)

@@ -342,6 +342,7 @@ struct isolation {
     uint64_t rejoin_ns; /* after a long silence, members are awaited until then; 0: they are not */
     uint64_t silent_ns; /* wills wait until then while all members are silent */
     uint64_t poll_ns;
+    uint64_t death_ns;     /* since when a view is awaited in place of answers; 0: none is */
     uint32_t slot, pinged; /* the next sessions to look at, and to ping */
     bool lacks_contact;
 };

@@ -4,6 +4,7 @@
 
 #include "mesh/durable/peer_sync.h"
 #include "mesh/sessions/session_table.h"
+#include "mesh/topics/index/views.h"
 
 static bool is_native(const struct session *session)
 {
@@ -37,10 +38,9 @@ static bool has_sent_recently(const struct durable *durable, const struct sessio
  * others at each loss, and again whenever that load makes a replica late. */
 static bool has_recent_input(const struct durable *durable)
 {
-    enum { PROBED_PEERS_MAX = 8 };
     const struct context *context = durable->env.context;
     const struct link *link = NULL;
-    while (context->peers > PROBED_PEERS_MAX && (link = links_next(context->links, link)) != NULL) {
+    while (context_is_large(context) && (link = links_next(context->links, link)) != NULL) {
         if (link->forward_up && is_recent(durable, link->received_ns))
             return true;
     }
@@ -84,7 +84,7 @@ static bool probe_clients(struct durable *durable, uint64_t waited_ns)
     return false;
 }
 
-void isolation_suspect(struct durable *durable)
+static void suspect_isolation(struct durable *durable)
 {
     struct isolation *isolation = &durable->isolation;
     if (durable->named.count == 0 || isolation->lacks_contact)
@@ -93,12 +93,74 @@ void isolation_suspect(struct durable *durable)
         (struct isolation){.since_ns = durable_now_ns(durable),
                            .until_ns = isolation->until_ns,
                            .rejoin_ns = isolation->rejoin_ns,
+                           .death_ns = isolation->death_ns,
                            .silent_ns = durable_now_ns(durable) + ISOLATION_ANSWER_MS * MS_NS,
                            .lacks_contact = true};
     durable->emitter->held_seq = durable->emitter->seq;
     durable->has_work = true;
     if (!has_recent_input(durable))
         peer_sync_probe_members(durable);
+}
+
+static void ask_members(struct durable *durable)
+{
+    durable->isolation.death_ns = 0;
+    durable->sync.lacks_answers = true;
+    peer_sync_probe_members(durable);
+}
+
+void isolation_note_silence(struct durable *durable)
+{
+    if (durable->env.context->config->min_members <= 1)
+        suspect_isolation(durable);
+    else if (!durable->sync.lacks_answers || durable->isolation.death_ns != 0)
+        ask_members(durable);
+}
+
+void isolation_note_death(struct durable *durable)
+{
+    const struct context *context = durable->env.context;
+    const struct topics *topics = durable->env.topics;
+    if (durable->named.count == 0 && context->peers >= context->config->direct_collect_max)
+        return;
+    if (!context_is_large(context) || !(views_is_serving(topics) || views_is_changing(topics))) {
+        isolation_note_silence(durable);
+    } else if (!durable->sync.lacks_answers) {
+        durable->sync.lacks_answers = durable->has_work = true;
+        durable->isolation.death_ns = context->now_ns;
+    }
+}
+
+/* Returns whether a quorum has just installed a view with this node and without those that it has
+ * lost. They are then the ones that are cut off. The view may arrive shortly before the verdict. */
+static bool is_confirmed_by_view(const struct durable *durable)
+{
+    const struct view_record *view = views_newest(durable->env.topics);
+    if (!views_is_serving(durable->env.topics) || view != durable->env.topics->views.served ||
+        view->received_ns + ISOLATION_RECENT_MS * MS_NS <
+            durable->isolation.death_ns + view->fields.age_ms * MS_NS)
+        return false;
+    for (uint32_t i = 0; i < view->member_count; i++) {
+        if (peers_find(durable->env.peers, view->members[i]) == NULL)
+            return false;
+    }
+    return true;
+}
+
+void isolation_count_members(struct durable *durable)
+{
+    uint64_t death_ns = durable->isolation.death_ns;
+    if (death_ns == 0) {
+        peer_sync_count_answers(durable);
+    } else if (is_confirmed_by_view(durable)) {
+        durable->isolation.death_ns = 0;
+        durable->sync.lacks_answers = false;
+    } else if (durable_now_ns(durable) - death_ns >=
+               context_stretch_ns(durable->env.context, VIEW_CUT_MS + VIEW_POLL_MS)) {
+        ask_members(durable);
+    } else {
+        durable_arm(durable, &durable->tick, durable_poll_ns(durable, death_ns));
+    }
 }
 
 static void look_for_contact(struct durable *durable)

@@ -4,14 +4,21 @@
  * clients. They would later receive its wills, which are false, and the level 2 messages that their
  * publishers have retried elsewhere. So it postpones both until it has contact with a member or
  * with a client that uses emitted messages. Clients can reach it before the members do, and would
- * resume outdated sessions, so their logins wait too. Everything else continues. */
+ * resume outdated sessions, so their logins wait too. Everything else continues.
+ *
+ * With writes.min_members, nothing commits until that many nodes have answered a probe. After a
+ * death, all nodes of a large cluster would probe all others, so they wait for its next view. */
 #ifndef WEFT_MESH_DURABLE_ISOLATION_H
 #define WEFT_MESH_DURABLE_ISOLATION_H
 
 #include "mesh/durable/durable_state.h"
 
-/* Call when a member has fallen silent, before anything commits without it. */
-void isolation_suspect(struct durable *durable);
+/* Call when a member has fallen silent or was declared dead, before any commit without it. */
+void isolation_note_silence(struct durable *durable);
+void isolation_note_death(struct durable *durable);
+
+/* Clears `lacks_answers` once this node is known to reach writes.min_members. O(members). */
+void isolation_count_members(struct durable *durable);
 
 /* Ends the suspicion after a contact. Polls in O(members + sessions). */
 void isolation_update(struct durable *durable);

@@ -88,6 +88,12 @@ if(TARGET unit_mesh_emit)
   target_sources(unit_mesh_durable PRIVATE mesh/topics/pubsub.c mesh/emit/emitters.c
                                            mesh/grants/grantees.c)
 endif()
+weft_unit(mesh/large LINK weft_mesh PkgConfig::CJSON)
+if(TARGET unit_mesh_large) # with a test cluster of its own size
+  target_sources(unit_mesh_large PRIVATE ${cluster} mesh/topics/pubsub.c mesh/emit/emitters.c
+                                         mesh/durable/devices.c)
+  target_compile_definitions(unit_mesh_large PRIVATE CLUSTER_SIZE=12)
+endif()
 weft_unit(daemon LINK weft_daemon JOBS 8)
 weft_unit(client LINK weft_ctl weft_inside JOBS 8)
 weft_unit(bench LINK weft_bench)

@@ -39,10 +39,9 @@ static uint32_t clients_count, steps[CLUSTER_NODES];
 static struct cluster_event *first_event, **events_end = &first_event;
 static struct cluster_event *first_kept, **kept_end = &first_kept;
 
-static const char *const names[] = {"a", "b", "c"};
-static const char *const client_addresses[] = {"h:10", "h:20", "h:30"};
-static const char *const gossip_addresses[] = {"h:11", "h:21", "h:31"};
-static const char *const forward_addresses[] = {"h:12", "h:22", "h:32"};
+/* The first node is "a" at h:10, h:11 and h:12, the second "b" at h:20, and so on. */
+static char names[CLUSTER_NODES][2], client_addresses[CLUSTER_NODES][16];
+static char gossip_addresses[CLUSTER_NODES][16], forward_addresses[CLUSTER_NODES][16];
 
 static void mix(const void *bytes, size_t count)
 {
@@ -132,6 +131,10 @@ void cluster_begin(void)
     for (uint32_t i = 0; i < CLUSTER_NODES; i++) {
         struct mesh_config *config = &cluster_nodes[i].config;
         mesh_config_defaults(config);
+        names[i][0] = (char)('a' + i);
+        snprintf(client_addresses[i], sizeof client_addresses[i], "h:%u0", i + 1);
+        snprintf(gossip_addresses[i], sizeof gossip_addresses[i], "h:%u1", i + 1);
+        snprintf(forward_addresses[i], sizeof forward_addresses[i], "h:%u2", i + 1);
         config->name = names[i];
         config->client_address = client_addresses[i];
         config->gossip_address = gossip_addresses[i];

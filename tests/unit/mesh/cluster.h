@@ -12,7 +12,16 @@
 #include "proto/kind.h"
 #include "proto/request.h"
 
-enum { CLUSTER_NODES = 3, CLUSTER_LINKS = 64, CLUSTER_CLIENTS = 512, CLUSTER_INBOX = 64 };
+#ifndef CLUSTER_SIZE /* at most 15 */
+#define CLUSTER_SIZE 3
+#endif
+
+enum {
+    CLUSTER_NODES = CLUSTER_SIZE,
+    CLUSTER_LINKS = 64,
+    CLUSTER_CLIENTS = 512,
+    CLUSTER_INBOX = 64
+};
 
 /* A message that a client received; fields and body are copies. */
 struct unacked_message {
