@@ -13,6 +13,7 @@
 #include "mesh/directory/directory_host.h"
 #include "mesh/directory/directory_search.h"
 #include "mesh/directory/directory_takeovers.h"
+#include "mesh/directory/push_pacing.h"
 #include "mesh/directory/registration_acks.h"
 #include "mesh/replication/followers.h"
 #include "mesh/replication/replica_set.h"
@@ -124,9 +125,11 @@ static enum error record_entry(struct directory *directory, const struct directo
     require(!writer.is_bad);
     enum error error = directory_shard_apply(directory->own, entry);
     resize_ring(directory);
-    if (error == ERROR_OK)
-        log_append(&directory->log, span_of(bytes, length));
-    return error;
+    if (error != ERROR_OK)
+        return error;
+    push_pacing_schedule(&directory->log, entry);
+    log_append(&directory->log, span_of(bytes, length));
+    return ERROR_OK;
 }
 
 enum error directory_session_opened(struct directory *directory, struct session_id id)
@@ -141,8 +144,9 @@ enum error directory_session_claimed(struct directory *directory, struct session
 {
     require(epoch > 0);
     /* The client's first frame registers its handlers. If nodes knew the claim before them,
-     * requests would find no handler. */
-    log_push_soon(&directory->log);
+     * requests would find no handler. In a large cluster, push_pacing.c defers the push. */
+    if (!context_is_large(directory->context))
+        log_push_soon(&directory->log);
     return record_entry(directory, &(struct directory_entry){.type = OWNERSHIP_SESSION_CLAIMED,
                                                              .session = id,
                                                              .state = SESSION_ACTIVE,
@@ -535,6 +539,22 @@ void directory_push(struct directory *directory)
 {
     if (directory->log.pushed < log_head(&directory->log))
         log_push(&directory->log);
+}
+
+void directory_advance_push(struct directory *directory)
+{
+    if (!timer_wheel_is_set(&directory->log.push))
+        return;
+    timer_wheel_cancel(directory->context->deadlines, &directory->log.push);
+    push_log(&directory->log.push);
+}
+
+void directory_push_to(struct directory *directory, uint64_t peer)
+{
+    struct log *log = &directory->log;
+    const struct log_pull pull = {.writer = directory->context->instance, .have = log->pushed};
+    if (log->pushed < log_head(log) && !followers_is_pulling(log, peer))
+        (void)log_serve_pull(log, &log->ring, peer, 0, &pull);
 }
 
 bool directory_next_session_of(const struct directory *directory, uint64_t instance,

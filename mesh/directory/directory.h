@@ -57,6 +57,12 @@ void directory_delete(struct directory *directory, const struct directory_entry 
 /* Sends this node's new entries now, so that they precede whatever it sends next. */
 void directory_push(struct directory *directory);
 
+/* Makes the scheduled push now, so that the next one follows a whole interval later. */
+void directory_advance_push(struct directory *directory);
+
+/* Sends the entries that await the next push to one peer, which needs them now. */
+void directory_push_to(struct directory *directory, uint64_t peer);
+
 /* Advances *id to the next session that another node, live or lost, has listed. Starts with a
  * zeroed id, and returns false at the end. */
 bool directory_next_session_of(const struct directory *directory, uint64_t instance,

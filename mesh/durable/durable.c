@@ -630,6 +630,23 @@ static void commit(struct durable *durable)
         durable_tick_in(durable, 0);
 }
 
+/* Returns whether repeated barriers would be in vain. Just after a loss, none counts as having
+ * reached all nodes, and those of a large cluster would delay the failover. */
+static bool postpones_barriers(struct durable *durable)
+{
+    uint64_t now_ns = durable_now_ns(durable), recent_ns = HANDOVER_REFUTATION_MS * MS_NS;
+    struct chain_cursor cursor = {0};
+    const struct settlement *settlement;
+    if (!context_is_large(durable->env.context) ||
+        !lost_nodes_any_may_return(&durable->env, now_ns > recent_ns ? now_ns - recent_ns : 0))
+        return false;
+    while ((settlement = chain_next(&durable->repeating, &cursor)) != NULL) {
+        if (settlement->release.until_ns <= now_ns) /* it awaits its first RELEASE, or its end */
+            return false;
+    }
+    return true;
+}
+
 static void update_node(struct durable *durable)
 {
     quorum_configure(durable);
@@ -648,7 +665,8 @@ static void update_node(struct durable *durable)
     if (durable->is_tick_due && durable_now_ns(durable) >= durable->repeat_ns) {
         durable->repeat_ns =
             durable_now_ns(durable) + retry_pause_ns(durable->env.context, REPEAT_MS, 0);
-        handover_repeat_barriers(durable);
+        if (!postpones_barriers(durable))
+            handover_repeat_barriers(durable);
     }
     if (durable->is_tick_due) {
         peer_sync_exchange_clocks(durable);

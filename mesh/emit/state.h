@@ -24,6 +24,7 @@
 
 /* Indexes of `emitter.timers`. */
 enum emit_timer {
+    EMIT_TIMER_PACING, /* of barriers */
     EMIT_TIMER_BARRIER,
     EMIT_TIMER_SYNC,      /* repeats the barrier of a starting node */
     EMIT_TIMER_LINGER,    /* withdraws unused node interest */
