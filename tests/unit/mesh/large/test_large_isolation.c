@@ -48,7 +48,8 @@ static void crash_victim(void)
 static void expect_recovery_without_probes(void)
 {
     uint64_t probes = count_probes();
-    crash_victim();
+    cluster_crash(VICTIM); /* silently, because a refused connection is a contact too */
+    await_loss(0);
     cluster_wait_ms(500);
     for (uint32_t node = 0; node < VICTIM; node++)
         cr_assert(!durable_at(node)->sync.lacks_answers &&
