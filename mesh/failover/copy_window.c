@@ -32,9 +32,7 @@ bool copy_window_admit(const struct peers *peers, uint64_t instance)
 {
     const struct context *context = peers->context;
     struct node *node = peers_find(peers, instance);
-    /* A member that may be dead must not keep the records from the other replica nodes. */
-    if (node == NULL || node->is_suspected ||
-        !features_of_peer(&context->features, instance, FEATURE_COPY_WINDOW))
+    if (node == NULL || !features_of_peer(&context->features, instance, FEATURE_COPY_WINDOW))
         return true;
     struct copy_window *window = &node->copies;
     uint64_t silent_ns = context->now_ns - window->active_ns;

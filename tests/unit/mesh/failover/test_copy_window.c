@@ -1,6 +1,7 @@
 /* test_copy_window.c - a joiner behind a slow link gets the replicas of many sessions in slices. */
 #include <criterion/criterion.h>
 
+#include "mesh/core.h"
 #include "tests/unit/mesh/returners.h"
 
 enum { SESSIONS = 100, VALUE_BYTES = 1000, SLICE_BYTES = 64 * 1024 };
@@ -57,6 +58,16 @@ Test(copy_window, one_slice_is_under_way_and_none_is_repeated)
     cluster_wait_ms(10);
     cr_assert_eq(cluster_count(1, COUNTER_copies_held), SESSIONS);
     cr_assert_eq(records, SESSIONS);
+}
+
+Test(copy_window, a_suspicion_does_not_open_the_window)
+{
+    join();
+    size_t before = sent_bytes;
+    peers_find(&cluster_nodes[0].mesh->services->peers, mesh_instance(cluster_nodes[1].mesh))
+        ->is_suspected = true;
+    cluster_wait_ms(500);
+    cr_assert_eq(sent_bytes, before);
 }
 
 Test(copy_window, changes_do_not_wait_for_the_window)
