@@ -83,7 +83,7 @@ struct topic_parts {
     /* PIECE: length of the previous value. In a snapshot, it combines several appends, and `number`
      * is the n since which the value has only been appended to. */
     uint32_t from;
-    uint8_t type;      /* MESSAGE: enum value_type */
+    uint8_t type;      /* MESSAGE, and a PIECE that refers to one: enum value_type */
     bool authors;      /* RULE: as in struct topic_rule */
     bool is_removed;   /* RULE: it is removed. FLOOR: the messages were deleted, not expired */
     bool is_retry;     /* MESSAGE, SET: it may exist under a lower version too */

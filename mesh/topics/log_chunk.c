@@ -4,16 +4,15 @@
 #include "mesh/replication/followers.h"
 #include "mesh/topics/delivery/delivery.h"
 #include "mesh/topics/index/eras.h"
-#include "mesh/topics/index/expiry_index.h"
 #include "mesh/topics/index/log_writers.h"
 #include "mesh/topics/index/receipts.h"
 #include "mesh/topics/sent_prefixes.h"
+#include "mesh/topics/store/references.h"
 #include "mesh/topics/store/topic_merge.h"
 #include "mesh/topics/write/writes.h"
 
 enum {
     GROUP_LENGTH_BYTES = 4,
-    OMITTED_BYTES_MIN = 128, /* a smaller value costs about as much as the rest of its entry */
     WHOLE_PULLS = 32, /* after a missing copy; a node that lacks all wastes 3% of its pulls */
 };
 
@@ -58,32 +57,15 @@ static struct topic *first_above(const struct topics *topics, const struct log_w
     return topic;
 }
 
-/* Each side of a partition adopts the other side's values, and after a restart every node offers
- * its file. The receiver has nearly all of these copies, and needs only their new positions. */
-static bool is_omitted(const struct log_chunk *chunk, const struct topic *topic)
-{
-    return chunk->omits_copies && topic_tree_has_value(topic) &&
-           topic->version.instance != chunk->log->instance &&
-           topic->rest_bytes >= OMITTED_BYTES_MIN;
-}
-
-static struct topic_entry reference_to(const struct topics *topics, const struct topic *topic,
-                                       uint8_t parts[TOPIC_MERGE_TTL_BYTES])
-{
-    const struct topic_parts fields = {.from = (uint32_t)topic_tree_value(topic).bytes,
-                                       .number = topic->version.n,
-                                       .ttl_ms = expiry_index_left_ms(topics, topic)};
-    return sent_prefixes_piece(topic, &fields, parts);
-}
-
 static struct topic_entry entry_of(const struct topics *topics, const struct topic *topic,
                                    const struct log_chunk *chunk,
                                    uint8_t parts[TOPIC_MERGE_TTL_BYTES])
 {
     struct topic_entry suffix;
     bool with_ttl = chunk->with_ttls;
-    if (is_omitted(chunk, topic))
-        return reference_to(topics, topic, parts);
+    bool is_copy = topic->version.instance != chunk->log->instance;
+    if (chunk->omits_copies && is_copy && references_make(topics, topic, parts, &suffix))
+        return suffix;
     if (sent_prefixes_make_suffix(topics, chunk->receiver, topic, parts, &suffix))
         return suffix;
     return with_ttl ? topic_merge_entry_with_ttl(topics, topic, parts)

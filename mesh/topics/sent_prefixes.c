@@ -38,24 +38,6 @@ void sent_prefixes_record(struct topics *topics, uint64_t receiver, const struct
                       (uint32_t)topic_tree_value(topic).bytes);
 }
 
-struct topic_entry sent_prefixes_piece(const struct topic *topic, const struct topic_parts *fields,
-                                       uint8_t parts[TOPIC_MERGE_TTL_BYTES])
-{
-    struct span value = topic_tree_value(topic);
-    struct writer writer;
-    writer_init(&writer, parts, TOPIC_MERGE_TTL_BYTES);
-    schema_encode(&topic_parts_schema, fields, &writer);
-    return (struct topic_entry){.type = TOPIC_ENTRY_PIECE,
-                                .position = topic->position,
-                                .term = topic->version.term,
-                                .instance = topic->version.instance,
-                                .n = topic->version.n,
-                                .path = topic_tree_path(topic),
-                                .parts = span_of(parts, TOPIC_MERGE_TTL_BYTES - writer.left),
-                                .value =
-                                    span_of(value.data + fields->from, value.bytes - fields->from)};
-}
-
 bool sent_prefixes_make_suffix(const struct topics *topics, uint64_t receiver,
                                const struct topic *topic, uint8_t parts[TOPIC_MERGE_TTL_BYTES],
                                struct topic_entry *entry)
@@ -68,7 +50,18 @@ bool sent_prefixes_make_suffix(const struct topics *topics, uint64_t receiver,
         .number = base_of(topic)};
     if (fields.from == HASHMAP_NONE || fields.from >= value.bytes)
         return false;
-    *entry = sent_prefixes_piece(topic, &fields, parts);
+    struct writer writer;
+    writer_init(&writer, parts, TOPIC_MERGE_TTL_BYTES);
+    schema_encode(&topic_parts_schema, &fields, &writer);
+    *entry =
+        (struct topic_entry){.type = TOPIC_ENTRY_PIECE,
+                             .position = topic->position,
+                             .term = topic->version.term,
+                             .instance = topic->version.instance,
+                             .n = topic->version.n,
+                             .path = topic_tree_path(topic),
+                             .parts = span_of(parts, TOPIC_MERGE_TTL_BYTES - writer.left),
+                             .value = span_of(value.data + fields.from, value.bytes - fields.from)};
     return true;
 }
 

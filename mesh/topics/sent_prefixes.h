@@ -18,10 +18,6 @@ uint64_t sent_prefixes_receiver(uint64_t peer, const struct log_pull *pull);
 /* Records that the receiver is being sent the topic's current value. */
 void sent_prefixes_record(struct topics *topics, uint64_t receiver, const struct topic *topic);
 
-/* Returns the value from `fields->from` on, as an entry that points into the topic and `parts`. */
-struct topic_entry sent_prefixes_piece(const struct topic *topic, const struct topic_parts *fields,
-                                       uint8_t parts[TOPIC_MERGE_TTL_BYTES]);
-
 /* Returns whether the receiver was sent a prefix of the value. *entry is then the rest, and points
  * into the topic and `parts`. */
 bool sent_prefixes_make_suffix(const struct topics *topics, uint64_t receiver,

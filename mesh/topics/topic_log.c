@@ -116,8 +116,10 @@ enum error topic_log_entries_received(struct topics *topics, uint64_t peer,
         collect_requests_repeat(topics, log_writers_of(replica));
     enum replica_verdict verdict = replica_check_entries(
         replica, &topics->log, peer, message->correlation, &entries, message->body.bytes, &skip);
-    if (verdict != REPLICA_REFUSE && entries.writer == topics->own.instance)
+    if (verdict != REPLICA_REFUSE && entries.writer == topics->own.instance) {
         write_acks_received(topics, peer, message->correlation, entries.head);
+        orphans_answer_received(topics, peer, message->correlation);
+    }
     if (verdict != REPLICA_REFUSE && replica != NULL && entries.writer == peer)
         join_trial_head_received(topics, log_writers_of(replica), message->correlation,
                                  entries.head);

@@ -47,6 +47,15 @@ static bool is_superseded(const struct topics *topics, const struct history *his
     return newer != NULL && history_is_same_run(version, &newer->version);
 }
 
+bool history_merge_is_superseded(struct topics *topics, struct span path,
+                                 const struct topic_version *version)
+{
+    const struct topic *head = topic_tree_find(&topics->tree, TREE_HISTORY, path);
+    if (history_at(head) != NULL)
+        return is_superseded(topics, history_at(head), version, false);
+    return head != NULL && topic_version_compare(version, &head->version) <= 0;
+}
+
 enum history_verdict history_merge_prepare(struct topics *topics, const struct topic_entry *entry)
 {
     struct topic_version version = {

@@ -25,6 +25,10 @@ void history_merge_mark_crash(struct topics *topics, uint64_t term);
 /* Frees a message or floor locally, as if it had never arrived. */
 void history_merge_drop(struct topics *topics, struct topic *topic);
 
+/* Returns whether a message of that version, which is not stored, would be dropped on arrival. */
+bool history_merge_is_superseded(struct topics *topics, struct span path,
+                                 const struct topic_version *version);
+
 /* First step in merging a MESSAGE, AMENDMENT, STUB or FLOOR: finds or creates the history,
  * replacing an older value. HISTORY_SUPERSEDED: the entry must not be merged. */
 enum history_verdict { HISTORY_READY, HISTORY_SUPERSEDED, HISTORY_NO_MEMORY };

@@ -21,6 +21,7 @@
 #include "mesh/topics/store/amendments.h"
 #include "mesh/topics/store/grant_store.h"
 #include "mesh/topics/store/history_merge.h"
+#include "mesh/topics/store/references.h"
 #include "mesh/topics/store/topic_quota.h"
 #include "proto/delta.h"
 
@@ -322,6 +323,10 @@ static bool is_continued_by(const struct topic *topic, const struct topic_entry 
 static enum error merge_piece(struct topics *topics, struct log_writer *log_writer,
                               const struct topic_entry *entry, struct topic *topic)
 {
+    const struct topic_version version = {entry->term, entry->instance, entry->n};
+    if (references_is_to_message(entry) &&
+        history_merge_is_superseded(topics, entry->path, &version))
+        return ERROR_OK;
     if (topic != NULL && topic->type == TOPIC_ENTRY_REMOVED && topic->version.term == entry->term &&
         topic->version.instance == entry->instance)
         return ERROR_NO_SUCH_TOPIC;
@@ -342,7 +347,7 @@ static enum error merge_piece(struct topics *topics, struct log_writer *log_writ
     topics->hash -= hash_of(topic);
     topics->quota.bytes += added.bytes;
     list_leave(topic);
-    topic->version = (struct topic_version){entry->term, entry->instance, entry->n};
+    topic->version = version;
     topic->is_emitted = false;
     topic->position = entry->position;
     list_enter(topic, log_writer);
@@ -532,7 +537,7 @@ enum error topic_merge_entry(struct topics *topics, struct log_writer *log_write
         topics->term = entry->term;
     bool is_piece = entry->type == TOPIC_ENTRY_PIECE;
     struct topic *topic =
-        is_message(entry)
+        is_message(entry) || references_is_to_message(entry)
             ? topic_tree_find_message(&topics->tree, entry->path, &version)
             : topic_tree_find(&topics->tree, is_piece ? TOPIC_ENTRY_SET : entry->type, entry->path);
     int order = topic == NULL ? 1 : compare_entry(entry, topic);
@@ -780,8 +785,8 @@ enum error topic_merge_write(struct topics *topics, struct topic_entry *entry)
     if (error != ERROR_OK)
         return error;
     log_append(log, span_of(encoded, bytes));
-    if (is_history_entry(entry)) /* its local delivery waits for a peer */
-        topics->acks.wanted = log_head(log);
+    if (is_history_entry(entry) || references_is_to_message(&merged))
+        topics->acks.wanted = log_head(log); /* its local delivery waits for a peer */
     return ERROR_OK;
 }
 

@@ -72,15 +72,15 @@ static void drop_logged_parts(struct topics *topics)
     if (!topics->has_logged_parts)
         return;
     log_empty_ring(&topics->log);
-    topics->has_logged_parts = topics->has_logged_rebase = false;
+    topics->has_logged_parts = topics->has_logged_references = false;
 }
 
 void topic_quota_member_joined(struct topics *topics, const struct log_writer *log_writer)
 {
     topic_quota_members_changed(topics);
     if (!log_writer->has_joined || topics->expiry.count > 0 ||
-        (topics->has_logged_rebase &&
-         !features_of_all(&topics->context->features, FEATURE_REBASED_PIECES)))
+        (topics->has_logged_references &&
+         !features_of_all(&topics->context->features, FEATURE_REFERENCES)))
         drop_logged_parts(topics);
 }
 

@@ -15,13 +15,19 @@
 #include "mesh/topics/index/sequencer_map.h"
 #include "mesh/topics/index/topic_owners.h"
 #include "mesh/topics/index/views.h"
+#include "mesh/topics/store/references.h"
 #include "mesh/topics/store/topic_merge.h"
 #include "mesh/topics/write/sequencer.h"
+#include "mesh/topics/write/write_acks.h"
 #include "mesh/write_timeouts.h"
 
 /* Limits of a slice, which takes about a millisecond. The next slice comes a tick later, so 100,000
  * small topics are copied within a second. */
 enum { SLICE_TOPICS = 2048, SLICE_WRITES = 256, SLICE_BYTES = 128 * 1024 };
+
+/* Adoption goes on without a member that is silent for this long, before others take it over. */
+enum { ANSWER_MS = 2000 };
+_Static_assert(ANSWER_MS < (int)SET_ORPHANS_MS, "the other nodes see progress");
 
 void orphans_init(struct topics *topics)
 {
@@ -64,9 +70,14 @@ void orphans_review_owners(struct topics *topics)
         start_sweep(topics, &topics->orphans.owners);
 }
 
-void orphans_resume(struct topics *topics)
+void orphans_answer_received(struct topics *topics, uint64_t peer, uint64_t position)
 {
-    next_slice(topics, &topics->orphans.adoption);
+    struct log_writer *member = log_writers_find(topics, peer);
+    if (member == NULL || position <= member->answered)
+        return;
+    if (member->answered < topics->orphans.copied[0] && topics->orphans.adoption.is_running)
+        next_slice(topics, &topics->orphans.adoption);
+    member->answered = position;
 }
 
 /* The entries of a provisional file stay in its log, so that they can still be discarded. */
@@ -99,11 +110,20 @@ bool orphans_may_be_large(const struct topics *topics)
     return false;
 }
 
-/* Copies the entry into this node's own log. */
+/* Copies the entry into this node's own log. A peer that lacks the target of a reference needs a
+ * snapshot, so a pass uses references only once it has turned out to be large. */
 static enum error adopt_entry(struct topics *topics, const struct topic *topic)
 {
+    uint8_t parts[TOPIC_PARTS_BYTES_MAX] MEMORY_UNINITIALIZED;
+    struct topic_entry reference;
     count(topics->context, COUNTER_topics_adopted);
-    return topic_merge_write_copy(topics, topic);
+    if ((!topics->orphans.uses_references && topic->rest_bytes < SLICE_BYTES) ||
+        !features_of_all(&topics->context->features, FEATURE_REFERENCES) ||
+        !references_make(topics, topic, parts, &reference))
+        return topic_merge_write_copy(topics, topic);
+    topics->has_logged_parts = topics->has_logged_references = true;
+    views_prepare_use(topics, topic);
+    return topic_merge_write(topics, &reference);
 }
 
 /* Adopts or removes the entry if that is this node's task. Returns whether it tried. */
@@ -161,7 +181,7 @@ static struct topic *entry_after_cursor(struct topics *topics, const struct swee
                : topic_tree_next_after(&topics->tree, sweep->type, path);
 }
 
-/* Asks for a confirmation after each SLICE_BYTES, and the sweep stays within two of them. Otherwise
+/* Queries the members after each SLICE_BYTES, and adoption stays within two of them. Otherwise
  * the copies would fill the links and overflow the ring, and new writes would wait behind them. */
 static void count_copied(struct topics *topics, size_t bytes)
 {
@@ -172,6 +192,25 @@ static void count_copied(struct topics *topics, size_t bytes)
     all->copied[0] = all->copied_bytes < 2 * SLICE_BYTES ? all->copied[1] : log_head(&topics->log);
     all->copied[1] = topics->acks.wanted = log_head(&topics->log);
     all->copied_bytes = 0;
+    all->uses_references = true;
+    all->asked_ns = topics->context->now_ns;
+    write_acks_query_all(topics);
+}
+
+/* Returns whether adoption must wait for a member's answer, and then sets its timer. */
+static bool await_members(struct topics *topics)
+{
+    struct orphans *all = &topics->orphans;
+    const struct log_writer *member;
+    uint64_t until_ns = all->asked_ns + ANSWER_MS * MS_NS;
+    for (uint32_t number = 0; (member = log_writers_next(topics, &number)) != NULL;) {
+        if (log_writers_is_serving(member) && member->answered < all->copied[0] &&
+            topics->context->now_ns < until_ns) {
+            timer_wheel_set(topics->context->deadlines, &all->adoption.timer, until_ns);
+            return true;
+        }
+    }
+    return false;
 }
 
 void orphans_on_timer(struct deadline *due)
@@ -185,8 +224,8 @@ void orphans_on_timer(struct deadline *due)
         context_set_timer(topics->context, due, SET_ORPHANS_MS * MS_NS);
         return;
     }
-    if (adopts && topics->confirmed < topics->orphans.copied[0])
-        return; /* until orphans_resume */
+    if (adopts && await_members(topics))
+        return;
     struct topic *topic = entry_after_cursor(topics, sweep);
     uint64_t before = topics->log.written.total;
     uint32_t writes = 0;
@@ -206,12 +245,14 @@ void orphans_on_timer(struct deadline *due)
         cursor_set(sweep, topic);
         topic = next;
     }
-    count_copied(topics, topics->log.written.total - before);
+    if (adopts)
+        count_copied(topics, topics->log.written.total - before);
     if (topic != NULL) {
         next_slice(topics, sweep); /* without memory, the same topic is tried again */
         return;
     }
     sweep->is_running = false;
+    topics->orphans.uses_references &= !adopts;
     log_writers_prune(topics);
     if (sweep->is_repeated)
         start_sweep(topics, sweep);

@@ -1,5 +1,5 @@
 /* orphans.h - two background sweeps, which run in slices so that other work does not wait. One
- * adopts the entries of dead nodes into this node's log, as fast as a peer confirms them. The other
+ * adopts the entries of dead nodes into this node's log, as fast as the links carry them. The other
  * removes the topics of ended sessions, and clears the owner of a topic whose local owner has lost
  * the permission to remove it. */
 #ifndef WEFT_MESH_TOPICS_WRITE_ORPHANS_H
@@ -22,8 +22,8 @@ void orphans_sweep_if_needed(struct topics *topics);
 /* Returns whether pulling the dead nodes' logs and the files may take seconds. */
 bool orphans_may_be_large(const struct topics *topics);
 
-/* Continues an adoption that has waited for a confirmation. */
-void orphans_resume(struct topics *topics);
+/* Handles a member's answer to the query about a position, for which adoption may be waiting. */
+void orphans_answer_received(struct topics *topics, uint64_t peer, uint64_t position);
 
 /* Runs the next slice of a sweep. */
 void orphans_on_timer(struct deadline *due);

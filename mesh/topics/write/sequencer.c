@@ -237,7 +237,7 @@ static bool can_log_delta(const struct topics *topics, const struct topic *topic
     bool has_pieces = features_of_all(&topics->context->features, FEATURE_PIECES);
     bool has_base =
         entry->n > 1 || (topic->rest_bytes >= REBASED_BYTES_MIN &&
-                         features_of_all(&topics->context->features, FEATURE_REBASED_PIECES));
+                         features_of_all(&topics->context->features, FEATURE_REFERENCES));
     return has_pieces && has_base && session_id_equal(owner, entry->creator);
 }
 
@@ -289,7 +289,7 @@ static enum error write_append(struct topics *topics, const struct topic *topic,
             parts.amends_term = topic->version.term;
             parts.amends_instance = topic->version.instance;
             parts.amends_n = topic->version.n;
-            topics->has_logged_rebase = true;
+            topics->has_logged_references = true;
         }
         topics->has_logged_parts = true;
         topic_entry_identify(&parts, set);

@@ -43,6 +43,9 @@ void write_acks_abandon(struct topics *topics);
 /* Queries a peer if new entries need confirmation. Called after log_flush. */
 void write_acks_request(struct topics *topics);
 
+/* Queries every serving member behind the entries so far. The answers raise their `answered`. */
+void write_acks_query_all(struct topics *topics);
+
 /* Handles a peer's response to a query: it has this node's log up to `position`. */
 void write_acks_received(struct topics *topics, uint64_t peer, uint64_t correlation,
                          uint64_t position);

@@ -9,6 +9,8 @@
 #include "mesh/topics/index/sequencer_map.h"
 #include "mesh/topics/index/topic_tree.h"
 #include "mesh/topics/store/topic_merge.h"
+#include "mesh/topics/write/orphans.h"
+#include "mesh/write_timeouts.h"
 #include "tests/unit/mesh/topics/writers.h"
 
 enum { A, B, JOINER, MEMBERS = 1 << A | 1 << B };
@@ -239,11 +241,14 @@ Test(transfers, a_takeover_does_not_wait_for_a_joiner_that_is_loading)
     cr_assert(!sequencer_map_is_collecting(cluster_nodes[A].mesh->topics));
 }
 
+/* The joiner counts as release 0.6.0, so that the copies are whole. */
 static void begin_adoption(void)
 {
     fill(1, B, 200, VALUE_BYTES);
     begin_join();
     finish_join(SIZE_MAX);
+    features_member_joined(&cluster_nodes[A].mesh->context.features,
+                           mesh_instance(cluster_nodes[JOINER].mesh), "0.6.0");
     cluster_crash(B);
     for (int ms = 0; cluster_count(A, COUNTER_topics_adopted) == 0; ms++, cluster_wait_ms(1))
         cr_assert_lt(ms, 20 * SECOND);
@@ -406,6 +411,72 @@ Test(transfers, an_omitted_value_that_is_missing_is_sent_whole)
 Test(transfers, an_omitted_value_is_also_recovered_by_a_snapshot_of_all_logs)
 {
     return_after_adoption(2, true);
+}
+
+/* Stores values and messages at A, and lets B and the joiner adopt them. */
+static void adopt_by_reference(uint32_t min_members, bool loses_entries)
+{
+    enum { MESSAGES = 40 };
+    fill_three(min_members, 100, VALUE_BYTES);
+    static char text[VALUE_BYTES];
+    memset(text, 'm', sizeof text - 1);
+    cr_assert_eq(keep_last(clients[A], "path/**", MESSAGES), ERROR_OK);
+    const char *path = pubsub_path_of(A, ALL, 2 * topics);
+    for (int i = 0; i < MESSAGES; i++)
+        cr_assert_eq(pubsub_publish(clients[A], path, text).code, ERROR_OK);
+    struct topics *survivor = cluster_nodes[B].mesh->topics,
+                  *other = cluster_nodes[JOINER].mesh->topics;
+    struct log_writer *dead = log_writers_find(other, mesh_instance(cluster_nodes[A].mesh));
+    for (unsigned i = 0; loses_entries && i < topics / 2; i++)
+        topic_merge_drop(other, dead->oldest);
+    memset(sent, 0, sizeof sent);
+    writers_kill(A);
+    cluster_wait_ms(30 * SECOND);
+    cr_assert(survivor->hash == other->hash && other->topic_count == topics);
+    cr_assert_eq(survivor->histories.bytes, other->histories.bytes);
+    cr_assert(!orphans_may_be_large(survivor) && !orphans_may_be_large(other));
+    cr_assert(loses_entries || sent[B] + sent[JOINER] < 10 * VALUE_BYTES);
+}
+
+Test(transfers, adoption_does_not_resend_values_and_messages)
+{
+    adopt_by_reference(1, false);
+}
+
+Test(transfers, a_member_that_lacks_adopted_values_gets_them)
+{
+    adopt_by_reference(1, true);
+}
+
+Test(transfers, a_member_of_a_view_that_lacks_adopted_values_gets_them)
+{
+    adopt_by_reference(2, true);
+}
+
+Test(transfers, adoption_keeps_the_pace_of_the_slowest_link)
+{
+    fill_three(1, 0, 0);
+    struct topics *adopter = cluster_nodes[A].mesh->topics;
+    struct log_writer *dead = log_writers_learn(adopter, &(struct log_head){.writer = 77});
+    for (uint64_t position = 2; position < 20000; position++) {
+        char path[32];
+        (void)snprintf(path, sizeof path, "orphan/%u", (unsigned)position);
+        const struct topic_entry orphan = {.type = TOPIC_ENTRY_REMOVED,
+                                           .position = position,
+                                           .term = 1,
+                                           .instance = 77,
+                                           .n = 1,
+                                           .path = span_text(path)};
+        cr_assert_eq(topic_merge_entry(adopter, dead, &orphan), ERROR_OK);
+    }
+    dead->died_ns -= SET_ORPHANS_MS * MS_NS;
+    cluster_hold(A, JOINER, CHANNEL_FORWARD);
+    orphans_restart_sweep(adopter);
+    cluster_wait_ms(SECOND);
+    cr_assert(sent[B] > 0 && sent[B] < 300000, "%zu bytes were sent", sent[B]);
+    cluster_release_all();
+    cluster_wait_ms(SECOND / 2);
+    cr_assert(sent[JOINER] > 900000);
 }
 
 static void append_in_new_view(void)
