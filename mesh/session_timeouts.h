@@ -152,7 +152,7 @@ enum {
      * daemon/config/config_gossip.c compares them with these bounds. */
     DETECTION_MIN_MS = 1500,     /* no node is declared dead after a shorter silence */
     DETECTION_TYPICAL_MS = 5000, /* a node that no member can reach is declared dead by then */
-    DETECTION_MAX_MS = 15000,    /* so is one whose suspicion no other member confirms */
+    DETECTION_MAX_MS = 15000,    /* so is one that nobody else suspects, unless probes are late */
     DETECTION_RETURN_MS = 5000,  /* after a partition, each side has dialed the other by then */
 };
 

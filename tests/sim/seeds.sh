@@ -81,10 +81,7 @@ for workload in --mqtt --splits; do
     simulate --seed 1 --runs $((devices / 3)) --minutes 0.5 --nodes 3 --faults F25 --forge $workload
     simulate --seed 1 --runs $((devices / 5 + 1)) --minutes 0.5 --nodes 3 --reject $workload
     for ((seed = 1; seed <= devices / 10 + 1; seed++)); do
-        # This one meets `replaced-at-heal` of known-limitations.md.
-        [ "$seed $workload" != '3 --splits' ] || known_check=deletion
         simulate --seed "$seed" --runs 1 --minutes 0.5 --nodes 3 --outlast $workload
-        known_check=''
     done
 done
 simulate --seed 1 --runs 30 --minutes 0.5 --reject --faults F5,F6,F7,F11
