@@ -23,13 +23,16 @@ OPENED_AT_ONCE = 20
 class Sessions:
     def __init__(self, name: str, timeout_s: float, servers: list[str]) -> None:
         self.name, self.timeout_s, self.servers = name, timeout_s, servers
-        self.clients: list[weft.Client] = []
+        self.clients: dict[int, weft.Client] = {}
         self.inboxes: dict[int, set[int]] = {}
         self.emitted: list[set[int]] = [set() for _ in range(PATHS)]
         self.written: list[tuple[str, str, float]] = []  # the path, node and time
         self.reopened: list[tuple[int, bool]] = []  # the session, and whether it was resumed
         self.faults: list[str] = []
         self.slowest_s = 0.0
+
+    def server_of(self, index: int) -> str:
+        return self.servers[index // 2 % len(self.servers)]
 
     async def open(self, index: int) -> None:
         """Opens a session, which is durable if the index is odd. It learns of the other servers."""
@@ -45,9 +48,9 @@ class Sessions:
 
         durable = {"name": f"{self.name}-{index}", "expiry": 3600} if index % 2 else {}
         # Frequent keepalives of thousands of Python clients would take the nodes' CPU time.
-        client = weft.Client(self.servers[index // 2 % len(self.servers)], retry=True, silence=60,
+        client = weft.Client(self.server_of(index), retry=True, silence=60,
                              timeout=LIMIT_S, opened=opened, **durable)
-        self.clients.append(client)
+        self.clients[index] = client
         await client.open()
         if durable:
             self.inboxes[index] = set()
@@ -77,7 +80,7 @@ class Sessions:
 
     def outstanding(self) -> list[str]:
         return [*(f"{self.name}-{index} has no connection; it was on {client.node}"
-                  for index, client in enumerate(self.clients) if not client.is_open),
+                  for index, client in self.clients.items() if not client.is_open),
                 *(f"{self.name}-{index} on {self.clients[index].node} lacks {sorted(lacks)[:5]}"
                   for index, inbox in self.inboxes.items()
                   if (lacks := self.emitted[index // 2 % PATHS] - inbox))]
@@ -86,7 +89,8 @@ class Sessions:
         stopped = asyncio.Event()
         asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, stopped.set)
         print("ready", flush=True)
-        writers, numbers = itertools.cycle(self.clients[:WRITERS]), itertools.count()
+        writers = itertools.cycle(self.clients[index] for index in sorted(self.clients)[:WRITERS])
+        numbers = itertools.count()
         async with asyncio.TaskGroup() as calls:
             while not stopped.is_set():
                 client, number = next(writers), next(numbers)
@@ -98,8 +102,10 @@ class Sessions:
                 await self.emit(next(writers), number)
 
     async def run(self, count: int) -> None:
+        # A durable login involves every node, and simultaneous ones on a node share that cost.
+        indexes = sorted(range(count), key=self.server_of)
         for first in range(0, count, OPENED_AT_ONCE):
-            await asyncio.gather(*map(self.open, range(count)[first:first + OPENED_AT_ONCE]))
+            await asyncio.gather(*map(self.open, indexes[first:first + OPENED_AT_ONCE]))
         await self.load()
         deadline = time.monotonic() + 2 * self.timeout_s
         while self.outstanding() and time.monotonic() < deadline:
