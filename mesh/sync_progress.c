@@ -7,6 +7,9 @@
 #define WARN_INTERVAL_NS (30000 * MS_NS)
 #define BEHIND_NS (12000 * MS_NS) /* longer than a burst of writes stays in the rates */
 
+/* Any link carries this. A node that receives less is waiting for something else, such as CPU. */
+enum { WRITE_RATE_MIN = 8000 };
+
 static void log_progress(struct sync_progress *progress, const struct context *context)
 {
     const struct mesh_sync_stats *stats = &progress->stats;
@@ -56,7 +59,7 @@ static void measure_progress(struct mesh *mesh)
     uint64_t ms = (now_ns - progress->began_ns) / MS_NS;
     if (ms >= 1000 && ms < BEHIND_NS / MS_NS)
         stats.receive_rate = stats.received_bytes * 1000 / ms;
-    if (stats.receive_rate >= stats.write_rate)
+    if (stats.receive_rate >= stats.write_rate || stats.write_rate < WRITE_RATE_MIN)
         progress->gained_ns = now_ns;
     stats.is_behind = now_ns - progress->gained_ns >= BEHIND_NS &&
                       unmeasured_rate(&mesh->context) < stats.write_rate;

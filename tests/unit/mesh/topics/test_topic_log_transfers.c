@@ -516,10 +516,10 @@ Test(transfers, an_older_member_gets_the_first_append_of_a_view_whole)
     cr_assert_geq(sent[B], topics * VALUE_BYTES);
 }
 
-static bool warns_while_awaiting(uint64_t announced_bytes)
+static bool warns_while_awaiting(uint64_t announced_bytes, size_t written_bytes)
 {
     fill(1, A, 100, VALUE_BYTES);
-    write_at(A, 0, 0, VALUE_BYTES);
+    write_at(A, 0, 0, written_bytes);
     begin_join();
     pull_timeout_announced(&cluster_nodes[JOINER].mesh->context,
                            mesh_instance(cluster_nodes[A].mesh), announced_bytes);
@@ -530,10 +530,15 @@ static bool warns_while_awaiting(uint64_t announced_bytes)
 
 Test(transfers, a_large_value_that_takes_long_is_no_reason_to_warn)
 {
-    cr_assert(!warns_while_awaiting(15000000));
+    cr_assert(!warns_while_awaiting(15000000, VALUE_BYTES));
 }
 
 Test(transfers, a_value_that_is_slower_than_the_writes_causes_a_warning)
 {
-    cr_assert(warns_while_awaiting(300000));
+    cr_assert(warns_while_awaiting(300000, VALUE_BYTES));
+}
+
+Test(transfers, a_joiner_of_a_nearly_idle_cluster_does_not_blame_its_link)
+{
+    cr_assert(!warns_while_awaiting(0, 500));
 }
