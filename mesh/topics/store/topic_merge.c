@@ -330,7 +330,7 @@ static enum error merge_piece(struct topics *topics, struct log_writer *log_writ
     if (topic != NULL && topic->type == TOPIC_ENTRY_REMOVED && topic->version.term == entry->term &&
         topic->version.instance == entry->instance)
         return ERROR_NO_SUCH_TOPIC;
-    if (!is_continued_by(topic, entry)) {
+    if (topic == NULL || !is_continued_by(topic, entry)) {
         if (entry->base_n != 0 || entry->n == 1)
             return ERROR_NO_SUCH_TOPIC;
         count(topics->context, COUNTER_log_rejected);
