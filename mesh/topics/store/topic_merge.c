@@ -345,7 +345,7 @@ static enum error merge_piece(struct topics *topics, struct log_writer *log_writ
     if (!topic_append_add(topics, topic, added))
         return ERROR_LIMIT_REACHED;
     topics->hash -= hash_of(topic);
-    topics->quota.bytes += added.bytes;
+    topic_quota_charge_piece(topics, topic, added.bytes);
     list_leave(topic);
     topic->version = version;
     topic->is_emitted = false;

@@ -43,6 +43,12 @@ void topic_quota_charge(struct topics *topics, const struct topic *topic, int si
     charge_prefixes(topics, topic, bytes);
 }
 
+void topic_quota_charge_piece(struct topics *topics, const struct topic *topic, size_t bytes)
+{
+    topics->quota.bytes += bytes;
+    charge_prefixes(topics, topic, (int64_t)bytes);
+}
+
 void topic_quota_reconfigured(struct topics *topics)
 {
     const struct topic *topic;

@@ -18,6 +18,9 @@ uint64_t topic_quota_cost(const struct topic *topic);
 /* Adds the topic's size to the usage (sign 1), or subtracts it (-1). */
 void topic_quota_charge(struct topics *topics, const struct topic *topic, int sign);
 
+/* Accounts for bytes that were appended to the topic's value. */
+void topic_quota_charge_piece(struct topics *topics, const struct topic *topic, size_t bytes);
+
 /* Applies topics.quotas. O(topics) if its prefixes have changed. */
 void topic_quota_reconfigured(struct topics *topics);
 
