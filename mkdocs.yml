@@ -49,6 +49,7 @@ nav:
       - guides/load-testing.md
   - Operations:
       - operations/deployment.md
+      - operations/production-checklist.md
       - operations/scaling.md
       - operations/elasticity.md
       - operations/load-balancing.md

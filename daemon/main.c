@@ -20,6 +20,7 @@
 #include "daemon/base/port_probe.h"
 #include "daemon/base/process.h"
 #include "daemon/base/signals.h"
+#include "daemon/config/config_advice.h"
 #include "daemon/exit_code.h"
 #include "daemon/loop.h"
 #include "daemon/reload.h"
@@ -447,12 +448,13 @@ static void check_as_service(const struct options *options, char **argv)
         (void)fclose(output);
 }
 
-/* Prints the result of --check-config, with warnings. */
+/* Prints the result of --check-config, with warnings and advice. */
 static int print_check(const struct options *options, const struct config *config, char **argv)
 {
     for (unsigned i = 0; i < config->warnings_count; i++)
         fprintf(stderr, "weftd: warning: %s\n", config->warnings[i]);
     check_as_service(options, argv);
+    config_advice_print(config, stderr);
     return puts("the configuration is good") < 0 ? EXIT_INTERNAL : EXIT_STOPPED;
 }
 

@@ -1,4 +1,5 @@
-"""references.py - generates the configuration, metrics, log event and command references.
+"""references.py - generates the configuration, metrics, log event and command references, and the
+table of the production checklist.
 
     cmake --build build/release --target references
 
@@ -78,6 +79,15 @@ def configuration(data: str, weftd: help_text.Help) -> list[str]:
                                 description])
     heads = ("Setting, flag", "Default", "Range", "Reloadable", "Description")
     return [f"## {title}\n\n{table(heads, rows)}" for title, rows in sections.items()]
+
+
+def checklist(data: str) -> list[str]:
+    known = {key: (code(default) or "none", reloads or "no")
+             for key, _, default, _, _, reloads, _ in rows_of(data, "setting")}
+    rows = [[code(f'"{key}": {value},'), *known[key], consequence]
+            for key, value, consequence in rows_of(data, "safety")]
+    heads = ("Line for three nodes", "Default", "Reloadable", "Consequence of the default")
+    return ["## Safety settings", table(heads, rows)]
 
 
 def labels(data: str, metric: str) -> str:
@@ -164,14 +174,16 @@ def main() -> int:
     parser.add_argument("--check", action="store_true")
     arguments = parser.parse_args()
     data = subprocess.run([arguments.data], check=True, capture_output=True, text=True).stdout
-    pages = {"configuration": configuration(data, help_text.read(arguments.programs / "weftd")),
-             "metrics": metrics(data), "log-events": log_events(data)}
+    weftd = help_text.read(arguments.programs / "weftd")
+    pages = {"reference/configuration": configuration(data, weftd),
+             "reference/metrics": metrics(data), "reference/log-events": log_events(data),
+             "operations/production-checklist": checklist(data)}
     missing = [name for name in PROGRAMS if not (arguments.programs / name).exists()]
     if not missing:
-        pages["cli"] = cli(arguments.programs)
+        pages["reference/cli"] = cli(arguments.programs)
     is_stale = False
     for name, blocks in pages.items():
-        path = ROOT / "docs" / "reference" / f"{name}.md"
+        path = ROOT / "docs" / f"{name}.md"
         old = path.read_text(encoding="utf-8")
         new = old[:old.index(MARK)] + "\n".join([MARK, "\n\n".join(blocks)]) + "\n"
         if not arguments.check:

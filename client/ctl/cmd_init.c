@@ -15,6 +15,7 @@
 #include "client/ctl/cmd_key.h"
 #include "client/ctl/private_ca.h"
 #include "common/keystore.h"
+#include "common/safety_settings.h"
 
 enum {
     HOSTS_MAX = 64,         /* a node has no more seeds */
@@ -27,11 +28,9 @@ enum {
     MAJORITY_HOSTS_MIN = 3, /* fewer have no majority while one restarts */
     MAJORITY_HOSTS_MAX = 7, /* at most four nodes hold a session */
     FILES_MAX = 20,
+    SETTINGS_MAX = SAFETY_SETTINGS_MAX + 8,
     TEXT_BYTES = 32 * 1024, /* these limits keep every file below it */
 };
-
-/* An MQTT client leaves a silent node after up to twice its keepalive, which is usually 60 s. */
-#define WILL_GRACE "135s"
 
 #define DIGITS "0123456789"
 #define LOWERCASE "abcdefghijklmnopqrstuvwxyz"
@@ -50,6 +49,12 @@ struct setup {
     struct keyfile cluster, server;
     struct private_ca ca;
     char password[CMD_KEY_SECRET_BYTES], token[CMD_KEY_SECRET_BYTES], hash[CMD_KEY_HASH_BYTES];
+    size_t settings_count;
+    struct setup_setting {
+        const char *key;
+        char json[SAFETY_VALUE_BYTES];
+        bool is_written;
+    } settings[SETTINGS_MAX];
     size_t files_count;
     struct setup_file {
         const char *path;
@@ -185,7 +190,7 @@ static int parse_options(const struct ctl *ctl, struct setup *setup)
     setup->folder = ctl->words[0];
     setup->dns_name = ctl_flag(ctl, FLAG_DNS_NAME);
     setup->release = ctl_flag(ctl, FLAG_HELM);
-    setup->data_dir = data_dir == NULL ? "/var/lib/weft" : data_dir;
+    setup->data_dir = data_dir == NULL ? SAFETY_DATA_DIR : data_dir;
     if ((hosts == NULL) == (setup->release == NULL))
         return output_error_usage("give either --hosts HOST,.. or --helm RELEASE");
     if (setup->dns_name == NULL || !add_name(setup, setup->dns_name))
@@ -202,6 +207,56 @@ static int parse_options(const struct ctl *ctl, struct setup *setup)
                                             setup->hosts_count, 0, &setup->min_members))
         return EXIT_USAGE;
     return code == EXIT_COMPLETE ? parse_safety(setup, ctl_flag(ctl, FLAG_SAFETY)) : code;
+}
+
+/* ---- the settings ---- */
+
+static void add_setting(struct setup *setup, const char *key, const char *json)
+{
+    struct setup_setting *setting = &setup->settings[setup->settings_count++];
+    setting->key = key;
+    (void)snprintf(setting->json, sizeof setting->json, "%s", json);
+}
+
+static void add_min_members(struct setup *setup)
+{
+    char json[16];
+    (void)snprintf(json, sizeof json, "%u",
+                   setup->min_members == 0 ? 1 : (unsigned)setup->min_members);
+    add_setting(setup, "writes.min_members", json);
+}
+
+static void add_safety_settings(struct setup *setup)
+{
+    struct safety_site site = {.nodes = setup->hosts_count};
+    char json[SAFETY_VALUE_BYTES];
+    (void)snprintf(site.file_prefix, sizeof site.file_prefix, "%s/", setup->data_dir);
+    for (const struct safety_setting *setting = safety_settings; setting->key != NULL; setting++) {
+        if (setup->release == NULL || !setting->is_in_chart)
+            add_setting(setup, setting->key, safety_settings_format(setting, &site, json));
+    }
+}
+
+/* Appends the settings with one line for each section, as YAML for Helm and otherwise as JSON. */
+static void append_settings(struct setup *setup, char text[TEXT_BYTES])
+{
+    const char *quote = setup->release == NULL ? "\"" : "";
+    const struct setup_setting *end = setup->settings + setup->settings_count;
+    for (struct setup_setting *first = setup->settings; first < end; first++) {
+        size_t bytes = strcspn(first->key, ".");
+        bool is_section = first->key[bytes] == '.';
+        if (first->is_written)
+            continue;
+        append(text, "  %s%.*s%s: ", quote, (int)bytes, first->key, quote);
+        for (struct setup_setting *at = first; is_section && at < end; at++) {
+            if (strncmp(at->key, first->key, bytes + 1) != 0)
+                continue;
+            append(text, "%s %s%s%s: %s", at == first ? "{" : ",", quote, at->key + bytes + 1,
+                   quote, at->json);
+            at->is_written = true;
+        }
+        append(text, "%s%s\n", is_section ? " }" : first->json, setup->release == NULL ? "," : "");
+    }
 }
 
 /* ---- the files ---- */
@@ -258,40 +313,37 @@ static void add_node_certificate(struct setup *setup)
 
 static void add_host_files(struct setup *setup)
 {
-    const char *host = setup->has_ipv6 ? "::" : "0.0.0.0";
+    const char *host = setup->has_ipv6 ? "\"::\"" : "\"0.0.0.0\"";
     (void)add_file(setup, "node", MODE_DIRECTORY);
     add_node_keys(setup);
     add_node_certificate(setup);
-    append(add_file(setup, "node/weft.json", MODE_PUBLIC),
+    add_safety_settings(setup);
+    add_min_members(setup);
+    if (setup->needs_majority) {
+        add_setting(setup, "sessions.safety", "\"majority\"");
+        add_setting(setup, "topics.fsync", "\"always\"");
+    }
+    add_setting(setup, "mqtt.host", host);
+    add_setting(setup, "mqtt.certificate", "\"tls.crt\"");
+    add_setting(setup, "mqtt.certificate_key", "\"tls.key\"");
+    char *config = add_file(setup, "node/weft.json", MODE_PUBLIC);
+    append(config,
            "{ // The same for all nodes. `weftd --print-config` describes every setting.\n"
            "  // A node is named after its machine, and advertises its first external address.\n"
-           "  \"host\": \"%s\",\n"
-           "  \"seeds\": [%s],\n"
-           "  \"expect\": %u,\n"
-           "  \"expect_strict\": true,\n"
-           "  \"writes\": { \"min_members\": %u },\n"
-           "  \"sessions\": { \"will_grace\": \"" WILL_GRACE "\"%s },\n"
+           "  \"host\": %s,\n"
+           "  \"seeds\": [%s],\n",
+           host, setup->seeds);
+    append_settings(setup, config);
+    append(config,
            "  \"curve\": { \"cluster_key_file\": \"cluster.key_secret\",\n"
            "             \"client_key_file\": \"server.key_secret\", \"clients\": \"any\" },\n"
            "  \"auth\": { \"chain\": [\"users\"], \"users_file\": \"users\" },\n"
            "  \"permissions\": { \"admin\": [\"*\"] },\n"
-           "  \"topics\": { \"file\": \"%s/topics\"%s },\n"
-           "  \"shared\": { \"file\": \"%s/shared\" },\n"
-           "  \"stop\": { \"delay\": \"3s\" },\n"
-           "  \"drain\": { \"limit\": \"25s\" },\n"
-           "  \"rebalance\": { \"auto\": true },\n"
-           "  \"web\": { \"host\": \"%s\", \"api\": true, \"token_file\": \"tokens\",\n"
+           "  \"web\": { \"host\": %s, \"api\": true, \"token_file\": \"tokens\",\n"
            "           \"names\": [%s],\n"
-           "           \"certificate\": \"tls.crt\", \"certificate_key\": \"tls.key\" },\n"
-           "  \"mqtt\": { \"host\": \"%s\", \"certificate\": \"tls.crt\", "
-           "\"certificate_key\": \"tls.key\",\n"
-           "            \"silent_close\": true }\n"
+           "           \"certificate\": \"tls.crt\", \"certificate_key\": \"tls.key\" }\n"
            "}\n",
-           host, setup->seeds, setup->hosts_count,
-           setup->min_members == 0 ? 1 : (unsigned)setup->min_members,
-           setup->needs_majority ? ", \"safety\": \"majority\"" : "", setup->data_dir,
-           setup->needs_majority ? ", \"fsync\": \"always\"" : "", setup->data_dir, host,
-           setup->web_names, host);
+           host, setup->web_names);
 }
 
 /* Appends a Secret with the files that `add_files` adds, which are not written by themselves. */
@@ -329,16 +381,15 @@ static void add_helm_files(struct setup *setup)
            "mqtt: { tlsSecret: %s-tls }\n"
            "networkPolicy: { enabled: true }\n"
            "config:\n"
-           "  expect_strict: true\n"
-           "  mqtt: { silent_close: true }\n"
-           "  rebalance: { auto: true }\n"
-           "  sessions: { will_grace: " WILL_GRACE " }\n"
            "  web: { token_file: /keys/secret/tokens }\n",
            setup->release, setup->release, setup->web_names, setup->release);
-    if (setup->needs_majority) /* the chart derives writes.min_members from its replicas */
+    add_safety_settings(setup);
+    /* For a majority, the chart derives writes.min_members from its replicas. */
+    if (!setup->needs_majority && setup->min_members > 0)
+        add_min_members(setup);
+    append_settings(setup, values);
+    if (setup->needs_majority)
         append(values, "safety: majority\n");
-    else if (setup->min_members > 0)
-        append(values, "  writes: { min_members: %u }\n", (unsigned)setup->min_members);
 }
 
 static void append_export(char script[TEXT_BYTES], const char *variable, const char *folder,
