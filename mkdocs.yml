@@ -60,6 +60,7 @@ nav:
       - operations/authorization.md
       - operations/grants.md
       - operations/rate-limiting.md
+      - operations/inboxes.md
       - operations/shared-configuration.md
       - operations/persistence.md
       - operations/backup.md

@@ -96,6 +96,8 @@ static const struct notice_form forms[] = {
     .texts = {"prefix"}, .values = {"bytes", "bytes_max"}, .is_rate_limited = true
 #define NOTICES_INBOX_FULL                                                                         \
     .texts = {"principal", "limit"}, .values = {NULL, NULL, "messages"}, .is_rate_limited = true
+#define NOTICES_INBOX_NEARLY_FULL                                                                  \
+    .texts = {"principal", "limit"}, .values = {NULL, NULL, "messages", "percent"}
 #define NOTICES_LINK_CONGESTED .texts = {"name"}, .values = {"dropped"}
 #define NOTICES_HINTS_DROPPED .texts = {"reason"}, .values = {NULL, NULL, "messages"}
 #define NOTICES_LINK_STALLED .texts = {"name", "address"}, .values = {"ms"}
@@ -181,6 +183,7 @@ static bool has_session(enum mesh_notice_code code)
     case NOTICE_HANDLER_UNRESPONSIVE:
     case NOTICE_HANDLER_RECOVERED:
     case NOTICE_INBOX_FULL:
+    case NOTICE_INBOX_NEARLY_FULL:
     case NOTICE_LIMIT_REACHED:
     case NOTICE_RETAIN_FAILED:
     case NOTICE_MESSAGES_ABANDONED:

@@ -228,6 +228,8 @@ X(fetches_refused, "Fetches refused at the limit of concurrent fetches.")       
     X(emit_dropped_queue, "Level 0 deliveries dropped because a session's queue was half full.")   \
     X(emit_dropped_link, "Level 0 messages dropped because a link was congested or reset.")     \
     X(emit_dropped_inbox, "Deliveries dropped because an inbox was full.")                         \
+    X(emit_dropped_dormant, "The part of emit_dropped_inbox that dormant sessions have lost at "   \
+                            "their own limits.")                                                   \
     X(emit_evicted, "Deliveries dropped from an inbox to make space for others.")                  \
     X(emit_expired, "Emitted messages discarded because their TTL ran out.")                       \
     X(emit_denied, "Deliveries omitted because the subscriber lacks read_topic.")                  \
@@ -251,6 +253,10 @@ X(fetches_refused, "Fetches refused at the limit of concurrent fetches.")       
     X(subscription_bytes_max, "The value of memory.subscriptions.")                                \
     X(inbox_messages, "Unacknowledged deliveries in all inboxes.")                                 \
     X(inbox_bytes, "Memory of all inboxes and the window, in bytes.")                              \
+    X(inbox_fullest_permille, "Use of its own limit by the fullest inbox that is not dormant.")    \
+    X(inboxes_nearly_full, "Inboxes at 80% of their limit or more, without dormant ones.")         \
+    X(inboxes_dormant, "Inboxes at 80% of their limit or more whose sessions have been offline "   \
+                       "for sessions.dormant_after.")                                              \
     X(inbox_bytes_max, "The value of memory.inboxes.")                                             \
     X(grant_records, "Grant records on this node.")                                                \
     X(grant_bytes, "Bytes counted against memory.grants.")                                         \

@@ -97,6 +97,7 @@ void mesh_config_defaults(struct mesh_config *config)
         .emit_link_delay_ms = 2,
         .inbox_messages = 10000,
         .inbox_bytes = 16 * 1024 * 1024,
+        .dormant_ms = 24 * 3600 * 1000,
         .inbox_slice_bytes = 64 * 1024,
         .inbox_memory_max = UINT64_C(1024) * 1024 * 1024,
         /* as many as one node may have, and two for each of a million devices elsewhere */
@@ -276,6 +277,8 @@ bool mesh_config_mentions_role(const struct mesh_config *config, struct span rol
         is_found = span_equal(role, span_text(config->permissions[i].role));
     for (uint32_t i = 0; i < config->role_rates_count && !is_found; i++)
         is_found = span_equal(role, span_text(config->role_rates[i].role));
+    for (uint32_t i = 0; i < config->role_inboxes_count && !is_found; i++)
+        is_found = span_equal(role, span_text(config->role_inboxes[i].role));
     for (uint32_t i = 0; i < config->quotas_count && !is_found; i++)
         is_found = span_equal(role, span_text(config->quotas[i].role));
     return is_found;

@@ -72,6 +72,17 @@ struct mesh_role_rate {
     struct mesh_rate rate;
 };
 
+/* The limits of each inbox of a role's sessions; 0: not set. */
+struct mesh_inbox_limits {
+    uint32_t messages, bytes;
+    uint32_t dormant_ms;
+};
+
+struct mesh_role_inbox {
+    const char *role;
+    struct mesh_inbox_limits limits;
+};
+
 /* What the sessions of one tenant may use on a node; 0: unlimited. See mesh/sessions/quotas.h. */
 struct mesh_quota_limits {
     uint32_t sessions, subscriptions;
@@ -198,6 +209,9 @@ struct mesh_config {
     struct mesh_rate rate;   /* of sessions without a role that has its own */
     const struct mesh_role_rate *role_rates;
     uint32_t role_rates_count;
+    const struct mesh_role_inbox *role_inboxes;
+    uint32_t role_inboxes_count;
+    uint32_t dormant_ms; /* the inbox of a session that is offline for longer causes no warning */
     const struct mesh_quota *quotas;
     const struct mesh_prefix_quota *prefix_quotas;
     uint32_t quotas_count, prefix_quotas_count;

@@ -373,6 +373,13 @@ static inline const char *mesh_denial_text(uint64_t denial)
       "An emitted message was dropped because a session's inbox was full. At most once per "       \
       "minute for each of 500 durable sessions, and otherwise for each tenant and limit.",         \
       "the subscriber is slow or offline; speed it up, or raise the setting named in limit")       \
+    /* texts: principal, limit; values: id, messages, percent */                                   \
+    X(INBOX_NEARLY_FULL, warn, "inbox-nearly-full",                                                \
+      "principal limit messages percent session name address",                                     \
+      "The inbox of a session that is not dormant has reached 80% of its limit. It is logged "     \
+      "again only after it has been below 60%. At most eight sessions per second.",                \
+      "messages are dropped at 100%; start or speed up the subscriber, or raise inbox_messages "   \
+      "or inbox_bytes for its role in limits and reload")                                          \
     /* texts: name; values: dropped; once a minute */                                              \
     X(LINK_CONGESTED, warn, "link-congested", "name dropped",                                      \
       "Level 0 messages for this member are dropped because 4 MiB are queued for it. `dropped` "   \

@@ -50,6 +50,11 @@ void session_stats_fill(cJSON *entry, struct weft_rows rows)
     trace_rows_add_text(entry, "disconnect_reason", row.disconnect_reason);
     if (row.inbox_messages > 0 || row.queue_messages > 0)
         cJSON_AddNumberToObject(entry, "oldest_ms", (double)row.oldest_ms);
+    if (row.inbox_messages_max == 0)
+        return;
+    cJSON_AddNumberToObject(entry, "inbox_messages_max", row.inbox_messages_max);
+    cJSON_AddNumberToObject(entry, "inbox_bytes_max", row.inbox_bytes_max);
+    cJSON_AddBoolToObject(entry, "dormant", row.is_dormant);
 }
 
 static void fill_grants(cJSON *entry, const struct session_row *row)
@@ -161,4 +166,9 @@ void session_stats_add_rows(cJSON *table, const cJSON *entry)
     }
     if (cJSON_HasObjectItem(entry, "oldest_ms"))
         add_row(table, "oldest queued", "%.0f s", trace_rows_number(entry, "oldest_ms") / 1000);
+    if (cJSON_HasObjectItem(entry, "inbox_messages_max"))
+        add_row(table, "inbox limit", "%.0f messages, %.0f bytes%s",
+                trace_rows_number(entry, "inbox_messages_max"),
+                trace_rows_number(entry, "inbox_bytes_max"),
+                cJSON_IsTrue(cJSON_GetObjectItem(entry, "dormant")) ? " (dormant)" : "");
 }

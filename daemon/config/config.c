@@ -240,7 +240,7 @@ bool config_is_reloadable(enum config_key key)
            key == CONFIG_EXPECT_STRICT || key == CONFIG_STEP_OUT || key == CONFIG_MIN_MEMBERS ||
            key == CONFIG_RELOAD_INTERVAL || key == CONFIG_QUOTAS || key == CONFIG_TOPICS_QUOTAS ||
            key == CONFIG_INBOX_OVERFLOW || key == CONFIG_SESSIONS_SAFETY ||
-           key == CONFIG_MQTT_CIPHERS ||
+           key == CONFIG_MQTT_CIPHERS || key == CONFIG_DORMANT_AFTER ||
            (key >= CONFIG_MQTT_WEBSOCKET && key <= CONFIG_MQTT_PAYLOADS) ||
            (key >= CONFIG_REBALANCE_AUTO && key <= CONFIG_REBALANCE_EXCLUDE) ||
            strncmp(rows[key].name, "rooms.", 6) == 0;
@@ -635,7 +635,9 @@ void config_apply_reloadable(struct config *config)
     mesh->permissions_count = config->permissions.count;
     role_limits_complete(&config->limits, mesh->rate);
     mesh->role_rates = config->limits.rates;
-    mesh->role_rates_count = config->limits.count;
+    mesh->role_rates_count = config->limits.rates_count;
+    mesh->role_inboxes = config->limits.inboxes;
+    mesh->role_inboxes_count = config->limits.count;
     role_limits_complete(&config->quotas, (struct mesh_rate){0});
     mesh->quotas = config->quotas.quotas;
     mesh->quotas_count = config->quotas.count;

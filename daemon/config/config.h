@@ -158,8 +158,9 @@ enum config_type {
       "matches every session, and the permission `*` allows everything. `user NAME` in place of "  \
       "a role applies to one principal.")                                                          \
     X(LIMITS, "limits", RATES, limits, 2, 16383,                                                   \
-      "Rate limits for up to 64 roles. They override `sessions.calls_per_second` and "             \
-      "`sessions.bytes_per_second`.")                                                              \
+      "Limits for each session of up to 64 roles: `calls_per_second`, `bytes_per_second`, "        \
+      "`inbox_messages`, `inbox_bytes` and `dormant_after`. They override the settings of the "    \
+      "same names in `sessions`.")                                                                 \
     X(QUOTAS, "quotas", RATES, quotas, 2, 16383,                                                   \
       "Quotas for up to 64 roles: the `sessions`, `subscriptions`, `inbox_bytes` and "             \
       "`calls_per_second` that each tenant may use on this node. `per` names the tenant: "         \
@@ -244,6 +245,9 @@ enum config_type {
       "session, and counted in the publisher's `dropped`.")                                        \
     X(INBOX_BYTES, "sessions.inbox_bytes", SIZE, mesh.inbox_bytes, 2097152, 1073741824,            \
       "Like `sessions.inbox_messages`, in bytes.")                                                 \
+    X(DORMANT_AFTER, "sessions.dormant_after", DURATION, mesh.dormant_ms, 1000, 4233600000,        \
+      "A durable session that has been offline for longer is dormant: it keeps its inbox, but "    \
+      "causes no warning when that fills up.")                                                     \
     X(INBOX_OVERFLOW, "sessions.inbox_overflow", TEXT, inbox_overflow, 1, 16,                      \
       "Which message a full inbox loses: `drop_newest`, or `drop_oldest` for devices that need "   \
       "the latest data.")                                                                          \

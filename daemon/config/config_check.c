@@ -655,6 +655,15 @@ static bool check_sizes(struct config *config, struct config_error *error)
         mesh->inbox_bytes = fitting;
     if (config->origins[CONFIG_QUEUE_MESSAGES] == CONFIG_DEFAULT) /* more than can fit */
         mesh->mqtt_queue_messages = mesh->session_queue_bytes / MESSAGE_HEADER_BYTES;
+    for (uint32_t i = 0; i < config->limits.count; i++) {
+        const struct role_limit *given = &config->limits.given[i];
+        if (given->inbox.bytes != 0 && mesh->message_bytes_max != CLIENT_MESSAGE_BYTES_MAX &&
+            given->inbox.bytes / 4 < mesh->message_bytes_max)
+            return config_fail_key(
+                config, CONFIG_LIMITS, error,
+                "limits: role %s: inbox_bytes must be at least 4 times messages.max_bytes",
+                given->role);
+    }
     return check_holds(config, CONFIG_QUEUE_BYTES, mesh->session_queue_bytes, 4, error) &&
            check_holds(config, CONFIG_INBOX_BYTES, mesh->inbox_bytes, 4, error) &&
            check_holds(config, CONFIG_QUEUES, mesh->queue_memory_max, 16, error);

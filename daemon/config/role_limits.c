@@ -73,6 +73,41 @@ static bool parse_quota(struct role_limit *limit, const cJSON *entry,
     return is_valid;
 }
 
+/* Parses a limit of inboxes. Each has the range of the setting that it overrides. */
+static bool parse_inbox_limit(struct role_limit *limit, const cJSON *entry,
+                              char errmsg[MESH_CONFIG_ERRMSG_BYTES])
+{
+    struct mesh_inbox_limits *inbox = &limit->inbox;
+    const char *name = entry->string, *range;
+    bool is_valid;
+    if (strcmp(name, "inbox_messages") == 0) {
+        is_valid = parse_number(entry, SETTING_INBOX_MESSAGES_MAX, false, &inbox->messages) &&
+                   inbox->messages >= 4;
+        range = "a number from 4 to 10000000";
+    } else if (strcmp(name, "inbox_bytes") == 0) {
+        is_valid = parse_number(entry, ROLE_LIMITS_BYTES_MAX, true, &inbox->bytes) &&
+                   inbox->bytes >= 2 * 1024 * 1024;
+        range = "2MiB to 1GiB, such as \"64MiB\"";
+    } else if (strcmp(name, "dormant_after") == 0) {
+        uint64_t ms = 0;
+        is_valid = cJSON_IsString(entry) && units_parse_duration_ms(entry->valuestring, &ms) &&
+                   ms >= 1000 && ms <= UINT64_C(49) * 24 * 3600 * 1000;
+        inbox->dormant_ms = (uint32_t)ms;
+        range = "1s to 49d, such as \"10m\"";
+    } else {
+        snprintf(errmsg, MESH_CONFIG_ERRMSG_BYTES,
+                 "role %s: unknown limit %.48s; valid ones are calls_per_second, bytes_per_second, "
+                 "inbox_messages, inbox_bytes and dormant_after",
+                 limit->role, name);
+        return false;
+    }
+    limit->has_inbox = true;
+    if (!is_valid)
+        snprintf(errmsg, MESH_CONFIG_ERRMSG_BYTES, "role %s: %.48s must be %s", limit->role, name,
+                 range);
+    return is_valid;
+}
+
 static bool parse_limit(struct role_limit *limit, const cJSON *entry,
                         char errmsg[MESH_CONFIG_ERRMSG_BYTES])
 {
@@ -94,10 +129,7 @@ static bool parse_limit(struct role_limit *limit, const cJSON *entry,
                  limit->role);
         return false;
     }
-    snprintf(errmsg, MESH_CONFIG_ERRMSG_BYTES,
-             "role %s: unknown limit %.80s; valid ones are calls_per_second and bytes_per_second",
-             limit->role, entry->string);
-    return false;
+    return parse_inbox_limit(limit, entry, errmsg);
 }
 
 /* Parses a member of the object, or an entry of the list, which has no key. */
@@ -116,8 +148,9 @@ static bool parse_role(struct role_limits *limits, const cJSON *role,
     }
     bool is_of_all = strcmp(name, "*") == 0;
     if (is_of_all && !limits->are_quotas)
-        return role_limits_fail(errmsg, "role *: use sessions.calls_per_second and "
-                                        "sessions.bytes_per_second to limit all sessions");
+        return role_limits_fail(errmsg,
+                                "role *: use sessions.calls_per_second and the other settings "
+                                "in sessions to limit all sessions");
     if (!is_of_all && !client_role_is_valid(span_text(name)))
         return role_limits_fail(
             errmsg,
@@ -214,11 +247,17 @@ bool role_limits_parse_prefixes(const char *text,
 
 void role_limits_complete(struct role_limits *limits, struct mesh_rate defaults)
 {
+    limits->rates_count = 0;
     for (uint32_t i = 0; i < limits->count; i++) {
         const struct role_limit *given = &limits->given[i];
         limits->quotas[i] =
             (struct mesh_quota){.role = given->role, .claim = given->claim, .limits = given->quota};
-        limits->rates[i] = (struct mesh_role_rate){
+        limits->inboxes[i] = (struct mesh_role_inbox){.role = given->role, .limits = given->inbox};
+        /* The most generous rate of a session's roles applies. A role that is listed only for its
+         * inboxes would otherwise lift the rate limit of another role to the default. */
+        if (given->has_inbox && !given->has_calls && !given->has_bytes)
+            continue;
+        limits->rates[limits->rates_count++] = (struct mesh_role_rate){
             .role = given->role,
             .rate = {.calls = given->has_calls ? given->rate.calls : defaults.calls,
                      .bytes = given->has_bytes ? given->rate.bytes : defaults.bytes},

@@ -1,6 +1,6 @@
 /* role_limits.h - parses the settings `limits`, `quotas` and `topics.quotas`:
  *
- *     {"partner": {"calls_per_second": 1000, "bytes_per_second": "4MiB"}}
+ *     {"partner": {"calls_per_second": 1000, "bytes_per_second": "4MiB", "inbox_messages": 50000}}
  *     {"member": {"per": "claim.team", "sessions": 100, "inbox_bytes": "64MiB"}}
  *     teams/+=64MiB,logs=1GiB
  *
@@ -31,11 +31,15 @@ struct role_limits {
         char role[ROLE_BYTES_MAX + 1];
         bool has_calls, has_bytes; /* an unset limit takes the default */
         struct mesh_rate rate;
+        bool has_inbox; /* it sets one of these: */
+        struct mesh_inbox_limits inbox;
         char claim[SELECTOR_VARIABLE_NAME_BYTES_MAX + 1];
         struct mesh_quota_limits quota;
     } given[ROLE_LIMITS_MAX];
     struct mesh_quota quotas[ROLE_LIMITS_MAX];    /* for the core */
     struct mesh_role_rate rates[ROLE_LIMITS_MAX]; /* for the core */
+    uint32_t rates_count;
+    struct mesh_role_inbox inboxes[ROLE_LIMITS_MAX]; /* for the core */
 };
 
 /* Parses the text. On an error, returns false and changes nothing. `errmsg` then names the role,
@@ -49,7 +53,7 @@ bool role_limits_parse_prefixes(const char *text,
                                 struct mesh_prefix_quota rules[MESH_PREFIX_QUOTAS_MAX],
                                 uint32_t *count);
 
-/* Fills in `quotas` and `rates`, using the defaults for unset limits. */
+/* Fills in `quotas`, `inboxes` and `rates`, using the defaults for unset rates. */
 void role_limits_complete(struct role_limits *limits, struct mesh_rate defaults);
 
 #endif

@@ -100,6 +100,9 @@ static const char *const metrics_gauge_names[COUNTERS] = {
     [COUNTER_inbox_messages] = "inbox_messages",
     [COUNTER_inbox_bytes] = "inbox_bytes",
     [COUNTER_inbox_bytes_max] = "inbox_limit_bytes",
+    [COUNTER_inbox_fullest_permille] = "inbox_fullest_ratio",
+    [COUNTER_inboxes_nearly_full] = "inboxes_nearly_full",
+    [COUNTER_inboxes_dormant] = "inboxes_dormant",
     [COUNTER_grant_records] = "grant_records",
     [COUNTER_hints] = "hints",
     [COUNTER_grant_bytes] = "grant_bytes",
@@ -279,9 +282,10 @@ static void metrics_gauges(struct bytebuf *out, const struct node_stats *stats, 
                   "Replication lag: known log entries of other nodes that are not yet applied.",
                   (double)mesh->behind);
     for (int i = 0; i < COUNTERS; i++) {
+        bool is_permille = i == COUNTER_capacity_permille || i == COUNTER_inbox_fullest_permille;
         if (metrics_gauge_names[i] != NULL)
             metrics_gauge(out, metrics_gauge_names[i], counters_help((enum counter)i),
-                          (double)counters[i] / (i == COUNTER_capacity_permille ? 1000 : 1));
+                          (double)counters[i] / (is_permille ? 1000 : 1));
     }
     metrics_gauge(out, "loop_turn_longest_seconds", "Longest event loop iteration since the start.",
                   (double)counters[COUNTER_longest_turn_us] / 1e6);

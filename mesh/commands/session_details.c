@@ -1,6 +1,7 @@
 /* session_details.c - statistics are local: they restart when a session moves to another node. */
 #include "mesh/commands/session_details.h"
 
+#include "mesh/emit/inbox_limits.h"
 #include "mesh/emit/recipient.h"
 #include "mesh/sessions/rate_limits.h"
 #include "mesh/sessions/session_table.h"
@@ -90,6 +91,14 @@ void session_details_add_stats(const struct commands *commands, const struct ses
     if (session->admission_threshold == 0 || peak.bytes > 0) {
         row->peak_calls = peak.calls;
         row->peak_bytes = peak.bytes;
+    }
+    const struct recipient *recipient = recipient_find(commands->emitter, session);
+    if (recipient != NULL) {
+        row->inbox_messages = recipient->inbox.count;
+        row->inbox_bytes = recipient->inbox.bytes;
+        row->inbox_messages_max = inbox_limits_of(commands->emitter, session).messages;
+        row->inbox_bytes_max = inbox_limits_of(commands->emitter, session).bytes;
+        row->is_dormant = inbox_limits_is_dormant(commands->emitter, session);
     }
     row->has_stats = true;
     row->calls = peak.calls;

@@ -221,6 +221,7 @@ struct durable *durable_new(const struct service_env *env, struct emitter *emitt
     emitter->on_refusing = on_refusing;
     emitter->on_barrier = name_tombstones_join_barrier;
     emitter->may_lack_logins = may_lack_logins;
+    emitter->offline_ms = expiry_offline_ms;
     emitter->on_name_registered = on_name_registered;
     durable->by_slot = memory_new(memory, MEMORY_TABLES, by_slot_bytes(durable));
     if (durable->by_slot == NULL)
@@ -238,6 +239,7 @@ void durable_destroy(struct durable **durable)
         return;
     struct context *context = self->env.context;
     self->emitter->may_lack_logins = NULL;
+    self->emitter->offline_ms = NULL;
     self->emitter->on_name_registered = NULL;
     hint_queues_clear(self);
     for (uint32_t slot = 0; (item = slots_next(&self->logins, &slot)) != NULL;)
@@ -332,12 +334,7 @@ bool durable_holds_input(const struct durable *durable)
 void durable_describe(const struct durable *durable, const struct session *session,
                       struct session_row *row)
 {
-    const struct recipient *recipient = recipient_find(durable->emitter, session);
     const struct named *named = durable->by_slot[session->slot];
-    if (recipient != NULL) {
-        row->inbox_messages = recipient->inbox.count;
-        row->inbox_bytes = recipient->inbox.bytes;
-    }
     if (named == NULL)
         return;
     const struct hosted_part *host = &named->host;

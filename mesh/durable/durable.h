@@ -38,7 +38,7 @@ void durable_user_changed(struct durable *durable, const struct session *session
  * and their clients may have repeated them on another one. */
 bool durable_holds_input(const struct durable *durable);
 
-/* Fills in a session's inbox, and the expiry and replicas of a named one. */
+/* Fills in the expiry and replicas of a named session. */
 void durable_describe(const struct durable *durable, const struct session *session,
                       struct session_row *row);
 

@@ -9,6 +9,7 @@
 #include "mesh/emit/recipient.h"
 #include "mesh/service_base/lost_nodes.h"
 #include "mesh/sessions/session_capacity.h"
+#include "mesh/sessions/session_terms.h"
 
 enum {
     WOKEN_AT_ONCE = 256, /* ending them takes a few milliseconds */
@@ -103,6 +104,16 @@ bool expiry_review(struct durable *durable, struct named *named)
         await_census(durable, named);
     durable_arm(durable, &named->timer, host->overdue.since_ns + window_ns);
     return false;
+}
+
+uint64_t expiry_offline_ms(const void *owner, const struct session *session)
+{
+    const struct durable *durable = owner;
+    const struct named *named = durable->by_slot[session->slot];
+    if (named == NULL || named->host.life != HOST_OFFLINE)
+        return 0;
+    uint64_t end_ns = durable_now_ns(durable) + (uint64_t)session->terms->expiry_s * 1000 * MS_NS;
+    return end_ns > named->host.expires_ns ? (end_ns - named->host.expires_ns) / MS_NS : 0;
 }
 
 void expiry_merge(struct durable *durable, struct named *named, const struct durable_record *record)

@@ -27,6 +27,10 @@ static inline void expiry_reset(struct named *named)
 void expiry_merge(struct durable *durable, struct named *named,
                   const struct durable_record *record);
 
+/* Implements emit_offline_ms for a struct durable. It derives the time from the session's expiry,
+ * which survives moves, failovers and restarts. */
+uint64_t expiry_offline_ms(const void *owner, const struct session *session);
+
 /* Wakes a slice of the overdue sessions that may end. */
 void expiry_update(struct durable *durable);
 

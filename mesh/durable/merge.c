@@ -567,7 +567,7 @@ void merge_replica(struct durable *durable, struct named *into, struct named *re
         if (message == NULL || entry->is_replay ||
             !is_missing(emitter, recipient, &jobs, from, entry, is_unrelated))
             continue;
-        if (!inbox_limits_admit(emitter, recipient, message))
+        if (!inbox_limits_admit_from(emitter, recipient, message, from))
             emit_note_refusal(emitter, entry->group == 0 ? into->session : NULL, message);
         else
             recipient_append(emitter, recipient,

@@ -4,7 +4,8 @@
  * lasts.
  *
  * (B1) memory.inboxes never refuses a message for an empty inbox.
- * (B2) It costs a subscriber that keeps up nothing, unless such subscribers hold most of it. */
+ * (B2) It costs a subscriber that keeps up nothing, unless such subscribers hold most of it.
+ * (B3) An inbox above a lowered limit stops growing, but is not cut down to that limit. */
 #include "mesh/emit/inbox_limits.h"
 
 #include "mesh/emit/hints.h"
@@ -43,13 +44,47 @@ static const struct mesh_config *config_of(const struct emitter *emitter)
     return emitter->env.context->config;
 }
 
+static const char *name_limit(const struct session *session, enum inbox_limit limit)
+{
+    if (limit == LIMIT_MESSAGES && session->inbox_limits.messages != 0)
+        return "limits.inbox_messages";
+    if (limit == LIMIT_BYTES && session->inbox_limits.bytes != 0)
+        return "limits.inbox_bytes";
+    return limit_names[limit];
+}
+
+static bool is_shared_limit(enum inbox_limit limit)
+{
+    return limit == LIMIT_QUOTA || limit == LIMIT_NODE;
+}
+
+/* Raises the limits to what the inbox holds (B3). */
+static struct mesh_inbox_limits raise_limits(struct mesh_inbox_limits max,
+                                             const struct inbox *inbox)
+{
+    if (inbox->count - inbox->stubs > max.messages)
+        max.messages = inbox->count - inbox->stubs;
+    if (inbox->bytes > max.bytes)
+        max.bytes = inbox->bytes < INT32_MAX ? (uint32_t)inbox->bytes : INT32_MAX;
+    if (max.messages > SETTING_INBOX_MESSAGES_MAX) /* the inbox may have come from a peer */
+        max.messages = SETTING_INBOX_MESSAGES_MAX;
+    return max;
+}
+
+bool inbox_limits_is_dormant(const struct emitter *emitter, const struct session *session)
+{
+    return emit_offline_ms(emitter, session) > inbox_limits_of(emitter, session).dormant_ms;
+}
+
 static void report_drop(struct emitter *emitter, const struct recipient *recipient,
                         enum inbox_limit limit, uint32_t messages)
 {
     struct context *context = emitter->env.context;
     const struct session *session = recipient->session;
-    struct span name = span_text(limit_names[limit]);
+    struct span name = span_text(name_limit(session, limit));
     context->counters[COUNTER_emit_dropped_inbox] += messages;
+    if (!is_shared_limit(limit) && inbox_limits_is_dormant(emitter, session))
+        context->counters[COUNTER_emit_dropped_dormant] += messages;
     if (limit == LIMIT_QUOTA)
         context->counters[COUNTER_quota_refusals] += messages;
     if (messages == 0)
@@ -73,7 +108,7 @@ static void report_message(struct emitter *emitter, struct recipient *recipient,
     client_events_dropped(emitter->env.sessions, recipient->session,
                           (struct drop){.reason = DROP_INBOX_FULL,
                                         .path = emit_message_path(message),
-                                        .limit = limit_names[limit]});
+                                        .limit = name_limit(recipient->session, limit)});
 }
 
 /* -- making space in one inbox -- */
@@ -135,6 +170,11 @@ static uint64_t discard_expired(struct emitter *emitter, struct recipient *recip
     return at - from;
 }
 
+uint64_t inbox_limits_expire(struct emitter *emitter, struct recipient *recipient)
+{
+    return recipient_is_frozen(recipient) ? 0 : discard_expired(emitter, recipient);
+}
+
 void inbox_limits_discard_denied(struct emitter *emitter, struct recipient *recipient)
 {
     struct inbox *inbox = &recipient->inbox;
@@ -153,9 +193,9 @@ void inbox_limits_discard_denied(struct emitter *emitter, struct recipient *reci
 }
 
 /* Returns whether the inbox has so many gaps that closing them costs little per message. */
-static bool is_sparse(const struct emitter *emitter, const struct inbox *inbox)
+static bool is_sparse(const struct inbox *inbox, struct mesh_inbox_limits limits)
 {
-    uint64_t max = config_of(emitter)->inbox_messages;
+    uint64_t max = raise_limits(limits, inbox).messages;
     return inbox->next - inbox->first >=
            max + (max < EMIT_POSITIONS_SPAN ? max : EMIT_POSITIONS_SPAN);
 }
@@ -377,16 +417,36 @@ static void evict_largest(struct emitter *emitter, uint64_t bytes)
 
 /* -- admission -- */
 
-static enum inbox_limit find_own_limit(const struct emitter *emitter, const struct inbox *inbox,
-                                       size_t bytes)
+/* Returns how many entries count toward the limit of messages. */
+static uint32_t count_messages(const struct emitter *emitter, const struct inbox *inbox)
 {
-    const struct mesh_config *config = config_of(emitter);
-    if (inbox->next - inbox->first >= (uint64_t)config->inbox_messages + EMIT_POSITIONS_SPAN)
-        return LIMIT_SPAN;
-    if (inbox->count >= config->inbox_messages &&
-        (!config->inbox_drops_oldest || inbox->count - inbox->stubs >= config->inbox_messages))
-        return LIMIT_MESSAGES;
-    return inbox->bytes + bytes > config->inbox_bytes ? LIMIT_BYTES : LIMIT_NONE;
+    return inbox->count - (config_of(emitter)->inbox_drops_oldest ? inbox->stubs : 0);
+}
+
+static inline enum inbox_limit find_own_limit(const struct emitter *emitter,
+                                              const struct inbox *inbox,
+                                              struct mesh_inbox_limits max, size_t bytes)
+{
+    uint64_t span = inbox->next - inbox->first;
+    if (span >= max.messages) {
+        if (span >= (uint64_t)raise_limits(max, inbox).messages + EMIT_POSITIONS_SPAN)
+            return LIMIT_SPAN;
+        if (count_messages(emitter, inbox) >= max.messages)
+            return LIMIT_MESSAGES;
+    }
+    return inbox->bytes + bytes > max.bytes ? LIMIT_BYTES : LIMIT_NONE;
+}
+
+struct inbox_use inbox_limits_use(const struct emitter *emitter, const struct recipient *recipient)
+{
+    const struct session *session = recipient->session;
+    const struct mesh_inbox_limits max = inbox_limits_of(emitter, session);
+    uint64_t of_messages =
+        UINT64_C(1000) * count_messages(emitter, &recipient->inbox) / max.messages;
+    uint64_t of_bytes = 1000 * recipient->inbox.bytes / max.bytes;
+    if (of_bytes > of_messages)
+        return (struct inbox_use){of_bytes, name_limit(session, LIMIT_BYTES)};
+    return (struct inbox_use){of_messages, name_limit(session, LIMIT_MESSAGES)};
 }
 
 /* Subscribers that keep up get a quarter more, so that a tenant's offline devices do not stop its
@@ -403,14 +463,14 @@ static bool exceeds_quota(const struct emitter *emitter, const struct recipient 
 
 /* Makes what space it can without a loss to this inbox. Returns the limit that remains. */
 static enum inbox_limit make_space(struct emitter *emitter, struct recipient *recipient,
-                                   size_t bytes)
+                                   struct mesh_inbox_limits own, size_t bytes)
 {
     uint64_t max = config_of(emitter)->inbox_memory_max;
-    if (find_own_limit(emitter, &recipient->inbox, bytes) != LIMIT_NONE) {
+    if (find_own_limit(emitter, &recipient->inbox, own, bytes) != LIMIT_NONE) {
         (void)discard_expired(emitter, recipient);
-        if (is_sparse(emitter, &recipient->inbox))
+        if (is_sparse(&recipient->inbox, own))
             compact_inbox(emitter, recipient);
-        enum inbox_limit limit = find_own_limit(emitter, &recipient->inbox, bytes);
+        enum inbox_limit limit = find_own_limit(emitter, &recipient->inbox, own, bytes);
         if (limit != LIMIT_NONE)
             return limit;
     }
@@ -429,33 +489,34 @@ static enum inbox_limit make_space(struct emitter *emitter, struct recipient *re
 
 bool inbox_limits_has_space(struct emitter *emitter, struct recipient *recipient, size_t bytes)
 {
-    return make_space(emitter, recipient, bytes) == LIMIT_NONE;
+    const struct mesh_inbox_limits max = inbox_limits_of(emitter, recipient->session);
+    return make_space(emitter, recipient, max, bytes) == LIMIT_NONE;
 }
 
 const char *inbox_limits_reached(const struct emitter *emitter, const struct recipient *recipient)
 {
     const struct inbox *inbox = &recipient->inbox;
     size_t bytes = inbox->count == 0 ? 0 : inbox->bytes / inbox->count;
-    enum inbox_limit limit = find_own_limit(emitter, inbox, bytes);
+    enum inbox_limit limit =
+        find_own_limit(emitter, inbox, inbox_limits_of(emitter, recipient->session), bytes);
     if (limit == LIMIT_NONE && exceeds_quota(emitter, recipient, bytes))
         limit = LIMIT_QUOTA;
     if (limit == LIMIT_NONE && has_reached(emitter, config_of(emitter)->inbox_memory_max) &&
         is_among_largest(emitter, recipient))
         limit = LIMIT_NODE;
-    return limit_names[limit];
+    return name_limit(recipient->session, limit);
 }
 
-static __attribute__((noinline)) bool admit_at_limit(struct emitter *emitter,
-                                                     struct recipient *recipient,
-                                                     const struct emit_message *message)
+static bool admit_within(struct emitter *emitter, struct recipient *recipient,
+                         struct mesh_inbox_limits max, const struct emit_message *message)
 {
     size_t bytes = message->bytes;
     const struct inbox *inbox = &recipient->inbox;
     uint64_t needed = bytes + INBOX_MESSAGE_COST, freed = 0;
     enum inbox_limit limit;
-    while ((limit = make_space(emitter, recipient, bytes)) != LIMIT_NONE) {
+    while ((limit = make_space(emitter, recipient, max, bytes)) != LIMIT_NONE) {
         /* At a limit that it shares with others, it is enough that the inbox does not grow. */
-        bool is_shared = limit == LIMIT_QUOTA || limit == LIMIT_NODE;
+        bool is_shared = is_shared_limit(limit);
         uint64_t before = inbox_cost(inbox);
         if (is_shared && freed >= needed)
             break;
@@ -471,11 +532,43 @@ static __attribute__((noinline)) bool admit_at_limit(struct emitter *emitter,
     return true;
 }
 
+/* Admits a message that may need space. With drop_oldest, an inbox above its limits exchanges old
+ * messages for new ones at its current size (B3). Sizes differ, so an exchange usually frees a few
+ * bytes too many. The next one may use them, or the inbox would shrink with every message. */
+static __attribute__((noinline)) bool admit_at_limit(struct emitter *emitter,
+                                                     struct recipient *recipient,
+                                                     const struct emit_message *message,
+                                                     const struct inbox *copy)
+{
+    const struct inbox *inbox = &recipient->inbox;
+    struct mesh_inbox_limits max = inbox_limits_of(emitter, recipient->session);
+    if (copy != NULL)
+        max = raise_limits(max, copy);
+    if (!config_of(emitter)->inbox_drops_oldest)
+        return admit_within(emitter, recipient, max, message);
+    bool is_above = inbox->bytes > max.bytes;
+    max = raise_limits(max, inbox);
+    max.bytes += is_above ? recipient->spare_bytes : 0;
+    if (!admit_within(emitter, recipient, max, message))
+        return false;
+    uint64_t spare = is_above ? max.bytes - inbox->bytes - message->bytes : 0;
+    uint32_t spare_max = config_of(emitter)->message_bytes_max;
+    recipient->spare_bytes = spare < spare_max ? (uint32_t)spare : spare_max;
+    return true;
+}
+
+bool inbox_limits_admit_from(struct emitter *emitter, struct recipient *recipient,
+                             const struct emit_message *message, const struct inbox *copy)
+{
+    return admit_at_limit(emitter, recipient, message, copy);
+}
+
 bool inbox_limits_admit(struct emitter *emitter, struct recipient *recipient,
                         const struct emit_message *message)
 {
-    bool fits = find_own_limit(emitter, &recipient->inbox, message->bytes) == LIMIT_NONE &&
+    const struct mesh_inbox_limits max = inbox_limits_of(emitter, recipient->session);
+    bool fits = find_own_limit(emitter, &recipient->inbox, max, message->bytes) == LIMIT_NONE &&
                 !exceeds_quota(emitter, recipient, message->bytes) &&
                 !has_reached(emitter, config_of(emitter)->inbox_memory_max);
-    return fits || admit_at_limit(emitter, recipient, message);
+    return fits || admit_at_limit(emitter, recipient, message, NULL);
 }

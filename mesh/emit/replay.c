@@ -199,14 +199,13 @@ static bool has_queue_space(struct replay *replay)
 
 static bool has_inbox_space(struct emitter *emitter, struct recipient *recipient, size_t bytes)
 {
-    const struct mesh_config *config = emitter->env.context->config;
+    const struct mesh_inbox_limits max = inbox_limits_of(emitter, recipient->session);
     const struct inbox *inbox = &recipient->inbox;
     const struct quota_account *account = recipient->session->quota.account;
     uint64_t quota = account->limits.inbox_bytes;
     /* Live messages may keep more than a quarter filled, so then one value at a time passes. It
      * takes its space until the client has acknowledged it. */
-    bool is_short = inbox->count < config->inbox_messages / 4 &&
-                    inbox->bytes < config->inbox_bytes / 4 &&
+    bool is_short = inbox->count < max.messages / 4 && inbox->bytes < max.bytes / 4 &&
                     (quota == 0 || account->used[QUOTA_INBOX_BYTES] < quota / 4);
     return (is_short || inbox_at(inbox, recipient->replay->position) == NULL) &&
            inbox_limits_has_space(emitter, recipient, bytes);

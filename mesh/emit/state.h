@@ -45,6 +45,7 @@ enum emit_timer {
     EMIT_TIMER_ABSENCE, /* reports possible losses after this node was considered dead */
     EMIT_TIMER_REPORTS, /* see absence.h */
     EMIT_TIMER_LOAD,    /* reviews the members of groups */
+    EMIT_TIMER_WATCH,   /* continues the sweep of inbox_watch.h */
     EMIT_TIMERS
 };
 
@@ -195,6 +196,8 @@ struct recipient {
     /* For inbox_limits.c: */
     uint64_t timed_position, timed_ns; /* a sampled entry, and when it was appended */
     uint64_t next_scan_ns;             /* for expired messages */
+    uint32_t spare_bytes; /* above a lowered limit: what drop_oldest has freed and not yet reused */
+    bool has_warned;      /* see inbox_watch.c */
 
     uint64_t acknowledged; /* the highest position that this connection has acknowledged */
     uint64_t progress_ns;  /* of the last entry sent, or acknowledged while others waited */
@@ -217,6 +220,22 @@ struct recipient {
 
     uint64_t broadcast;    /* the last one that it has had; see broadcasts.h */
     struct replay *replay; /* NULL: no subscription has one pending */
+};
+
+enum { INBOX_WARNINGS_MAX = 8 }; /* per sweep, so that a fleet's outage cannot flood the log */
+
+/* What the running sweep of inbox_watch.c has found so far. */
+struct inbox_sweep {
+    uint32_t slot; /* the next one; 0: no sweep is running */
+    uint64_t work; /* slots and entries that the current slice has visited */
+    uint32_t nearly_full, dormant;
+    uint64_t fullest_permille;
+    struct session_id fullest;
+    uint32_t warnings_count;
+    struct inbox_warning {
+        struct session_id session;
+        uint64_t offline_ms;
+    } warnings[INBOX_WARNINGS_MAX];
 };
 
 /* Refers to a recipient that may have ended since. */
@@ -413,6 +432,8 @@ struct emitter {
     /* Reports bits of enum recipient_change, and may raise the recipient's ticket. */
     void (*on_changed)(void *owner, struct recipient *recipient, unsigned change);
     bool (*may_lack_logins)(const void *owner); /* after a stall, until peers have answered */
+    /* See emit_offline_ms; may be NULL. */
+    uint64_t (*offline_ms)(const void *owner, const struct session *session);
     /* Reports a session whose awaits_logs was just set. The owner must end its refusal later. */
     void (*on_refusing)(void *owner, struct session *session);
     /* Reports a session that may have missed acknowledged messages, and cannot receive MISSED. */
@@ -449,6 +470,11 @@ struct emitter {
         uint64_t largest_bytes; /* of one tenant's inboxes */
         bool spares_prompt;     /* subscribers that keep up were left out */
     } survey;
+
+    struct {
+        struct inbox_sweep sweep;
+        struct session_id fullest; /* in the last complete one */
+    } watch;
 
     struct {
         struct slots slots;
@@ -592,6 +618,12 @@ static inline void emit_note_stamp(struct recipient *recipient, uint64_t stamp)
 {
     if (stamp > recipient->last_stamp)
         recipient->last_stamp = stamp;
+}
+
+/* Returns how long a durable session has been offline, on any node; 0 for all other sessions. */
+static inline uint64_t emit_offline_ms(const struct emitter *emitter, const struct session *session)
+{
+    return emitter->offline_ms == NULL ? 0 : emitter->offline_ms(emitter->owner, session);
 }
 
 /* Makes a timer expire at that time or earlier. */

@@ -289,6 +289,26 @@ static void update_rate_limits(const struct sessions *sessions, struct session *
     session->admission_threshold = is_free ? session->outbound.messages_max / 4 : 0;
 }
 
+/* Applies the highest value of each inbox limit among the session's roles that set it. */
+static void update_inbox_limits(const struct sessions *sessions, struct session *session)
+{
+    const struct mesh_config *config = sessions->context->config;
+    struct mesh_inbox_limits *own = &session->inbox_limits;
+    struct span roles = properties_fixed(&session->properties, KEY_ROLES);
+    *own = (struct mesh_inbox_limits){0};
+    for (uint32_t i = 0; i < config->role_inboxes_count; i++) {
+        const struct mesh_inbox_limits *given = &config->role_inboxes[i].limits;
+        if (!roles_text_has(roles, span_text(config->role_inboxes[i].role)))
+            continue;
+        if (given->messages > own->messages)
+            own->messages = given->messages;
+        if (given->bytes > own->bytes)
+            own->bytes = given->bytes;
+        if (given->dormant_ms > own->dormant_ms)
+            own->dormant_ms = given->dormant_ms;
+    }
+}
+
 void session_table_resolve_permissions(struct sessions *sessions, struct session *session)
 {
     struct span roles = {0}, claims = {0}, name = {0};
@@ -307,6 +327,7 @@ void session_table_update_permissions(struct sessions *sessions, struct session 
     session_table_resolve_permissions(sessions, session);
     quotas_assign(&sessions->quotas, session);
     update_rate_limits(sessions, session);
+    update_inbox_limits(sessions, session);
 }
 
 void session_table_link(struct sessions *sessions, struct session *session)

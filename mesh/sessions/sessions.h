@@ -200,6 +200,7 @@ struct session {
     /* Messages pass the backlog's admission check once this many are queued; 0: always. */
     uint32_t admission_threshold;
     uint32_t next_event;
+    struct mesh_inbox_limits inbox_limits; /* of its roles; see inbox_limits_of */
     uint64_t received_seq; /* numbered messages received from the client, see kind_is_numbered */
     uint64_t acknowledged_seq, unacknowledged_bytes; /* last acknowledged; bytes since */
     uint64_t hello_correlation;

@@ -431,7 +431,10 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
         (38, "will_retain", "bool", False, False, 0),
         (39, "will_delay_s", "uint", False, False, 4294967295),
         (40, "grants", "groups", False, False, 1048576),
-        (41, "grants_total", "uint", False, False, 4294967295)],
+        (41, "grants_total", "uint", False, False, 4294967295),
+        (42, "inbox_messages_max", "uint", False, False, 4294967295),
+        (43, "inbox_bytes_max", "uint", False, False, 4294967295),
+        (44, "is_dormant", "bool", False, False, 0)],
     "member_row": [
         (1, "name", "text", True, False, 128),
         (2, "zone", "text", False, False, 128),

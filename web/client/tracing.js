@@ -97,6 +97,8 @@ export function readStats(row) {
         dropped: Number(row.dropped ?? 0), inFlight: row.in_flight ?? 0,
         lastActivity: Number(row.active_ms ?? 0), disconnectReason: row.disconnect_reason ?? '',
         oldestMs: Number(row.oldest_ms ?? 0),
+        ...row.inbox_messages_max && { inboxMessagesMax: row.inbox_messages_max,
+            inboxBytesMax: row.inbox_bytes_max, isDormant: !!row.is_dormant },
     };
 }
 

@@ -764,6 +764,11 @@ export interface SessionRow {
     disconnectReason?: string;
     /** The age of the oldest queued message. */
     oldestMs?: number;
+    /** The limits of its inbox, if it has one. */
+    inboxMessagesMax?: number;
+    inboxBytesMax?: number;
+    /** It has been offline for so long that a full inbox causes no warning. */
+    isDormant?: boolean;
 }
 export interface TraceOptions extends CallOptions {
     filter?: string;

@@ -521,6 +521,9 @@ export const TABLES = {
         '39 will_delay_s uint 4294967295',
         '40 grants groups 1048576',
         '41 grants_total uint 4294967295',
+        '42 inbox_messages_max uint 4294967295',
+        '43 inbox_bytes_max uint 4294967295',
+        '44 is_dormant bool',
     ],
     member_row: [
         '1 name! text 128',
