@@ -51,6 +51,7 @@ nav:
       - operations/deployment.md
       - operations/production-checklist.md
       - operations/scaling.md
+      - operations/resizing.md
       - operations/elasticity.md
       - operations/load-balancing.md
       - operations/tls.md

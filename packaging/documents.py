@@ -21,9 +21,9 @@ import man_page
 
 SOURCE = pathlib.Path(__file__).parent.parent
 OPERATIONS = [f"docs/operations/{name}.md" for name in (
-    "deployment", "scaling", "elasticity", "load-balancing", "tls", "curve", "authentication",
-    "jwt", "authorization", "grants", "rate-limiting", "shared-configuration", "persistence",
-    "backup", "monitoring", "upgrading", "tracing", "troubleshooting")]
+    "deployment", "scaling", "resizing", "elasticity", "load-balancing", "tls", "curve",
+    "authentication", "jwt", "authorization", "grants", "rate-limiting", "shared-configuration",
+    "persistence", "backup", "monitoring", "upgrading", "tracing", "troubleshooting")]
 # program -> section, pages of its manual
 PAGES = {
     "weftd": (8, [*OPERATIONS, "docs/guides/mqtt.md", "docs/reference/limits.md",

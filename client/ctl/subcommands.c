@@ -16,6 +16,7 @@
 #include "client/ctl/cmd_key.h"
 #include "client/ctl/cmd_migrate.h"
 #include "client/ctl/cmd_node.h"
+#include "client/ctl/cmd_plan.h"
 #include "client/ctl/cmd_rebalance.h"
 #include "client/ctl/cmd_remove.h"
 #include "client/ctl/cmd_req.h"
@@ -423,6 +424,9 @@ static const struct subcommand subcommands[] = {
      "  weftctl cluster status --expect 3 && echo all there\n\n"
      "Nodes agree if their hashes of members, sessions, handlers and topics are equal.\n",
      status_options, cmd_node_cluster_status},
+    {"cluster", "plan", NULL, 0, 0, SUBCOMMAND_ACTION,
+     "print the remaining steps to grow or shrink the cluster to N nodes", cmd_plan_help,
+     cmd_plan_options, cmd_plan_run},
     {"cluster", "backup", "FILE", 1, 1, SUBCOMMAND_ACTION,
      "save all topics, durable sessions and the shared configuration",
      "  weftctl cluster backup weft.backup --nodes 3\n"
