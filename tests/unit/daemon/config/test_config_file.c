@@ -196,6 +196,21 @@ Test(config_file, quotas_keep_their_order_in_both_forms)
     cr_assert(parse("{\"quotas\": []}"), "%s", error.text);
 }
 
+Test(config_file, a_role_with_only_inbox_limits_has_no_rate)
+{
+    cr_assert(
+        parse("{\"limits\": {\"a\": {\"inbox_messages\": 4, \"inbox_bytes\": \"1GiB\"}, \"b\": {},"
+              " \"c\": {\"dormant_after\": \"49d\", \"calls_per_second\": 5}}}"),
+        "%s", error.text);
+    config_apply_reloadable(&config);
+    cr_assert_eq(config.mesh.role_rates_count, 2);
+    cr_assert_str_eq(config.mesh.role_rates[0].role, "b");
+    cr_assert_eq(config.mesh.role_rates[1].rate.calls, 5);
+    cr_assert_eq(config.mesh.role_inboxes[0].limits.messages, 4);
+    cr_assert_eq(config.mesh.role_inboxes[0].limits.bytes, 1U << 30);
+    cr_assert_eq(config.mesh.role_inboxes[2].limits.dormant_ms, 4233600000U);
+}
+
 Test(config_file, mistakes_in_a_list_of_quotas_are_explained)
 {
     static const char *const cases[][2] = {
