@@ -43,6 +43,7 @@ nav:
       - guides/c.md
       - guides/http-api.md
       - guides/mqtt.md
+      - guides/devices.md
       - guides/mqtt-migration.md
       - guides/webhooks.md
       - guides/multi-tenancy.md

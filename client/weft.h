@@ -84,6 +84,7 @@ enum weft_error {
     WEFT_HANDLER_LOST = 8,    /* the handler was lost after it got the request; perhaps executed */
     WEFT_TIMEOUT = 9,         /* the deadline passed; perhaps executed */
     WEFT_CANCELLED = 10,      /* the caller cancelled; perhaps executed */
+    WEFT_OFFLINE = 11,        /* the target is an MQTT device that is not connected; not executed */
     WEFT_SESSION_CLOSED = 32, /* this session ended first; a request: perhaps executed */
     WEFT_ACCESS_DENIED = 33,
     WEFT_INVALID_ARGUMENT = 34,

@@ -62,6 +62,10 @@ struct weft_part {
     struct weft_text message;
 };
 
+/* Returns the name of the part's session, such as an MQTT client identifier, inside the callback
+ * `part`. It is empty for an unnamed session, and if the caller lacks view_session. */
+WEFT_EXPORT struct weft_text weft_part_name(const struct weft_client *client);
+
 /* The end of the request. */
 struct weft_end {
     enum weft_error outcome; /* WEFT_OK: there was a part for every session that got the request.

@@ -357,7 +357,10 @@ X(links_failed, "Live members to which this node's link has failed.")           
     X(mqtt_messages_received, "PUBLISH packets received from MQTT clients.")                       \
     X(mqtt_messages_sent, "PUBLISH packets sent to MQTT clients.")                                 \
     X(mqtt_messages_rejected, "MQTT publishes that failed. Those at QoS 0 are sampled.")           \
-    X(mqtt_messages_oversized, "Messages skipped because of a client's Maximum Packet Size.")      \
+    X(mqtt_requests, "Requests that were sent to MQTT clients (mqtt.requests).") \
+X(mqtt_calls, "Requests that MQTT clients sent to handlers (mqtt.calls).") \
+X(mqtt_messages_withheld, "Deliveries skipped because their topic is in mqtt.requests.") \
+X(mqtt_messages_oversized, "Messages skipped because of a client's Maximum Packet Size.")      \
     X(longest_turn_cpu_us, "Most CPU time that one event loop iteration took, in microseconds.")   \
     X(longest_turn_us, "Longest event loop iteration since the start, in microseconds.")
 /* clang-format on */

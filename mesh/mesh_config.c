@@ -113,6 +113,7 @@ void mesh_config_defaults(struct mesh_config *config)
         .anonymous_roles = "",
         .client_properties = "",
         .non_mqtt_roles = "",
+        .mqtt_requests = "",
         .permissions = &allow_all,
         .permissions_count = 1,
         .rooms_grace_ms = 15000,       /* covers a page reload, or a phone's network change */

@@ -192,6 +192,7 @@ struct mesh_config {
     uint32_t auth_grace_ms;        /* a session outlives its login's expiry by this much */
     bool prefers_certificates;     /* a certificate overrides the user name and password */
     const char *non_mqtt_roles;    /* a,b: other clients need one of them; empty: they need none */
+    const char *mqtt_requests;     /* selectors on which requests reach MQTT devices: a,b */
     const char *anonymous_roles;   /* a,b; may be empty */
     const char *client_properties; /* property keys accepted from every client: a,b */
     const struct mesh_permission *permissions;

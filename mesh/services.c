@@ -72,6 +72,8 @@ struct services *services_new(struct context *context, struct sessions *sessions
     commands->failover = failover;
     requests->report_gaps = command_coverage_of_request;
     requests->gaps_owner = commands;
+    requests->is_subscribed = emitter_is_subscribed;
+    requests->device_handler.kind = HANDLER_DIRECT;
     tombstones_init(&services->env);
     lost_reports_init(&services->env);
     commands->on_timeout = commands_due;
@@ -104,7 +106,7 @@ struct services *services_new(struct context *context, struct sessions *sessions
     failover->replicator = session_replicator_new(context, failover);
     failover->replicas = session_replicas_new(context, failover);
     commands->emitter = services->emitter = is_ok ? emitter_new(&services->env) : NULL;
-    failover->emitter = services->emitter;
+    requests->emitter = failover->emitter = services->emitter;
     if (services->emitter != NULL)
         commands->durable = services->durable = durable_new(&services->env, services->emitter);
     returning_clients_init(&auth->returning, &services->env, services->durable);

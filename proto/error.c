@@ -31,6 +31,7 @@ bool error_may_have_run(unsigned number)
     case ERROR_REJECTED:
     case ERROR_NO_HANDLER:
     case ERROR_UNHANDLED:
+    case ERROR_OFFLINE:
     case ERROR_NO_SUCH_SESSION:
     case ERROR_DENIED:
     case ERROR_OVERLOADED:

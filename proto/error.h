@@ -19,6 +19,7 @@
     X(8, HANDLER_LOST, "the handler went away after the hand-over; it may have executed")          \
     X(9, TIMEOUT, "the deadline passed; the handler may have executed the request")                \
     X(10, CANCELLED, "the caller cancelled; the handler may have executed the request")            \
+    X(11, OFFLINE, "the MQTT device is not connected, and did not receive the request")            \
     X(32, SESSION_CLOSED, "the session is closed")                                                 \
     X(33, ACCESS_DENIED, "the session has no permission for that")                                 \
     X(34, INVALID_ARGUMENT, "an argument is out of its range")                                     \

@@ -90,6 +90,47 @@ bool selector_matches(struct span selector, struct span path)
     return path.bytes == 0;
 }
 
+/* Returns a byte of a list of selectors, which reads as if it ended with a comma. */
+static uint8_t byte_of_list(struct span list, size_t index)
+{
+    return index < list.bytes ? list.data[index] : ',';
+}
+
+static bool ends_segment(uint8_t byte)
+{
+    return byte == '/' || byte == ',';
+}
+
+/* Matches the first selector of a list in one pass, because this runs for each delivery. */
+static bool first_matches(struct span list, struct span path)
+{
+    for (size_t i = 0, j = 0;; i++, j++) { /* both are at the start of a segment */
+        uint8_t wanted = byte_of_list(list, i);
+        if (wanted == '*')
+            return true;
+        if (wanted == '+' && ends_segment(byte_of_list(list, i + 1))) {
+            wanted = byte_of_list(list, ++i);
+            while (j < path.bytes && path.data[j] != '/')
+                j++;
+        }
+        for (; !ends_segment(wanted); wanted = byte_of_list(list, ++i)) {
+            if (j == path.bytes || path.data[j++] != wanted)
+                return false;
+        }
+        if (j == path.bytes)
+            return wanted == ',' || byte_of_list(list, i + 1) == '*';
+        if (wanted == ',' || path.data[j] != '/')
+            return false;
+    }
+}
+
+bool selector_list_matches(struct span list, struct span path)
+{
+    while (list.bytes > 0 && !first_matches(list, path))
+        (void)span_split(&list, ',');
+    return list.bytes > 0;
+}
+
 bool selector_meets(struct span a, struct span b)
 {
     while (a.bytes > 0 && b.bytes > 0) {

@@ -49,6 +49,9 @@ bool selector_covers(struct span selector, struct span part);
 /* Returns whether the selector matches the path. Both must be parsed. O(bytes), no backtracking. */
 bool selector_matches(struct span selector, struct span path);
 
+/* Returns whether one of the parsed selectors in a comma-separated list matches the path. */
+bool selector_list_matches(struct span list, struct span path);
+
 /* Returns whether some path could match both selectors. Both must be parsed. O(bytes). */
 bool selector_meets(struct span a, struct span b);
 

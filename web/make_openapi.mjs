@@ -138,6 +138,7 @@ const SCHEMAS = {
     StaleRecord: object({ principal: text('The user.'),
         revision: number('The stored revision, which is higher.') }),
     Part: object({ session: text('The responding session.'), value: anything,
+        name: text('Its name, such as an MQTT client identifier. Needs view_session.'),
         type: text('binary: the value is in base64.'), error: ref('Reason') }, ['session']),
     Rule: object({ selector: text('The paths that the rule covers.'),
         last: number('The number of messages retained per path.'),

@@ -63,7 +63,7 @@ static const struct weft_response *send_request(const struct ctl *ctl,
                 : weft_request_wait(ctl->client, ctl->words[0], value_of(request),
                                     &request->options);
         uint64_t now_ms = ctl_now_ms();
-        bool may_come = response->outcome == WEFT_NO_HANDLER;
+        bool may_come = response->outcome == WEFT_NO_HANDLER || response->outcome == WEFT_OFFLINE;
         if (!may_come || now_ms + RETRY_PAUSE_MS > end_ms)
             return response;
         for (uint64_t next_ms = now_ms + RETRY_PAUSE_MS; now_ms < next_ms; now_ms = ctl_now_ms())
@@ -133,18 +133,33 @@ static const struct output_view part_view = {
     OUTPUT_COLUMNS(part_columns),
 };
 
+/* Tables also show the name. Scripts rely on the columns of CSV, so those stay as they are. */
+static const struct output_column named_part_columns[] = {
+    {"session", "SESSION", NULL, OUTPUT_TEXT, false},
+    {"outcome", "OUTCOME", NULL, OUTPUT_STATE, false},
+    {"type", "TYPE", NULL, OUTPUT_TEXT, true},
+    {"value", "VALUE", NULL, OUTPUT_TEXT, false},
+    {"name", "NAME", NULL, OUTPUT_TEXT, false},
+    {"message", "MESSAGE", NULL, OUTPUT_TEXT, false},
+};
+static const struct output_view named_part_view = {
+    OUTPUT_COLUMNS(named_part_columns),
+};
+
 static void on_part(struct weft_client *client, const struct weft_part *part, void *user)
 {
     struct req_stream *stream = user;
     char id[WEFT_SESSION_ID_BYTES];
     cJSON *line = cJSON_CreateObject();
-    (void)client;
     cJSON_AddStringToObject(line, "session", weft_session_id_format(part->session, id));
     cJSON_AddStringToObject(line, "outcome", weft_error_name(part->outcome));
     if (part->outcome == WEFT_OK)
         values_add(line, &part->value);
     values_add_text(line, "message", part->message);
-    (void)output_stream(&stream->ctl->output, line, &part_view);
+    if (weft_part_name(client).bytes > 0)
+        values_add_text(line, "name", weft_part_name(client));
+    (void)output_stream(&stream->ctl->output, line,
+                        stream->ctl->output.format == OUTPUT_CSV ? &part_view : &named_part_view);
     cJSON_Delete(line);
 }
 

@@ -101,6 +101,27 @@ static void print_difference(const struct weft_result *result, struct span name,
                           first.data);
 }
 
+/* Names the nodes without a setting that another node has, including those too old to know it. */
+static void print_lacking(const struct weft_result *settings, const char *name,
+                          const char *consequence)
+{
+    struct weft_node_answer answer = {0};
+    char lacking[NAMES_BYTES] = "", value[VALUE_BYTES];
+    bool is_used = false;
+    while (coverage_next(settings, &answer)) {
+        size_t used = strlen(lacking);
+        if (*find_setting(answer.rows, name, value) != '\0')
+            is_used = true;
+        else if (answer.error == WEFT_OK)
+            (void)snprintf(lacking + used, sizeof lacking - used, "%s%.*s", used == 0 ? "" : ", ",
+                           (int)answer.node.bytes, answer.node.data);
+    }
+    if (is_used && lacking[0] != '\0')
+        output_error_note("note", "%s is not set on %s, so %s", name, lacking, consequence);
+    else
+        print_difference(settings, span_text(name), hash_setting);
+}
+
 static void widen_range(struct range *range, const char *value)
 {
     unsigned number = (unsigned)strtoul(value, NULL, 10);
@@ -219,6 +240,9 @@ void safety_notes_print(const struct ctl *ctl, const struct weft_result *status)
     const struct weft_result *settings = weft_settings_wait(ctl->client, NULL, ctl->timeout_ms);
     for (struct span rest = span_text(equal_settings); rest.bytes > 0;)
         print_difference(settings, span_split(&rest, ','), hash_setting);
+    print_lacking(settings, "mqtt.requests",
+                  "MQTT clients there receive no requests, and publishers can pose as callers");
+    print_lacking(settings, "mqtt.calls", "MQTT clients there cannot call handlers");
     print_low_expect(settings);
     if (highest > 1)
         print_settings_notes(settings);

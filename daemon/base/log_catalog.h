@@ -77,6 +77,9 @@
     X(info, "mqtt-rejected", "messages address code why",                                          \
       "Messages that MQTT clients published were rejected. The other fields describe the "         \
       "first. At most once per minute.", "")                                                       \
+    X(warn, "mqtt-withheld", "messages path why",                                                  \
+      "Messages were not delivered to MQTT clients, because their topic is in `mqtt.requests`. "   \
+      "At most once per minute.", "Send a request instead, or use another topic.")                 \
     X(error, "no-memory", "for",                                                                   \
       "An allocation failed. The node exits with code 1.",                                         \
       "out of memory; give the node more, or lower the memory.* settings")                         \

@@ -629,6 +629,7 @@ void config_apply_reloadable(struct config *config)
     mesh->anonymous_roles = config->anonymous_roles;
     mesh->client_properties = config->client_properties;
     mesh->non_mqtt_roles = config->non_mqtt_roles;
+    mesh->mqtt_requests = config->mqtt_requests;
     mesh->rooms_everyone = config->rooms_everyone;
     mesh->rebalance_exclude = config->rebalance_exclude;
     mesh->permissions = config->permissions.entries;

@@ -455,6 +455,11 @@ enum config_type {
     X(MQTT_PROXIES, "mqtt.proxies", LIST_OF, mqtt_proxies, 0, 4095,                                \
       "Up to 64 addresses and networks of load balancers. They must send a PROXY protocol "        \
       "header.")                                                                                   \
+    X(MQTT_REQUESTS, "mqtt.requests", LIST_OF, mqtt_requests, 0, 4095,                             \
+      "Selectors of the paths on which requests reach MQTT 5 clients. MQTT clients receive no "    \
+      "other messages there.")                                                                     \
+    X(MQTT_CALLS, "mqtt.calls", LIST_OF, mqtt_calls, 0, 4095,                                      \
+      "Selectors of the topics on which a PUBLISH with a Response Topic calls a handler.")         \
     X(MQTT_WEBSOCKET, "mqtt.websocket", SWITCH, mqtt_websocket, 0, 1,                              \
       "Accepts MQTT over WebSocket on any path of the web port, subject to `web.clients`.")        \
     X(MQTT_KEEPALIVE_MAX, "mqtt.keepalive_max", NUMBER, mqtt_keepalive_max, 0, 65535,              \
@@ -579,6 +584,7 @@ struct config {
     char web_certificate[CONFIG_TEXT_BYTES], web_certificate_key[CONFIG_TEXT_BYTES];
     bool mqtt_on, mqtt_websocket, mqtt_requires_certificate, mqtt_closes_silently;
     char mqtt_plain_host[CONFIG_TEXT_BYTES], mqtt_ciphers[CONFIG_LIST_BYTES];
+    char mqtt_requests[CONFIG_LIST_BYTES], mqtt_calls[CONFIG_LIST_BYTES];
     char mqtt_ws_address[CONFIG_TEXT_BYTES], mqtt_wss_address[CONFIG_TEXT_BYTES];
     uint32_t mqtt_port, mqtt_tls_port, mqtt_keepalive_max;
     uint32_t mqtt_receive_max, mqtt_inflight_max, mqtt_aliases_max;

@@ -519,11 +519,39 @@ static bool check_mqtt_websocket(const struct config *config, bool is_tls,
                            "private network add \"insecure\": true");
 }
 
+/* A selector in MQTT's notation would match nothing, and leave its topics unprotected. */
+static bool is_exact_selector(struct span text)
+{
+    struct span parsed;
+    return selector_parse(text, &parsed) == ERROR_OK && span_equal(text, parsed) &&
+           text.data[text.bytes - 1] != '#' && !byte_is_blank(text.data[0]) &&
+           !byte_is_blank(text.data[text.bytes - 1]) &&
+           memmem(text.data, text.bytes, "$Principal", strlen("$Principal")) == NULL;
+}
+
+static bool check_selectors(const struct config *config, enum config_key key, const char *list,
+                            struct config_error *error)
+{
+    for (struct span rest = span_text(list); rest.bytes > 0;) {
+        struct span text = span_split(&rest, ',');
+        if (!is_exact_selector(text))
+            return config_fail_key(config, key, error,
+                                   "%s has '%.*s', which is not a selector such as "
+                                   "devices/+/rpc/**; write ** for #, and + for a variable",
+                                   config_key_name(key), text.bytes < 128 ? (int)text.bytes : 128,
+                                   (const char *)text.data);
+    }
+    return true;
+}
+
 /* Beyond loopback, MQTT needs auth and permissions, and encryption unless `insecure` is set. */
 static bool check_mqtt(const struct config *config, struct config_error *error)
 {
     bool has_certificate = config->mqtt_certificate[0] != '\0';
     bool has_auth = config_has_auth(config), has_permissions = config_has_permissions(config);
+    if (!check_selectors(config, CONFIG_MQTT_REQUESTS, config->mqtt_requests, error) ||
+        !check_selectors(config, CONFIG_MQTT_CALLS, config->mqtt_calls, error))
+        return false;
     if (strcmp(config->mqtt_payloads, "auto") != 0 && strcmp(config->mqtt_payloads, "binary") != 0)
         return config_fail_key(config, CONFIG_MQTT_PAYLOADS, error,
                                "mqtt.payloads is '%.16s'; it must be auto or binary",

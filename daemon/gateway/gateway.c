@@ -462,7 +462,7 @@ static void gateway_share_settings(struct gateway *gateway, const struct config 
     }
     gateway->mqtt.needs_proxy =
         !config->insecure && !address_is_loopback(config_plain_mqtt_host(config));
-    mqtt_shared_configure(&gateway->mqtt, config);
+    mqtt_shared_open(&gateway->mqtt, config);
     shared->identity = (struct node_identity){.name = config->name,
                                               .cluster = config->cluster,
                                               .zone = config->zone,

@@ -5,6 +5,7 @@
 #include "daemon/http/http_access.h"
 #include "daemon/http/http_server.h"
 #include "daemon/http/pages.h"
+#include "daemon/mqtt/mqtt_requests.h"
 #include "daemon/mqtt/mqtt_session.h"
 #include "daemon/stream/websocket.h"
 
@@ -479,6 +480,8 @@ void mqtt_frontend_init(struct mqtt_thread *thread, struct io_context *io,
 {
     *thread = (struct mqtt_thread){
         .context = {.report = on_incident, .trace = on_trace}, .io = io, .shared = shared};
+    mqtt_requests_configure(&thread->context, span_text(shared->request_selectors));
+    thread->context.call_selectors = span_text(shared->call_selectors);
 }
 
 void mqtt_frontend_clear(struct mqtt_thread *thread)

@@ -11,6 +11,13 @@ void mqtt_shared_init(struct mqtt_shared *shared)
     shared->stats.version = WEFT_VERSION;
 }
 
+void mqtt_shared_open(struct mqtt_shared *shared, const struct config *config)
+{
+    mqtt_shared_configure(shared, config);
+    memcpy(shared->request_selectors, config->mqtt_requests, sizeof(shared->request_selectors));
+    memcpy(shared->call_selectors, config->mqtt_calls, sizeof(shared->call_selectors));
+}
+
 void mqtt_shared_configure(struct mqtt_shared *shared, const struct config *config)
 {
     atomic_store(&shared->takes_websockets, config->mqtt_on && config->mqtt_websocket);
@@ -108,6 +115,9 @@ void mqtt_shared_report(struct mqtt_shared *shared, struct core_input *core)
         [MQTT_COUNT_SENT] = COUNTER_mqtt_messages_sent,
         [MQTT_COUNT_REJECTED] = COUNTER_mqtt_messages_rejected,
         [MQTT_COUNT_OVERSIZED] = COUNTER_mqtt_messages_oversized,
+        [MQTT_COUNT_WITHHELD] = COUNTER_mqtt_messages_withheld,
+        [MQTT_COUNT_REQUESTS] = COUNTER_mqtt_requests,
+        [MQTT_COUNT_CALLS] = COUNTER_mqtt_calls,
         [MQTT_COUNT_BYTES_RECEIVED] = COUNTER_mqtt_bytes_received,
         [MQTT_COUNT_BYTES_SENT] = COUNTER_mqtt_bytes_sent,
     };
@@ -123,6 +133,17 @@ void mqtt_shared_report(struct mqtt_shared *shared, struct core_input *core)
     core_input_count(core, COUNTER_mqtt_clients,
                      atomic_load(&shared->clients) -
                          mesh_counter(core->mesh, COUNTER_mqtt_clients));
+}
+
+static void log_withheld(const struct mqtt_incidents *incidents, struct logger *logger,
+                         uint64_t wall_ms)
+{
+    struct logger_line line;
+    logger_begin(logger, &line, LOGGER_WARN, "mqtt-withheld", wall_ms);
+    logger_number(&line, "messages", incidents->count);
+    logger_text(&line, "path", incidents->why);
+    logger_text(&line, "why", "MQTT clients receive only requests on the topics of mqtt.requests");
+    logger_end(&line);
 }
 
 static void log_incidents(enum mqtt_incident incident, const struct mqtt_incidents *incidents,
@@ -158,7 +179,10 @@ void mqtt_shared_log(struct mqtt_shared *shared, struct logger *logger, uint64_t
         pthread_mutex_unlock(&shared->lock);
         if (incidents.count == 0)
             continue;
-        log_incidents((enum mqtt_incident)i, &incidents, logger, wall_ms);
+        if (i == MQTT_INCIDENT_WITHHELD)
+            log_withheld(&incidents, logger, wall_ms);
+        else
+            log_incidents((enum mqtt_incident)i, &incidents, logger, wall_ms);
         shared->next_log_ns[i] = now_ns + LOG_INTERVAL_NS;
     }
 }

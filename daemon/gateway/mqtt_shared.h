@@ -23,6 +23,8 @@ struct mqtt_incidents {
 struct mqtt_shared {
     uint64_t started_ns;
     bool needs_proxy; /* unencrypted clients from other machines must come through a proxy */
+    /* mqtt.requests and mqtt.calls, which never change */
+    char request_selectors[CONFIG_LIST_BYTES], call_selectors[CONFIG_LIST_BYTES];
     atomic_bool takes_websockets;
     atomic_uint clients;
     _Atomic uint64_t counters[MQTT_COUNTERS];
@@ -38,6 +40,9 @@ struct mqtt_shared {
 };
 
 void mqtt_shared_init(struct mqtt_shared *shared);
+
+/* Applies all settings, before the I/O threads start. */
+void mqtt_shared_open(struct mqtt_shared *shared, const struct config *config);
 
 /* Applies the reloadable settings, for new connections. */
 void mqtt_shared_configure(struct mqtt_shared *shared, const struct config *config);

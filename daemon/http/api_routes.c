@@ -371,6 +371,8 @@ void api_routes_collect_part(struct bytebuf *parts, const struct message *messag
         bytebuf_reset(parts);
     json_write_open(parts, NULL, '{');
     api_values_add_session(parts, "session", part.session);
+    if (part.name.bytes > 0)
+        json_write_text(parts, "name", part.name);
     bool may_have_run = error_may_have_run(part.outcome);
     if (part.outcome == ERROR_OK && message->body.bytes > PARTS_BYTES_MAX - parts->bytes)
         part = (struct part){.outcome = ERROR_LIMIT_REACHED,
@@ -481,6 +483,7 @@ static int status_of(unsigned code)
         return 403;
     case ERROR_NO_HANDLER:
     case ERROR_UNHANDLED:
+    case ERROR_OFFLINE:
     case ERROR_NO_SUCH_SESSION:
     case ERROR_NO_SUCH_TOPIC:
         return 404;

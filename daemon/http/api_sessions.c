@@ -288,9 +288,10 @@ static bool should_retry(const struct api_request *call, enum error code)
 {
     if (2 * count_members(call) < call->members)
         return false;
-    bool is_temporary = call->cluster_key[0] != '\0'
-                            ? code == ERROR_CLUSTER_REPARTITION || code == ERROR_OUTCOME_UNKNOWN
-                            : code == ERROR_NO_HANDLER || code == ERROR_UNHANDLED;
+    bool is_temporary =
+        call->cluster_key[0] != '\0'
+            ? code == ERROR_CLUSTER_REPARTITION || code == ERROR_OUTCOME_UNKNOWN
+            : code == ERROR_NO_HANDLER || code == ERROR_UNHANDLED || code == ERROR_OFFLINE;
     return is_temporary && clock_now_ns() < call->wait_end_ns;
 }
 

@@ -1,8 +1,11 @@
 #include "daemon/mqtt/mqtt_inbound.h"
 
+#include "daemon/mqtt/mqtt_calls.h"
 #include "daemon/mqtt/mqtt_message.h"
 #include "daemon/mqtt/mqtt_output.h"
+#include "daemon/mqtt/mqtt_requests.h"
 #include "daemon/mqtt/mqtt_topic.h"
+#include "proto/selector.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -181,20 +184,57 @@ static inline uint64_t begin_exchange(struct mqtt_session *session,
                                          .type = publish->qos == 1 ? MQTT_PUBACK : MQTT_PUBREC});
 }
 
+static const char *explain_refusal(enum mqtt_reason reason)
+{
+    if (reason == MQTT_NOT_AUTHORIZED)
+        return "clients may not publish under $SYS, except to " EMIT_BRIDGE_STATES;
+    if (reason == MQTT_TOPIC_NAME_INVALID)
+        return "a topic name exceeds 1,024 bytes, or 255 per level";
+    return "the properties exceed 32 KiB, or 3 KiB if retained, or the message messages.max_bytes";
+}
+
 static __attribute__((noinline)) void refuse_publish(struct mqtt_session *session,
                                                      const struct mqtt_publish *publish,
-                                                     enum mqtt_reason reason)
+                                                     enum mqtt_reason reason, const char *why)
 {
-    const char *why = "the properties exceed 32 KiB, or 3 KiB if retained, or the message "
-                      "messages.max_bytes";
-    if (reason == MQTT_NOT_AUTHORIZED)
-        why = "clients may not publish under $SYS, except to " EMIT_BRIDGE_STATES;
-    else if (reason == MQTT_TOPIC_NAME_INVALID)
-        why = "a topic name exceeds 1,024 bytes, or 255 per level";
     report_rejection(session, reason, span_text(why));
     mqtt_output_trace(session, TRACE_PUBLISH_REFUSED, publish->topic, "INVALID_ARGUMENT", why);
     if (publish->qos > 0)
         complete_reply(session, session->replies.end - 1, reason);
+}
+
+static bool is_call(const struct mqtt_session *session, const struct mqtt_publish *publish,
+                    struct span path)
+{
+    return mqtt_packet_has(&publish->properties, MQTT_RESPONSE_TOPIC) &&
+
+           selector_list_matches(session->context->call_selectors, path);
+}
+
+/* Handles a PUBLISH that is a call or an answer. Its acknowledgement does not wait for the handler,
+ * which would delay those of all later packets. It waits for the reply to an empty ACK, which
+ * follows a refusal of the call. */
+static __attribute__((noinline)) void pass_request_reply(struct mqtt_session *session,
+                                                         const struct mqtt_publish *publish,
+                                                         const struct emit *emit)
+{
+    bool is_repeat = publish->qos == 2 && is_unreleased(session, publish->id);
+    bool is_answer = mqtt_requests_is_answer(session, emit->path);
+    uint64_t reply = publish->qos > 0 ? begin_exchange(session, publish) : MQTT_CALL_QOS0;
+    const char *why = NULL;
+    if (reply == 0)
+        return;
+    session->context->counters[MQTT_COUNT_RECEIVED]++;
+    if (!is_repeat)
+        why = is_answer ? mqtt_requests_on_answer(session, emit, publish->payload)
+                        : mqtt_calls_begin(session, emit, publish->payload, reply);
+    if (why != NULL)
+        refuse_publish(session, publish,
+                       is_answer ? MQTT_IMPLEMENTATION_ERROR : MQTT_QUOTA_EXCEEDED, why);
+    else if (publish->qos > 0)
+        (void)mqtt_output_to_core(
+            session,
+            &(struct mqtt_native){.kind = KIND_ACK, .wants_answer = true, .correlation = reply});
 }
 
 static void emit_publish(struct mqtt_session *session, const struct mqtt_publish *publish)
@@ -207,6 +247,12 @@ static void emit_publish(struct mqtt_session *session, const struct mqtt_publish
     if (result == MQTT_TOPIC_INVALID || reason == MQTT_PROTOCOL_ERROR) {
         mqtt_output_fail(session, MQTT_PROTOCOL_ERROR,
                          "a topic name or response topic is empty or contains a wildcard");
+        return;
+    }
+    bool is_valid = result == MQTT_TOPIC_OK && reason == MQTT_SUCCESS;
+    if (is_valid &&
+        (is_call(session, publish, emit.path) || mqtt_requests_is_answer(session, emit.path))) {
+        pass_request_reply(session, publish, &emit);
         return;
     }
     const struct mqtt_native message = {
@@ -228,7 +274,7 @@ static void emit_publish(struct mqtt_session *session, const struct mqtt_publish
     else if (reason == MQTT_SUCCESS && !mqtt_output_to_core(session, &message))
         reason = MQTT_QUOTA_EXCEEDED;
     if (reason != MQTT_SUCCESS)
-        refuse_publish(session, publish, reason);
+        refuse_publish(session, publish, reason, explain_refusal(reason));
 }
 
 void mqtt_inbound_on_publish(struct mqtt_session *session, const struct mqtt_packet *packet)

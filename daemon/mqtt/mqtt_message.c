@@ -14,8 +14,8 @@ static const struct reserved_header {
 } reserved_headers[] = {
     {":text", MQTT_PAYLOAD_FORMAT},
     {":type", MQTT_CONTENT_TYPE},
-    {":reply", MQTT_RESPONSE_TOPIC},
-    {":correlation", MQTT_CORRELATION_DATA},
+    {MQTT_MESSAGE_REPLY, MQTT_RESPONSE_TOPIC},
+    {MQTT_MESSAGE_CORRELATION, MQTT_CORRELATION_DATA},
 };
 
 enum { RESERVED_HEADERS = sizeof(reserved_headers) / sizeof(reserved_headers[0]) };
@@ -124,7 +124,26 @@ enum mqtt_reason mqtt_message_to_emit(const struct mqtt_publish *publish, bool d
     return reason;
 }
 
+bool mqtt_message_find_header(struct span headers, const char *name, struct span *value)
+{
+    struct emit_header header;
+    enum error error;
+    while (schema_group_next(&emit_header_schema, &headers, &header, &error)) {
+        *value = header.value;
+        if (span_equal(header.name, span_text(name)))
+            return true;
+    }
+    *value = span_text("");
+    return false;
+}
+
 /* ---- to a client ---- */
+
+void mqtt_message_add_header(struct writer *writer, const char *name, struct span value)
+{
+    const struct emit_header header = {.name = span_text(name), .value = value};
+    schema_group_encode(&emit_header_schema, &header, writer);
+}
 
 /* Returns false if MQTT cannot represent the header. */
 static bool property_of_header(const struct emit_header *header, struct mqtt_topic_buffer *buffer,

@@ -12,6 +12,13 @@
 #include "daemon/mqtt/mqtt_packet.h"
 #include "proto/emit.h"
 
+#define MQTT_MESSAGE_REPLY ":reply"
+#define MQTT_MESSAGE_CORRELATION ":correlation"
+
+/* The user properties of a response that is an error. */
+#define MQTT_MESSAGE_ERROR "weft-error"
+#define MQTT_MESSAGE_ERROR_TEXT "weft-message"
+
 enum { MQTT_MESSAGE_NUMBER_BYTES = 32 };
 
 /* Fills in all of an EMIT but its path and key. Its headers point into `scratch`. Returns
@@ -19,6 +26,10 @@ enum { MQTT_MESSAGE_NUMBER_BYTES = 32 };
  *   detects_type  labels the payload as JSON or a string if it is one; otherwise as binary */
 enum mqtt_reason mqtt_message_to_emit(const struct mqtt_publish *publish, bool detects_type,
                                       struct bytebuf *scratch, struct emit *emit);
+
+/* Finds the first header of that name. If there is none, returns false with an empty *value. */
+bool mqtt_message_find_header(struct span headers, const char *name, struct span *value);
+void mqtt_message_add_header(struct writer *writer, const char *name, struct span value);
 
 /* Appends the properties for a delivery's headers and expiry, at most 5 bytes more than twice its
  * headers. Headers that MQTT cannot represent are omitted. */

@@ -3,6 +3,7 @@
 #include "daemon/mqtt/mqtt_message.h"
 #include "daemon/mqtt/mqtt_output.h"
 #include "daemon/mqtt/mqtt_topic.h"
+#include "proto/selector.h"
 
 _Static_assert((int)EMIT_POSITIONS_SPAN <= (int)MQTT_PACKET_IDS, "identifiers must be unique");
 
@@ -89,9 +90,8 @@ static __attribute__((noinline)) bool apply_options(struct mqtt_session *session
     return !properties.is_bad;
 }
 
-/* Returns false if the client cannot receive the delivery. */
-static bool write_publish(struct mqtt_session *session, const struct emit_delivery *delivery,
-                          struct span value)
+bool mqtt_outbound_write(struct mqtt_session *session, const struct emit_delivery *delivery,
+                         struct span value)
 {
     struct mqtt_context *context = session->context;
     char number[MQTT_MESSAGE_NUMBER_BYTES];
@@ -125,10 +125,29 @@ static bool write_publish(struct mqtt_session *session, const struct emit_delive
     return true;
 }
 
+static __attribute__((noinline)) void report_withheld(struct mqtt_session *session,
+                                                      struct span path)
+{
+    struct mqtt_context *context = session->context;
+    context->counters[MQTT_COUNT_WITHHELD]++;
+    if (context->report != NULL)
+        context->report(session, MQTT_INCIDENT_WITHHELD, MQTT_NOT_AUTHORIZED, path);
+    mqtt_output_trace(session, TRACE_DROPPED, path, "requests_only",
+                      "the topic is in mqtt.requests, where MQTT clients receive only requests");
+}
+
+/* A device cannot distinguish a message from a request. Every message passes this point, whichever
+ * node accepted it, and also if it was queued or retained before mqtt.requests was set. */
 void mqtt_outbound_publish(struct mqtt_session *session, const struct emit_delivery *delivery,
                            struct span value)
 {
-    if (!write_publish(session, delivery, value) && delivery->position != 0)
+    const struct mqtt_context *context = session->context;
+    if (delivery->path.bytes > 0 && context->may_be_request[delivery->path.data[0]] &&
+        selector_list_matches(context->request_selectors, delivery->path))
+        report_withheld(session, delivery->path);
+    else if (mqtt_outbound_write(session, delivery, value))
+        return;
+    if (delivery->position != 0)
         mqtt_output_settle(session, delivery->position); /* [MQTT-3.1.2-25] */
 }
 

@@ -14,6 +14,9 @@
 
 #include <stdlib.h>
 
+#include "daemon/mqtt/mqtt_calls.h"
+#include "daemon/mqtt/mqtt_requests.h"
+
 enum {
     BARRIER_BYTES = 64 * 1024,
     WINDOW_BYTES = 4 * BARRIER_BYTES,
@@ -52,6 +55,7 @@ void mqtt_session_destroy(struct mqtt_session **session)
     mqtt_aliases_clear(&self->aliases_in);
     mqtt_aliases_clear(&self->aliases_out);
     mqtt_subscribe_clear(self);
+    mqtt_calls_clear(self);
     free(self);
     *session = NULL;
 }
@@ -319,10 +323,14 @@ static struct client_error outcome_of(const struct message *message)
 
 static void handle_answer(struct mqtt_session *session, const struct message *message)
 {
-    uint64_t serial = message->correlation >> MQTT_CALL_BITS;
+    enum { CALL_MASK = (1 << MQTT_CALL_BITS) - 1 };
+    uint64_t correlation = message->correlation;
+    if ((correlation & CALL_MASK) == MQTT_CALL_HANDLER) /* the refusal is that of its PUBLISH */
+        correlation = mqtt_calls_on_refusal(session, correlation);
+    uint64_t serial = correlation >> MQTT_CALL_BITS;
     struct client_error outcome = outcome_of(message);
     enum error code = (enum error)outcome.code;
-    switch (message->correlation & ((1 << MQTT_CALL_BITS) - 1)) {
+    switch (correlation & CALL_MASK) {
     case MQTT_CALL_QOS0:
         if (code != ERROR_OK)
             mqtt_inbound_on_loss(session, code, outcome.text);
@@ -362,6 +370,12 @@ static bool handle_message(struct mqtt_session *session, const struct message *m
     case KIND_RESULT:
     case KIND_PONG:
         handle_answer(session, message);
+        return false;
+    case KIND_REQUEST:
+        mqtt_requests_on_request(session, message);
+        return false;
+    case KIND_RESPONSE:
+        mqtt_calls_on_response(session, message);
         return false;
     case KIND_SUBSCRIPTIONS:
         mqtt_subscribe_on_resumed(session, message);
@@ -426,8 +440,9 @@ static void handle_shared_frame(struct mqtt_session *session, struct span frame,
     }
     size_t from = packets->bytes;
     uint64_t received_seq = session->received_seq, sent = counters[MQTT_COUNT_SENT];
-    uint64_t oversized = counters[MQTT_COUNT_OVERSIZED];
-    if (!handle_frame(session, frame) || counters[MQTT_COUNT_OVERSIZED] != oversized ||
+    uint64_t skipped = counters[MQTT_COUNT_OVERSIZED] + counters[MQTT_COUNT_WITHHELD];
+    if (!handle_frame(session, frame) ||
+        counters[MQTT_COUNT_OVERSIZED] + counters[MQTT_COUNT_WITHHELD] != skipped ||
         packets->has_failed)
         return;
     bytebuf_reset(&cache->packets);

@@ -42,12 +42,20 @@ enum mqtt_counter {
     MQTT_COUNT_SENT,           /* PUBLISH packets */
     MQTT_COUNT_REJECTED,       /* publishes that failed */
     MQTT_COUNT_OVERSIZED,      /* deliveries above the client's Maximum Packet Size */
+    MQTT_COUNT_WITHHELD,       /* deliveries on the topics of mqtt.requests */
+    MQTT_COUNT_REQUESTS,       /* to devices */
+    MQTT_COUNT_CALLS,          /* from devices */
     MQTT_COUNT_BYTES_RECEIVED, /* the driver counts these two */
     MQTT_COUNT_BYTES_SENT,
     MQTT_COUNTERS,
 };
 
-enum mqtt_incident { MQTT_INCIDENT_CLOSED, MQTT_INCIDENT_REJECTED, MQTT_INCIDENTS };
+enum mqtt_incident {
+    MQTT_INCIDENT_CLOSED,
+    MQTT_INCIDENT_REJECTED,
+    MQTT_INCIDENT_WITHHELD,
+    MQTT_INCIDENTS
+};
 
 struct mqtt_session;
 
@@ -60,6 +68,9 @@ struct mqtt_cache {
 
 struct mqtt_context {
     struct mqtt_settings settings;
+    struct span request_selectors, call_selectors; /* mqtt.requests and mqtt.calls */
+    /* By first byte: whether a topic can be in mqtt.requests. Most need no further test. */
+    bool may_be_request[UINT8_MAX + 1];
     struct mqtt_stats stats;
     struct bytebuf to_client, to_core;
     uint64_t counters[MQTT_COUNTERS];
@@ -84,6 +95,7 @@ enum mqtt_call {
     MQTT_CALL_FILTER,  /* a filter of one of `requests` */
     MQTT_CALL_STATS,   /* checks the permission to view $SYS */
     MQTT_CALL_BARRIER, /* a PING; the serial is `sent_bytes` */
+    MQTT_CALL_HANDLER, /* one of `calls` */
     MQTT_CALL_BITS = 3,
 };
 
@@ -123,6 +135,7 @@ struct mqtt_session {
     struct mqtt_aliases aliases_in, aliases_out;
     struct mqtt_filters filters;
     struct mqtt_request *requests, *last_request; /* SUBSCRIBE and UNSUBSCRIBE, oldest first */
+    struct mqtt_calls *calls;                     /* NULL: it has called no handler */
     uint64_t filter_serials;
     uint32_t expiry_s; /* as the client requested it */
     bool has_capped_keepalive;

@@ -68,6 +68,10 @@ void emitter_goodbye_queued(struct emitter *emitter, const struct session *sessi
 /* Frees all state of a session. Its groups' messages go to other members. */
 void emitter_session_ended(struct emitter *emitter, struct session *session);
 
+/* Returns whether the session may read the path, and subscribes to it outside of groups. */
+bool emitter_is_subscribed(struct emitter *emitter, const struct session *session,
+                           struct span path);
+
 /* Returns how many messages of the session are in the window. */
 uint32_t emitter_in_flight(const struct emitter *emitter, const struct session *session);
 

@@ -6,6 +6,7 @@
 #include "mesh/filter/filter.h"
 #include "mesh/service_base/lost_nodes.h"
 #include "mesh/session_timeouts.h"
+#include "mesh/sessions/session_terms.h"
 
 #define POLL_NS (50 * MS_NS)
 #define RECENT_NS (RECENT_MOVES_MS * MS_NS)
@@ -75,6 +76,7 @@ static void add_departure(struct recent_moves *moves, const struct session *sess
     struct context *context = moves->env->context;
     const struct subject *subject = session->properties.subject;
     struct departed_session *departure = NULL;
+    part_names_add(&moves->names, session->id, session_terms_name(session));
     if (subject == NULL || !features_of_all(&context->features, FEATURE_FOLLOWED_PARTS)) {
         note_unlisted(moves, context->now_ns, false);
         return;
@@ -119,6 +121,7 @@ void recent_moves_init(struct recent_moves *moves, const struct service_env *env
 {
     *moves = (struct recent_moves){
         .env = env, .handlers = handlers, .poll = deadline_make(poll_departures, moves)};
+    part_names_init(&moves->names, env);
     sessions_watch_departures(env->sessions, on_departure, moves);
 }
 
@@ -268,4 +271,26 @@ bool recent_moves_match(const struct recent_moves *moves, const struct filter *f
     memory_free(&env.context->memory, MEMORY_QUEUES, found.entries,
                 found.capacity * sizeof *found.entries);
     return is_found;
+}
+
+void recent_moves_report_unlisted(const struct recent_moves *moves, struct spread *spread)
+{
+    note_missed(spread, age_of(moves, moves->unlisted_ns));
+}
+
+static void recall_names(struct recent_moves *moves, const struct list *list)
+{
+    for (struct list_node *at = list->first; at != NULL; at = at->next) {
+        const struct departed_session *departure = departure_of(at);
+        struct span name;
+        if (subject_get((const struct subject *)departure->subject, subject_key_text(KEY_NAME),
+                        &name))
+            part_names_add(&moves->names, departure->id, name);
+    }
+}
+
+void recent_moves_recall_names(struct recent_moves *moves)
+{
+    recall_names(moves, &moves->pending);
+    recall_names(moves, &moves->settled);
 }

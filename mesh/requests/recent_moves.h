@@ -7,6 +7,7 @@
 #define WEFT_MESH_REQUESTS_RECENT_MOVES_H
 
 #include "mesh/requests/moving_handlers.h"
+#include "mesh/requests/part_names.h"
 #include "mesh/service_base/session_match.h"
 
 enum {
@@ -15,6 +16,7 @@ enum {
 };
 
 struct recent_moves {
+    struct part_names names;
     const struct service_env *env;
     const struct moving_handlers *handlers;
     /* Returns whether a named session is being handed over, which a higher layer knows. */
@@ -41,5 +43,12 @@ void recent_moves_session_ended(struct recent_moves *moves, const struct session
 bool recent_moves_match(const struct recent_moves *moves, const struct filter *filter,
                         struct matching *matching, struct spread *spread, struct span *report,
                         struct command_result *reply);
+
+/* Makes the result incomplete if the report lacks a move of any session, also one without handlers,
+ * such as an MQTT device. */
+void recent_moves_report_unlisted(const struct recent_moves *moves, struct spread *spread);
+
+/* Adds the sessions that have left to `names`. */
+void recent_moves_recall_names(struct recent_moves *moves);
 
 #endif

@@ -128,8 +128,25 @@ static void cancel_own_requests(struct requests *requests, uint32_t slot)
     }
 }
 
+/* Fails the requests that a client has never received. */
+static void fail_unsent(struct requests *requests, struct session *session, enum error outcome,
+                        const char *why)
+{
+    struct reclaimed *reclaimed =
+        dispatch_reclaim_session(requests->env.context, &session->outbound, NULL, NULL);
+    detach_reclaimed(requests, reclaimed);
+    for (; reclaimed != NULL; reclaimed = reclaimed->next) {
+        struct inflight *inflight =
+            inflight_of_number(requests->table, reclaimed->message.correlation);
+        if (inflight != NULL)
+            requests_end_unserved(requests, inflight, outcome, span_text(why));
+    }
+}
+
 void request_recovery_session(struct requests *requests, struct session *session)
 {
+    if (session->transport == MESH_TRANSPORT_MQTT)
+        fail_unsent(requests, session, ERROR_OFFLINE, error_description(ERROR_OFFLINE));
     struct reclaimed *reclaimed =
         dispatch_reclaim_session(requests->env.context, &session->outbound, NULL, NULL);
     missing_topics_handler_lost(requests, session);
@@ -217,22 +234,6 @@ static void withdraw_sent(struct absence *absence, bool withdraws_all, struct in
     }
 }
 
-/* Fails the requests that a client has never received, because this node has disconnected it. */
-static void fail_unsent(struct requests *requests, struct session *session)
-{
-    struct reclaimed *reclaimed =
-        dispatch_reclaim_session(requests->env.context, &session->outbound, NULL, NULL);
-    detach_reclaimed(requests, reclaimed);
-    for (; reclaimed != NULL; reclaimed = reclaimed->next) {
-        struct inflight *inflight =
-            inflight_of_number(requests->table, reclaimed->message.correlation);
-        if (inflight != NULL)
-            requests_end_unserved(
-                requests, inflight, ERROR_CLUSTER_ROUTING,
-                span_text("the handler's client was disconnected, and has not returned"));
-    }
-}
-
 void request_recovery_connection(struct requests *requests, struct session *session,
                                  bool is_overdue)
 {
@@ -248,7 +249,8 @@ void request_recovery_connection(struct requests *requests, struct session *sess
     detach_reclaimed(requests, reclaimed);
     bool withdraws_all = is_overdue && session->returns_at_once;
     if (withdraws_all && session->leaving.cause != GOODBYE_CAUSE_NONE)
-        fail_unsent(requests, session);
+        fail_unsent(requests, session, ERROR_CLUSTER_ROUTING,
+                    "the handler's client was disconnected, and has not returned");
     withdraw_sent(&absence, withdraws_all, &retries, &failed);
     while (failed != NULL) {
         uint32_t next = failed->ends[INFLIGHT_HANDLER].next;

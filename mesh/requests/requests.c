@@ -14,6 +14,7 @@
 
 #include "mesh/base/strbuf.h"
 #include "mesh/node/peer_clock.h"
+#include "mesh/requests/direct_target.h"
 #include "mesh/requests/dispatch.h"
 #include "mesh/requests/handler_select.h"
 #include "mesh/requests/responses.h"
@@ -367,6 +368,23 @@ static enum error route_cached_from_session(struct requests *requests,
     return ERROR_OK;
 }
 
+/* Refuses a device's call with ERROR, and returns false, if it could not receive the response. */
+static __attribute__((noinline)) bool check_response_path(struct requests *requests,
+                                                          struct session *session, struct span path,
+                                                          uint64_t number)
+{
+    struct strbuf text;
+    struct span parsed;
+    if (path_parse(path, &parsed) == ERROR_OK &&
+        requests->is_subscribed(requests->emitter, session, parsed))
+        return true;
+    strbuf_start(&text, "the caller is not subscribed to, or may not read, its response topic ");
+    strbuf_add_span(&text, path);
+    sessions_send_error(requests->env.sessions, session, number, ERROR_ACCESS_DENIED,
+                        strbuf_span(&text));
+    return false;
+}
+
 static enum error route_from_session(struct requests *requests, struct session *session,
                                      const struct message *message, struct refusal *refusal)
 {
@@ -379,6 +397,9 @@ static enum error route_from_session(struct requests *requests, struct session *
     uint64_t number = message->correlation;
     if (!number_is_free(requests, session, number))
         return ERROR_INVALID_MESSAGE;
+    if (request.response_path.bytes > 0 &&
+        !check_response_path(requests, session, request.response_path, number))
+        return ERROR_OK;
     struct payload payload = {.type = request.type, .body = message->body};
     if (request.timeout_ms == 0)
         request.timeout_ms = requests->env.context->config->request_timeout_ms;
@@ -602,21 +623,15 @@ void requests_cancel_from_node(struct requests *requests, const struct node *nod
     responses_forget(requests, withdraw_request(requests, inflight, correlation), ERROR_CANCELLED);
 }
 
-void requests_direct_unhandled_text(struct strbuf *text, struct span path)
-{
-    strbuf_start(text, "the session does not listen on ");
-    strbuf_add_span(text, path);
-}
-
 static void send_direct(struct requests *requests, struct inflight *inflight,
                         const struct payload *payload, struct session *session)
 {
     struct strbuf text;
-    struct local_handler *local_handler =
-        local_handlers_find(requests->local_handlers, session->slot, HANDLER_DIRECT, payload->path);
-    if (local_handler == NULL) {
-        requests_direct_unhandled_text(&text, payload->path);
-        responses_end(requests, inflight, ERROR_UNHANDLED, strbuf_span(&text));
+    struct local_handler *local_handler;
+    enum error outcome =
+        direct_target_find(requests, session, payload->path, &local_handler, &text);
+    if (outcome != ERROR_OK) {
+        responses_end(requests, inflight, outcome, strbuf_span(&text));
     } else if (dispatch_to_session(requests, inflight, payload, session, local_handler) !=
                ERROR_OK) {
         responses_end(requests, inflight, ERROR_OVERLOADED,

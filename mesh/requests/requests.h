@@ -10,6 +10,7 @@
 #include "mesh/service_base/service_env.h"
 #include "proto/field_cache.h"
 
+struct emitter;
 struct filter;
 
 struct requests {
@@ -32,6 +33,10 @@ struct requests {
     struct missing_topics *missing;
     struct handler_health health;
     struct moving_handlers moving;
+    bool (*is_subscribed)(struct emitter *emitter, const struct session *session, struct span path);
+    struct emitter *emitter;
+    /* Stands for the registration that MQTT devices lack. Its number is LOCAL_HANDLERS_NONE. */
+    struct local_handler device_handler;
     uint8_t sender[REQUEST_PROPERTIES_BYTES_MAX]; /* properties of a caller (dispatch.h) */
 };
 
@@ -75,8 +80,8 @@ void requests_retry(struct requests *requests, struct inflight *inflight);
 /* Returns whether the bytes can be a value of that type. */
 bool requests_value_is_valid(uint8_t type, struct span body);
 
-/* Direct requests go to one session, which must listen on exactly that path. session_lookup.h finds
- * its node. */
+/* Direct requests go to one session, which must listen on the path (direct_target.h).
+ * session_lookup.h finds its node. */
 
 /* Sends a local caller's request to the session or its node, or ends it. */
 void requests_direct_route(struct requests *requests, struct inflight *inflight,
@@ -90,10 +95,6 @@ void requests_direct_accept(struct requests *requests, struct inflight *inflight
 void requests_direct_moved(struct requests *requests, struct inflight *inflight,
                            const struct node *previous, uint64_t owner,
                            const struct payload *payload);
-
-/* Writes "the session does not listen on PATH". */
-struct strbuf;
-void requests_direct_unhandled_text(struct strbuf *text, struct span path);
 
 /* Send a whole pack (proto/pack.h) on the cached route, as one entry and one message, at the cost
  * of one request. Return false, and change nothing, if it does not match the route. The caller then

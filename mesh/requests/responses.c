@@ -250,7 +250,11 @@ enum error responses_from_session(struct requests *requests, struct session *ses
     const struct response *response = decode_response(requests, message->fields, &error);
     if (response == NULL)
         return error;
-    if (!is_handler_outcome((enum error)response->outcome) ||
+    /* The MQTT front end reports a request that it could not pass to its device. */
+    bool is_allowed =
+        is_handler_outcome((enum error)response->outcome) ||
+        (response->outcome == ERROR_UNHANDLED && session->transport == MESH_TRANSPORT_MQTT);
+    if (!is_allowed ||
         (response->outcome == ERROR_OK && !requests_value_is_valid(response->type, message->body)))
         return ERROR_INVALID_MESSAGE;
     struct inflight *inflight =

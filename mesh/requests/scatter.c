@@ -21,6 +21,7 @@
 #include "mesh/requests/scatter_local.h"
 #include "mesh/requests/scatter_window.h"
 #include "mesh/service_base/session_match.h"
+#include "mesh/sessions/session_terms.h"
 
 enum { POLL_PAUSE_NS = 2000 }; /* for each waiting entry, whose visit takes a quarter of that */
 
@@ -287,8 +288,12 @@ static bool relay_part(struct requests *requests, struct scatter *scatter, const
     struct send_queue *queue = &requester->outbound;
     struct part relayed = *part;
     relayed.number = 0; /* only for this node */
+    if (part->name.bytes > 0 && !sessions_is_permitted(requests->env.sessions, requester,
+                                                       PERMISSION_VIEW_SESSION, (struct span){0}))
+        relayed.name = (struct span){0};
     struct part without_value = {
         .session = part->session,
+        .name = relayed.name,
         .outcome = ERROR_OUTCOME_UNKNOWN,
         .message = span_text("it responded, but the response did not fit into the caller's queue"),
     };
@@ -318,10 +323,11 @@ static bool relay_part(struct requests *requests, struct scatter *scatter, const
 
 /* ---- moving sessions ---- */
 
-static void end_followed(struct requests *requests, struct scatter *scatter,
-                         const struct part *part, struct span body)
+static void end_followed(struct requests *requests, struct scatter *scatter, struct part part,
+                         struct span body)
 {
-    if (!relay_part(requests, scatter, part, body)) {
+    part.name = part_names_find(&requests->recent.names, part.session);
+    if (!relay_part(requests, scatter, &part, body)) {
         fail_followed(requests, scatter, ERROR_LIMIT_REACHED, queue_full);
         return;
     }
@@ -344,7 +350,7 @@ static void follow_session(struct requests *requests, struct scatter *scatter, s
         return;
     scatter_table_report_limit(requests, sessions_at(requests->env.sessions, scatter->requester),
                                refusal.message);
-    end_followed(requests, scatter, &refusal, (struct span){0});
+    end_followed(requests, scatter, refusal, (struct span){0});
 }
 
 void scatter_followed_part(struct requests *requests, const struct inflight *inflight,
@@ -361,7 +367,7 @@ void scatter_followed_part(struct requests *requests, const struct inflight *inf
         requests->env.context->now_ns < scatter->expires_ns &&
         scatter_follow_begin(requests, scatter, inflight->to, (uint8_t)(inflight->moves + 1)))
         return;
-    end_followed(requests, scatter, &part, body);
+    end_followed(requests, scatter, part, body);
     if (scatter->ended == scatter->sent)
         finish_scatter(requests, scatter);
 }
@@ -408,6 +414,8 @@ static void record_count(struct requests *requests, struct scatter *scatter,
     }
     if (scatter->phase == SCATTER_COUNTING)
         scatter_follow_collect(requests, scatter, part->tracked.instance, spread, report);
+    else
+        part_names_decode(&requests->recent.names, report);
     (void)reply_tracker_end(&scatter->replies, part->tracked.instance, ERROR_OK);
 }
 
@@ -423,6 +431,7 @@ static void begin_recount(struct requests *requests, struct scatter *scatter)
     };
     struct scatter_node *part = NULL;
     scatter->phase = SCATTER_RECOUNTING;
+    recent_moves_recall_names(&requests->recent);
     while ((part = reply_tracker_next(&scatter->replies, part)) != NULL) {
         const struct node *node = peers_find(requests->env.peers, part->tracked.instance);
         if (part->tracked.state != REPLY_RECEIVED || part->sent == 0)
@@ -620,6 +629,7 @@ void scatter_part(struct requests *requests, const struct node *node, uint64_t n
     bool is_moved = has_moved(requests, node, part);
     if (scatter->follows == FOLLOW_ALL && (is_moved || part->outcome == ERROR_CLUSTER_ROUTING)) {
         from->returned++;
+        part_names_add(&requests->recent.names, part->session, part->name);
         scatter->followed.open++;
         scatter_window_reserve(requests, scatter);
         follow_session(requests, scatter, part->session);
@@ -683,6 +693,8 @@ void scatter_node_lost(struct requests *requests, const struct node *node)
 void scatter_session_ended(struct requests *requests, const struct session *session)
 {
     struct scatter *scatter = NULL;
+    if (session->terms != NULL)
+        part_names_add(&requests->recent.names, session->id, session_terms_name(session));
     while ((scatter = scatter_table_next_of(requests, session->slot, NULL)) != NULL) {
         abort_nodes(requests, scatter, ERROR_CANCELLED, NULL);
         count(requests->env.context, COUNTER_requests_cancelled);

@@ -5,6 +5,7 @@
 #include "mesh/requests/scatter_follow.h"
 
 #include "mesh/base/strbuf.h"
+#include "mesh/requests/direct_target.h"
 #include "mesh/requests/dispatch.h"
 #include "mesh/requests/scatter_window.h"
 #include "mesh/service_base/session_lookup.h"
@@ -146,7 +147,7 @@ static bool load_payload(struct requests *requests, struct follow_poll *poll,
 }
 
 static enum error send_entry(struct requests *requests, struct inflight *inflight,
-                             const struct payload *payload)
+                             const struct payload *payload, struct strbuf *text)
 {
     const struct service_env *env = &requests->env;
     struct session *session = session_lookup_local(env, inflight->to);
@@ -156,10 +157,10 @@ static enum error send_entry(struct requests *requests, struct inflight *infligh
         return dispatch_to_node(requests, inflight, payload, node, inflight->to);
     if (session == NULL)
         return code;
-    struct local_handler *handler =
-        local_handlers_find(requests->local_handlers, session->slot, HANDLER_DIRECT, payload->path);
-    return handler == NULL ? ERROR_UNHANDLED
-                           : dispatch_to_session(requests, inflight, payload, session, handler);
+    struct local_handler *handler;
+    code = direct_target_find(requests, session, payload->path, &handler, text);
+    return code != ERROR_OK ? code
+                            : dispatch_to_session(requests, inflight, payload, session, handler);
 }
 
 enum error scatter_follow_route(struct requests *requests, struct follow_poll *poll,
@@ -188,13 +189,10 @@ enum error scatter_follow_route(struct requests *requests, struct follow_poll *p
         return ERROR_OK;
     dispatch_deadline(requests, inflight,
                       (uint32_t)((scatter->expires_ns - now_ns + MS_NS - 1) / MS_NS));
-    enum error error = send_entry(requests, inflight, &poll->payload);
-    if (error == ERROR_UNHANDLED) {
-        strbuf_start(text, "the session does not listen on ");
-        strbuf_add_span(text, path);
-    } else if (error == ERROR_NO_SUCH_SESSION || error == ERROR_CLUSTER_ROUTING) {
+    enum error error = send_entry(requests, inflight, &poll->payload, text);
+    if (error == ERROR_NO_SUCH_SESSION || error == ERROR_CLUSTER_ROUTING) {
         strbuf_start(text, session_lookup_errmsg(error));
-    } else if (error != ERROR_OK) {
+    } else if (error != ERROR_OK && error != ERROR_UNHANDLED && error != ERROR_OFFLINE) {
         strbuf_start(text, "the queue to the session is full; try again later");
         return ERROR_OVERLOADED;
     }

@@ -11,6 +11,7 @@
 
 #include "mesh/base/records.h"
 #include "mesh/filter/filter.h"
+#include "mesh/requests/direct_target.h"
 #include "mesh/requests/dispatch.h"
 #include "mesh/requests/responses.h"
 #include "mesh/requests/scatter.h"
@@ -75,6 +76,7 @@ static void release_share(struct requests *requests, struct scatter_share *share
     free_content(requests, share);
     hashmap_remove(&requests->shares_by_origin, key_of(share->origin));
     records_release(requests->scatter_shares, share);
+    part_names_release(&requests->recent.names);
 }
 
 void scatter_local_clear(struct requests *requests)
@@ -154,8 +156,10 @@ struct spread scatter_local_begin(struct requests *requests, struct scatter_orig
 {
     struct matching matching = {0};
     struct spread spread = {0};
-    if (!match_sessions(requests, request->filter, &matching, &spread, report) ||
-        matching.count == 0) {
+    bool is_found = match_sessions(requests, request->filter, &matching, &spread, report);
+    if (is_found && direct_target_is_for_devices(requests, payload->path))
+        recent_moves_report_unlisted(&requests->recent, &spread);
+    if (!is_found || matching.count == 0) {
         session_match_clear(&requests->env, &matching);
         return spread;
     }
@@ -167,6 +171,7 @@ struct spread scatter_local_begin(struct requests *requests, struct scatter_orig
                             "this node has reached its limit of filter requests "
                             "(requests.in_flight); no session received the request");
     }
+    part_names_retain(&requests->recent.names);
     *share = (struct scatter_share){
         .record = share->record,
         .origin = origin,
@@ -260,9 +265,11 @@ struct spread scatter_local_recount(struct requests *requests, struct scatter_or
 void scatter_local_recount_from_node(struct requests *requests, const struct node *node,
                                      uint64_t number, struct span ids)
 {
+    recent_moves_recall_names(&requests->recent);
+    struct span names = part_names_encode(&requests->recent.names, ids);
     const struct spread spread =
         scatter_local_recount(requests, (struct scatter_origin){node->instance, number}, ids);
-    send_spread(requests, node, number, &spread, (struct span){0});
+    send_spread(requests, node, number, &spread, names);
 }
 
 /* Returns whether a session that has not received the request here may yet do so elsewhere. This
@@ -270,8 +277,9 @@ void scatter_local_recount_from_node(struct requests *requests, const struct nod
 static bool continues_elsewhere(const struct requests *requests, const struct part *part)
 {
     const struct service_env *env = &requests->env;
-    if ((part->outcome != ERROR_NO_SUCH_SESSION && part->outcome != ERROR_UNHANDLED) ||
-        !features_of_all(&env->context->features, FEATURE_FOLLOWED_PARTS))
+    bool is_undelivered = part->outcome == ERROR_NO_SUCH_SESSION ||
+                          part->outcome == ERROR_UNHANDLED || part->outcome == ERROR_OFFLINE;
+    if (!is_undelivered || !features_of_all(&env->context->features, FEATURE_FOLLOWED_PARTS))
         return false;
     struct session_location host = directory_locate(env->directory, part->session);
     return host.instance != 0 && !host.is_host_down &&
@@ -282,6 +290,7 @@ static bool continues_elsewhere(const struct requests *requests, const struct pa
 static void send_part(struct requests *requests, const struct scatter_share *share,
                       struct part *part, struct span body)
 {
+    part->name = part_names_find(&requests->recent.names, part->session);
     if (continues_elsewhere(requests, part)) {
         part->outcome = ERROR_CLUSTER_ROUTING;
         part->message = span_text(is_moving);
@@ -365,18 +374,18 @@ static void send_to_session(struct requests *requests, struct scatter_share *sha
                        span_text("the session closed before it received the request"));
         return;
     }
-    struct local_handler *local_handler =
-        local_handlers_find(requests->local_handlers, session->slot, HANDLER_DIRECT, payload->path);
-    bool can_queue = local_handler != NULL && session->is_connection_lost;
+    struct local_handler *local_handler;
+    enum error outcome =
+        direct_target_find(requests, session, payload->path, &local_handler, &text);
+    bool can_queue = outcome == ERROR_OK && session->is_connection_lost;
     /* If it has moved since it was counted, its new node may have counted it too. */
     if (sessions_drain_has_moved(session) ||
         (!can_queue && moving_handlers_awaits_direct(&requests->moving, id, payload->path))) {
         refuse_session(requests, share, ERROR_CLUSTER_ROUTING, span_text(is_moving));
         return;
     }
-    if (local_handler == NULL) {
-        requests_direct_unhandled_text(&text, payload->path);
-        refuse_session(requests, share, ERROR_UNHANDLED, strbuf_span(&text));
+    if (outcome != ERROR_OK) {
+        refuse_session(requests, share, outcome, strbuf_span(&text));
         return;
     }
     struct inflight *inflight =

@@ -73,6 +73,7 @@ void scatter_table_release(struct requests *requests, struct scatter *scatter)
     hashmap_clear(&scatter->mover_flags);
     reply_tracker_clear(&scatter->replies, memory);
     records_release(requests->scatters, scatter);
+    part_names_release(&requests->recent.names);
 }
 
 void scatter_table_clear(struct requests *requests)
@@ -201,6 +202,7 @@ struct scatter *scatter_table_alloc(struct requests *requests, const struct sess
     if (scatter == NULL)
         return NULL;
     bool can_follow = features_of_all(&context->features, FEATURE_FOLLOWED_PARTS);
+    part_names_retain(&requests->recent.names);
     *scatter = (struct scatter){
         .record = scatter->record,
         .follows = can_follow ? FOLLOW_ALL : FOLLOW_NONE,

@@ -125,7 +125,8 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
         (1, "session", "id", True, False, 0),
         (2, "outcome", "uint", True, False, 65535),
         (3, "type", "uint", False, False, 255),
-        (4, "message", "text", False, False, 1024)],
+        (4, "message", "text", False, False, 1024),
+        (6, "name", "text", False, False, 256)],
     "subscription": [
         (1, "selector", "text", True, False, 1024),
         (2, "wants_end", "bool", False, False, 0),

@@ -50,6 +50,7 @@ class Code(Number):
     HANDLER_LOST = 8
     TIMEOUT = 9
     CANCELLED = 10
+    OFFLINE = 11
     SESSION_CLOSED = 32
     ACCESS_DENIED = 33
     INVALID_ARGUMENT = 34
@@ -308,6 +309,7 @@ SENTENCES: dict[int, str] = {
     8: "the handler went away after the hand-over; it may have executed",
     9: "the deadline passed; the handler may have executed the request",
     10: "the caller cancelled; the handler may have executed the request",
+    11: "the MQTT device is not connected, and did not receive the request",
     32: "the session is closed",
     33: "the session has no permission for that",
     34: "an argument is out of its range",

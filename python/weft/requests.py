@@ -26,7 +26,7 @@ from .wire import Message, SessionId
 TO_PATH, TO_SESSION = 1, 4  # kinds of handlers, as REGISTER has them
 TEXT_BYTES = 1024  # of what a handler says to a refused caller
 WAIT_PAUSE_S = 0.05  # between two attempts to find a handler
-_NOT_SERVED = {Code.NO_HANDLER, Code.UNHANDLED}
+_NOT_SERVED = {Code.NO_HANDLER, Code.UNHANDLED, Code.OFFLINE}
 
 
 @dataclass(slots=True)
@@ -55,6 +55,7 @@ class Part:
     code: Code  # OK: there is a value
     value: Any = None
     text: str = ""
+    name: str = field(default="", compare=False)  # of a named session; needs view_session
 
 
 @dataclass(frozen=True)
@@ -348,7 +349,7 @@ def _part_of(message: Message) -> Part:
     fields = wire.decode("part", message.fields)
     code = code_of(fields["outcome"])
     value = value_decode(fields.get("type", 0), message.body) if code == Code.OK else None
-    return Part(fields["session"], code, value, fields.get("message", ""))
+    return Part(fields["session"], code, value, fields.get("message", ""), fields.get("name", ""))
 
 
 def _parts_of(message: Message, parts: list[Part]) -> Parts:

@@ -2,6 +2,7 @@
  * fails some calls and delivers each EMIT back. The first byte sets the size of the input's pieces,
  * and the second which calls fail. Whatever the client sends, the core gets only valid messages,
  * the client only valid packets within its size limit, and the session never waits forever. */
+#include "daemon/mqtt/mqtt_requests.h"
 #include "daemon/mqtt/mqtt_session.h"
 #include "proto/client.h"
 #include "proto/emit.h"
@@ -88,6 +89,23 @@ static void on_emit(struct core *core, const struct message *message)
     finish_call(core, message, KIND_EMITTED);
 }
 
+/* Sends a call back to the device as a request, and then answers or refuses it. */
+static void on_request(struct core *core, const struct message *message)
+{
+    struct request request;
+    ensure(schema_decode(&request_schema, message->fields, &request) == ERROR_OK);
+    ensure(selector_is_path(request.path) && selector_is_path(request.response_path));
+    const struct response response = {
+        .outcome = core->failures % 2, .type = request.type, .message = request.path};
+    reply(core, KIND_REQUEST, 1, &request_schema, &request, message->body);
+    if (core->failures % 4 == 3)
+        reply(core, KIND_ERROR, message->correlation, &client_error_schema,
+              &(struct client_error){.code = ERROR_ACCESS_DENIED}, (struct span){0});
+    else
+        reply(core, KIND_RESPONSE, message->correlation, &response_schema, &response,
+              message->body);
+}
+
 static void on_message(struct core *core, const struct message *message)
 {
     struct subscription subscription;
@@ -96,6 +114,13 @@ static void on_message(struct core *core, const struct message *message)
         on_hello(core, message);
     } else if (message->kind == KIND_EMIT) {
         on_emit(core, message);
+    } else if (message->kind == KIND_REQUEST) {
+        on_request(core, message);
+    } else if (message->kind == KIND_RESPONSE) {
+        struct response response;
+        ensure(schema_decode(&response_schema, message->fields, &response) == ERROR_OK);
+        ensure(response.outcome != ERROR_OK ||
+               value_validate(response.type, message->body) == NULL);
     } else if (message->kind == KIND_PING) {
         reply(core, KIND_PONG, message->correlation, NULL, NULL, (struct span){0});
     } else if (message->kind == KIND_SUBSCRIBE || message->kind == KIND_UNSUBSCRIBE) {
@@ -158,13 +183,16 @@ static void settle(struct mqtt_session *session, struct core *core)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct mqtt_context context = {.settings = {.keepalive_max_s = 60,
+    struct mqtt_context context = {.call_selectors = span_text("c/**"),
+                                   .settings = {.packet_bytes_max = 256 * 1024,
+                                                .keepalive_max_s = 60,
                                                 .receive_max = 4,
                                                 .inflight_max = 4,
                                                 .aliases_max = 2,
                                                 .detects_types = true}};
     if (size < 2)
         return 0;
+    mqtt_requests_configure(&context, span_text("r/+"));
     struct core core = {.failures = data[1]};
     struct mqtt_session *session = mqtt_session_new(&context, (struct session_id){1, 1});
     size_t piece = data[0] == 0 ? size : data[0];

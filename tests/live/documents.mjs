@@ -37,6 +37,7 @@ const ROOT = fileURLToPath(new URL('../../', import.meta.url)), CHROMIUM = '/usr
 /** Programs that other tests take from these pages and run. */
 const ELSEWHERE = {
     'docs/guides/c.md': { c: 'tests/live/library_examples.py', cmake: 'tests/install/cmake.sh' },
+    'docs/guides/devices.md': { python: 'tests/live/devices/clients.py' },
     'docs/guides/python.md': { python: 'tests/live/python_examples.py' },
     'docs/guides/javascript.md': { js: 'tests/live/javascript_package.mjs' },
     'docs/guides/react.md': { jsx: 'tests/live/react.mjs' },

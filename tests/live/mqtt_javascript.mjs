@@ -89,3 +89,29 @@ test('in Chromium, with a native subscriber', { timeout: 120000 }, () => withMes
         site.close();
     }
 }));
+
+test('requests and calls across nodes', { timeout: 120000 }, () => withMesh(async mesh => {
+    const words = [...MQTT, '--set', 'mqtt.requests=rpc/**', '--set', 'mqtt.calls=services/**'];
+    const a = await mesh.start('a', ...words), [, address] = await a.says(/ mqtt=(\S+)/);
+    const weft = await mesh.connect(await mesh.start('b', ...words)), replies = [];
+    const options = { protocolVersion: 5, clientId: 'pump' };
+    const pump = await mqtt.connectAsync(`mqtt://${address}`, options);
+    pump.on('message', (topic, payload, packet) => {
+        const { responseTopic: to, correlationData } = packet.properties ?? {};
+        if (to) pump.publish(to, payload, { properties: { correlationData } });
+        else replies.push(`${payload}`);
+    });
+    try {
+        await pump.subscribeAsync(['rpc/#', 'replies']);
+        await weft.handle('services/sum', ([x, y]) => x + y);
+        const properties = { responseTopic: 'replies' };
+        await pump.publishAsync('services/sum', '[2,3]', { qos: 2, properties });
+        await until(() => replies.length > 0, 'the response');
+        assert.deepEqual(replies, ['5']);
+        const { parts: [part] } = await weft.requestMatching('has $Name', 'rpc/echo', { on: true });
+        assert.deepEqual([part.name, part.value], ['pump', { on: true }]);
+        assert.equal(await weft.request('rpc/echo', 'hi', { to: part.session }), 'hi');
+    } finally {
+        await pump.endAsync();
+    }
+}));

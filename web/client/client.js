@@ -35,7 +35,7 @@ const SUBSCRIBE_OPTIONS = ['last', 'late', 'amendments', 'emitted', 'delivery', 
 const REQUEST_OPTIONS = ['wait', 'idempotent', 'isIdempotent', 'to', 'onPart', ...CALL_OPTIONS];
 const HANDLE_OPTIONS = ['direct', 'isDirect', 'shared', 'isShared', 'properties', 'keys',
     ...CALL_OPTIONS];
-const UNSERVED = new Set(['NO_HANDLER', 'UNHANDLED']);
+const UNSERVED = new Set(['NO_HANDLER', 'UNHANDLED', 'OFFLINE']);
 // Nothing was there to end, or it went with its node.
 const ENDED = new Set(['NO_HANDLER', 'NO_SUCH_TOPIC', 'OUTCOME_UNKNOWN', 'SESSION_CLOSED']);
 
@@ -258,7 +258,7 @@ export class Client {
             const one = {
                 session: fields.session, outcome: errorName(fields.outcome),
                 value: isOk ? fromWire(fields.type, body) : undefined,
-                message: fields.message ?? '',
+                message: fields.message ?? '', ...(fields.name && { name: fields.name }),
             };
             if (options.onPart) this.#wire.tell(options.onPart, one);
             else parts.push(one);

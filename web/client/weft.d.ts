@@ -275,6 +275,8 @@ export interface Matched {
 }
 export interface Part {
     session: SessionId;
+    /** The name of a named session, such as an MQTT client identifier. Needs view_session. */
+    name?: string;
     /** OK, or the error code for this session. */
     outcome: string;
     value?: any;

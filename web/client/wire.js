@@ -189,6 +189,7 @@ export const TABLES = {
         '2 outcome! uint 65535',
         '3 type uint 255',
         '4 message text 1024',
+        '6 name text 256',
     ],
     subscription: [
         '1 selector! text 1024',
@@ -753,6 +754,7 @@ export const ERRORS = {
     8: 'HANDLER_LOST',
     9: 'TIMEOUT',
     10: 'CANCELLED',
+    11: 'OFFLINE',
     32: 'SESSION_CLOSED',
     33: 'ACCESS_DENIED',
     34: 'INVALID_ARGUMENT',

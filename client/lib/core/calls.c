@@ -422,7 +422,14 @@ void calls_scatter_on_part(struct weft_client *client, const struct message *mes
     };
     if (decoded.outcome == ERROR_OK)
         calls_value_decode(&what.value, decoded.type, message->body);
+    client->part_name = decoded.name;
     slot->of.matching->part(client, &what, slot->user);
+    client->part_name = (struct span){0};
+}
+
+struct weft_text weft_part_name(const struct weft_client *client)
+{
+    return client_text(client->part_name);
 }
 
 enum weft_error weft_request_matching(struct weft_client *client, const char *filter,

@@ -8,6 +8,7 @@ Test(error_name, numbers_that_travel_keep_their_meaning)
     cr_assert_str_eq(error_name(0), "OK");
     cr_assert_str_eq(error_name(3), "NO_HANDLER");
     cr_assert_str_eq(error_name(10), "CANCELLED");
+    cr_assert_str_eq(error_name(11), "OFFLINE");
     cr_assert_str_eq(error_name(32), "SESSION_CLOSED");
     cr_assert_str_eq(error_name(46), "VERSION_MISMATCH");
     cr_assert_str_eq(error_name(96), "MOVED");
@@ -15,7 +16,7 @@ Test(error_name, numbers_that_travel_keep_their_meaning)
 
 Test(error_name, unknown_numbers_have_a_name_too)
 {
-    cr_assert_str_eq(error_name(11), "UNKNOWN_ERROR");
+    cr_assert_str_eq(error_name(31), "UNKNOWN_ERROR");
     cr_assert_str_eq(error_name(65535), "UNKNOWN_ERROR");
     cr_assert_str_eq(error_name(~0U), "UNKNOWN_ERROR");
 }

@@ -1,5 +1,6 @@
 /* test_selector.c - which paths a selector matches. */
 #include <criterion/criterion.h>
+#include <stdio.h>
 
 #include "proto/path.h"
 #include "proto/selector.h"
@@ -92,4 +93,35 @@ Test(selector, is_a_path_when_it_means_nothing_else)
         cr_assert(selector_is_path(span_text(paths[i])), "%s", paths[i]);
     for (size_t i = 0; i < sizeof others / sizeof others[0]; i++)
         cr_assert_not(selector_is_path(span_text(others[i])), "%s", others[i]);
+}
+
+enum { SEGMENTS = 7, COMBINATIONS = SEGMENTS + SEGMENTS * SEGMENTS * (1 + SEGMENTS) };
+
+/* Writes the combination of one to three segments with that number, from 1. */
+static void combine(unsigned number, const char *last, char text[32])
+{
+    const char *segments[SEGMENTS] = {"a", "ab", "b", "+", "+a", "**", last};
+    for (size_t at = 0; number > 0; number = (number - 1) / SEGMENTS)
+        at += (size_t)snprintf(text + at, 32 - at, "%s%s", at == 0 ? "" : "/",
+                               segments[(number - 1) % SEGMENTS]);
+}
+
+Test(selector, a_list_matches_what_its_selectors_match)
+{
+    char selector[32], path[32], list[64];
+    struct span parsed;
+    cr_assert_not(selector_list_matches(span_text(""), span_text("a")));
+    for (unsigned i = 1; i <= COMBINATIONS; i++) {
+        combine(i, "a+", selector);
+        if (selector_parse(span_text(selector), &parsed) != ERROR_OK)
+            continue;
+        snprintf(list, sizeof list, "x/+,%s,y", selector);
+        for (unsigned j = 1; j <= COMBINATIONS; j++) {
+            combine(j, "a,y", path);
+            bool expected = selector_matches(parsed, span_text(path));
+            if (selector_list_matches(span_text(selector), span_text(path)) != expected ||
+                selector_list_matches(span_text(list), span_text(path)) != expected)
+                cr_assert_fail("%s and %s", selector, path);
+        }
+    }
 }

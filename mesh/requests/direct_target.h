@@ -1,0 +1,19 @@
+/* direct_target.h - decides whether a local session can receive a request that is addressed to it.
+ *
+ * A native client must have registered the path. An MQTT device registers nothing: on the paths of
+ * mqtt.requests, its subscription counts instead, and its front end translates the request. */
+#ifndef WEFT_MESH_REQUESTS_DIRECT_TARGET_H
+#define WEFT_MESH_REQUESTS_DIRECT_TARGET_H
+
+#include "mesh/requests/requests.h"
+
+/* Sets *handler for dispatch_to_session. Otherwise returns ERROR_UNHANDLED or ERROR_OFFLINE, and
+ * writes the reason to `text`. */
+enum error direct_target_find(struct requests *requests, const struct session *session,
+                              struct span path, struct local_handler **handler,
+                              struct strbuf *text);
+
+/* Returns whether requests on the path reach MQTT devices. */
+bool direct_target_is_for_devices(const struct requests *requests, struct span path);
+
+#endif
