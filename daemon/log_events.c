@@ -115,6 +115,8 @@ static const struct notice_form forms[] = {
 #define NOTICES_VIEW_INSTALLED .values = {"era", "members", "quorum"}
 #define NOTICES_VIEW_RECOVERED .values = {"era", "members", "quorum"}
 #define NOTICES_WRITES_DISCARDED .texts = {"path"}
+#define NOTICES_FIXED_LIMIT                                                                        \
+    .texts = {"counter", "selector", "why"}, .values = {"total"}, .is_rate_limited = true
 #define NOTICES_SHARED .texts = {"principal", "node"}
 #define NOTICES_SHARED_CONFLICT .texts = {"versions"}
 #define NOTICES_AUTH_HANDLER_LOST .texts = {"name", "state", "step"}

@@ -186,10 +186,16 @@
     X(replica_timeouts, "Times that commits stopped waiting for a silent replica.")                \
     X(emit_left_behind, "Messages still being routed when their session left this node.")          \
     X(writes_unreplicated, "Writes acknowledged while this node had no peer.")                     \
-    X(writes_discarded, "Writes from across a partition that lost against this node's own.")       \
+    X(writes_discarded, "Writes and retained values that the end of a partition discarded.")       \
     X(topics_file_syncs, "Batches of changes synced to topics.file or its sessions file.")         \
     X(writes_deduplicated, "Repeated writes that received their original result.")                 \
     X(receipts_evicted, "Deduplication records dropped early at their limit.")                     \
+    X(dedup_gaps_joined, "Ranges of messages that a session missed, joined at their limit.")       \
+    X(dedup_gaps_dropped, "Ranges of messages that a session missed, forgotten at their limit.")   \
+    X(dedup_retries_trimmed, "Times that the older half of 4,096 retried messages was forgotten.") \
+    X(dedup_origins_evicted, "Origins that duplicate detection forgot at its limit of 1,024.")     \
+    X(session_ends_unrecorded, "Session ends that were not recorded for other nodes at a limit.")  \
+    X(topic_searches_abandoned, "Searches for a selector's topic that ended after 16,384 steps.")  \
     X(topic_values_unreadable,                                                                     \
       "Values with invalid UTF-8 or JSON, sampled at most once per millisecond.")                  \
     X(topic_updates_told, "Topic updates and messages delivered to subscribers on this node.")     \

@@ -407,8 +407,13 @@ static inline const char *mesh_denial_text(uint64_t denial)
     /* texts: path */                                                                              \
     X(WRITES_DISCARDED, warn, "writes-discarded", "path",                                          \
       "A member has returned with a write to a topic that this node has written too, and that "    \
-      "write is lost. Logged for the first such topic of each return.",                            \
+      "write is lost, or has replaced a retained value of this node that may be later. Logged "    \
+      "for the first such topic of each return.",                                                  \
       "both sides of a partition accepted writes; set writes.min_members to prevent that")         \
+    /* texts: counter, selector, why; values: total */                                             \
+    X(FIXED_LIMIT, info, "fixed-limit", "counter selector why total",                              \
+      "A [fixed limit](limits.md#fixed-limits-without-an-error) was reached, `total` times since " \
+      "the start. At most one line per minute for each `counter`.", "")                            \
     /* the file was not used; values: entries */                                                   \
     X(TOPICS_OUTDATED, warn, "topics-outdated", "entries why",                                     \
       "This node's `topics.file` was not used because it may contain removed topics. The old "     \

@@ -291,7 +291,7 @@ static bool adopt(struct durable *durable, struct named *named, bool is_handover
     merge_mark_sent(&recipient->inbox, &record);
     marks_open_gaps(&recipient->inbox.marks);
     if (!is_handover)
-        marks_list_gaps(&recipient->inbox.marks, &durable->env.context->memory);
+        marks_list_gaps(&recipient->inbox.marks, durable->env.context);
     note_absent_copies(durable, named, &record, source != NULL);
     (void)name_index_register(durable, named,
                               &named->host.name); /* without memory, logins open another session */

@@ -370,7 +370,7 @@ static void take_revision(struct durable *durable, struct named *into, struct na
     replica->replica.inbox = earlier;
     recipient->inbox.marks.drops_gaps = true;
     marks_open_gaps(&recipient->inbox.marks);
-    marks_list_gaps(&recipient->inbox.marks, &durable->env.context->memory);
+    marks_list_gaps(&recipient->inbox.marks, durable->env.context);
     recipient_restart(emitter, recipient);
     recipient->has_stranded = true;
     take_keys(durable, recipient, replica->replica.intents);
@@ -514,7 +514,7 @@ static bool is_missing(struct emitter *emitter, const struct recipient *recipien
 static void merge_marks(struct emitter *emitter, struct recipient *recipient,
                         const struct named *replica, struct span subscriptions, bool is_unrelated)
 {
-    struct memory *memory = &emitter->env.context->memory;
+    struct context *context = emitter->env.context;
     struct marks *marks = &recipient->inbox.marks;
     const struct marks *from = &replica->replica.inbox.marks;
     struct subscription fields;
@@ -524,12 +524,12 @@ static void merge_marks(struct emitter *emitter, struct recipient *recipient,
         shared += emit_subscription_of(emitter, recipient,
                                        interest_index_id(fields.group, fields.selector)) != NULL;
     if (is_unrelated && shared < recipient->subscriptions.count)
-        marks_list_overtaken(marks, memory, from, false);
+        marks_list_overtaken(marks, context, from, false);
     if (is_unrelated && recipient->has_had_group)
-        marks_list_overtaken(marks, memory, from, true);
-    marks_merge(marks, memory, from);
+        marks_list_overtaken(marks, context, from, true);
+    marks_merge(marks, context, from);
     if (is_unrelated)
-        marks_add_retry(marks, memory, replica->id.serial, 1);
+        marks_add_retry(marks, context, replica->id.serial, 1);
 }
 
 void merge_replica(struct durable *durable, struct named *into, struct named *replica)

@@ -214,7 +214,7 @@ static void open_new(struct durable *durable, struct named_login *login,
          * have skipped. */
         if (!session->terms->is_fresh &&
             (holders->number != 0 || lost_nodes_any_may_return(&durable->env, 0)))
-            marks_list_gaps(&recipient->inbox.marks, &durable->env.context->memory);
+            marks_list_gaps(&recipient->inbox.marks, durable->env.context);
         /* If the client misses this WELCOME, its next one must not report the session as present.
          * It would rely on the old session's subscriptions, and never receive anything again. */
         named->host.is_substitute = !named->host.name.is_fresh && has_unreachable;

@@ -625,18 +625,18 @@ static void apply_gaps(struct memory *memory, struct marks *marks, struct span r
     marks_set_gaps(marks, memory, gaps, count);
 }
 
-static void apply_marks(struct memory *memory, struct marks *marks, const struct durable_op *op)
+static void apply_marks(struct context *context, struct marks *marks, const struct durable_op *op)
 {
     struct reader reader;
     if (op->gaps.bytes > 0)
-        apply_gaps(memory, marks, op->gaps);
+        apply_gaps(&context->memory, marks, op->gaps);
     for (reader_init(&reader, op->marks); reader.left > 0;) {
         uint64_t origin = reader_u64(&reader);
-        marks_raise(marks, memory, origin, reader_u64(&reader));
+        marks_raise(marks, context, origin, reader_u64(&reader));
     }
     for (reader_init(&reader, op->retries); reader.left > 0;) {
         uint64_t origin = reader_u64(&reader);
-        marks_add_retry(marks, memory, origin, reader_u64(&reader));
+        marks_add_retry(marks, context, origin, reader_u64(&reader));
     }
 }
 
@@ -674,7 +674,7 @@ uint32_t state_codec_apply(struct durable *durable, struct named *named,
     replica->inbox.sent = op->sent;
     apply_ranges(store, &replica->inbox, op);
     uint32_t omitted = apply_entries(durable, &replica->inbox, reader, op);
-    apply_marks(store->pool.memory, &replica->inbox.marks, op);
+    apply_marks(durable->env.context, &replica->inbox.marks, op);
     /* A new session names no origin, so a fleet that connects causes no sweeps. */
     if (op->is_whole &&
         (replica->inbox.marks.count > 0 || replica->inbox.count > 0 || replica->intents.bytes > 0))

@@ -93,14 +93,14 @@ static bool is_path_outdated(const struct arrival *arrival, const struct marks *
 
 static void note_retry(const struct arrival *arrival, struct marks *marks)
 {
-    struct memory *memory = &arrival->emitter->env.context->memory;
+    struct context *context = arrival->emitter->env.context;
     const struct emit_delivery *fields = arrival->fields;
     const struct mark *mark = marks_find(marks, fields->origin);
     if (fields->is_retained && mark != NULL && mark->seq > fields->seq) {
         const struct mark_retry path = outdated_path_of(arrival);
-        marks_add_retry(marks, memory, path.origin, path.seq);
+        marks_add_retry(marks, context, path.origin, path.seq);
     }
-    marks_add_retry(marks, memory, fields->origin, fields->seq);
+    marks_add_retry(marks, context, fields->origin, fields->seq);
 }
 
 static bool is_first_attempt(const struct arrival *arrival, struct marks *marks)
@@ -117,7 +117,7 @@ static inline bool is_duplicate(const struct arrival *arrival, struct marks *mar
 {
     struct context *context = arrival->emitter->env.context;
     return arrival->seq != 0 &&
-           !(marks_admit(marks, &context->memory, arrival->origin, arrival->seq, is_continued) &&
+           !(marks_admit(marks, context, arrival->origin, arrival->seq, is_continued) &&
              (is_for_group || is_first_attempt(arrival, marks)));
 }
 
@@ -340,7 +340,7 @@ static bool is_repeated_hint(const struct arrival *arrival, struct marks *marks,
         count(arrival->emitter->env.context, COUNTER_emit_deduplicated);
         return true;
     }
-    marks_add_retry(marks, &arrival->emitter->env.context->memory, origin, seq);
+    marks_add_retry(marks, arrival->emitter->env.context, origin, seq);
     return false;
 }
 
@@ -353,7 +353,7 @@ static void note_link_breaks(struct emitter *emitter, struct recipient *recipien
         const struct emit_peer *peer = &emitter->peers[slot];
         if (recipient->session->is_durable && peer->in.last_break > recipient->link_breaks &&
             (peer->returned_ns != 0 || marks_find(marks, peer->instance) != NULL))
-            marks_list_gap(marks, &emitter->env.context->memory, peer->instance);
+            marks_list_gap(marks, emitter->env.context, peer->instance);
     }
     recipient->link_breaks = emitter->link_breaks;
 }
@@ -390,7 +390,7 @@ static bool admit_duplicate(const struct arrival *arrival, struct marks *marks)
         (emit_peer_of(emitter, fields->origin) != NULL && !is_path_outdated(arrival, marks)) ||
         is_expired(arrival))
         return false;
-    marks_add_retry(marks, &emitter->env.context->memory, fields->origin, fields->seq);
+    marks_add_retry(marks, emitter->env.context, fields->origin, fields->seq);
     return true;
 }
 
@@ -450,8 +450,7 @@ static enum error deliver_once(struct arrival *arrival, struct recipient *recipi
     if (arrival->seq == 0 && group == 0 && is_repeated_hint(arrival, marks, target))
         return ERROR_OK;
     if (is_duplicate(arrival, marks, target->is_continued, group != 0) &&
-        !marks_admit_overtaken(marks, &emitter->env.context->memory, arrival->origin, arrival->seq,
-                               group)) {
+        !marks_admit_overtaken(marks, emitter->env.context, arrival->origin, arrival->seq, group)) {
         count(emitter->env.context, COUNTER_emit_deduplicated);
         if (group == 0)
             replay_to_newer(arrival, recipient);
@@ -470,11 +469,10 @@ static enum error deliver_once(struct arrival *arrival, struct recipient *recipi
         is_expired(arrival) ? ERROR_OK : deliver_addressed(arrival, recipient, target);
     if (code == ERROR_OK && group != 0 && is_retry(arrival) &&
         (recipient->session->is_durable || target->is_repeat))
-        marks_add_group_arrival(marks, &emitter->env.context->memory, arrival->fields->origin,
+        marks_add_group_arrival(marks, emitter->env.context, arrival->fields->origin,
                                 arrival->fields->seq, group);
     if (code != ERROR_OK && group != 0 && arrival->seq != 0 && (recipient->is_tracked || is_once))
-        marks_add_refusal(marks, &emitter->env.context->memory, arrival->origin, arrival->seq,
-                          group);
+        marks_add_refusal(marks, emitter->env.context, arrival->origin, arrival->seq, group);
     return code;
 }
 

@@ -3,6 +3,9 @@
 
 #include <string.h>
 
+#include "mesh/node/context.h"
+#include "mesh/node/fixed_limits.h"
+
 /* Each restart of a node is a new origin. The marks of departed ones expire
  * (mesh/durable/mark_expiry.h), so this only has to exceed the nodes that emit at the same time. */
 enum { MARKS_MAX = 1024 };
@@ -18,17 +21,20 @@ static uint32_t find_origin(const struct marks *marks, uint64_t origin)
     return at;
 }
 
-static uint32_t add_origin(struct marks *marks, struct memory *memory, uint64_t origin)
+static uint32_t add_origin(struct marks *marks, struct context *context, uint64_t origin)
 {
     if (marks->count == marks->capacity && marks->capacity < MARKS_MAX) {
         uint32_t capacity = marks->capacity == 0 ? 2 : 2 * marks->capacity;
         marks->all =
-            memory_resize(memory, MEMORY_INBOXES, marks->all, marks->capacity * sizeof *marks->all,
-                          capacity * sizeof *marks->all);
+            memory_resize(&context->memory, MEMORY_INBOXES, marks->all,
+                          marks->capacity * sizeof *marks->all, capacity * sizeof *marks->all);
         require_memory(marks->all);
         marks->capacity = capacity;
     }
-    marks->count += marks->count < marks->capacity;
+    if (marks->count < marks->capacity)
+        marks->count++;
+    else
+        fixed_limits_report(context, FIXED_LIMIT_ORIGINS, (struct span){0});
     marks->all[marks->count - 1] = (struct mark){.origin = origin};
     return marks->count - 1;
 }
@@ -84,7 +90,7 @@ static bool join_gap(struct gap_list *list, uint32_t at, struct mark_gap *added)
 /* Appends a gap unless it is empty. At a limit, two gaps of one origin are joined. A merge may then
  * repeat the messages between them, whereas dropping a gap would lose those inside it. The oldest
  * gives way only with drops_gaps, or when each gap has another origin. */
-static void add_gap(struct gap_list *list, struct mark_gap gap)
+static void add_gap(struct gap_list *list, struct context *context, struct mark_gap gap)
 {
     uint32_t oldest = 0, others = 0;
     if (gap.from >= gap.to || gap.from + 1 == gap.to)
@@ -98,6 +104,9 @@ static void add_gap(struct gap_list *list, struct mark_gap gap)
         list->count == MARKS_GAPS_MAX) {
         while (!list->drops_gaps && oldest < list->count && !join_gap(list, oldest, &gap))
             oldest++;
+        bool is_joined = !list->drops_gaps && oldest < list->count;
+        fixed_limits_report(context, is_joined ? FIXED_LIMIT_GAPS_JOINED : FIXED_LIMIT_GAPS_DROPPED,
+                            (struct span){0});
         oldest = oldest < list->count ? oldest : 0;
         memmove(&list->all[oldest], &list->all[oldest + 1], (--list->count - oldest) * sizeof gap);
     }
@@ -131,16 +140,16 @@ static void copy_gaps(const struct marks *marks, bool all, struct gap_list *list
     }
 }
 
-void marks_list_gaps(struct marks *marks, struct memory *memory)
+void marks_list_gaps(struct marks *marks, struct context *context)
 {
     struct gap_list list MEMORY_UNINITIALIZED;
     copy_gaps(marks, false, &list);
     for (uint32_t at = 0; at < marks->count; at++) {
         if (marks->all[at].seq != 0)
-            add_gap(&list,
+            add_gap(&list, context,
                     (struct mark_gap){marks->all[at].origin, marks->all[at].seq, UINT64_MAX});
     }
-    marks_set_gaps(marks, memory, list.all, list.count);
+    marks_set_gaps(marks, &context->memory, list.all, list.count);
 }
 
 void marks_list_first_gaps(struct marks *marks, struct memory *memory)
@@ -151,7 +160,7 @@ void marks_list_first_gaps(struct marks *marks, struct memory *memory)
 }
 
 /* Ends a listed gap at the first message after it. Not inlined, because of its stack frame. */
-__attribute__((noinline)) static void close_gap(struct marks *marks, struct memory *memory,
+__attribute__((noinline)) static void close_gap(struct marks *marks, struct context *context,
                                                 const struct mark *mark, uint64_t seq)
 {
     struct gap_list list MEMORY_UNINITIALIZED;
@@ -166,8 +175,8 @@ __attribute__((noinline)) static void close_gap(struct marks *marks, struct memo
     if (mark->seq != 0)
         return;
     copy_gaps(marks, true, &list);
-    add_gap(&list, (struct mark_gap){mark->origin, 0, seq});
-    marks_set_gaps(marks, memory, list.all, list.count);
+    add_gap(&list, context, (struct mark_gap){mark->origin, 0, seq});
+    marks_set_gaps(marks, &context->memory, list.all, list.count);
 }
 
 static bool is_in_listed_gap(const struct marks *marks, uint64_t origin, uint64_t seq)
@@ -186,15 +195,16 @@ static uint64_t seq_of(const struct marks *marks, uint64_t origin)
     return at == marks->count ? 0 : marks->all[at].seq;
 }
 
-static void add_overlap(struct gap_list *list, struct mark_gap gap, uint64_t from, uint64_t to)
+static void add_overlap(struct gap_list *list, struct context *context, struct mark_gap gap,
+                        uint64_t from, uint64_t to)
 {
     gap.from = from > gap.from ? from : gap.from;
     gap.to = to < gap.to ? to : gap.to;
-    add_gap(list, gap);
+    add_gap(list, context, gap);
 }
 
 /* Keeps what both copies lack, which a third one may still bring. */
-static void intersect_gaps(struct marks *into, struct memory *memory, const struct marks *from)
+static void intersect_gaps(struct marks *into, struct context *context, const struct marks *from)
 {
     struct gap_list list MEMORY_UNINITIALIZED;
     list.count = 0;
@@ -206,30 +216,30 @@ static void intersect_gaps(struct marks *into, struct memory *memory, const stru
         for (uint32_t at = 0; at < count_gaps(into); at++) {
             const struct mark_gap *own = &into->gaps->all[at];
             if (own->origin == other.origin && own->to != UINT64_MAX)
-                add_overlap(&list, other, own->from, own->to);
+                add_overlap(&list, context, other, own->from, own->to);
         }
-        add_overlap(&list, other, seq_of(into, other.origin), UINT64_MAX);
+        add_overlap(&list, context, other, seq_of(into, other.origin), UINT64_MAX);
     }
     for (uint32_t at = 0; at < count_gaps(into); at++) {
         const struct mark_gap own = into->gaps->all[at];
-        add_overlap(&list, own, seq_of(from, own.origin), UINT64_MAX);
+        add_overlap(&list, context, own, seq_of(from, own.origin), UINT64_MAX);
     }
-    marks_set_gaps(into, memory, list.all, list.count);
+    marks_set_gaps(into, &context->memory, list.all, list.count);
 }
 
 /* ---- marks ---- */
 
-bool marks_admit(struct marks *marks, struct memory *memory, uint64_t origin, uint64_t seq,
+bool marks_admit(struct marks *marks, struct context *context, uint64_t origin, uint64_t seq,
                  bool is_continued)
 {
     uint32_t at = find_origin(marks, origin);
     if (at == marks->count)
-        at = add_origin(marks, memory, origin);
+        at = add_origin(marks, context, origin);
     struct mark mark = marks->all[at];
     mark.is_new = seq > mark.seq || (is_continued && seq == mark.seq && mark.is_new);
     if (seq > mark.seq) {
         if (mark.gap_to == 0 && marks->gaps != NULL)
-            close_gap(marks, memory, &marks->all[at], seq);
+            close_gap(marks, context, &marks->all[at], seq);
         mark.seq = seq;
         mark.was_addressed = false;
         mark.expires_s = 0;
@@ -242,17 +252,17 @@ bool marks_admit(struct marks *marks, struct memory *memory, uint64_t origin, ui
     return mark.is_new;
 }
 
-static struct mark *get_mark(struct marks *marks, struct memory *memory, uint64_t origin)
+static struct mark *get_mark(struct marks *marks, struct context *context, uint64_t origin)
 {
     uint32_t at = find_origin(marks, origin);
     if (at == marks->count)
-        at = add_origin(marks, memory, origin);
+        at = add_origin(marks, context, origin);
     return &marks->all[at];
 }
 
-void marks_raise(struct marks *marks, struct memory *memory, uint64_t origin, uint64_t seq)
+void marks_raise(struct marks *marks, struct context *context, uint64_t origin, uint64_t seq)
 {
-    struct mark *mark = get_mark(marks, memory, origin);
+    struct mark *mark = get_mark(marks, context, origin);
     mark->gap_from = seq > mark->gap_from ? seq : mark->gap_from;
     if (seq <= mark->seq)
         return;
@@ -274,22 +284,23 @@ bool marks_have_retry(const struct marks *marks, uint64_t origin, uint64_t seq)
     return false;
 }
 
-void marks_add_retry(struct marks *marks, struct memory *memory, uint64_t origin, uint64_t seq)
+void marks_add_retry(struct marks *marks, struct context *context, uint64_t origin, uint64_t seq)
 {
     const size_t bytes = sizeof *marks->retries;
     if (marks_have_retry(marks, origin, seq))
         return;
     if (marks->retry_count == RETRIES_MAX) {
+        fixed_limits_report(context, FIXED_LIMIT_RETRIES, (struct span){0});
         marks->retry_count = RETRIES_MAX / 2;
         memcpy(marks->retries, marks->retries + marks->retry_count, marks->retry_count * bytes);
     } else if (marks->retry_count == marks->retry_capacity) {
         uint32_t capacity = marks->retry_capacity == 0 ? 2 : 2 * marks->retry_capacity;
-        marks->retries = memory_resize(memory, MEMORY_INBOXES, marks->retries,
+        marks->retries = memory_resize(&context->memory, MEMORY_INBOXES, marks->retries,
                                        marks->retry_capacity * bytes, capacity * bytes);
         require_memory(marks->retries);
         marks->retry_capacity = capacity;
     }
-    struct mark *mark = get_mark(marks, memory, origin);
+    struct mark *mark = get_mark(marks, context, origin);
     mark->expires_s = 0;
     mark->retried = seq > mark->retried ? seq : mark->retried;
     marks->retries[marks->retry_count++] = (struct mark_retry){origin, seq, ++marks->changes};
@@ -330,12 +341,12 @@ static uint64_t count_arrivals(const struct marks *marks, uint64_t group_origin,
     return arrivals;
 }
 
-void marks_add_group_arrival(struct marks *marks, struct memory *memory, uint64_t origin,
+void marks_add_group_arrival(struct marks *marks, struct context *context, uint64_t origin,
                              uint64_t seq, uint64_t group)
 {
     uint64_t group_origin = marks_group_origin(origin, group);
     uint64_t earlier = count_arrivals(marks, group_origin, seq);
-    marks_add_retry(marks, memory, group_origin, seq | earlier << ARRIVAL_SHIFT);
+    marks_add_retry(marks, context, group_origin, seq | earlier << ARRIVAL_SHIFT);
 }
 
 /* The mark may have passed a group's message while that was with another member. */
@@ -367,14 +378,14 @@ void marks_open_gap(struct marks *marks, uint64_t origin)
         open_gap(&marks->all[at]);
 }
 
-void marks_list_gap(struct marks *marks, struct memory *memory, uint64_t origin)
+void marks_list_gap(struct marks *marks, struct context *context, uint64_t origin)
 {
     struct gap_list list MEMORY_UNINITIALIZED;
     uint64_t seq = seq_of(marks, origin);
     copy_gaps(marks, true, &list);
     if (seq != 0 && !is_in_listed_gap(marks, origin, UINT64_MAX - 1))
-        add_gap(&list, (struct mark_gap){origin, seq, UINT64_MAX});
-    marks_set_gaps(marks, memory, list.all, list.count);
+        add_gap(&list, context, (struct mark_gap){origin, seq, UINT64_MAX});
+    marks_set_gaps(marks, &context->memory, list.all, list.count);
     marks_open_gap(marks, origin);
 }
 
@@ -384,37 +395,37 @@ void marks_open_gaps(struct marks *marks)
         open_gap(&marks->all[at]);
 }
 
-void marks_merge(struct marks *into, struct memory *memory, const struct marks *from)
+void marks_merge(struct marks *into, struct context *context, const struct marks *from)
 {
     if (into->gaps != NULL || from->gaps != NULL)
-        intersect_gaps(into, memory, from);
+        intersect_gaps(into, context, from);
     for (uint32_t at = 0; at < from->count; at++)
-        marks_raise(into, memory, from->all[at].origin, from->all[at].seq);
+        marks_raise(into, context, from->all[at].origin, from->all[at].seq);
     for (uint32_t at = 0; at < from->retry_count; at++)
-        marks_add_retry(into, memory, from->retries[at].origin, from->retries[at].seq);
+        marks_add_retry(into, context, from->retries[at].origin, from->retries[at].seq);
 }
 
-void marks_list_overtaken(struct marks *into, struct memory *memory, const struct marks *from,
+void marks_list_overtaken(struct marks *into, struct context *context, const struct marks *from,
                           bool is_for_groups)
 {
     struct gap_list list MEMORY_UNINITIALIZED;
     copy_gaps(into, true, &list);
     for (uint32_t at = 0; at < from->count; at++) {
         const struct mark *other = &from->all[at];
-        add_gap(&list,
+        add_gap(&list, context,
                 (struct mark_gap){overtaken_origin(other->origin, is_for_groups),
-                                  get_mark(into, memory, other->origin)->seq, other->seq + 1});
+                                  get_mark(into, context, other->origin)->seq, other->seq + 1});
     }
-    marks_set_gaps(into, memory, list.all, list.count);
+    marks_set_gaps(into, &context->memory, list.all, list.count);
 }
 
-bool marks_admit_overtaken(struct marks *marks, struct memory *memory, uint64_t origin,
+bool marks_admit_overtaken(struct marks *marks, struct context *context, uint64_t origin,
                            uint64_t seq, uint64_t group)
 {
     origin = overtaken_origin(origin, group != 0);
     if (!is_in_listed_gap(marks, origin, seq) || marks_have_retry(marks, origin ^ group, seq))
         return false;
-    marks_add_retry(marks, memory, origin ^ group, seq);
+    marks_add_retry(marks, context, origin ^ group, seq);
     return true;
 }
 

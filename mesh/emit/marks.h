@@ -12,6 +12,8 @@
 
 #include "mesh/base/memory.h"
 
+struct context; /* supplies the memory, and counts what the limits displace */
+
 struct mark {
     uint64_t origin, seq;
     uint64_t gap_from,
@@ -54,23 +56,23 @@ struct marks {
 
 /* Returns whether `seq` is above the origin's mark, which it then becomes. With is_continued, `seq`
  * shares the verdict of the previous call. O(origins), and O(1) for the same origin again. */
-bool marks_admit(struct marks *marks, struct memory *memory, uint64_t origin, uint64_t seq,
+bool marks_admit(struct marks *marks, struct context *context, uint64_t origin, uint64_t seq,
                  bool is_continued);
 
 /* Raises the origin's mark, as if everything up to `seq` had come. */
-void marks_raise(struct marks *marks, struct memory *memory, uint64_t origin, uint64_t seq);
+void marks_raise(struct marks *marks, struct context *context, uint64_t origin, uint64_t seq);
 
 /* Adds a retry, has it, or returns the index of the first one that was added after `changes`. */
-void marks_add_retry(struct marks *marks, struct memory *memory, uint64_t origin, uint64_t seq);
+void marks_add_retry(struct marks *marks, struct context *context, uint64_t origin, uint64_t seq);
 bool marks_have_retry(const struct marks *marks, uint64_t origin, uint64_t seq);
 uint32_t marks_retries_since(const struct marks *marks, uint64_t changes);
 
 /* Record and test that a message for a group was refused, although the mark has passed it. It is
  * stored as a retry, under an origin that no node has. */
-static inline void marks_add_refusal(struct marks *marks, struct memory *memory, uint64_t origin,
+static inline void marks_add_refusal(struct marks *marks, struct context *context, uint64_t origin,
                                      uint64_t seq, uint64_t group)
 {
-    marks_add_retry(marks, memory, origin ^ group, seq);
+    marks_add_retry(marks, context, origin ^ group, seq);
 }
 
 static inline bool marks_have_refusal(const struct marks *marks, uint64_t origin, uint64_t seq,
@@ -88,7 +90,7 @@ static inline uint64_t marks_group_origin(uint64_t origin, uint64_t group)
 
 /* Records such an arrival. Arrivals are counted, because a member can get back a message that it
  * has passed on, and a copy of its session that knows only the first arrival then lacks it. */
-void marks_add_group_arrival(struct marks *marks, struct memory *memory, uint64_t origin,
+void marks_add_group_arrival(struct marks *marks, struct context *context, uint64_t origin,
                              uint64_t seq, uint64_t group);
 
 /* Returns whether a message in the inbox of another copy of the session has never come here. */
@@ -108,28 +110,28 @@ void marks_open_gap(struct marks *marks, uint64_t origin);
 void marks_open_gaps(struct marks *marks);
 
 /* Lists those gaps, and from now on the one before each new origin's first message. */
-void marks_list_gaps(struct marks *marks, struct memory *memory);
+void marks_list_gaps(struct marks *marks, struct context *context);
 
 /* Lists only the latter kind, and leaves the gaps of known origins as they are. */
 void marks_list_first_gaps(struct marks *marks, struct memory *memory);
 
 /* Opens and lists the gap of one origin. */
-void marks_list_gap(struct marks *marks, struct memory *memory, uint64_t origin);
+void marks_list_gap(struct marks *marks, struct context *context, uint64_t origin);
 
 /* Replaces the listed gaps by at most MARKS_GAPS_MAX others. */
 void marks_set_gaps(struct marks *marks, struct memory *memory, const struct mark_gap *gaps,
                     uint32_t count);
 
 /* Adds what that host has received. */
-void marks_merge(struct marks *into, struct memory *memory, const struct marks *from);
+void marks_merge(struct marks *into, struct context *context, const struct marks *from);
 
 /* Precedes the merge of another session of the name. Its marks can pass messages that are on their
  * way to this session alone: those of groups, or those for a subscription that the other lacks. */
-void marks_list_overtaken(struct marks *into, struct memory *memory, const struct marks *from,
+void marks_list_overtaken(struct marks *into, struct context *context, const struct marks *from,
                           bool is_for_groups);
 
 /* Returns whether such a message arrives for the first time, and records it. */
-bool marks_admit_overtaken(struct marks *marks, struct memory *memory, uint64_t origin,
+bool marks_admit_overtaken(struct marks *marks, struct context *context, uint64_t origin,
                            uint64_t seq, uint64_t group);
 
 /* Returns the origin's record, or NULL. */

@@ -2,6 +2,7 @@
  * value the proof and the controller's text. Nodes up to 0.4.0 replicate it without using it. */
 #include "mesh/service_base/tombstones.h"
 
+#include "mesh/node/fixed_limits.h"
 #include "mesh/service_base/lost_nodes.h"
 
 enum {
@@ -160,8 +161,8 @@ void tombstones_note_end(const struct service_env *env, struct session_id id)
     uint8_t path[PATH_BYTES];
     const struct directory_entry entry = entry_of(env, id, LETTER_ENDED, path);
     /* Without the entry, an answer is only late, so it must not displace a controller's close. */
-    if (env->tombstones->count < TOMBSTONES_MAX / 2)
-        (void)write_entry(env, id, &entry);
+    if (env->tombstones->count >= TOMBSTONES_MAX / 2 || !write_entry(env, id, &entry))
+        fixed_limits_report(env->context, FIXED_LIMIT_SESSION_ENDS, (struct span){0});
 }
 
 bool tombstones_has_ended(const struct service_env *env, struct session_id id)

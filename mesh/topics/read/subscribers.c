@@ -2,6 +2,7 @@
  * permission_recheck.c. */
 #include "mesh/topics/read/subscribers.h"
 
+#include "mesh/node/fixed_limits.h"
 #include "mesh/topics/delivery/catch_up.h"
 #include "mesh/topics/delivery/delivery.h"
 #include "mesh/topics/read/permission_recheck.h"
@@ -64,6 +65,8 @@ bool subscribers_has_topic(struct topics *topics, const struct subscription_entr
             search->is_found =
                 history == NULL ? topic_tree_has_value(topic) : history_exists(history);
     }
+    if (topic != NULL && !search->is_found)
+        fixed_limits_report(topics->context, FIXED_LIMIT_TOPIC_SEARCH, selector);
     return search->is_found;
 }
 

@@ -507,19 +507,49 @@ const struct topic *topic_merge_keep_later(struct topics *topics,
     return NULL;
 }
 
-/* Skips a superseded entry, and reports it if it is a rival's write. */
-static enum error discard_entry(struct topics *topics, struct log_writer *log_writer,
-                                const struct topic_entry *entry, const struct topic *topic)
+static void report_discarded(struct topics *topics, struct log_writer *log_writer, struct span path)
 {
-    const struct span texts[3] = {entry->path};
-    bool is_write = entry->type == TOPIC_ENTRY_SET || entry->type == TOPIC_ENTRY_PIECE;
-    if (!is_write || !is_rival(topics, log_writer, entry, topic))
-        return ERROR_OK;
+    const struct span texts[3] = {path};
     count(topics->context, COUNTER_writes_discarded);
     if (log_writer->conflict_ns != log_writer->died_ns)
         outbox_notice(topics->context->outbox, NOTICE_WRITES_DISCARDED, NULL, texts);
     log_writer->conflict_ns = log_writer->died_ns;
+}
+
+/* Skips a superseded entry, and reports it if it is a rival's write, or its removal of a retained
+ * value, which then comes back on the rival's side. */
+static enum error discard_entry(struct topics *topics, struct log_writer *log_writer,
+                                const struct topic_entry *entry, const struct topic *topic)
+{
+    bool is_write = entry->type == TOPIC_ENTRY_SET || entry->type == TOPIC_ENTRY_PIECE;
+    bool is_clear =
+        entry->type == TOPIC_ENTRY_REMOVED && topic_tree_has_value(topic) && topic->is_emitted;
+    if ((is_write || is_clear) && is_rival(topics, log_writer, entry, topic))
+        report_discarded(topics, log_writer, entry->path);
     return ERROR_OK;
+}
+
+/* Returns whether a superseding entry was written without knowledge of this node's retained value.
+ * A node that starts during a partition has never lost the other side's members, nor they it, so
+ * is_rival holds on neither side. Values from before the loss of a member are exempt, because that
+ * member may have passed them on to the entry's writer. */
+static bool reverts_retained(const struct topics *topics, const struct log_writer *log_writer,
+                             const struct topic_entry *entry, const struct topic *topic)
+{
+    bool precedes_contact =
+        !log_writer->has_joined || log_writer->is_new || entry->position <= log_writer->apart_head;
+    return precedes_contact && log_writer != &topics->own && !topics->views.is_enabled &&
+           topic->log_writer == &topics->own && topic->version.instance == topics->own.instance &&
+           topic->position > topics->lost_head;
+}
+
+static struct topic *find_target(struct topics *topics, const struct topic_entry *entry,
+                                 const struct topic_version *version)
+{
+    bool is_piece = entry->type == TOPIC_ENTRY_PIECE;
+    if (is_message(entry) || references_is_to_message(entry))
+        return topic_tree_find_message(&topics->tree, entry->path, version);
+    return topic_tree_find(&topics->tree, is_piece ? TOPIC_ENTRY_SET : entry->type, entry->path);
 }
 
 enum error topic_merge_entry(struct topics *topics, struct log_writer *log_writer,
@@ -535,11 +565,7 @@ enum error topic_merge_entry(struct topics *topics, struct log_writer *log_write
         topics->on_merge(topics->on_merge_state, entry);
     if (entry->term > topics->term)
         topics->term = entry->term;
-    bool is_piece = entry->type == TOPIC_ENTRY_PIECE;
-    struct topic *topic =
-        is_message(entry) || references_is_to_message(entry)
-            ? topic_tree_find_message(&topics->tree, entry->path, &version)
-            : topic_tree_find(&topics->tree, is_piece ? TOPIC_ENTRY_SET : entry->type, entry->path);
+    struct topic *topic = find_target(topics, entry, &version);
     int order = topic == NULL ? 1 : compare_entry(entry, topic);
     if (entry->type == TOPIC_ENTRY_AGE && order != 0 && topic != NULL)
         note_other_age(topics, log_writer, topic, &version);
@@ -551,7 +577,7 @@ enum error topic_merge_entry(struct topics *topics, struct log_writer *log_write
         count(topics->context, COUNTER_log_rejected);
         return ERROR_OK; /* the rest of its log is still merged */
     }
-    if (is_piece)
+    if (entry->type == TOPIC_ENTRY_PIECE)
         return merge_piece(topics, log_writer, entry, topic);
     note_relay(topics, log_writer, entry);
     if (topic_tree_has_value(topic) && topic->append != NULL)
@@ -564,6 +590,8 @@ enum error topic_merge_entry(struct topics *topics, struct log_writer *log_write
     if (error != ERROR_OK)
         return error;
     bool existed = topic->log_writer != NULL && topic_tree_has_value(topic);
+    if (existed && topic->is_emitted && reverts_retained(topics, log_writer, entry, topic))
+        report_discarded(topics, log_writer, entry->path);
     if (existed && entry->type == TOPIC_ENTRY_SET && topic->rest_bytes >= DELTA_VALUE_BYTES_MIN) {
         replace_large_value(topics, topic, log_writer, entry, owner, rest);
         return ERROR_OK;

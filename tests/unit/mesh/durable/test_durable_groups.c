@@ -91,19 +91,19 @@ Test(durable_groups, an_offline_member_passes_nothing_back_to_one_whose_route_is
 Test(durable_groups, a_copy_lacks_a_message_that_has_returned_to_the_other)
 {
     enum { ORIGIN = 7, SEQ = 12, GROUP = 99 };
-    struct memory memory = {.limit = {[MEMORY_INBOXES] = UINT64_MAX}};
+    struct context context = {.memory.limit = {[MEMORY_INBOXES] = UINT64_MAX}};
     struct marks older = {0}, newer = {0};
-    marks_add_group_arrival(&older, &memory, ORIGIN, SEQ, GROUP);
+    marks_add_group_arrival(&older, &context, ORIGIN, SEQ, GROUP);
     cr_assert(!marks_lack_of(&older, &newer, ORIGIN, SEQ, GROUP), "that is its first attempt");
-    marks_add_group_arrival(&newer, &memory, ORIGIN, SEQ, GROUP);
+    marks_add_group_arrival(&newer, &context, ORIGIN, SEQ, GROUP);
     cr_assert(!marks_lack_of(&older, &newer, ORIGIN, SEQ, GROUP));
-    marks_add_group_arrival(&newer, &memory, ORIGIN, SEQ, GROUP);
+    marks_add_group_arrival(&newer, &context, ORIGIN, SEQ, GROUP);
     cr_assert(marks_lack_of(&older, &newer, ORIGIN, SEQ, GROUP));
     cr_assert(!marks_lack_of(&newer, &older, ORIGIN, SEQ, GROUP));
-    marks_merge(&older, &memory, &newer);
+    marks_merge(&older, &context, &newer);
     cr_assert(!marks_lack_of(&older, &newer, ORIGIN, SEQ, GROUP));
-    marks_clear(&older, &memory);
-    marks_clear(&newer, &memory);
+    marks_clear(&older, &context.memory);
+    marks_clear(&newer, &context.memory);
 }
 
 static void start_with_majority(void)

@@ -172,3 +172,79 @@ Test(retained_partitions, a_paused_sequencer_does_not_repeat_its_last_value_afte
                    path, path);
     EXPECT(reader, expected);
 }
+
+static void expect_discarded(uint64_t expected)
+{
+    uint64_t total = 0;
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++) {
+        uint64_t own = cluster_count(node, COUNTER_writes_discarded);
+        cr_assert_eq(cluster_heard(node, NOTICE_WRITES_DISCARDED), own > 0);
+        total += own;
+    }
+    cr_assert_eq(total, expected, "%d were reported", (int)total);
+}
+
+static void retain_all(uint32_t node, const char *value)
+{
+    for (uint32_t i = 0; i < PATHS; i++)
+        retain(node, paths[i], value);
+}
+
+static void restart_empty(uint32_t node)
+{
+    cluster_crash(node);
+    cluster_wait_ms(20000);
+    pubsub_relaunch(node, 0);
+    (void)pubsub_await_ready(node);
+    clients[node] = emitters_open(node);
+}
+
+Test(retained_partitions, the_reverted_values_of_a_node_that_started_empty_are_reported)
+{
+    begin_partition();
+    retain_all(0, "older");
+    restart_empty(APART);
+    retain_all(APART, "newer");
+    retain(APART, "uncontested", "first");
+    end_partition();
+    cluster_wait_ms(30000);
+    for (uint32_t i = 0; i < PATHS; i++)
+        expect_stored(paths[i], "older");
+    retain(0, "uncontested", "second");
+    expect_discarded(PATHS);
+}
+
+/* On each path, either the value or the later clear loses. */
+Test(retained_partitions, a_reverted_clear_is_reported)
+{
+    char value[64];
+    size_t reverted = 0;
+    retain_all(0, "before");
+    begin_partition();
+    for (uint32_t i = 0; i < PATHS; i++) {
+        uint32_t client = clients[i % 2 == 0 ? APART : 0];
+        retain(i % 2 == 0 ? 0 : APART, paths[i], "older");
+        EMIT(client, paths[i], "", .delivery = 1, .retain = true, .clears = true);
+        cluster_wait_ms(100);
+        EXPECT(client, "ok");
+    }
+    end_partition();
+    for (uint32_t i = 0; i < PATHS; i++)
+        reverted += pubsub_fetch(clients[0], paths[i], value);
+    cr_assert_gt(reverted, 0);
+    expect_discarded(PATHS);
+}
+
+Test(retained_partitions, values_that_a_joiner_replaces_in_order_are_not_reported)
+{
+    retain_all(0, "first");
+    restart_empty(APART);
+    retain_all(APART, "second");
+    begin_partition();
+    restart_empty(2); /* the isolated node meets it only after its writes */
+    retain_all(2, "third");
+    end_partition();
+    for (uint32_t i = 0; i < PATHS; i++)
+        expect_stored(paths[i], "third");
+    expect_discarded(0);
+}

@@ -4,6 +4,8 @@
 
 #include "mesh/core.h"
 #include "mesh/requests/missing_topics.h"
+#include "mesh/topics/read/subscribers.h"
+#include "mesh/topics/store/topic_merge.h"
 #include "proto/missing.h"
 #include "proto/topic.h"
 #include "proto/value.h"
@@ -522,4 +524,37 @@ Test(missing_topics, a_node_that_joins_just_after_a_close_does_not_delay_the_not
     cluster_start(2);
     stay_alive(handler, 4000);
     cr_assert_eq(cluster_letters(handler, KIND_MISSING_TOPIC), PATHS);
+}
+
+/* Writes past the test cluster, which would check all topics after each one. */
+static void add_dishes(struct topics *topics, uint32_t first, uint32_t end)
+{
+    for (uint32_t i = first; i < end; i++) {
+        char path[32];
+        (void)snprintf(path, sizeof path, "menu/%u/name", i);
+        struct topic_entry entry = {
+            .type = TOPIC_ENTRY_SET, .path = span_text(path), .value_type = VALUE_STRING};
+        topic_merge_next_version(topics, NULL, &entry);
+        cr_assert_eq(topic_merge_write(topics, &entry), ERROR_OK);
+    }
+}
+
+Test(missing_topics, a_search_that_ends_at_its_limit_is_reported_with_the_selector)
+{
+    cluster_start(0);
+    cluster_wait_ms(5000);
+    struct mesh *mesh = cluster_nodes[0].mesh;
+    uint32_t client = cluster_open(0, NULL, NULL);
+    subscribe_lastingly(client, "menu/+");
+    const struct subscription_entry *subscription = subscribers_find(
+        mesh->topics, sessions_find(mesh->sessions, cluster_clients[client].session),
+        span_text("menu/+"));
+    add_dishes(mesh->topics, 0, TOPIC_SEARCH_STEPS_MAX);
+    cr_assert_not(subscribers_has_topic(mesh->topics, subscription, &(struct topic_search){0}));
+    cr_assert_eq(cluster_count(0, COUNTER_topic_searches_abandoned), 0, "it has seen all topics");
+    add_dishes(mesh->topics, TOPIC_SEARCH_STEPS_MAX, TOPIC_SEARCH_STEPS_MAX + 1);
+    cr_assert_not(subscribers_has_topic(mesh->topics, subscription, &(struct topic_search){0}));
+    cluster_tell(client, MESH_TICK);
+    cr_assert_eq(cluster_count(0, COUNTER_topic_searches_abandoned), 1);
+    cr_assert_not_null(strstr(cluster_said(0, NOTICE_FIXED_LIMIT), "|menu/+|"));
 }

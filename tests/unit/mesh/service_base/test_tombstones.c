@@ -2,6 +2,8 @@
  * that has closed its session, and at whichever node it returns. */
 #include <criterion/criterion.h>
 
+#include "mesh/core.h"
+#include "mesh/service_base/tombstones.h"
 #include "tests/unit/mesh/cluster.h"
 
 enum { HOST = 1, SETTLE_MS = 6000 };
@@ -82,4 +84,18 @@ Test(tombstones, outlast_their_writer)
             play(true, fate, node);
         }
     }
+}
+
+Test(tombstones, an_end_beyond_the_limit_of_records_is_reported)
+{
+    enum { ENDS_MAX = 65536 };
+    cluster_start(0);
+    cluster_wait_ms(SETTLE_MS);
+    const struct service_env *env = &cluster_nodes[0].mesh->services->env;
+    for (uint64_t serial = 1; serial <= ENDS_MAX + 1; serial++)
+        tombstones_note_end(env, (struct session_id){7, serial});
+    cluster_tell(cluster_connect(0), MESH_TICK);
+    cr_assert(tombstones_has_ended(env, (struct session_id){7, ENDS_MAX}));
+    cr_assert_eq(cluster_count(0, COUNTER_session_ends_unrecorded), 1);
+    cr_assert_not_null(strstr(cluster_said(0, NOTICE_FIXED_LIMIT), "session_ends_unrecorded"));
 }
