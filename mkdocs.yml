@@ -67,6 +67,7 @@ nav:
       - operations/persistence.md
       - operations/backup.md
       - operations/monitoring.md
+      - operations/conditions.md
       - operations/upgrading.md
       - operations/tracing.md
       - operations/troubleshooting.md

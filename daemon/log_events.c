@@ -128,6 +128,8 @@ static const struct notice_form forms[] = {
 #define NOTICES_SESSIONS_UNHOSTED .values = {NULL, NULL, "sessions"}
 #define NOTICES_NODE_REMOVED .texts = {"name", "by"}
 #define NOTICES_NODE_FORGOTTEN .texts = {"name"}, .is_rate_limited = true
+#define NOTICES_CONDITION_RAISED .texts = {"name", "why", "remedy"}
+#define NOTICES_CONDITION_CLEARED .texts = {"name"}
 #define NOTICES_REBALANCE_STARTED .values = {"clients", "offline", "rate"}
 #define NOTICES_REBALANCE_FINISHED                                                                 \
     .texts = {"outcome"}, .values = {"clients", "offline", "evicted", "migrated"}

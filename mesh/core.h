@@ -4,6 +4,7 @@
 
 #include "mesh/backlog.h"
 #include "mesh/client_moves.h"
+#include "mesh/conditions.h"
 #include "mesh/directory/directory.h"
 #include "mesh/lifecycle.h"
 #include "mesh/membership/membership.h"
@@ -58,6 +59,7 @@ struct mesh {
     bool has_new_addresses;     /* membership changed since sessions got the address list */
     uint64_t drops, dropped_ns; /* for report_inboxes: the last sum, and when it changed */
     struct client_moves moves;
+    struct conditions conditions;
 };
 
 #endif

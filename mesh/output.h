@@ -460,6 +460,9 @@ static inline const char *mesh_denial_text(uint64_t denial)
       "More than 1,024 nodes are absent, so this one is no longer expected. At most 20 lines "     \
       "per minute.",                                                                               \
       "sessions no longer wait for this node; stop nodes with TERM, so that they leave")           \
+    X(CONDITION_RAISED, warn, "condition-raised", "name why remedy",                               \
+      "A [condition](../operations/conditions.md) needs the operator's attention.", "")            \
+    X(CONDITION_CLEARED, info, "condition-cleared", "name", "That condition no longer holds.", "") \
     X(REBALANCE_STARTED, info, "rebalance-started", "clients offline rate",                        \
       "A rebalancing round has begun. The counts are this node's.", "")                            \
     X(REBALANCE_FINISHED, info, "rebalance-finished", "outcome clients offline evicted migrated",  \

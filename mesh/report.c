@@ -384,6 +384,8 @@ void report_stats(struct mesh *mesh, struct mesh_stats *stats)
             stats->members[MEMBER_LEFT]++;
         }
     }
+    for (unsigned i = 0; i < STATS_CONDITIONS; i++)
+        stats->conditions[i] = mesh->conditions.all[i].state == CONDITION_ACTIVE;
     fill_memory_stats(&context->memory, stats);
     memcpy(stats->counters, context->counters, sizeof stats->counters);
 }

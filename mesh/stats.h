@@ -21,6 +21,7 @@ enum mesh_stage {
 
 enum {
     STATS_MEMORY_KINDS = 9,
+    STATS_CONDITIONS = 8,
     STATS_MEMBERS_MAX = 1000, /* encoding them takes less than a millisecond */
 };
 
@@ -49,10 +50,14 @@ struct mesh_stats {
     uint32_t topics;
     uint64_t behind; /* replication lag: known entries of peers' logs not yet received */
     struct mesh_sync_stats sync;
+    bool conditions[STATS_CONDITIONS]; /* which are active; see conditions.h */
     struct mesh_memory_stats memory[STATS_MEMORY_KINDS];
     struct histogram requests; /* latency of requests from callers on this node */
     uint64_t counters[COUNTERS];
     struct span member_rows; /* groups of struct member_row, STATS_MEMBERS_MAX at most */
 };
+
+/* Returns the name of a condition, by its index in mesh_stats.conditions. */
+const char *conditions_name(unsigned number);
 
 #endif

@@ -4,10 +4,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "client/ctl/cmd_remove.h"
+#include "client/ctl/check_notes.h"
 #include "client/ctl/coverage.h"
 #include "client/ctl/ctl.h"
-#include "client/ctl/safety_notes.h"
 #include "client/ctl/storage_check.h"
 #include "client/ctl/values.h"
 #include "client/weft_nodes.h"
@@ -355,8 +354,9 @@ int cmd_node_why(struct ctl *ctl)
 }
 
 enum {
-    PAUSE_MS = 20,     /* between two polls; too short to notice */
-    FULL_PERCENT = 80, /* from here on a note appears, early enough to raise the limit */
+    PAUSE_MS = 20,         /* between two polls; too short to notice */
+    STRICT_PAUSE_MS = 250, /* conditions last for seconds, and make the responses longer */
+    FULL_PERCENT = 80,     /* from here on a note appears, early enough to raise the limit */
     /* The normal replication backlog while sessions change: a constant plus a fraction of all
      * sessions. */
     BACKLOG_BASE = 100,
@@ -397,7 +397,8 @@ struct cluster_view cmd_node_cluster_view(const struct weft_result *result)
 static void pause_between_probes(const struct ctl *ctl)
 {
     uint64_t now_ms = ctl_now_ms();
-    for (uint64_t next_ms = now_ms + PAUSE_MS; now_ms < next_ms; now_ms = ctl_now_ms())
+    uint64_t pause_ms = ctl_flag(ctl, FLAG_STRICT) != NULL ? STRICT_PAUSE_MS : PAUSE_MS;
+    for (uint64_t next_ms = now_ms + pause_ms; now_ms < next_ms; now_ms = ctl_now_ms())
         (void)weft_run(ctl->client, (int)(next_ms - now_ms));
 }
 
@@ -748,18 +749,11 @@ static void append_unready_note(const struct weft_result *result, char *text, si
     }
 }
 
-/* Probes the cluster once. Describes the result in *text, and overdue sessions in *note. */
-static enum verdict probe_cluster(struct ctl *ctl, uint32_t expected, char *text, size_t text_bytes,
-                                  char *note)
+/* Evaluates the nodes' status without their conditions, and describes the result in *text. */
+static enum verdict evaluate_status(const struct weft_result *result, uint32_t expected, char *text,
+                                    size_t text_bytes)
 {
-    const struct weft_result *result = weft_status_wait(ctl->client, ctl->timeout_ms);
-    if (result->error != WEFT_OK) {
-        (void)snprintf(text, text_bytes, "%s: %.*s", weft_error_name(result->error),
-                       (int)result->text.bytes, result->text.data);
-        return verdict_of_error(result->error);
-    }
     struct cluster_view view = cmd_node_cluster_view(result);
-    cmd_remove_note(result, note);
     bool are_all_ready = view.ready == view.nodes;
     if (view.ready >= expected && are_all_ready)
         (void)snprintf(text, text_bytes, "%u nodes ready%s, hashes %s", view.ready,
@@ -783,10 +777,25 @@ static enum verdict probe_cluster(struct ctl *ctl, uint32_t expected, char *text
     bool has_named_due = append_named_note(result, text, text_bytes);
     if (due > 0 || error_text != NULL || has_named_due)
         return VERDICT_WARNING;
-    if (view.ready != expected || !view.is_agreed)
-        return VERDICT_WARNING;
-    safety_notes_print(ctl, result); /* only once, because this verdict ends the check */
-    return VERDICT_OK;
+    return view.ready != expected || !view.is_agreed ? VERDICT_WARNING : VERDICT_OK;
+}
+
+/* Probes the cluster once, and describes the result in *text. Sets *status if there is one, which
+ * is valid until the client's next call. */
+static enum verdict probe_cluster(struct ctl *ctl, uint32_t expected, char *text, size_t text_bytes,
+                                  const struct weft_result **status)
+{
+    const struct weft_result *result = weft_status_wait(ctl->client, ctl->timeout_ms);
+    if (result->error != WEFT_OK) {
+        (void)snprintf(text, text_bytes, "%s: %.*s", weft_error_name(result->error),
+                       (int)result->text.bytes, result->text.data);
+        return verdict_of_error(result->error);
+    }
+    *status = result;
+    enum verdict verdict = evaluate_status(result, expected, text, text_bytes);
+    bool fails_strict = ctl_flag(ctl, FLAG_STRICT) != NULL &&
+                        check_notes_append_conditions(result, text, text_bytes);
+    return fails_strict && verdict == VERDICT_OK ? VERDICT_WARNING : verdict;
 }
 
 /* Returns whether a single node was requested but refused the session. The library then moved to
@@ -798,10 +807,10 @@ static bool is_elsewhere(const struct ctl *ctl)
 
 /* Probes the cluster, unless the requested node itself is not ready. */
 static enum verdict check_cluster(struct ctl *ctl, uint32_t expected, char *text, size_t text_bytes,
-                                  char *note)
+                                  const struct weft_result **status)
 {
     if (!is_elsewhere(ctl))
-        return probe_cluster(ctl, expected, text, text_bytes, note);
+        return probe_cluster(ctl, expected, text, text_bytes, status);
     (void)snprintf(text, text_bytes, "the node at %s is not ready; the node %s is", ctl->servers,
                    weft_node(ctl->client));
     return VERDICT_CRITICAL;
@@ -862,12 +871,13 @@ int cmd_node_cluster_check(struct ctl *ctl)
         /* A probe can be lost while a link is rebuilt, so it leaves time for another. */
         uint32_t whole_ms = ctl->timeout_ms;
         ctl->timeout_ms = whole_ms / 2 < least_ms ? least_ms : whole_ms / 2;
-        char note[CMD_REMOVE_NOTE_BYTES] = "";
-        enum verdict verdict = check_cluster(ctl, (uint32_t)expected, text, sizeof text, note);
+        const struct weft_result *status = NULL;
+        enum verdict verdict = check_cluster(ctl, (uint32_t)expected, text, sizeof text, &status);
         ctl->timeout_ms = whole_ms;
         uint64_t now_ms = ctl_now_ms();
         if (verdict == VERDICT_OK || now_ms >= end_ms) {
-            (void)fputs(note, stderr); /* scripts compare the verdict's line */
+            if (status != NULL)
+                check_notes_print(ctl, status, verdict == VERDICT_OK);
             verdict = add_storage(ctl, (uint32_t)expected, verdict, text, sizeof text);
             return print_verdict(ctl, verdict, text);
         }

@@ -89,6 +89,7 @@ enum ctl_flag {
     FLAG_SORT,
     FLAG_STOP,
     FLAG_STORAGE,
+    FLAG_STRICT,
     FLAG_TO,
     FLAG_TOPIC,
     FLAG_TTL,

@@ -35,6 +35,7 @@ static const struct argp_option status_options[] = {
 static const struct argp_option check_options[] = {
     {"nodes", FLAG_NODES, "N", 0, "required number of nodes", 0},
     {"storage", FLAG_STORAGE, NULL, 0, "also check disks and evicted history", 0},
+    {"strict", FLAG_STRICT, NULL, 0, "also fail on conditions, such as stranded sessions", 0},
     {0},
 };
 
@@ -437,12 +438,16 @@ static const struct subcommand subcommands[] = {
     {"check", "cluster", NULL, 0, 0, SUBCOMMAND_ACTION,
      "wait until N nodes are ready and agree; for scripts and Nagios",
      "  weftctl check cluster --nodes 3\n"
-     "  weftctl -t 60s check cluster --nodes 3\n\n"
+     "  weftctl -t 60s check cluster --nodes 3\n"
+     "  weftctl -t 60s check cluster --nodes 3 --strict --storage\n\n"
      "Waits at most --timeout. If --servers names one node, that node must be ready itself. Exit "
      "codes are those of Nagios: 0 OK; 1 WARNING: all are ready but do not agree, there are "
      "more, or sessions await replicas; 2 CRITICAL: nodes are missing or not ready, or a link "
      "between two has failed; 3 UNKNOWN: the check itself failed, such as on a wrong command line, "
      "login or permission.\n\n"
+     "The nodes' conditions, such as a nearly full inbox or stranded sessions, are printed to "
+     "standard error with their remedies. With --strict, the check also waits for them to clear, "
+     "and any that remain are a WARNING. Use it before you delete a machine or a volume.\n\n"
      "With --storage, unsaved topics, an unsaved shared configuration, files set aside and history "
      "evicted within the last hour are a WARNING, and 60 s without saving topics are CRITICAL.\n",
      check_options, cmd_node_cluster_check},

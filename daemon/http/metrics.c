@@ -244,6 +244,14 @@ static void metrics_members(struct bytebuf *out, const uint32_t members[MEMBER_L
     bytebuf_printf(out, "weft_members{state=\"dead\"} %" PRIu32 "\n", members[MEMBER_DEAD]);
 }
 
+static void metrics_conditions(struct bytebuf *out, const struct mesh_stats *mesh)
+{
+    metrics_start(out, "condition", "gauge", "1 while this node has the condition, otherwise 0.");
+    for (unsigned i = 0; i < STATS_CONDITIONS; i++)
+        bytebuf_printf(out, "weft_condition{name=\"%s\"} %d\n", conditions_name(i),
+                       mesh->conditions[i]);
+}
+
 static void metrics_memory(struct bytebuf *out, const struct mesh_stats *mesh)
 {
     metrics_start(out, "memory_bytes", "gauge", "Memory used by the core, by purpose.");
@@ -266,6 +274,7 @@ static void metrics_gauges(struct bytebuf *out, const struct node_stats *stats, 
     char text[HEALTH_TEXT_BYTES];
     metrics_gauge(out, "ready", "1 while /readyz returns 200, otherwise 0.",
                   health_is_ready(stats, now_ns, text) ? 1 : 0);
+    metrics_conditions(out, mesh);
     metrics_members(out, mesh->members);
     metrics_gauge(out, "members_expected", "Members that must be alive before a node is ready.",
                   mesh->expect);

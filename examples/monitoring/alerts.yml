@@ -198,6 +198,74 @@ groups:
           summary: "{{ $value | humanize }} TLS handshakes per second fail on {{ $labels.instance }}"
           todo: "`weftctl trace --past` shows the clients and the reasons."
 
+  # One alert for each condition; see docs/operations/conditions.md. `weftctl check cluster` prints
+  # the details.
+  - name: weft-conditions
+    rules:
+      - alert: WeftInboxNearlyFull
+        expr: weft_condition{name="inbox-nearly-full"} == 1
+        for: 1m
+        labels: { severity: page }
+        annotations:
+          summary: "an inbox is nearly full on {{ $labels.instance }}"
+          todo: "`inbox-nearly-full` in the log names the session. Start or speed up its client, or raise inbox_messages or inbox_bytes for its role in limits, and reload."
+
+      - alert: WeftMessagesDropped
+        # WeftInboxFull and WeftHintsDropped page for its two causes.
+        expr: weft_condition{name="messages-dropped"} == 1
+        labels: { severity: ticket }
+        annotations:
+          summary: "acknowledged messages are dropped on {{ $labels.instance }}"
+          todo: "Find the sessions in the log events inbox-full and hints-dropped, bring their clients or nodes back or raise the limit, and resend what they need."
+
+      - alert: WeftSessionsStranded
+        expr: max by (job) (weft_condition{name="sessions-stranded"}) == 1
+        for: 1m
+        labels: { severity: page }
+        annotations:
+          summary: "durable sessions are stranded"
+          todo: "`condition-raised` in the logs names the nodes. Keep the volumes of those nodes and start them again, or give the sessions up with `weftctl node remove NAME`."
+
+      - alert: WeftSessionsLost
+        expr: max by (job) (weft_condition{name="sessions-lost"}) == 1
+        for: 1m
+        labels: { severity: page }
+        annotations:
+          summary: "durable sessions were lost"
+          todo: "`condition-raised` in the logs names the nodes. Start their node with its former files if those still exist; otherwise the clients must subscribe again, and their queued messages must be resent."
+
+      - alert: WeftQuorumTooSmall
+        expr: max by (job) (weft_condition{name="quorum-too-small"}) == 1
+        for: 5m
+        labels: { severity: page }
+        annotations:
+          summary: "the write quorum is no majority"
+          todo: "Raise writes.min_members as `weftctl cluster plan --nodes N` describes, or run `weftctl node remove NAME` for an absent node that is gone for good."
+
+      - alert: WeftExpectTooHigh
+        expr: max by (job) (weft_condition{name="expect-too-high"}) == 1
+        for: 15m
+        labels: { severity: ticket }
+        annotations:
+          summary: "the cluster has fewer nodes than expected"
+          todo: "Start the missing nodes, or lower expect on all nodes and reload, as `weftctl cluster plan --nodes N` describes."
+
+      - alert: WeftExpectTooLow
+        expr: max by (job) (weft_condition{name="expect-too-low"}) == 1
+        for: 15m
+        labels: { severity: ticket }
+        annotations:
+          summary: "the cluster has more nodes than expected"
+          todo: "Raise expect on all nodes and reload, as `weftctl cluster plan --nodes N` describes."
+
+      - alert: WeftAuthHandlerMissing
+        expr: max by (job) (weft_condition{name="auth-handler-missing"}) == 1
+        for: 1m
+        labels: { severity: page }
+        annotations:
+          summary: "an authentication handler is missing"
+          todo: "Start the handler's program, preferably on two nodes, or remove its step from auth.chain."
+
   - name: weft-storage
     rules:
       - alert: WeftTopicsNotSaved
@@ -258,11 +326,16 @@ groups:
           todo: "`weftctl session ls -o wide --sort '$Inbox'` lists the longest inboxes. Close abandoned sessions, or raise memory.inboxes. At the limit, acknowledged messages are dropped."
 
       - alert: WeftInboxFull
-        expr: increase(weft_emit_dropped_inbox_total[15m]) > 0
+        # Dormant sessions do not count. Nodes before 0.7.0 do not tell them apart.
+        expr: |
+          increase(weft_emit_dropped_inbox_total[15m]) > 0
+            unless weft_emit_dropped_inbox_total - weft_emit_dropped_dormant_total
+              == weft_emit_dropped_inbox_total offset 15m - weft_emit_dropped_dormant_total offset 15m
+            unless weft_emit_dropped_inbox_total == weft_emit_dropped_dormant_total
         labels: { severity: page }
         annotations:
           summary: "{{ $labels.instance }} drops acknowledged messages because an inbox is full"
-          todo: "`inbox-full` in its log names a session, and `weftctl session ls -o wide --sort '$Inbox'` lists the longest inboxes. Bring those clients back or close their sessions, or raise sessions.inbox_messages, sessions.inbox_bytes or memory.inboxes."
+          todo: "`inbox-full` in its log names a session, and `weftctl session ls -o wide --sort '$Inbox'` lists the longest inboxes. Bring those clients back or close their sessions, or raise inbox_messages or inbox_bytes for their role in `limits`, or memory.inboxes."
 
       - alert: WeftHintsDropped
         expr: increase(weft_hints_dropped_total[15m]) > 0

@@ -266,7 +266,11 @@ static void query_status(struct commands *commands, struct command_result *reply
 {
     const struct mesh_config *config = commands->env.context->config;
     struct rows rows = {.schema = &status_row_schema};
-    uint8_t expected[EXPECTED_NAMES_BYTES_MAX];
+    uint8_t expected[EXPECTED_NAMES_BYTES_MAX], conditions[CONDITIONS_BYTES_MAX];
+    struct writer writer;
+    writer_init(&writer, conditions, sizeof conditions);
+    if (commands->write_conditions != NULL)
+        commands->write_conditions(commands->conditions_owner, &writer);
     struct status_row row = {
         .is_ready = commands->env.status->is_ready &&
                     !disk_sync_is_failing(commands->env.context) &&
@@ -294,6 +298,8 @@ static void query_status(struct commands *commands, struct command_result *reply
         .links_failed = (uint32_t)commands->env.context->counters[COUNTER_links_failed],
         .wall_ms = commands->env.context->wall_ms,
         .everyone = span_text(config->rooms_everyone),
+        .reports_conditions = commands->write_conditions != NULL,
+        .conditions = span_of(conditions, sizeof conditions - writer.left),
     };
     rows_add(&rows, &row);
     if (rows_start_writing(commands, &rows, reply))

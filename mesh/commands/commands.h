@@ -43,6 +43,9 @@ struct commands {
     /* Answers COMMAND_BACKUP, which needs modules above this directory. */
     void (*on_backup)(void *owner, const struct command *command, struct command_result *reply);
     void *backup_owner;
+    /* Writes status_row.conditions, likewise. NULL: the node does not evaluate them. */
+    void (*write_conditions)(void *owner, struct writer *writer);
+    void *conditions_owner;
 };
 
 /* Authorizes and handles COMMAND from a local session. Returns ERROR_OK if the session has or will

@@ -33,12 +33,8 @@ uint8_t named_control_gaps(const struct durable *durable)
     return durable->sync.lacks_members ? RESULT_GAP_STRANDED : RESULT_GAP_SETTLING;
 }
 
-/* Returns an absent node that may still have the unreachable sessions of a lost host; NULL: none.
- *
- * That is the host itself, which may be running or may restart from its file, until an operator
- * removes it or another process serves under its name. After that, it is any node that was lost too
- * early to adopt its replicas of these sessions, because it adopts them when it returns. */
-static const struct node *find_keeper(const struct service_env *env, const struct lost_host *host)
+const struct node *named_control_find_keeper(const struct service_env *env,
+                                             const struct lost_host *host)
 {
     const struct span name = peers_name(&host->node);
     const struct node *other = NULL;
@@ -60,7 +56,7 @@ uint8_t named_control_lost_gaps(const struct durable *durable, const struct node
     for (struct lost_host *host = lost_hosts_at(durable->emitter->lost.hosts.first); host != NULL;
          host = lost_hosts_at(host->link.next)) {
         const struct node *node = lost_hosts_has_unreachable(durable->emitter, host)
-                                      ? find_keeper(&durable->env, host)
+                                      ? named_control_find_keeper(&durable->env, host)
                                       : NULL;
         if (node == NULL)
             continue;

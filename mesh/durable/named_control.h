@@ -12,6 +12,16 @@ bool named_control_is_moving(const struct durable *durable, const struct session
 /* Returns bits of enum result_gap for the sessions that await adoption here, or soon elsewhere. */
 uint8_t named_control_gaps(const struct durable *durable);
 
+struct lost_host;
+
+/* Returns an absent node that may still have the unreachable sessions of a lost host; NULL: none.
+ *
+ * That is the host itself, which may be running or may restart from its file, until an operator
+ * removes it or another process serves under its name. After that, it is any node that was lost too
+ * early to adopt its replicas of these sessions, because it adopts them when it returns. */
+const struct node *named_control_find_keeper(const struct service_env *env,
+                                             const struct lost_host *host);
+
 /* Returns bits of enum result_gap for the durable sessions of lost nodes that no member has
  * continued. Any filter may match these, because the directory does not have their properties. If
  * `keeper` is not NULL, *keeper is set to an absent node that may bring them back. */

@@ -95,8 +95,16 @@ bool lost_hosts_is_unreachable(const struct lost_host *host, struct session_id s
     return get_fate(host, session) == FATE_UNREACHABLE;
 }
 
-static void advance_fate(struct lost_host *host, struct session_id session, enum session_fate fate)
+static void advance_fate(const struct emitter *emitter, struct lost_host *host,
+                         struct session_id session, enum session_fate fate)
 {
+    /* A node that has joined since the loss cannot know whether the session was continued first. */
+    if (fate == FATE_REPLACED && host->node.instance != 0 &&
+        lost_hosts_is_unreachable(host, session)) {
+        struct lost_node *lost = lost_nodes_find(&emitter->env, host->instance);
+        if (lost != NULL)
+            lost->replaced++;
+    }
     if (fate > get_fate(host, session)) /* without memory, its messages keep waiting */
         (void)hashmap_put(&host->fates, hashmap_key_of_id(session), fate);
 }
@@ -433,7 +441,7 @@ struct session_id lost_hosts_note_name(struct emitter *emitter, const struct han
         if (host == NULL || !lost.name.is_durable ||
             (fate == FATE_REPLACED && get_fate(host, lost.session) != FATE_UNREACHABLE))
             continue;
-        advance_fate(host, lost.session, fate);
+        advance_fate(emitter, host, lost.session, fate);
         replaced = fate == FATE_REPLACED || live.name.is_heir ? lost.session : replaced;
     }
     return replaced;
@@ -461,7 +469,7 @@ static bool scan_session(struct emitter *emitter, struct lost_host *host, struct
     if (fate != FATE_CONTINUED &&
         lost.name.number <= session_names_find_tombstone(directory, lost.key, 0))
         fate = FATE_DISCARDED;
-    advance_fate(host, session, fate);
+    advance_fate(emitter, host, session, fate);
     return fate == FATE_UNREACHABLE;
 }
 
@@ -489,6 +497,7 @@ static bool scan_slice(struct emitter *emitter, struct lost_host *host)
         if (is_unreachable && host->is_expiring)
             hints_note_loss(emitter, host->cursor, HINTS_EXPIRED, 0);
         host->unreachable += is_unreachable;
+        host->closed += is_unreachable && tombstones_has(&emitter->env, host->cursor);
         if (++host->scanned % SCANNED_AT_ONCE == 0)
             return false;
     }
@@ -512,6 +521,8 @@ static bool review_host(struct emitter *emitter, struct lost_host *host)
         return head != 0;
     if (!scan_slice(emitter, host))
         return true;
+    host->missing = host->unreachable - host->closed;
+    host->is_counted = true;
     if (host->unreachable == 0 || host->is_expiring) {
         release_shard(emitter, host);
         lost_nodes_forget_restored(&emitter->env, host->instance);
@@ -520,7 +531,7 @@ static bool review_host(struct emitter *emitter, struct lost_host *host)
     }
     host->due_ns += (PAUSE_MS + host->scanned / SCANNED_PER_PAUSE_MS) * MS_NS;
     host->cursor = (struct session_id){0};
-    host->scanned = host->unreachable = 0;
+    host->scanned = host->unreachable = host->closed = 0;
     return true;
 }
 
@@ -529,7 +540,7 @@ void lost_hosts_rescan(struct emitter *emitter, struct lost_host *host)
     (void)directory_keep_lost(emitter->env.directory, host->instance, true);
     host->is_settled = host->is_offered = false;
     host->cursor = (struct session_id){0};
-    host->scanned = host->unreachable = 0;
+    host->scanned = host->unreachable = host->closed = 0;
 }
 
 void lost_hosts_review(struct emitter *emitter)

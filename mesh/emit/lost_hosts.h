@@ -34,9 +34,11 @@ struct lost_host {
     uint64_t lost_ns, until_ns; /* its hint window */
     uint64_t until_ms;          /* its end as stored and offered; 0: the shard is not stored */
     uint64_t due_ns;
-    struct hashmap fates;     /* of the sessions that are not unreachable */
-    struct session_id cursor; /* of the scan */
-    uint32_t scanned, unreachable;
+    struct hashmap fates;                  /* of the sessions that are not unreachable */
+    struct session_id cursor;              /* of the scan */
+    uint32_t scanned, unreachable, closed; /* closed: unreachable ones that have a tombstone */
+    uint32_t missing;       /* unreachable and not closed in the last complete scan, .. */
+    bool is_counted;        /* .. if there has been one */
     uint64_t witness, head; /* set by routing_pause.c: a member has its log up to there; 0: none */
     bool is_pulling, is_offered;
     bool is_lasting;  /* adoptions may not cover all its sessions, so joiners need the shard */

@@ -63,7 +63,8 @@ struct lost_node {
     uint64_t lost_ns; /* 1 if that was before the clock began */
     uint64_t age_ns;  /* of the loss at lost_ns, which is not 0 only in that case */
     enum lost_evidence evidence;
-    uint64_t list_ns; /* when lost_reports.c lists it in the directory; 0: it need not */
+    uint64_t list_ns;  /* when lost_reports.c lists it in the directory; 0: it need not */
+    uint32_t replaced; /* its durable sessions whose clients have had to take new ones since */
 };
 
 struct lost_nodes {

@@ -485,7 +485,16 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
         (25, "syncs_always", "bool", False, False, 0),
         (26, "overdue", "uint", False, False, 4294967295),
         (27, "expected", "text", False, False, 512),
-        (28, "links_failed", "uint", False, False, 4294967295)],
+        (28, "links_failed", "uint", False, False, 4294967295),
+        (29, "reports_conditions", "bool", False, False, 0),
+        (30, "conditions", "groups", False, False, 32768)],
+    "condition_row": [
+        (1, "name", "text", True, False, 128),
+        (2, "summary", "text", False, False, 1024),
+        (3, "detail", "text", False, False, 1024),
+        (4, "remedy", "text", False, False, 1024),
+        (5, "is_critical", "bool", False, False, 0),
+        (6, "is_pending", "bool", False, False, 0)],
     "counter_row": [
         (1, "name", "text", True, False, 128),
         (2, "value", "uint", False, False, 18446744073709551615)],

@@ -48,7 +48,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         &emit_target_schema,      &emit_exception_schema,
         &session_interest_schema, &durable_op_schema,
         &durable_record_schema,   &durable_name_schema,
-        &trace_row_schema,
+        &trace_row_schema,        &condition_row_schema,
     };
     struct reader reader;
     reader_init(&reader, span_of(data, size));

@@ -122,11 +122,28 @@ ILL = {
     "WeftClientsRefused": at_a(sessions_refused_address_total="0+3x80"),
 }
 
+
+def condition(name: str, values: str) -> dict[str, str]:
+    return {f'weft_condition{{job="weft",instance="a",name="{name}"}}': values}
+
+
+# The manual's table of conditions and their alerts, which is compared with a node's gauges below.
+with open(os.path.join(SOURCE, "docs", "operations", "conditions.md")) as page:
+    CONDITIONS = dict(re.findall(r"^\| \[`(.*?)`.* `(Weft\w+)`", page.read(), re.MULTILINE))
+for each, alert in CONDITIONS.items():
+    HEALTHY |= condition(each, "1x70 0x10")  # it has cleared
+    ILL[alert] = condition(each, "1x80")
+
 # Neither node knows of another member.
 ALONE = {f'weft_members{{job="weft",instance="{name}",state="alive"}}': "1x80" for name in "ab"}
 
 # The other halves of sums, and conditions that alone are harmless.
 FURTHER = [
+    (condition("expect-too-high", "0x40 1x40"), []),  # a node reboots
+    (at_a(emit_dropped_inbox_total="5+1x80", emit_dropped_dormant_total="0+1x80"), []),
+    (at_a(emit_dropped_inbox_total="_x60 0+1x20", emit_dropped_dormant_total="_x60 0+1x20"), []),
+    (at_a(emit_dropped_inbox_total="0+2x80", emit_dropped_dormant_total="0+1x80"),
+     ["WeftInboxFull"]),
     (at_a(history_paths_forgotten_total="0x70 1x10"), ["WeftHistoryEvicted"]),
     (at_a(grant_writes_refused_total="0+1x80"), ["WeftGrantWritesFail"]),
     (at_a(sessions_refused_rate_total="0+3x80"), ["WeftClientsRefused"]),
@@ -257,6 +274,8 @@ def prometheus_reads_three_nodes_and_all_names_exist(mesh):
         check(wanted <= names, f"{wanted - names} of {text!r} is told by no node")
     for text in dashboard_expressions():
         query(port, text)
+    conditions = {labels["name"] for labels, _ in query(port, "weft_condition == 0")}
+    check(conditions == set(CONDITIONS), f"each condition has an alert: {conditions}")
     nodes[2].kill()
     pending = 'ALERTS{alertname="WeftNodeDown"}'
     wait_until(lambda: len(query(port, pending)) == 1, "a killed node is noticed")

@@ -55,6 +55,17 @@ test('missing hosts and replicas, near limits and expiring files are problems', 
         'warn: b uses 95 % of its file descriptors']);
 });
 
+test('a condition is one problem unless it is pending, and replaces the derived one', () => {
+    const summary = 'Acknowledged messages are dropped', a = { emit_drop_age_seconds: 1 };
+    const having = (...conditions) => ({ status: ['a', 'b'].map(node =>
+        ({ node, isReady: true, configVersions: [], topicsFull: 0, conditions })) });
+    assert.deepEqual(found({ a, old: a }, having({ name: 'later', summary: 'Of a later release' },
+        { name: 'messages-dropped', summary, isCritical: true },
+        { name: 'sessions-stranded', summary: 'Stranded', isPending: true })),
+    [`error: ${summary}`, 'warn: Of a later release']);
+    assert.deepEqual(found({ a }, having()), [], 'only a dormant session has lost messages');
+});
+
 test('MQTT filters become selectors', () => {
     assert.deepEqual(['#', 'a/+/#', '/a//#', 'a#', 'a/', ''].map(text => toSelector(text)),
         ['**', 'a/+/**', '#e/a/#e/**', 'a#', 'a/', '']);

@@ -83,6 +83,14 @@ function readVersions(bytes = new Uint8Array()) {
     return versions;
 }
 
+/** @param {Fields} row */
+function conditionRow(row) {
+    return {
+        name: row.name, summary: row.summary ?? '', detail: row.detail ?? '',
+        remedy: row.remedy ?? '', isCritical: !!row.is_critical, isPending: !!row.is_pending,
+    };
+}
+
 /** @param {Fields} row @returns {any} */
 function statusRow(row) {
     return {
@@ -91,6 +99,8 @@ function statusRow(row) {
         handlers: row.handlers ?? 0, topics: row.topics ?? 0, topicsFull: row.topics_full ?? 0,
         behind: row.behind ?? 0, configVersions: readVersions(row.shared_versions),
         isConfigRefused: !!row.shared_is_refused,
+        conditions: row.reports_conditions
+            ? readGroups(row.conditions, 'condition_row').map(conditionRow) : undefined,
     };
 }
 

@@ -832,6 +832,19 @@ export interface StatusRow {
     configVersions: string[];
     /** The node has rejected the shared configuration, because it conflicts with its own files. */
     isConfigRefused: boolean;
+    /** The states that need an operator's attention. Nodes before 0.7.0 do not report them. */
+    conditions?: Condition[];
+}
+export interface Condition {
+    /** Such as `inbox-nearly-full`. Unlike the other texts, it is stable. */
+    name: string;
+    summary: string;
+    detail: string;
+    remedy: string;
+    /** Data or logins are affected already. */
+    isCritical: boolean;
+    /** It has just begun, and may be a normal failover. */
+    isPending: boolean;
 }
 export interface LogOptions extends CallOptions {
     /** Reads only this node's log. */

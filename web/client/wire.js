@@ -578,6 +578,16 @@ export const TABLES = {
         '26 overdue uint 4294967295',
         '27 expected text 512',
         '28 links_failed uint 4294967295',
+        '29 reports_conditions bool',
+        '30 conditions groups 32768',
+    ],
+    condition_row: [
+        '1 name! text 128',
+        '2 summary text 1024',
+        '3 detail text 1024',
+        '4 remedy text 1024',
+        '5 is_critical bool',
+        '6 is_pending bool',
     ],
     counter_row: [
         '1 name! text 128',

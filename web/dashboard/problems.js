@@ -11,6 +11,9 @@ const HANDSHAKES_MIN = 10; // in a minute; scanners cause a few on any public po
 /** The counters NAME and NAME_max, and the setting behind them. */
 const LIMITS = [['subscription_bytes', 'memory.subscriptions'], ['grant_bytes', 'memory.grants'],
     ['history_bytes', 'memory.history'], ['descriptors', 'its file descriptors']];
+/** The views that show more about a condition. */
+const VIEWS = new Map([['inbox-nearly-full', () => to('sessions', '', { sort: '$Inbox' })],
+    ['messages-dropped', () => to('trace')]]);
 
 /**
  * @typedef {import('./nodes.js').Node} Node
@@ -46,6 +49,45 @@ function ofLinks({ nodes, counters }) {
     return ends.length === 0 || nodes.some(node => node.isLinkFailed) ? [] : [{ level: 'warn',
         what: `Links have failed on ${ends.join(', ')}`,
         more: 'The lines with link-failed in their logs name the port and the direction.' }];
+}
+
+/** Lists each of the nodes' conditions once, with the details of the first node that has it.
+ *  @param {State} state @returns {Problem[]} */
+function ofConditions({ status }) {
+    const all = status.flatMap(({ node, conditions = [] }) =>
+        conditions.filter(({ isPending }) => !isPending).map(each => ({ ...each, node })))
+        .sort((a, b) => a.node.localeCompare(b.node));
+    return [...new Set(all.map(({ name }) => name))].map(name => {
+        const same = all.filter(each => each.name === name);
+        const { summary, detail, remedy, isCritical } = same[0];
+        const nodes = same.slice(0, NAMES).map(({ node }) => node).join(', ')
+            + (same.length > NAMES ? ' and more' : '');
+        return { level: isCritical ? 'error' : 'warn', what: summary, address: VIEWS.get(name)?.(),
+            more: `${name} (reported by ${nodes}): ${detail}. ${remedy}` };
+    });
+}
+
+/** Derives two of the conditions for the nodes that do not report them.
+ *  @param {State} state @returns {Problem[]} */
+function ofOlderNodes({ status, counters, inboxes = [], lately = () => 0 }) {
+    const current = new Set(status.filter(each => each.conditions).map(({ node }) => node));
+    const older = Object.keys(counters).filter(node => !current.has(node));
+    const dropped = older.length === 0 ? 0
+        : lately('emit_dropped_inbox') - lately('emit_dropped_dormant') + lately('hints_dropped');
+    const latest = Math.min(...older.map(node => counters[node].emit_drop_age_seconds || Infinity));
+    const full = inboxes.find(({ node, inboxMessages, inboxBytes }) => older.includes(node)
+        && 100 * Math.max(inboxMessages / counters[node].session_inbox_messages_max,
+            inboxBytes / counters[node].session_inbox_bytes_max) >= FULL_PERCENT);
+    /** @type {Problem[]} */
+    const problems = [];
+    if (dropped > 0 || latest <= DROP_RECENT_S) problems.push({ level: 'error',
+        what: 'Acknowledged messages are dropped', address: to('trace'),
+        more: `${dropped > 0 ? `At least ${count(dropped)} in the last minute`
+        : `Last ${age(latest)} ago`}, for sessions that are full or unreachable.` });
+    if (full) problems.push({ level: 'warn', address: to('sessions', '', { sort: '$Inbox' }),
+        what: `The inbox of ${full.properties.$Name ?? 'a session'} is at or near its limit`,
+        more: `It holds ${some(full.inboxMessages, 'message')}.` });
+    return problems;
 }
 
 /** @param {State} state @returns {Problem[]} */
@@ -99,20 +141,13 @@ function ofHistory(counters) {
 }
 
 /** @param {State} state @returns {Problem[]} */
-function ofMessages({ counters, lately = () => 0 }) {
-    const dropped = lately('emit_dropped_inbox') + lately('hints_dropped');
-    const latest = Math.min(...Object.values(counters).map(each =>
-        each.emit_drop_age_seconds || Infinity));
+function ofMessages({ lately = () => 0 }) {
     const skipped = lately('emit_dropped_queue') + lately('emit_dropped_link')
         + lately('mqtt_messages_oversized');
     const refused = lately('limit_refusals'), handshakes = lately('tls_handshakes_failed');
     const rejected = lately('mqtt_messages_rejected'), address = to('trace');
     /** @type {Problem[]} */
     const problems = [];
-    if (dropped > 0 || latest <= DROP_RECENT_S) problems.push({ level: 'error', address,
-        what: 'Acknowledged messages are dropped',
-        more: `${dropped > 0 ? `At least ${count(dropped)} in the last minute`
-        : `Last ${age(latest)} ago`}, for sessions that are full or unreachable.` });
     if (skipped > 0) problems.push({ level: 'warn', address,
         what: 'Subscribers are losing messages',
         more: `At least ${count(skipped)} in the last minute came too fast or were too large.` });
@@ -128,12 +163,9 @@ function ofMessages({ counters, lately = () => 0 }) {
 }
 
 /** @param {State} state @returns {Problem[]} */
-function ofSessions({ nodes, counters, inboxes = [] }) {
+function ofSessions({ nodes, counters }) {
     const [unhosted, unreplicated, hints] = ['sessions_unhosted', 'sessions_unreplicated', 'hints']
         .map(name => Object.values(counters).reduce((sum, each) => sum + (each[name] ?? 0), 0));
-    const full = inboxes.find(({ node, inboxMessages, inboxBytes }) => 100 * Math.max(
-        inboxMessages / counters[node]?.session_inbox_messages_max,
-        inboxBytes / counters[node]?.session_inbox_bytes_max) >= FULL_PERCENT);
     /** @type {Problem[]} */
     const problems = [];
     if (unhosted > 0) problems.push({ level: 'error',
@@ -144,9 +176,6 @@ function ofSessions({ nodes, counters, inboxes = [] }) {
     if (unreplicated > 0 && nodes.length > 1) problems.push({ level: 'warn',
         what: `${some(unreplicated, 'session has', 'sessions have')} no replica`,
         more: 'Check the other nodes, their memory.inboxes, and copies.number.' });
-    if (full) problems.push({ level: 'warn', address: to('sessions', '', { sort: '$Inbox' }),
-        what: `The inbox of ${full.properties.$Name ?? 'a session'} is at or near its limit`,
-        more: `It holds ${some(full.inboxMessages, 'message')}.` });
     return problems;
 }
 
@@ -179,7 +208,8 @@ export function findProblems(state) {
     const problems = [...nodes.map(ofNode).filter(problem => problem !== null),
         ...Object.entries(counters).flatMap(([node, each]) => ofDisk(node, each)),
         ...Object.entries(counters).flatMap(([node, each]) => ofSync(node, each)),
-        ...ofLinks(state), ...ofMessages(state), ...ofSessions(state),
+        ...ofLinks(state), ...ofConditions(state), ...ofMessages(state), ...ofSessions(state),
+        ...ofOlderNodes(state),
         ...Object.entries(counters).flatMap(([node, each]) => ofLimits(node, each)),
         ...ofExpiry(counters, 'certificate_ends_s', 'A server certificate', 2),
         ...ofExpiry(counters, 'client_ca_ends_s', 'An authority in mqtt.client_ca', 30),
@@ -197,14 +227,21 @@ export function findProblems(state) {
         what: `${count(behind.count)}${behind.isMore ? ' or more' : ''} `
             + `${behind.count === 1 ? 'session falls' : 'sessions fall'} behind`,
         more: 'They read more slowly than messages arrive.' });
-    return problems.sort((a, b) => Number(b.level === 'error') - Number(a.level === 'error'));
+    // Older nodes can have the same problem that the others report as a condition.
+    return problems.filter(({ what }, at) => problems.findIndex(each => each.what === what) === at)
+        .sort((a, b) => Number(b.level === 'error') - Number(a.level === 'error'));
 }
+
+/** Shows the commands that a text has in backticks as code. @param {string} text */
+const withCode = text => text.split(/`(weftctl [^`]*)`/)
+    .map((part, at) => at % 2 ? el('code', part) : part);
 
 /** @param {Problem[]} problems */
 export function showProblems(problems) {
     show(get('problems'), problems.map(({ level, what, more, command, address }) =>
         el(`li.${level}`, { 'data-key': what }, el('b', address ? el('a', { href: address }, what)
-        : what), more && ` ${more}`, command && ' ', command && el('code', command))));
+        : what), ...withCode(more ? ` ${more}` : ''), command && ' ',
+        command && el('code', command))));
 }
 
 /** Says how the mesh is in a few words, also in the page's title.

@@ -19,10 +19,10 @@ class Cluster(list):
         if count:
             self.agree()
 
-    def add(self, name, *settings, **options):
+    def add(self, name, *settings, words=(), **options):
         files = [f"topics.file={os.path.join(self.mesh.folder, name)}.topics"] * self.has_files
         self.append(_mqtt.start(self.mesh, name, *_mqtt.settings(*self.settings, *files, *settings),
-                                seeds=self[:3], **options))
+                                *words, seeds=self[:3], **options))
         return self[-1]
 
     def agree(self):

@@ -31,7 +31,8 @@ SORTS = ("property node_address node_answer session_row member_row handler_row s
          "room_user room_row topic_receipt grant_record grant_query "
          "explanation backup_page emit emit_header subscription "
          "emit_target emit_exception session_interest "
-         "durable_op durable_record durable_name trace_row").split()  # as in fuzz_groups.c
+         "durable_op durable_record durable_name trace_row "
+         "condition_row").split()  # as in fuzz_groups.c
 CHANNELS = {"client": 1, "gossip": 2, "forward": 3}
 CONVERSATION = [
     ("The client opens an anonymous session", frames.HELLO),

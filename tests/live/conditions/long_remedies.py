@@ -1,0 +1,89 @@
+"""Conditions that are pending at first or clear only with time, and routine work without any."""
+
+import asyncio
+import time
+
+import _mqtt
+from _conditions import (STRANDING, Configured, expect_healthy, expect_raised, raised,
+                         strand_sessions)
+from _mesh import LIMIT_S, Mesh, check, run_tests, wait_until
+from _python import weft
+
+RECENT_S, QUIET_S = 300, 60
+
+
+def a_removal_gives_stranded_sessions_up(mesh: Mesh) -> None:
+    cluster = Configured(mesh, 2, {}, *STRANDING)
+    strand_sessions(cluster)
+    expect_raised(cluster, "sessions-stranded", "n1 (5)")
+    mesh.ctl(cluster[0], "node", "remove", "n1")
+    expect_healthy(cluster)
+
+
+def new_sessions_do_not_hide_stranded_ones(mesh: Mesh) -> None:
+    cluster = Configured(mesh, 2, {}, *STRANDING)
+    names = strand_sessions(cluster)
+    expect_raised(cluster, "sessions-stranded", "n1 (5)")
+    for name in names:
+        _mqtt.connect(cluster[0], name, persistent=True).disconnect()
+    expect_raised(cluster, "sessions-stranded", "gone: n1 (5 whose clients have new sessions)")
+    cluster.add("n1")
+    expect_healthy(cluster)
+    cluster.verify(names, [b"kept"])
+
+
+def a_node_returns_with_the_wrong_volume(mesh: Mesh) -> None:
+    cluster = Configured(mesh, 2, {}, *STRANDING)
+    names = strand_sessions(cluster)
+    empty = cluster.add("n1", f"topics.file={mesh.folder}/empty")
+    expect_raised(cluster, "sessions-lost", "n1 (5)")
+    cluster.stop(empty)
+    cluster.add("n1")
+    expect_healthy(cluster)
+    cluster.verify(names, [b"kept"])
+
+
+def the_only_authentication_handler_ends(mesh: Mesh) -> None:
+    async def run_handler() -> None:
+        async with weft.Client(cluster[1].clients) as client:
+            await client.handle_logins("gate", lambda login: login.allow())
+            await asyncio.to_thread(expect_healthy, cluster)
+
+    cluster = Configured(mesh, 2, {"auth.chain": ["anonymous", "handler:gate"],
+                                   "auth.on_missing": "deny", "permissions": {"*": ["*"]}})
+    asyncio.run(run_handler())
+    expect_raised(cluster, "auth-handler-missing", "handler:gate")
+    asyncio.run(run_handler())
+
+
+def rolling_restarts_raise_nothing(mesh: Mesh) -> None:
+    cluster = Configured(mesh, 3, {"expect": 3, "writes.min_members": 2,
+                                   "sessions.safety": "majority", "topics.fsync": "always"})
+    names = cluster.create(60)
+    cluster.broadcast(b"kept")
+    for stop in [cluster.stop] * 3 + [cluster.kill] * 3:
+        stop(node := cluster[0])
+        cluster.add(node.node_name)
+        expect_healthy(cluster)
+    check(not any(" condition-raised " in each.log() for each in mesh.processes), "nothing warns")
+    cluster.verify(names, [b"kept"])
+
+
+def drops_clear_and_a_wrong_expect_is_logged_with_time(mesh: Mesh) -> None:
+    cluster = Configured(mesh, 1, {}, "sessions.inbox_messages=20")
+    names, begun = cluster.create(1), time.monotonic()
+    for _ in range(23):
+        cluster.broadcast(b"some")
+    cluster.verify(names, [b"some"] * 20)
+    expect_raised(cluster, "messages-dropped", "dropped: 3,")
+    cluster.reload({"expect": 2})
+    cluster[0].wait_log(" condition-raised name=expect-too-high ", QUIET_S + LIMIT_S)
+    cluster.reload({})
+    wait_until(lambda: not raised(cluster[0]), "the drops are no longer recent", RECENT_S + LIMIT_S)
+    check(time.monotonic() - begun >= RECENT_S, "they were reported for five minutes")
+    expect_healthy(cluster)
+
+
+run_tests([a_removal_gives_stranded_sessions_up, new_sessions_do_not_hide_stranded_ones,
+           a_node_returns_with_the_wrong_volume, the_only_authentication_handler_ends,
+           rolling_restarts_raise_nothing, drops_clear_and_a_wrong_expect_is_logged_with_time])

@@ -1,0 +1,94 @@
+/* test_durable_conditions.c - when the conditions of mesh/conditions.c begin and end. */
+#include <stdio.h>
+
+#include "mesh/core.h"
+#include "tests/unit/mesh/durable/devices.h"
+
+enum { NEAR, HOST };
+
+TestSuite(conditions, .init = devices_begin, .fini = cluster_end);
+
+/* Lets NEAR review once a second, and returns the names of its active conditions at the end. */
+static const char *active_after(uint32_t seconds)
+{
+    static char names[256];
+    struct mesh *mesh = cluster_nodes[NEAR].mesh;
+    while (seconds-- > 0) {
+        cluster_wait_ms(1000);
+        mesh_receive(mesh,
+                     &(struct mesh_input){.type = MESH_LAGGED,
+                                          .now_ns = cluster_now_ns,
+                                          .wall_ms = cluster_wall_ms + cluster_now_ns / MS_NS});
+    }
+    names[0] = '\0';
+    for (unsigned i = 0; i < STATS_CONDITIONS; i++) {
+        size_t used = strlen(names);
+        if (mesh->conditions.all[i].state == CONDITION_ACTIVE)
+            (void)snprintf(names + used, sizeof names - used, "%s", conditions_name(i));
+    }
+    return names;
+}
+
+#define EXPECT_AFTER(seconds, expected)                                                            \
+    do {                                                                                           \
+        const char *names = active_after(seconds);                                                 \
+        cr_assert_str_eq(names, expected);                                                         \
+    } while (0)
+
+static void lose_host(uint32_t copies)
+{
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++) {
+        cluster_nodes[node].config.copies_number = copies;
+        cluster_nodes[node].config.hint_window_ms = 60000;
+    }
+    devices_start(3);
+    cluster_disconnect(devices_open(HOST, DURABLE()));
+    EXPECT_AFTER(1, "");
+    cluster_crash(HOST);
+    cluster_refuse(HOST);
+}
+
+Test(conditions, a_failover_raises_none)
+{
+    lose_host(1);
+    EXPECT_AFTER(90, "");
+    cr_assert_not(cluster_heard(NEAR, NOTICE_CONDITION_RAISED));
+}
+
+Test(conditions, stranded_sessions_are_lost_when_the_hint_window_ends)
+{
+    lose_host(0);
+    EXPECT_AFTER(5, "");
+    EXPECT_AFTER(20, "sessions-stranded");
+    EXPECT_AFTER(60, "sessions-lost");
+    EXPECT_AFTER(300, "");
+}
+
+Test(conditions, stranded_sessions_are_lost_when_their_node_returns_empty)
+{
+    lose_host(0);
+    EXPECT_AFTER(20, "sessions-stranded");
+    cluster_start(HOST);
+    EXPECT_AFTER(20, "sessions-lost");
+    EXPECT_AFTER(300, "");
+}
+
+Test(conditions, drops_count_for_five_minutes_unless_the_session_is_dormant)
+{
+    devices_start(1);
+    uint64_t *counters = cluster_nodes[NEAR].mesh->context.counters;
+    counters[COUNTER_emit_dropped_inbox] = counters[COUNTER_emit_dropped_dormant] = 7;
+    EXPECT_AFTER(1, "");
+    counters[COUNTER_hints_dropped]++;
+    EXPECT_AFTER(299, "messages-dropped");
+    EXPECT_AFTER(3, "");
+    cr_assert(cluster_heard(NEAR, NOTICE_CONDITION_CLEARED));
+}
+
+Test(conditions, a_handler_may_be_missing_for_five_seconds)
+{
+    cluster_nodes[NEAR].config.auth_chain = "anonymous,handler:gate";
+    devices_start(1);
+    EXPECT_AFTER(4, "");
+    EXPECT_AFTER(3, "auth-handler-missing");
+}
