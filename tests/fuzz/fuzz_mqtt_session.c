@@ -134,7 +134,7 @@ static void on_message(struct core *core, const struct message *message)
             reply(core, KIND_DELIVER, 0, &emit_delivery_schema,
                   &(struct emit_delivery){.position = ack.position, .is_stub = true},
                   (struct span){0});
-        if (ack.key != 0)
+        if ((message->flags & MESSAGE_WANTS_ANSWER) != 0)
             finish_call(core, message, KIND_DONE);
     } else if (message->kind == KIND_COMMAND) {
         finish_call(core, message, KIND_DONE);
