@@ -216,7 +216,7 @@ static bool is_auth_handler_missing(struct mesh *mesh, struct strbuf *detail)
 
 struct condition_type {
     const char *name, *summary;
-    const char *remedy; /* a notice has room for 255 bytes */
+    const char *remedy; /* up to 255 bytes; it names no log event, because scripts count those */
     /* Returns whether the condition holds. If so, it has described the case in `detail`. */
     bool (*holds)(struct mesh *mesh, struct strbuf *detail);
     bool is_critical;   /* data or logins are affected already */
@@ -230,8 +230,8 @@ static const struct condition_type types[] = {
      "and reload.",
      .holds = is_inbox_nearly_full},
     {"messages-dropped", "Acknowledged messages are dropped",
-     "Find the sessions in the log events inbox-full and hints-dropped, bring their clients or "
-     "nodes back or raise the limit, and resend what they need.",
+     "Find the sessions with `weftctl events --past`, bring their clients or nodes back or raise "
+     "the limit, and resend what they need.",
      .holds = has_dropped_messages, .is_critical = true},
     {"sessions-stranded", "Durable sessions are stranded",
      "Keep the volumes of those nodes and start them again, or give the sessions up with `weftctl "

@@ -63,7 +63,7 @@ function ofConditions({ status }) {
         const nodes = same.slice(0, NAMES).map(({ node }) => node).join(', ')
             + (same.length > NAMES ? ' and more' : '');
         return { level: isCritical ? 'error' : 'warn', what: summary, address: VIEWS.get(name)?.(),
-            more: `${name} (reported by ${nodes}): ${detail}. ${remedy}` };
+            more: `Reported by ${nodes} as ${name}: ${detail}. ${remedy}` };
     });
 }
 

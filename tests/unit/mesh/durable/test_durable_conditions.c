@@ -68,6 +68,7 @@ Test(conditions, stranded_sessions_are_lost_when_their_node_returns_empty)
 {
     lose_host(0);
     EXPECT_AFTER(20, "sessions-stranded");
+    cluster_nodes[HOST].config.random_seed[1]++; /* a new instance */
     cluster_start(HOST);
     EXPECT_AFTER(20, "sessions-lost");
     EXPECT_AFTER(300, "");
