@@ -18,7 +18,7 @@ set(released chat_released_edits churn_released_marks control_released_commands
   elastic_released_drains elastic_released_rollback hints_released_hints released_append
   released_ctl_emit released_durable released_emit released_expiry released_files released_grants
   transfers_released_inboxes bad_links_released_links devices_released_callers
-  conditions_released_conditions
+  conditions_released_conditions elastic_released_plans
   released_hooks released_http released_library released_logins released_mesh released_restarts
   released_rooms released_scripts released_storage released_tools safety_released_views
   shared_released moves_released scale_long_upgrade transfers_released_joins)
