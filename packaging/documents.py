@@ -23,7 +23,8 @@ SOURCE = pathlib.Path(__file__).parent.parent
 OPERATIONS = [f"docs/operations/{name}.md" for name in (
     "deployment", "scaling", "resizing", "elasticity", "load-balancing", "tls", "curve",
     "authentication", "jwt", "authorization", "grants", "rate-limiting", "shared-configuration",
-    "persistence", "backup", "monitoring", "upgrading", "tracing", "troubleshooting")]
+    "persistence", "backup", "monitoring", "upgrading", "tracing", "troubleshooting",
+    "conditions", "inboxes", "production-checklist")]
 # program -> section, pages of its manual
 PAGES = {
     "weftd": (8, [*OPERATIONS, "docs/guides/mqtt.md", "docs/reference/limits.md",
