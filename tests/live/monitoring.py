@@ -123,23 +123,22 @@ ILL = {
 }
 
 
-def condition(name: str, values: str) -> dict[str, str]:
-    return {f'weft_condition{{job="weft",instance="a",name="{name}"}}': values}
+def condition(values: str, *names: str) -> dict[str, str]:
+    return {f'weft_condition{{job="weft",instance="a",name="{name}"}}': values for name in names}
 
 
 # The manual's table of conditions and their alerts, which is compared with a node's gauges below.
 with open(os.path.join(SOURCE, "docs", "operations", "conditions.md")) as page:
     CONDITIONS = dict(re.findall(r"^\| \[`(.*?)`.* `(Weft\w+)`", page.read(), re.MULTILINE))
-for each, alert in CONDITIONS.items():
-    HEALTHY |= condition(each, "1x70 0x10")  # it has cleared
-    ILL[alert] = condition(each, "1x80")
+ILL |= {alert: condition("1x80", name) for name, alert in CONDITIONS.items()}
 
 # Neither node knows of another member.
 ALONE = {f'weft_members{{job="weft",instance="{name}",state="alive"}}': "1x80" for name in "ab"}
 
 # The other halves of sums, and conditions that alone are harmless.
 FURTHER = [
-    (condition("expect-too-high", "0x40 1x40"), []),  # a node reboots
+    (condition("1x70 0x10", *CONDITIONS), []),  # all have cleared
+    (condition("0x40 1x40", "expect-too-high"), []),  # a node reboots
     (at_a(emit_dropped_inbox_total="5+1x80", emit_dropped_dormant_total="0+1x80"), []),
     (at_a(emit_dropped_inbox_total="_x60 0+1x20", emit_dropped_dormant_total="_x60 0+1x20"), []),
     (at_a(emit_dropped_inbox_total="0+2x80", emit_dropped_dormant_total="0+1x80"),
