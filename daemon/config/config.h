@@ -474,7 +474,8 @@ enum config_type {
       "Closes a connection without DISCONNECT or CONNACK if its client should reconnect, as in "   \
       "a drain. Some clients give up when they receive a reason code.")                            \
     X(MQTT_PAYLOADS, "mqtt.payloads", TEXT, mqtt_payloads, 1, 16,                                  \
-      "Value type of payloads: `auto` detects JSON and text, and `binary` does not.")
+      "Value type of payloads: `auto` detects JSON and text, `content_type` does so unless "       \
+      "the Content Type is a binary one, and `binary` never does.")
 
 #define CONFIG_GOSSIP_LIST(X)                                                                      \
     X(G_PERIOD, "gossip.period_ms", NUMBER, mesh.gossip.period_ms, 10, 60000,                      \

@@ -552,9 +552,11 @@ static bool check_mqtt(const struct config *config, struct config_error *error)
     if (!check_selectors(config, CONFIG_MQTT_REQUESTS, config->mqtt_requests, error) ||
         !check_selectors(config, CONFIG_MQTT_CALLS, config->mqtt_calls, error))
         return false;
-    if (strcmp(config->mqtt_payloads, "auto") != 0 && strcmp(config->mqtt_payloads, "binary") != 0)
+    if (strcmp(config->mqtt_payloads, "auto") != 0 &&
+        strcmp(config->mqtt_payloads, "binary") != 0 &&
+        strcmp(config->mqtt_payloads, "content_type") != 0)
         return config_fail_key(config, CONFIG_MQTT_PAYLOADS, error,
-                               "mqtt.payloads is '%.16s'; it must be auto or binary",
+                               "mqtt.payloads is '%.16s'; it must be content_type, auto or binary",
                                config->mqtt_payloads);
     if (has_certificate != (config->mqtt_certificate_key[0] != '\0'))
         return config_fail_key(

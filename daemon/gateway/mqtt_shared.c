@@ -28,7 +28,9 @@ void mqtt_shared_configure(struct mqtt_shared *shared, const struct config *conf
         .receive_max = (uint16_t)config->mqtt_receive_max,
         .inflight_max = (uint16_t)config->mqtt_inflight_max,
         .aliases_max = (uint16_t)config->mqtt_aliases_max,
-        .detects_types = strcmp(config->mqtt_payloads, "auto") == 0,
+        .payloads = strcmp(config->mqtt_payloads, "auto") == 0     ? MQTT_PAYLOADS_AUTO
+                    : strcmp(config->mqtt_payloads, "binary") == 0 ? MQTT_PAYLOADS_BINARY
+                                                                   : MQTT_PAYLOADS_CONTENT_TYPE,
         .closes_silently = config->mqtt_closes_silently,
     };
     pthread_mutex_unlock(&shared->lock);

@@ -241,7 +241,7 @@ static void emit_publish(struct mqtt_session *session, const struct mqtt_publish
 {
     struct mqtt_topic_buffer buffer __attribute__((uninitialized));
     struct emit emit;
-    enum mqtt_reason reason = mqtt_message_to_emit(publish, session->settings.detects_types,
+    enum mqtt_reason reason = mqtt_message_to_emit(publish, session->settings.payloads,
                                                    &session->context->scratch, &emit);
     enum mqtt_topic_result result = mqtt_topic_to_path(publish->topic, &buffer, &emit.path);
     if (result == MQTT_TOPIC_INVALID || reason == MQTT_PROTOCOL_ERROR) {

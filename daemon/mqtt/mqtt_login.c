@@ -33,8 +33,8 @@ static bool encode_will(struct mqtt_session *session, const struct mqtt_publish 
 {
     struct mqtt_topic_buffer buffer;
     struct emit emit;
-    enum mqtt_reason reason = mqtt_message_to_emit(will, session->settings.detects_types,
-                                                   &session->context->scratch, &emit);
+    enum mqtt_reason reason =
+        mqtt_message_to_emit(will, session->settings.payloads, &session->context->scratch, &emit);
     enum mqtt_topic_result result = mqtt_topic_to_path(will->topic, &buffer, &emit.path);
     /* A will on a read-only topic is dropped, like any that is not permitted. */
     if (reason == MQTT_SUCCESS && result == MQTT_TOPIC_OK && !mqtt_topic_is_read_only(emit.path))

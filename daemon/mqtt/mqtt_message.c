@@ -3,10 +3,12 @@
 #include "daemon/mqtt/mqtt_topic.h"
 #include "proto/value.h"
 
+#include <ctype.h>
 #include <float.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <strings.h>
 
 static const struct reserved_header {
     const char *name;
@@ -35,6 +37,46 @@ static uint8_t detect_type(struct span payload)
         value_validate(VALUE_JSON, payload) == NULL)
         return VALUE_JSON;
     return span_is_text(payload) ? VALUE_STRING : VALUE_BINARY;
+}
+
+static bool is_text_word(struct span word)
+{
+    static const char *const words[] = {"text",  "string",     "utf",       "utf8", "json",
+                                        "jsonl", "ndjson",     "xml",       "yaml", "toml",
+                                        "csv",   "javascript", "urlencoded"};
+    for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++) {
+        if (strlen(words[i]) == word.bytes &&
+            strncasecmp(words[i], (const char *)word.data, word.bytes) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* Returns whether a Content Type names a text format. MQTT does not require a MIME type, and
+ * devices also send `JSON` or `utf-8`, so this looks at the first and the last word before any
+ * parameters. */
+static bool is_text_type(struct span type)
+{
+    size_t end = 0, first = 0;
+    while (end < type.bytes && type.data[end] != ';')
+        end++;
+    while (end > 0 && byte_is_blank(type.data[end - 1]))
+        end--;
+    size_t last = end;
+    while (first < end && isalnum(type.data[first]))
+        first++;
+    while (last > 0 && isalnum(type.data[last - 1]))
+        last--;
+    return end == 0 || is_text_word(span_of(type.data, first)) ||
+           is_text_word(span_of(type.data + last, end - last));
+}
+
+static bool is_declared_binary(const struct mqtt_publish *publish, struct span type,
+                               enum mqtt_payloads payloads)
+{
+    return span_equal(type, span_text("application/octet-stream")) ||
+           (payloads == MQTT_PAYLOADS_CONTENT_TYPE && !is_text_type(type) &&
+            mqtt_packet_number(&publish->properties, MQTT_PAYLOAD_FORMAT, 0) == 0);
 }
 
 /* Returns the header's name; NULL if the property is not a reserved header. */
@@ -85,8 +127,8 @@ static uint64_t clamp_ttl_ms(uint32_t expiry_s)
 }
 
 static __attribute__((noinline)) enum mqtt_reason
-read_properties(const struct mqtt_publish *publish, struct bytebuf *scratch, struct emit *emit,
-                bool *is_binary)
+read_properties(const struct mqtt_publish *publish, enum mqtt_payloads payloads,
+                struct bytebuf *scratch, struct emit *emit, bool *is_binary)
 {
     size_t bytes_max = publish->retain ? EMIT_RETAINED_HEADERS_BYTES_MAX : EMIT_HEADERS_BYTES_MAX;
     struct span rest = publish->properties.encoded;
@@ -103,23 +145,24 @@ read_properties(const struct mqtt_publish *publish, struct bytebuf *scratch, str
         if (property.id == MQTT_MESSAGE_EXPIRY)
             emit->ttl_ms = clamp_ttl_ms(property.number);
         if (property.id == MQTT_CONTENT_TYPE)
-            *is_binary |= span_equal(property.value, span_text("application/octet-stream"));
+            *is_binary |= is_declared_binary(publish, property.value, payloads);
     }
     emit->headers = span_of(scratch->data, bytes_max - writer.left);
     return writer.is_bad ? MQTT_QUOTA_EXCEEDED : MQTT_SUCCESS;
 }
 
-enum mqtt_reason mqtt_message_to_emit(const struct mqtt_publish *publish, bool detects_type,
-                                      struct bytebuf *scratch, struct emit *emit)
+enum mqtt_reason mqtt_message_to_emit(const struct mqtt_publish *publish,
+                                      enum mqtt_payloads payloads, struct bytebuf *scratch,
+                                      struct emit *emit)
 {
     enum mqtt_reason reason = MQTT_SUCCESS;
-    bool is_binary = !detects_type;
+    bool is_binary = payloads == MQTT_PAYLOADS_BINARY;
     *emit = (struct emit){.delivery = publish->qos,
                           .is_first = publish->qos == 2 && !publish->is_duplicate,
                           .retain = publish->retain,
                           .clears = publish->retain && publish->payload.bytes == 0};
     if (publish->properties.present != 0)
-        reason = read_properties(publish, scratch, emit, &is_binary);
+        reason = read_properties(publish, payloads, scratch, emit, &is_binary);
     emit->type = is_binary ? VALUE_BINARY : detect_type(publish->payload);
     return reason;
 }

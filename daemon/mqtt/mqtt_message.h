@@ -21,11 +21,18 @@
 
 enum { MQTT_MESSAGE_NUMBER_BYTES = 32 };
 
+/* Which payloads are binary (mqtt.payloads). The others are JSON or a string if they are one. */
+enum mqtt_payloads {
+    MQTT_PAYLOADS_AUTO,         /* those of the type application/octet-stream */
+    MQTT_PAYLOADS_CONTENT_TYPE, /* those with any Content Type that is not text */
+    MQTT_PAYLOADS_BINARY,       /* all */
+};
+
 /* Fills in all of an EMIT but its path and key. Its headers point into `scratch`. Returns
- * MQTT_PROTOCOL_ERROR for an invalid response topic, or the reason to refuse the message.
- *   detects_type  labels the payload as JSON or a string if it is one; otherwise as binary */
-enum mqtt_reason mqtt_message_to_emit(const struct mqtt_publish *publish, bool detects_type,
-                                      struct bytebuf *scratch, struct emit *emit);
+ * MQTT_PROTOCOL_ERROR for an invalid response topic, or the reason to refuse the message. */
+enum mqtt_reason mqtt_message_to_emit(const struct mqtt_publish *publish,
+                                      enum mqtt_payloads payloads, struct bytebuf *scratch,
+                                      struct emit *emit);
 
 /* Finds the first header of that name. If there is none, returns false with an empty *value. */
 bool mqtt_message_find_header(struct span headers, const char *name, struct span *value);

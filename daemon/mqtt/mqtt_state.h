@@ -6,6 +6,7 @@
 #include "daemon/base/bytebuf.h"
 #include "daemon/mqtt/mqtt_aliases.h"
 #include "daemon/mqtt/mqtt_filters.h"
+#include "daemon/mqtt/mqtt_message.h"
 #include "daemon/mqtt/mqtt_packet.h"
 #include "daemon/mqtt/mqtt_stats.h"
 #include "proto/envelope.h"
@@ -23,14 +24,14 @@ struct mqtt_settings {
     uint32_t packet_bytes_max;
     uint16_t keepalive_max_s; /* 0: no cap */
     uint16_t receive_max, inflight_max, aliases_max;
-    bool detects_types;
+    uint8_t payloads;     /* enum mqtt_payloads */
     bool closes_silently; /* mqtt.silent_close */
 };
 
 #define MQTT_SETTINGS_DEFAULT                                                                      \
     {                                                                                              \
         .packet_bytes_max = CLIENT_MESSAGE_BYTES_MAX - MQTT_RESERVED_BYTES, .receive_max = 1024,   \
-        .inflight_max = 1024, .aliases_max = 32, .detects_types = true                             \
+        .inflight_max = 1024, .aliases_max = 32                                                    \
     }
 
 enum mqtt_counter {

@@ -189,7 +189,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                                                 .receive_max = 4,
                                                 .inflight_max = 4,
                                                 .aliases_max = 2,
-                                                .detects_types = true}};
+                                                .payloads = MQTT_PAYLOADS_CONTENT_TYPE}};
     if (size < 2)
         return 0;
     mqtt_requests_configure(&context, span_text("r/+"));

@@ -36,10 +36,45 @@ Test(mqtt_inbound, payloads_are_labeled)
         (void)publish(rows[i].packet);
         cr_assert_eq(emit.type, rows[i].type, "%s", rows[i].packet);
     }
-    peers_context.settings.detects_types = false;
+    peers_context.settings.payloads = MQTT_PAYLOADS_BINARY;
     peers_open(PEERS_V311);
     (void)publish("31 \"a\"");
     cr_assert(emit.type == VALUE_BINARY && emit.retain && emit.clears);
+}
+
+static uint8_t type_with(const char *content_type, unsigned format)
+{
+    char packet[128];
+    snprintf(packet, sizeof(packet), "30 \"a\" %02zx 01%02x 03 \"%s\" 2031",
+             strlen(content_type) + 5, format, content_type);
+    (void)publish(packet);
+    return emit.type;
+}
+
+Test(mqtt_inbound, a_binary_content_type_can_make_the_payload_binary)
+{
+    static const char *const binary[] = {"application/x-protobuf",
+                                         "protobuf",
+                                         "image/png",
+                                         "application/senml+cbor",
+                                         "application/json+gzip",
+                                         "application/ubjson",
+                                         "application/protobuf; proto=a.Text"};
+    static const char *const text[] = {"",
+                                       "JSON",
+                                       "text/plain",
+                                       "utf-8",
+                                       "application/senml+json",
+                                       "application/json ; charset=utf-8"};
+    peers_open(PEERS_V5);
+    cr_assert_eq(type_with(binary[0], 0), VALUE_JSON, "by default");
+    peers_context.settings.payloads = MQTT_PAYLOADS_CONTENT_TYPE;
+    peers_open(PEERS_V5);
+    for (size_t i = 0; i < sizeof(binary) / sizeof(binary[0]); i++)
+        cr_assert_eq(type_with(binary[i], 0), VALUE_BINARY, "%s", binary[i]);
+    for (size_t i = 0; i < sizeof(text) / sizeof(text[0]); i++)
+        cr_assert_eq(type_with(text[i], 0), VALUE_JSON, "%s", text[i]);
+    cr_assert_eq(type_with("application/vnd.acme", 1), VALUE_JSON, "it is declared as UTF-8");
 }
 
 Test(mqtt_inbound, properties_become_headers_and_return_unchanged)
