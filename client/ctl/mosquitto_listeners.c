@@ -2,6 +2,7 @@
 
 #include <fnmatch.h>
 #include <glob.h>
+#include <net/if.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -37,11 +38,26 @@ static bool consists_of(const char *text, const char *characters)
     return text[strspn(text, characters)] == '\0';
 }
 
+/* Returns whether a name is that of an interface. The result may be meant for another machine, so
+ * the usual names count even if this one lacks them. */
+static bool is_interface(const char *name)
+{
+    return matches(name, "@(lo|@(eth|en[ops]|wlan|wl[ops]|br|bond|docker|tun|tap|wg)[0-9]*([a-z0-9]"
+                         ")?(.+([0-9])))") ||
+           if_nametoindex(name) != 0;
+}
+
 /* Sets the host that has the same addresses. Unlike weft's ::, mosquitto's excludes IPv4. */
 static void translate_host(struct mosquitto_conf *conf, struct listener *listener, const char *host)
 {
     const char *domain = mosquitto_conf_word(conf, listener->number, "socket_domain", "");
     const char *interface = mosquitto_conf_word(conf, listener->number, "bind_interface", NULL);
+    /* libwebsockets takes an interface in place of the address, and binds its IPv4 address. */
+    if (listener->is_websocket && is_interface(host)) {
+        interface = host;
+        host = "";
+        domain = *domain == '\0' ? "ipv4" : domain;
+    }
     bool is_any = host[0] == '#' || consists_of(host, "0.:*");
     bool is_v6 = host[0] != '#' && strchr(host, ':') != NULL;
     bool is_v4 = host[0] != '\0' && consists_of(host, "0123456789.");
@@ -56,7 +72,10 @@ static void translate_host(struct mosquitto_conf *conf, struct listener *listene
         listener->why_omitted = "its address, socket_domain or bind_interface cannot be translated";
     else if (is_name)
         conversion_report(conf->conversion, &listener->line, FINDING_NOTE,
-                          "weft listens only on the first address of a name");
+                          listener->is_websocket
+                              ? "weft listens only on the first address of a name; if this is an "
+                                "interface, write *4%NAME"
+                              : "weft listens only on the first address of a name");
     if (is_local)
         listener->host = *family == '4' ? "127.0.0.1" : *family == '6' ? "::1" : LOOPBACK;
     else if (interface != NULL)

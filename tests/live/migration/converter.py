@@ -32,6 +32,14 @@ def losses(findings):
     return sorted(row["text"] for row in findings if row["result"] in ("omitted", "narrowed"))
 
 
+def websocket_listeners_can_name_interfaces_of_other_machines(mesh):
+    for place, host in (("eth7.100", "*4%eth7.100"), ("enp9s0\nsocket_domain ipv6", "*6%enp9s0"),
+                        ("eth0.test", "eth0.test")):
+        convert(mesh, f"{OPEN}listener 1 {place}\nprotocol websockets\n")
+        result = json.loads(read(mesh, "out/weft.json"))
+        check(result["mqtt.ws_address"] == f"{host}:1", f"{result}")
+
+
 def listeners_never_gain_access(mesh):
     issue(mesh, "ca")
     issue(mesh, "server", "ca")
@@ -64,6 +72,11 @@ def listeners_never_gain_access(mesh):
             ("connection c\nremote_password hunter2\npersistent_client_expiration 2w\n"
              "max_queued_messages 0\n", {"sessions.expiry_max": "336h"}, ["connection"]),
             (f"{OPEN}listener 1 0.0.0.0\nlistener 1 ::\n", {"mqtt.plain_host": "*"}, []),
+            *((f"{OPEN}listener 1 {place}\nprotocol websockets\n", {"mqtt.ws_address": address}, [])
+              for place, address in (("lo", "127.0.0.1:1"),
+                                     ("lo\nbind_interface eth0", "127.0.0.1:1"))),
+            (f"{OPEN}listener 1 lo\nprotocol websockets\n{TLS}",
+             {"mqtt.wss_address": "127.0.0.1:1"}, []),
             (f"{OPEN}listener 1 # at 10:00\n", {"mqtt.plain_host": "*"}, []),
             (f"{OPEN}listener 1 broker.test\nsocket_domain ipv4\nlistener 2\nsocket_domain unix\n",
              {"mqtt.plain_host": "none"}, ["listener 1 broker.test", "listener 2"]),
@@ -178,7 +191,8 @@ def foreign_syntax_causes_warnings(mesh):
     node.wait_log(r"(?s)mqtt-prefix [^\n]*name=c1 .*mqtt-prefix [^\n]*name=c2 ")
 
 
-run_tests([listeners_never_gain_access, the_service_can_write_the_topics_file,
+run_tests([websocket_listeners_can_name_interfaces_of_other_machines,
+           listeners_never_gain_access, the_service_can_write_the_topics_file,
            every_option_of_mosquitto_is_known, unreadable_input_writes_nothing,
            hundreds_of_users_keep_their_own_rules, exposed_listeners_need_protection,
            foreign_syntax_causes_warnings])
