@@ -3,6 +3,7 @@
 #include "mesh/auth/auth_handlers.h"
 #include "mesh/commands/command_apply.h"
 #include "mesh/commands/commands.h"
+#include "mesh/durable/hosting.h"
 #include "mesh/durable/peer_sync.h"
 #include "mesh/event_pump.h"
 #include "mesh/events/listeners.h"
@@ -158,8 +159,10 @@ static enum error handle_control(struct mesh *mesh, struct session *session,
         requests_cancel_from_session(&mesh->services->requests, session, message->correlation);
         return ERROR_OK;
     }
-    if (message->kind == KIND_PONG)
+    if (message->kind == KIND_PONG) {
         pushed_subscriptions_confirm(mesh->topics, session);
+        hosting_confirm_input(mesh->services->durable, session, message->correlation);
+    }
     bool is_accepted = message->kind == KIND_CREDIT && mesh->backlog.current != NULL;
     return is_accepted ? ERROR_OK : keepalive_receive(mesh->sessions, session, message);
 }

@@ -167,4 +167,8 @@ extern const struct schema node_address_schema;
  * backslashes, parentheses, brackets or commas. `*` is reserved for all sessions. */
 bool client_role_is_valid(struct span name);
 
+/* In the correlation of a PING to a front end: the PONG must follow all that the client has
+ * sent. */
+#define CLIENT_PING_AFTER_INPUT (UINT64_C(1) << 63)
+
 #endif

@@ -36,7 +36,7 @@ struct mqtt_client {
     uint32_t unread_bytes;
     bool is_websocket, is_paused, is_counted, is_congested, is_watching, is_login_slow;
     struct list *slot; /* NULL: it has no keepalive */
-    struct list_node in_slot, in_congested, in_watchers;
+    struct list_node in_slot, in_congested, in_replaced, in_watchers;
 };
 
 static struct client_connection *connection_of(const struct mqtt_client *client)
@@ -112,6 +112,7 @@ static void release_client(struct mqtt_client *client)
         if (client->slot != NULL)
             list_remove(client->slot, &client->in_slot);
         list_remove(&thread->congested, &client->in_congested);
+        list_remove(&thread->replaced, &client->in_replaced);
         list_remove(&thread->watchers, &client->in_watchers);
         thread->clients--;
         atomic_fetch_sub(&thread->shared->clients, client->is_counted);
@@ -244,6 +245,9 @@ static void on_core_output(struct core_link *link)
          * those of one burst over more than its keepalive. */
         if (client->session->replies.first != acknowledged)
             client->input_ns = clock_now_ns();
+        if (client->session->input_ping != 0 &&
+            !list_has(&client->thread->replaced, &client->in_replaced))
+            list_append(&client->thread->replaced, &client->in_replaced);
         core_link_consumed(link, frame->bytes);
         link_frame_free(frame);
         if (!finish_call(client))
@@ -520,6 +524,23 @@ static void publish_stats(struct mqtt_thread *thread)
     }
 }
 
+/* Lets takeovers proceed whose old connections have been read to the end. This runs between reads,
+ * because during one, further TLS records or WebSocket frames can be in the stream's buffers. */
+static void confirm_inputs(struct mqtt_thread *thread)
+{
+    for (struct list_node *at = thread->replaced.first, *next; at != NULL; at = next) {
+        struct mqtt_client *client = CONTAINER_OF(at, struct mqtt_client, in_replaced);
+        const struct stream *stream = client->link.stream;
+        next = at->next;
+        if (!client->link.is_disconnected &&
+            (client->is_paused || stream->has_resumed || stream_has_input(stream)))
+            continue;
+        list_remove(&thread->replaced, at);
+        mqtt_session_confirm_input(client->session);
+        (void)finish_call(client);
+    }
+}
+
 void mqtt_frontend_run(struct mqtt_thread *thread)
 {
     if (!thread->is_ticking)
@@ -531,6 +552,7 @@ void mqtt_frontend_run(struct mqtt_thread *thread)
         client->is_congested = false;
         update_reading(client);
     }
+    confirm_inputs(thread);
     uint64_t now_ns = clock_now_ns();
     while (thread->is_ticking && now_ns >= thread->tick * TICK_NS) {
         uint64_t tick = thread->tick++;
@@ -544,7 +566,7 @@ void mqtt_frontend_run(struct mqtt_thread *thread)
 
 uint64_t mqtt_frontend_wake_ns(const struct mqtt_thread *thread)
 {
-    if (thread->congested.first != NULL)
+    if (thread->congested.first != NULL || thread->replaced.first != NULL)
         return clock_now_ns() + CLOCK_MS_NS;
     return thread->is_ticking ? thread->tick * TICK_NS : UINT64_MAX;
 }

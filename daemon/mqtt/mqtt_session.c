@@ -136,6 +136,14 @@ void mqtt_session_keep_alive(struct mqtt_session *session)
     finish_call(session);
 }
 
+void mqtt_session_confirm_input(struct mqtt_session *session)
+{
+    (void)mqtt_output_to_core(
+        session, &(struct mqtt_native){.kind = KIND_PONG, .correlation = session->input_ping});
+    session->input_ping = 0;
+    finish_call(session);
+}
+
 /* ---- from the client ---- */
 
 static void handle_ack(struct mqtt_session *session, const struct mqtt_packet *packet)
@@ -381,8 +389,12 @@ static bool handle_message(struct mqtt_session *session, const struct message *m
         mqtt_subscribe_on_resumed(session, message);
         return false;
     case KIND_PING:
-        (void)mqtt_output_to_core(
-            session, &(struct mqtt_native){.kind = KIND_PONG, .correlation = message->correlation});
+        if ((message->correlation & CLIENT_PING_AFTER_INPUT) != 0)
+            session->input_ping = message->correlation;
+        else
+            (void)mqtt_output_to_core(
+                session,
+                &(struct mqtt_native){.kind = KIND_PONG, .correlation = message->correlation});
         return false;
     case KIND_GOODBYE:
         mqtt_login_on_goodbye(session, message);

@@ -47,6 +47,10 @@ void mqtt_session_publish_stats(struct mqtt_session *session);
  * PING, wait for a slow client. */
 void mqtt_session_keep_alive(struct mqtt_session *session);
 
+/* Answers session->input_ping, which the core sends before a takeover. Call it once the session
+ * wants input and has been given all that has arrived from the client. */
+void mqtt_session_confirm_input(struct mqtt_session *session);
+
 /* Frees the buffers of a context that has no sessions left. */
 void mqtt_session_clear_context(struct mqtt_context *context);
 

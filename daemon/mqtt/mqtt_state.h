@@ -138,7 +138,8 @@ struct mqtt_session {
     struct mqtt_request *requests, *last_request; /* SUBSCRIBE and UNSUBSCRIBE, oldest first */
     struct mqtt_calls *calls;                     /* NULL: it has called no handler */
     uint64_t filter_serials;
-    uint32_t expiry_s; /* as the client requested it */
+    uint64_t input_ping; /* the PING that awaits mqtt_session_confirm_input; 0: none */
+    uint32_t expiry_s;   /* as the client requested it */
     bool has_capped_keepalive;
     struct session_id random;
     void *user; /* the driver's */

@@ -127,6 +127,9 @@ struct overdue {
     struct list_node in_waiting;
 };
 
+/* Whether a connection that is to be replaced has passed on its input; see hosting.c. */
+enum takeover_input { INPUT_UNKNOWN, INPUT_REQUESTED, INPUT_CONFIRMED };
+
 /* The part of a session that this node hosts. */
 struct hosted_part {
     struct durable_name name; /* as in the directory */
@@ -168,6 +171,7 @@ struct hosted_part {
         uint64_t since_ns, until_ns;
         uint64_t drain_ns; /* since when only its messages on their way have kept it; 0: not yet */
         bool is_fresh;
+        uint8_t input;   /* enum takeover_input */
         bool may_resume; /* this node's client may continue it now */
     } taker;
     struct {

@@ -304,6 +304,7 @@ void hosting_request(struct durable *durable, struct named *named, uint64_t inst
     if (host->taker.instance == 0 || now_ns >= host->taker.until_ns) {
         host->taker.since_ns = now_ns;
         host->taker.drain_ns = 0;
+        host->taker.input = INPUT_UNKNOWN;
     }
     host->taker.instance = instance;
     host->taker.is_fresh = is_fresh;
@@ -339,6 +340,37 @@ static bool has_waited(struct durable *durable, struct named *named, uint64_t ms
     return false;
 }
 
+static uint64_t input_ping(const struct named *named)
+{
+    return CLIENT_PING_AFTER_INPUT | named->host.taker.since_ns;
+}
+
+/* Returns whether input may still be in the connection's socket or front end. A busy node reads its
+ * sockets in any order, so a request for the session can overtake packets that arrived before it.
+ * The first call sends a PING, whose answer follows those packets. */
+static bool awaits_front_end(struct durable *durable, struct named *named)
+{
+    struct hosted_part *host = &named->host;
+    if (host->taker.input == INPUT_UNKNOWN &&
+        transport_traits_of(named->session->transport)->confirms_input) {
+        host->taker.input = INPUT_REQUESTED;
+        sessions_send(durable->env.sessions, named->session,
+                      &(struct outgoing){.kind = KIND_PING, .correlation = input_ping(named)});
+    }
+    return host->taker.input == INPUT_REQUESTED;
+}
+
+void hosting_confirm_input(struct durable *durable, const struct session *session,
+                           uint64_t correlation)
+{
+    struct named *named = session->terms == NULL ? NULL : durable->by_slot[session->slot];
+    if (named == NULL || named->host.taker.input != INPUT_REQUESTED ||
+        correlation != input_ping(named))
+        return;
+    named->host.taker.input = INPUT_CONFIRMED;
+    named_wake(durable, named);
+}
+
 /* Closes the connection of a session that a login has requested. Input that has already arrived on
  * it is processed first, because it may hold the client's last messages, or a GOODBYE that cancels
  * the will. */
@@ -353,7 +385,10 @@ static void advance_connected(struct durable *durable, struct named *named)
         (durable->hooks.has_input(durable->hooks.owner, named->session) &&
          !has_waited(durable, named, may_hold_goodbye ? DETECTION_TYPICAL_MS : TAKEOVER_INPUT_MS)))
         return;
-    handover_replace(durable, named);
+    if (awaits_front_end(durable, named) && !has_waited(durable, named, TAKEOVER_INPUT_MS))
+        return;
+    if (named->session->phase == SESSION_PHASE_OPEN) /* the PING may have overflowed its queue */
+        handover_replace(durable, named);
 }
 
 static void advance_ending(struct durable *durable, struct named *named)

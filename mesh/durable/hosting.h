@@ -28,4 +28,8 @@ void hosting_ousted(struct durable *durable, struct named *named, uint64_t versi
 /* Does whatever is due for a session that was woken. */
 void hosting_advance(struct durable *durable, struct named *named);
 
+/* Handles a PONG, which may confirm that the core has a connection's input before a takeover. */
+void hosting_confirm_input(struct durable *durable, const struct session *session,
+                           uint64_t correlation);
+
 #endif

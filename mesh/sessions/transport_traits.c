@@ -42,6 +42,7 @@ static const struct transport_traits traits[] = {
             .has_default_credentials = true,
             .receives_login_end = true,
             .delivers_unstored = true,
+            .confirms_input = true,
             .closes_after_refusal = true,
             .has_certificates = true,
         },

@@ -29,6 +29,8 @@ struct transport_traits {
     /* A retained message that does not fit into the topic store is still delivered, because most
      * devices could not learn of a refusal. */
     bool delivers_unstored;
+    /* Its front end answers CLIENT_PING_AFTER_INPUT, even if the client is gone. */
+    bool confirms_input;
     bool closes_after_refusal; /* of an emitted message; see emit_refusal_closes */
     bool has_certificates;     /* a frame's `owner` comes from a TLS certificate, not a CURVE key */
 };

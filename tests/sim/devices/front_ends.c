@@ -132,5 +132,7 @@ void front_ends_due(struct world *world, const struct event_queue_event *event)
         mqtt_session_from_core(connection->session, bytes, event->number);
     else
         mqtt_session_from_client(connection->session, bytes);
+    if (connection->session->input_ping != 0 && mqtt_session_wants_input(connection->session))
+        mqtt_session_confirm_input(connection->session);
     carry_output(world, event, connection);
 }

@@ -125,3 +125,15 @@ Test(mqtt_outbound, credit_is_renewed_and_pings_are_answered)
     peers_answer(KIND_PING, 9, NULL, NULL, "");
     cr_assert_eq(peers_take(KIND_PONG, NULL, NULL).correlation, 9);
 }
+
+Test(mqtt_outbound, the_ping_of_a_takeover_is_answered_behind_the_input)
+{
+    peers_open(PEERS_V311);
+    peers_answer(KIND_PING, CLIENT_PING_AFTER_INPUT | 9, NULL, NULL, "");
+    peers_send("30 \"a\"");
+    (void)peers_take(KIND_EMIT, NULL, NULL);
+    cr_assert(peers_core_is_idle());
+    mqtt_session_confirm_input(peers_session);
+    peers_write(span_text(""));
+    cr_assert_eq(peers_take(KIND_PONG, NULL, NULL).correlation, CLIENT_PING_AFTER_INPUT | 9);
+}
