@@ -100,6 +100,7 @@ void command_apply_close(struct commands *commands, struct session *session, str
     const uint8_t *proof = named_control_proof(commands->durable, session);
     if (proof != NULL)
         tombstones_add(&commands->env, session->id, proof, text);
+    named_control_end_grace(commands->durable, session);
     sessions_close(commands->env.sessions, session, CLOSE_REASON_CLOSED_BY_CONTROLLER, text);
 }
 

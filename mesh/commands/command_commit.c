@@ -1,17 +1,24 @@
-/* command_commit.c - tickets commit in order, so one list suffices: overdue results come first,
+/* command_commit.c - tickets commit in order, so one list suffices: finished results come first,
  * then those with a ticket, and last those whose records are not sent yet. */
 #include "mesh/commands/command_commit.h"
 
 #include "mesh/durable/named_control.h"
 #include "mesh/failover/session_replicas.h"
 #include "mesh/failover/session_replicator.h"
+#include "mesh/sessions/session_terms.h"
+
+enum {
+    WILLS_WAIT_MS = 1000,   /* a will needs a few round trips, unless a node has failed */
+    WILLS_SLOTS_MAX = 4096, /* checked per millisecond */
+};
 
 struct held_result {
     struct list_node link;
-    struct deadline deadline; /* not set: it is overdue */
+    struct deadline deadline; /* not set: it is overdue, or its wait for wills is over */
     struct commit_needs needs;
     uint64_t unsent; /* of needs.buckets */
     uint64_t ticket;
+    uint64_t wills_until_ns; /* 0: it has not committed */
     struct command_origin origin;
     struct result result;
     size_t rows_bytes;
@@ -31,12 +38,22 @@ bool command_commit_may_wait(const struct commands *commands, const struct sessi
     return session->terms != NULL || (commands->env.peers->count > 1 && session->is_replica_listed);
 }
 
+static void note_will(struct commit_needs *needs, uint32_t slot)
+{
+    if (needs->wills_to == 0 || slot < needs->wills_from)
+        needs->wills_from = slot;
+    if (slot >= needs->wills_to)
+        needs->wills_to = slot + 1;
+}
+
 void command_commit_note(struct commands *commands, struct commit_needs *needs,
-                         const struct session *session)
+                         const struct command_effect *effect, const struct session *session)
 {
     if (!command_commit_may_wait(commands, session))
         return;
     if (session->terms != NULL) {
+        if (session->terms->has_will && (effect->verb == COMMAND_CLOSE || effect->fire_will))
+            note_will(needs, session->slot);
         needs->needs_ticket |= named_control_changed(commands->durable, session) ||
                                commands->env.context->config->syncs_always;
         return;
@@ -50,6 +67,11 @@ void command_commit_note(struct commands *commands, struct commit_needs *needs,
 void command_commit_note_ended(const struct commands *commands, struct commit_needs *needs)
 {
     needs->needs_ticket |= commands->held.count > 0 || commands->env.context->config->syncs_always;
+}
+
+static bool needs_commit(const struct commit_needs *needs)
+{
+    return needs->needs_ticket || needs->buckets != 0;
 }
 
 static void mark_unconfirmed(struct command_result *reply)
@@ -66,7 +88,8 @@ static void unlink_held(struct commands *commands, struct held_result *held)
 {
     if (commands->unsent == &held->link)
         commands->unsent = held->link.next;
-    list_remove(&commands->held, &held->link);
+    bool awaits_wills = held->wills_until_ns != 0 && timer_wheel_is_set(&held->deadline);
+    list_remove(awaits_wills ? &commands->committed : &commands->held, &held->link);
 }
 
 static void free_held(struct commands *commands, struct held_result *held)
@@ -89,12 +112,13 @@ bool command_commit_hold(struct commands *commands, const struct commit_needs *n
                          const struct command_origin *origin, struct command_result *reply)
 {
     struct context *context = commands->env.context;
-    if (reply->result.code != ERROR_OK || (!needs->needs_ticket && needs->buckets == 0))
+    if (reply->result.code != ERROR_OK || (!needs_commit(needs) && needs->wills_to == 0))
         return false;
     struct held_result *held =
         memory_new(&context->memory, MEMORY_QUEUES, sizeof *held + reply->rows.bytes);
     if (held == NULL) {
-        mark_unconfirmed(reply);
+        if (needs_commit(needs))
+            mark_unconfirmed(reply);
         return false;
     }
     *held = (struct held_result){.deadline = deadline_make(expire_held, commands),
@@ -137,22 +161,77 @@ static void assign_tickets(struct commands *commands)
     }
 }
 
+/* Skips the sessions whose wills have finished. Returns true, and sets the timer, if any remain. */
+static bool poll_wills(struct commands *commands, struct held_result *held)
+{
+    struct context *context = commands->env.context;
+    struct commit_needs *needs = &held->needs;
+    uint32_t end = needs->wills_from + WILLS_SLOTS_MAX;
+    while (needs->wills_from < needs->wills_to && needs->wills_from < end &&
+           !named_control_has_due_will(commands->durable, needs->wills_from, held->wills_until_ns))
+        needs->wills_from++;
+    if (needs->wills_from == needs->wills_to || context->now_ns >= held->wills_until_ns)
+        return false;
+    timer_wheel_set(context->deadlines, &held->deadline, context->now_ns + MS_NS);
+    return true;
+}
+
+static void review_wills(struct deadline *due)
+{
+    struct commands *commands = due->owner;
+    struct held_result *held = CONTAINER_OF(due, struct held_result, deadline);
+    if (poll_wills(commands, held))
+        return;
+    list_remove(&commands->committed, &held->link);
+    list_prepend(&commands->held, &held->link);
+}
+
+/* Marks a result as committed. One that must wait for wills moves out of the way of later ones, and
+ * leaves half of its remaining time for further rounds of its command. */
+static void finish_commit(struct commands *commands, struct held_result *held)
+{
+    struct context *context = commands->env.context;
+    uint64_t now_ns = context->now_ns, until_ns = held->needs.until_ns;
+    uint64_t wait_ns = until_ns > now_ns ? (until_ns - now_ns) / 2 : 0;
+    held->wills_until_ns =
+        now_ns + (wait_ns < WILLS_WAIT_MS * MS_NS ? wait_ns : WILLS_WAIT_MS * MS_NS);
+    timer_wheel_cancel(context->deadlines, &held->deadline);
+    held->deadline = deadline_make(review_wills, commands);
+    if (!poll_wills(commands, held))
+        return;
+    list_remove(&commands->held, &held->link);
+    list_append(&commands->committed, &held->link);
+}
+
+/* Returns the first result that waits for nothing more, or NULL. */
+static struct held_result *find_finished(struct commands *commands)
+{
+    while (commands->held.first != NULL && commands->held.first != commands->unsent) {
+        struct held_result *held = CONTAINER_OF(commands->held.first, struct held_result, link);
+        if (!timer_wheel_is_set(&held->deadline))
+            return held;
+        if (!named_control_has_committed(commands->durable, held->ticket))
+            return NULL;
+        /* If this node was considered dead, the session may have failed over before the change. */
+        if (named_control_was_absent(commands->durable, held->needs.since_ns))
+            return held;
+        finish_commit(commands, held);
+    }
+    return NULL;
+}
+
 bool command_commit_next(struct commands *commands, struct command_origin *origin,
                          struct command_result *reply)
 {
     assign_tickets(commands);
-    struct held_result *held = LIST_ITEM(commands->held.first, struct held_result, link);
-    if (held == NULL || &held->link == commands->unsent)
-        return false;
-    bool is_overdue = !timer_wheel_is_set(&held->deadline);
-    if (!is_overdue && !named_control_has_committed(commands->durable, held->ticket))
+    struct held_result *held = find_finished(commands);
+    if (held == NULL)
         return false;
     *origin = held->origin;
     reply->result = held->result;
     reply->rows =
         arena_copy(&commands->env.context->scratch, span_of(held->rows, held->rows_bytes));
-    /* If this node was considered dead, the session may have failed over before the change. */
-    if (is_overdue || named_control_was_absent(commands->durable, held->needs.since_ns) ||
+    if ((held->wills_until_ns == 0 && needs_commit(&held->needs)) ||
         reply->rows.bytes < held->rows_bytes)
         mark_unconfirmed(reply);
     free_held(commands, held);
@@ -163,4 +242,6 @@ void command_commit_clear(struct commands *commands)
 {
     while (commands->held.first != NULL)
         free_held(commands, CONTAINER_OF(commands->held.first, struct held_result, link));
+    while (commands->committed.first != NULL)
+        free_held(commands, CONTAINER_OF(commands->committed.first, struct held_result, link));
 }

@@ -201,7 +201,7 @@ static void run_slice(struct commands *commands, struct command_job *job)
             job->result.applied++;
         } else {
             bytes += command_apply_weight(&effect, session);
-            command_commit_note(commands, &job->needs, session);
+            command_commit_note(commands, &job->needs, &effect, session);
             enum error error = command_apply(commands, &effect, session, &job->result.removed);
             job->result.applied += error == ERROR_OK;
             job->result.failed += error != ERROR_OK;

@@ -602,7 +602,7 @@ static void run_by_id(struct commands *commands, struct pending_command *pending
     struct strbuf errmsg;
     if (command_apply_is_change(command->verb)) {
         require(command_apply_read(&effect, command, body, &errmsg) == ERROR_OK); /* as before */
-        command_commit_note(commands, &needs, session);
+        command_commit_note(commands, &needs, &effect, session);
         change_local(commands, sessions_at(commands->env.sessions, pending->requester), session,
                      &effect, &reply);
         apply_close(commands, &effect, session, &reply);
@@ -783,7 +783,7 @@ static enum error change_from_node(struct commands *commands, const struct node 
         return ERROR_OK;
     struct command_author author = command_apply_remote_author(command);
     if (session != NULL) {
-        command_commit_note(commands, &needs, session);
+        command_commit_note(commands, &needs, &effect, session);
         if (apply_change(commands, &effect, session, &reply))
             command_apply_audit_one(commands, &author, &effect, session);
         apply_close(commands, &effect, session, &reply);

@@ -39,6 +39,7 @@ struct commands {
     uint64_t issued;          /* counts the pending commands so far */
     struct list held;         /* results that wait for replicas; see command_commit.h */
     struct list_node *unsent; /* the first of them whose records are not all sent */
+    struct list committed;    /* results that wait only for wills */
     struct deferred_command deferred;
     /* Answers COMMAND_BACKUP, which needs modules above this directory. */
     void (*on_backup)(void *owner, const struct command *command, struct command_result *reply);

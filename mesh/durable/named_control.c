@@ -7,6 +7,7 @@
 #include "mesh/durable/peer_stream.h"
 #include "mesh/emit/lost_hosts.h"
 #include "mesh/service_base/lost_nodes.h"
+#include "mesh/sessions/session_terms.h"
 
 bool named_control_is_moving(const struct durable *durable, const struct session *session)
 {
@@ -127,4 +128,20 @@ bool named_control_has_committed(const struct durable *durable, uint64_t ticket)
 bool named_control_was_absent(const struct durable *durable, uint64_t since_ns)
 {
     return durable->sync.may_be_dead && durable->sync.began_ns >= since_ns;
+}
+
+void named_control_end_grace(struct durable *durable, const struct session *session)
+{
+    struct named *named = durable->by_slot[session->slot];
+    if (named != NULL && named->host.grace_ns > durable_now_ns(durable))
+        named->host.grace_ns = durable_now_ns(durable);
+}
+
+bool named_control_has_due_will(const struct durable *durable, uint32_t slot, uint64_t by_ns)
+{
+    const struct named *named = durable->by_slot[slot];
+    if (named == NULL || named->host.life == HOST_CONNECTED || !named->session->terms->has_will)
+        return false;
+    return named->host.grace_ns <= by_ns &&
+           (named->host.life == HOST_ENDING || named->host.will_ns <= by_ns);
 }

@@ -48,4 +48,11 @@ bool named_control_has_committed(const struct durable *durable, uint64_t ticket)
 /* Returns whether other nodes may have considered this one dead since that time. */
 bool named_control_was_absent(const struct durable *durable, uint64_t since_ns);
 
+/* Ends the grace period of the will of a session that is about to be closed. Its client can no
+ * longer resume the session, and a late will would overwrite what the controller writes next. */
+void named_control_end_grace(struct durable *durable, const struct session *session);
+
+/* Returns whether the session in that slot, if any, has an unfinished will that is due by then. */
+bool named_control_has_due_will(const struct durable *durable, uint32_t slot, uint64_t by_ns);
+
 #endif
