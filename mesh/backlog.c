@@ -398,9 +398,11 @@ static bool process_entry(struct mesh *mesh, struct backlog_source *source)
     if (is_held(mesh, source))
         return false;
     context->late_ns = input.late_ns + context->now_ns - input.now_ns;
+    context->held_ns = context->now_ns - input.now_ns;
     mesh->backlog.current = source;
     bool is_done = receive_input(mesh, &input, &entry->read);
     mesh->backlog.current = NULL;
+    context->held_ns = 0;
     if (is_done)
         retire_entry(&mesh->backlog, source);
     context->late_ns = 0;

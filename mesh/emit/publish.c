@@ -172,9 +172,29 @@ static struct emit_delivery accept_message(struct emitter *emitter, const struct
                                   .clears = emit->clears};
 }
 
-static void send_once(struct emitter *emitter, const struct session *session,
-                      const struct emit_delivery *fields, struct span value)
+/* Returns how long the client's current message has waited here, for example at a rate limit. */
+static uint64_t held_ms(const struct emitter *emitter)
 {
+    return emitter->env.context->held_ns / MS_NS;
+}
+
+/* Returns when the client's current message expires; 0: never. */
+static uint64_t expiry_ns(const struct emitter *emitter, uint64_t ttl_ms)
+{
+    return ttl_ms == 0 ? 0 : emit_message_expiry_ns(emit_now_ns(emitter), ttl_ms, held_ms(emitter));
+}
+
+/* Level 0 carries no age, so the whole seconds that the message has waited come off its TTL. */
+static void send_once(struct emitter *emitter, const struct session *session,
+                      struct emit_delivery *fields, struct span value)
+{
+    if (fields->ttl_ms != 0) {
+        if (held_ms(emitter) >= fields->ttl_ms) {
+            count(emitter->env.context, COUNTER_emit_expired);
+            return;
+        }
+        fields->ttl_ms -= held_ms(emitter) / 1000 * 1000;
+    }
     struct arrival arrival = {.emitter = emitter,
                               .fields = fields,
                               .value = value,
@@ -186,9 +206,8 @@ static void send_once(struct emitter *emitter, const struct session *session,
 
 static struct window_entry *add_entry(struct emitter *emitter, const struct session *session,
                                       const struct emit *emit, const struct emit_delivery *fields,
-                                      struct span value)
+                                      struct span value, uint64_t expires_ns)
 {
-    uint64_t expires_ns = emit_message_expiry_ns(emit_now_ns(emitter), emit->ttl_ms, 0);
     struct emit_message *message =
         emit_message_new(&emitter->store.pool, fields, value, emit->delivery, expires_ns);
     struct window_entry *entry = window_add(emitter, message, emitter->seq);
@@ -218,7 +237,9 @@ enum error publish_internal(struct emitter *emitter, const struct session *sessi
                                            .path = parsed.path,
                                            .bytes = value.bytes});
     const struct emit_delivery fields = accept_message(emitter, session, &parsed);
-    struct window_entry *entry = add_entry(emitter, session, &parsed, &fields, value);
+    struct window_entry *entry =
+        add_entry(emitter, session, &parsed, &fields, value,
+                  emit_message_expiry_ns(emit_now_ns(emitter), parsed.ttl_ms, 0));
     entry->token = token;
     entry->may_be_unstored = true; /* nobody could learn that a will was refused */
     window_enqueue(emitter, entry);
@@ -301,8 +322,7 @@ static bool publish_directly(struct emitter *emitter, struct session *session,
                               .fields = fields,
                               .value = message->body,
                               .level = EMIT_AT_LEAST_ONCE,
-                              .expires_ns =
-                                  emit_message_expiry_ns(emit_now_ns(emitter), fields->ttl_ms, 0),
+                              .expires_ns = expiry_ns(emitter, fields->ttl_ms),
                               .origin = fields->origin,
                               .seq = fields->seq,
                               .sender = session->id};
@@ -342,7 +362,8 @@ static enum error publish_in_window(struct emitter *emitter, struct session *ses
         fields.origin = key->origin;
         fields.seq = key->seq;
     }
-    struct window_entry *entry = add_entry(emitter, session, emit, &fields, message->body);
+    struct window_entry *entry =
+        add_entry(emitter, session, emit, &fields, message->body, expiry_ns(emitter, emit->ttl_ms));
     window_set_owner(entry, recipient, message->correlation, is_awaited(message, emit));
     entry->key = emit->key;
     if (key != NULL) {
@@ -402,7 +423,7 @@ static enum error publish(struct emitter *emitter, struct session *session,
         return code;
     if (needs_window(emit))
         return publish_in_window(emitter, session, message, emit, key, text);
-    const struct emit_delivery fields = accept_message(emitter, session, emit);
+    struct emit_delivery fields = accept_message(emitter, session, emit);
     send_once(emitter, session, &fields, message->body);
     if (is_awaited(message, emit))
         window_send_result(emitter, session, message->correlation, (struct emit_result){0});

@@ -27,6 +27,18 @@ static uint32_t open_mqtt(uint32_t node, const char *environment)
 
 static const char *const versions[] = {"MQTT 3.1.1", "MQTT 5.0"};
 
+static void publish_one(uint32_t client, const struct emit *emit, uint8_t value, bool wants_answer)
+{
+    uint8_t frame[128];
+    struct writer writer;
+    writer_init(&writer, frame, sizeof frame);
+    envelope_encode(&(struct envelope){.version = 1, .channel = CHANNEL_CLIENT}, &writer);
+    message_encode(&emit_schema, emit, KIND_EMIT, wants_answer ? MESSAGE_WANTS_ANSWER : 0, value, 1,
+                   &writer);
+    writer_u8(&writer, value);
+    cluster_say_bytes(client, frame, sizeof frame - writer.left);
+}
+
 /* Publishes one message for each character. Like the front end, it wants answers above level 0. */
 static void publish_each(uint32_t client, const char *values, uint8_t level)
 {
@@ -35,14 +47,7 @@ static void publish_each(uint32_t client, const char *values, uint8_t level)
                                   .type = VALUE_STRING,
                                   .delivery = level,
                                   .key = level == 2 ? (uint8_t)*values : 0};
-        uint8_t frame[128];
-        struct writer writer;
-        writer_init(&writer, frame, sizeof frame);
-        envelope_encode(&(struct envelope){.version = 1, .channel = CHANNEL_CLIENT}, &writer);
-        message_encode(&emit_schema, &emit, KIND_EMIT, level > 0 ? MESSAGE_WANTS_ANSWER : 0,
-                       (uint8_t)*values, 1, &writer);
-        writer_u8(&writer, (uint8_t)*values);
-        cluster_say_bytes(client, frame, sizeof frame - writer.left);
+        publish_one(client, &emit, (uint8_t)*values, level > 0);
     }
 }
 
@@ -272,4 +277,33 @@ Test(refusals, a_rate_limit_delays_no_acknowledgement)
     cluster_wait_ms(12000);
     cr_assert_eq(cluster_count(0, COUNTER_emit_accepted), 21);
     cr_assert_eq(cluster_letters(device, KIND_DELIVER), 0, "the ACK is not applied again");
+}
+
+/* The message waits for 3 s behind eight others, and then has used up a TTL of 2 s. */
+Test(refusals, the_wait_at_a_rate_limit_counts_toward_the_ttl)
+{
+    for (unsigned i = 0; i < 3 * 2 * 2 * 2; i++) {
+        const struct emit emit = {.path = span_text("status"),
+                                  .type = VALUE_STRING,
+                                  .delivery = (uint8_t)(i / 8),
+                                  .retain = i / 4 % 2,
+                                  .ttl_ms = i / 2 % 2 == 0 ? 2000 : 10000};
+        struct emit_delivery got;
+        limit_node_0(0);
+        devices_start(2);
+        uint32_t witness = devices_witness(i % 2), publisher = open_mqtt(0, "MQTT 5.0");
+        publish_each(publisher, "12345678", 1);
+        publish_one(publisher, &emit, 'x', true);
+        cluster_wait_ms(6000);
+        cr_assert_eq(cluster_letters(publisher, KIND_EMITTED), 9, "case %u", i);
+        cr_assert_eq(cluster_letters(witness, KIND_DELIVER), i / 2 % 2, "case %u", i);
+        if (i / 2 % 2 == 1) {
+            struct span fields = cluster_find(witness, KIND_DELIVER, 0)->fields;
+            cr_assert_eq(schema_decode(&emit_delivery_schema, fields, &got), ERROR_OK);
+            cr_assert(got.ttl_ms - got.age_ms > 6000 && got.ttl_ms - got.age_ms <= 7000, "case %u",
+                      i);
+        }
+        cluster_end();
+        devices_begin();
+    }
 }
