@@ -18,7 +18,8 @@ enum {
     UNREAD_BYTES_MAX = 16 * 1024,
     /* Subscribers that process each message in their read loop pause for longer than browsers. */
     STALL_S = 60,
-    STATS_TICKS = 40, /* 10 s */
+    STATS_TICKS = 40,    /* 10 s */
+    PINGRESP_TICKS = 20, /* 5 s; some clients wait only 10 s, whatever their keepalive */
 };
 
 #define TICK_NS (250 * CLOCK_MS_NS)
@@ -34,9 +35,10 @@ struct mqtt_client {
     struct mqtt_thread *thread;
     uint64_t input_ns; /* of the client's last input, the last reply, or the end of a pause */
     uint32_t unread_bytes;
+    uint32_t throttled_ticks; /* since it was throttled, or last got a PINGRESP for that */
     bool is_websocket, is_paused, is_counted, is_congested, is_watching, is_login_slow;
     struct list *slot; /* NULL: it has no keepalive */
-    struct list_node in_slot, in_congested, in_replaced, in_watchers;
+    struct list_node in_slot, in_congested, in_throttled, in_replaced, in_watchers;
 };
 
 static struct client_connection *connection_of(const struct mqtt_client *client)
@@ -113,6 +115,7 @@ static void release_client(struct mqtt_client *client)
             list_remove(client->slot, &client->in_slot);
         list_remove(&thread->congested, &client->in_congested);
         list_remove(&thread->replaced, &client->in_replaced);
+        list_remove(&thread->throttled, &client->in_throttled);
         list_remove(&thread->watchers, &client->in_watchers);
         thread->clients--;
         atomic_fetch_sub(&thread->shared->clients, client->is_counted);
@@ -193,6 +196,9 @@ static void update_reading(struct mqtt_client *client)
     client->is_paused = must_pause;
     if (must_pause) {
         stream_pause(client->link.stream);
+        if (client->session->keepalive_s > 0 &&
+            !list_has(&client->thread->throttled, &client->in_throttled))
+            list_append(&client->thread->throttled, &client->in_throttled);
         return;
     }
     client->input_ns = clock_now_ns();
@@ -514,6 +520,36 @@ static void check_keepalives(struct list *slot, uint64_t now_ns)
     }
 }
 
+/* Returns how often a throttled client gets PINGRESP. One that awaits no acknowledgment gets as few
+ * as possible: if it has closed its socket, any packet makes it discard what it has yet to send. */
+static uint32_t pingresp_ticks(const struct mqtt_session *session)
+{
+    uint32_t ticks = (uint32_t)(session->keepalive_s * CLOCK_S_NS / 2 / TICK_NS);
+    return session->replies.first != session->replies.end && ticks > PINGRESP_TICKS ? PINGRESP_TICKS
+                                                                                    : ticks;
+}
+
+/* Keeps clients connected that are not being read. A PINGREQ can be behind megabytes of messages,
+ * even in the client's own buffers, so no bounded read would find it. It is answered unseen. */
+static void answer_unread_pings(struct mqtt_thread *thread)
+{
+    for (struct list_node *at = thread->throttled.first, *next; at != NULL; at = next) {
+        struct mqtt_client *client = CONTAINER_OF(at, struct mqtt_client, in_throttled);
+        const struct stream *stream = client->link.stream;
+        next = at->next;
+        if (!client->is_paused && !stream->has_resumed && !stream->is_readable) {
+            list_remove(&thread->throttled, at);
+            client->throttled_ticks = 0;
+        } else if (client->is_counted && !stream_is_blocked(stream) &&
+                   ++client->throttled_ticks >= pingresp_ticks(client->session) &&
+                   client->is_paused) {
+            client->throttled_ticks = 0;
+            mqtt_session_answer_unread_ping(client->session);
+            (void)finish_call(client);
+        }
+    }
+}
+
 static void publish_stats(struct mqtt_thread *thread)
 {
     for (struct list_node *at = thread->watchers.first, *next; at != NULL; at = next) {
@@ -557,6 +593,7 @@ void mqtt_frontend_run(struct mqtt_thread *thread)
     while (thread->is_ticking && now_ns >= thread->tick * TICK_NS) {
         uint64_t tick = thread->tick++;
         check_keepalives(&thread->slots[tick % MQTT_FRONTEND_SLOTS], now_ns);
+        answer_unread_pings(thread);
         if (tick % STATS_TICKS == 0)
             publish_stats(thread);
         publish_counters(thread);

@@ -25,6 +25,8 @@ enum {
     GRANT_MESSAGES = 2048,   /* of 1 MiB each, they use half of the byte credit */
 };
 
+static const uint8_t pingresp[] = {MQTT_PINGRESP << 4, 0};
+
 struct mqtt_session *mqtt_session_new(struct mqtt_context *context, struct session_id random)
 {
     struct mqtt_session *session = malloc(sizeof(*session));
@@ -144,6 +146,12 @@ void mqtt_session_confirm_input(struct mqtt_session *session)
     finish_call(session);
 }
 
+void mqtt_session_answer_unread_ping(struct mqtt_session *session)
+{
+    bytebuf_append(&session->context->to_client, pingresp, sizeof(pingresp));
+    finish_call(session);
+}
+
 /* ---- from the client ---- */
 
 static void handle_ack(struct mqtt_session *session, const struct mqtt_packet *packet)
@@ -160,12 +168,11 @@ static void handle_ack(struct mqtt_session *session, const struct mqtt_packet *p
 
 static void handle_ping(struct mqtt_session *session, const struct mqtt_packet *packet)
 {
-    static const uint8_t response[] = {MQTT_PINGRESP << 4, 0};
     if (packet->body.bytes > 0) {
         mqtt_output_fail(session, MQTT_MALFORMED_PACKET, "invalid PINGREQ");
         return;
     }
-    bytebuf_append(&session->context->to_client, response, sizeof(response));
+    bytebuf_append(&session->context->to_client, pingresp, sizeof(pingresp));
     /* An empty ACK tells the core that clients can reach it; see mesh/durable/isolation.h. */
     (void)mqtt_output_to_core(session, &(struct mqtt_native){.kind = KIND_ACK});
 }

@@ -51,6 +51,9 @@ void mqtt_session_keep_alive(struct mqtt_session *session);
  * wants input and has been given all that has arrived from the client. */
 void mqtt_session_confirm_input(struct mqtt_session *session);
 
+/* Sends PINGRESP for a PINGREQ that may be waiting behind input which cannot be read yet. */
+void mqtt_session_answer_unread_ping(struct mqtt_session *session);
+
 /* Frees the buffers of a context that has no sessions left. */
 void mqtt_session_clear_context(struct mqtt_context *context);
 
