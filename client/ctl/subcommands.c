@@ -542,7 +542,9 @@ static const struct subcommand subcommands[] = {
      "subscribe sessions to topics on their behalf",
      "  weftctl session subscribe 6731a0c19e02b7d4-99c2f3a1b2c3d4e5 'prices/**'\n"
      "  weftctl session subscribe -f \"tier is 'gold'\" news/gold\n\n"
-     "Each session receives only what its own permissions allow.\n",
+     "Each session receives only what its own permissions allow.\n"
+     "It receives topic values, but no emitted messages. An MQTT session therefore gets\n"
+     "what `topic set` writes, but not what MQTT clients publish.\n",
      select_options, cmd_session_subscribe},
     {"session", "unsubscribe", "[ID | -f F] SELECTOR", 0, 2, SUBCOMMAND_ACTION,
      "unsubscribe sessions from topics",

@@ -5,7 +5,7 @@ import sys
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 import _mqtt  # noqa: E402
-from _mesh import Mesh, check, run_tests  # noqa: E402
+from _mesh import Mesh, check, run_tests, wait_until  # noqa: E402
 
 
 def a_publisher_that_is_not_read_gets_pingresp(mesh: Mesh) -> None:
@@ -22,4 +22,33 @@ def a_publisher_that_is_not_read_gets_pingresp(mesh: Mesh) -> None:
         camera.close()
 
 
-run_tests([a_publisher_that_is_not_read_gets_pingresp])
+def a_controller_subscribes_a_device_only_to_values(mesh: Mesh) -> None:
+    [a] = _mqtt.cluster(mesh, 1)
+    device, writer = _mqtt.connect(a, "pump"), _mqtt.connect(a)
+    [row] = mesh.json(a, "session", "ls", "-f", "$Name is 'pump'")["sessions"]
+    for target, is_noted in (([row["id"]], True), (["-f", "$Name is 'pump' or has x"], True),
+                             (["-f", "all", "--dry-run"], True),
+                             (["-f", "not $Transport is 'mqtt'"], False)):
+        _, notes = mesh.ctl(a, "session", "subscribe", *target, "news", code=None)
+        check(("receive only topic values" in notes) == is_noted, f"{target}: {notes}")
+    writer.publish("news", b"message")
+    writer.publish("news", b"1", retain=True)
+    mesh.ctl(a, "topic", "set", "news", "2")
+    got = device.message()
+    check((got.payload, got.qos) == (b"2", 0), f"{got}")
+
+
+def a_content_type_makes_messages_and_wills_binary(mesh: Mesh) -> None:
+    [a] = _mqtt.cluster(mesh, 1, *_mqtt.settings("mqtt.payloads=content_type"))
+    protobuf = "application/x-protobuf"
+    device = _mqtt.connect(a, will=_mqtt.Will("will", b" 1", 1, True, {"content_type": protobuf}))
+    device.publish("typed", b" 1", retain=True, content_type=protobuf)
+    device.publish("plain", b" 1", retain=True)
+    device.close()
+    wait_until(lambda: {row["path"]: row["type"] for row in mesh.json(a, "topic", "ls")["topics"]}
+               == {"will": "binary", "typed": "binary", "plain": "json"}, "the types of the values")
+
+
+run_tests([a_publisher_that_is_not_read_gets_pingresp,
+           a_controller_subscribes_a_device_only_to_values,
+           a_content_type_makes_messages_and_wills_binary])
