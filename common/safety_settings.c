@@ -31,6 +31,9 @@ const struct safety_setting safety_settings[] = {
                     "nodes keep the whole load."},
     {"mqtt.silent_close", "true", SAFETY_LITERAL,
      .consequence = "Some MQTT clients give up instead of reconnecting when their node stops."},
+    {"mqtt.payloads", "content_type", SAFETY_TEXT,
+     .consequence = "A binary MQTT 5 payload that happens to be valid JSON or text reaches native "
+                    "clients as such, despite its Content Type."},
     {0},
 };
 
