@@ -39,7 +39,8 @@ static void check_message(const struct mqtt_publish *publish)
     struct writer writer;
     struct emit emit;
     check_name(publish->topic);
-    if (mqtt_message_to_emit(publish, true, &scratch, &emit) == MQTT_SUCCESS) {
+    if (mqtt_message_to_emit(publish, MQTT_PAYLOADS_CONTENT_TYPE, &scratch, &emit) ==
+        MQTT_SUCCESS) {
         ensure(value_validate(emit.type, publish->payload) == NULL);
         writer_init(&writer, properties, sizeof(properties));
         mqtt_message_put_properties(&(struct emit_delivery){.headers = emit.headers}, &writer);
