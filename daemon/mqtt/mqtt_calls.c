@@ -110,6 +110,8 @@ static void write_error(struct mqtt_session *session, const struct return_addres
                         uint16_t outcome, struct span text)
 {
     const struct span none = {0};
+    uint8_t copy[TEXT_BYTES_MAX];
+    text = mqtt_message_clean_text(text, copy);
     if (!write_response(session, address, &(struct response){.outcome = outcome, .message = text},
                         none))
         (void)write_response(session, address, &(struct response){.outcome = outcome}, none);

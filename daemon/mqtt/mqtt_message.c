@@ -171,12 +171,14 @@ bool mqtt_message_find_header(struct span headers, const char *name, struct span
 {
     struct emit_header header;
     enum error error;
-    while (schema_group_next(&emit_header_schema, &headers, &header, &error)) {
-        *value = header.value;
-        if (span_equal(header.name, span_text(name)))
-            return true;
-    }
     *value = span_text("");
+    while (schema_group_next(&emit_header_schema, &headers, &header, &error)) {
+        if (!span_equal(header.name, span_text(name)))
+            continue;
+        if (header.value.bytes > 0)
+            *value = header.value;
+        return true;
+    }
     return false;
 }
 
@@ -186,6 +188,27 @@ void mqtt_message_add_header(struct writer *writer, const char *name, struct spa
 {
     const struct emit_header header = {.name = span_text(name), .value = value};
     schema_group_encode(&emit_header_schema, &header, writer);
+}
+
+static bool is_disallowed(uint32_t point)
+{
+    bool is_control = point < 0x20 || (point >= 0x7f && point <= 0x9f);
+    return is_control || (point >= 0xfdd0 && point <= 0xfdef) || (point & 0xfffe) == 0xfffe;
+}
+
+struct span mqtt_message_clean_text(struct span text, uint8_t copy[TEXT_BYTES_MAX])
+{
+    struct writer writer;
+    writer_init(&writer, copy, TEXT_BYTES_MAX);
+    for (size_t at = 0, end; at < text.bytes; at = end) {
+        uint32_t point = text.data[at];
+        point &= point >= 0xf0 ? 0x07u : point >= 0xe0 ? 0x0fu : point >= 0xc0 ? 0x1fu : 0x7fu;
+        for (end = at + 1; end < text.bytes && (text.data[end] & 0xc0) == 0x80; end++)
+            point = point << 6 | (text.data[end] & 0x3fu);
+        writer_span(&writer,
+                    is_disallowed(point) ? span_text(" ") : span_of(text.data + at, end - at));
+    }
+    return span_of(copy, TEXT_BYTES_MAX - writer.left);
 }
 
 /* Returns false if MQTT cannot represent the header. */

@@ -10,6 +10,7 @@
 
 #include "daemon/base/bytebuf.h"
 #include "daemon/mqtt/mqtt_packet.h"
+#include "proto/client.h"
 #include "proto/emit.h"
 
 #define MQTT_MESSAGE_REPLY ":reply"
@@ -37,6 +38,10 @@ enum mqtt_reason mqtt_message_to_emit(const struct mqtt_publish *publish,
 /* Finds the first header of that name. If there is none, returns false with an empty *value. */
 bool mqtt_message_find_header(struct span headers, const char *name, struct span *value);
 void mqtt_message_add_header(struct writer *writer, const char *name, struct span value);
+
+/* Copies UTF-8 text of at most TEXT_BYTES_MAX bytes, with a space for each control character and
+ * noncharacter. Clients such as libmosquitto disconnect if a string has one, even a line break. */
+struct span mqtt_message_clean_text(struct span text, uint8_t copy[TEXT_BYTES_MAX]);
 
 /* Appends the properties for a delivery's headers and expiry, at most 5 bytes more than twice its
  * headers. Headers that MQTT cannot represent are omitted. */

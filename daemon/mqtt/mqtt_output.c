@@ -86,6 +86,8 @@ static enum connack_code connack_code_of(enum mqtt_reason reason)
 static void put_last_packet(const struct mqtt_session *session, enum mqtt_reason reason,
                             struct span why, struct writer *writer)
 {
+    uint8_t copy[TEXT_BYTES_MAX];
+    why = mqtt_message_clean_text(why, copy);
     bool is_connack = session->state != MQTT_OPEN;
     size_t fixed = is_connack ? 2 : 1, properties = why.bytes == 0 ? 0 : 3 + why.bytes;
     if (mqtt_packet_bytes(fixed + mqtt_packet_varint_bytes(properties) + properties) >

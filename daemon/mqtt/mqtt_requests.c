@@ -84,11 +84,14 @@ void mqtt_requests_on_request(struct mqtt_session *session, const struct message
         (void)send_response(session, message->correlation, refusal, (struct span){0});
 }
 
-/* Shortens a device's error text to what a response can hold, without splitting a character. */
-static struct span shorten_text(struct span text)
+/* Joins a device's error code and text, and shortens them without splitting a character. */
+static struct span format_error(struct span code, struct span headers, char buffer[TEXT_BYTES_MAX])
 {
-    if (text.bytes > TEXT_BYTES_MAX)
-        text.bytes = TEXT_BYTES_MAX;
+    struct span text;
+    (void)mqtt_message_find_header(headers, MQTT_MESSAGE_ERROR_TEXT, &text);
+    snprintf(buffer, TEXT_BYTES_MAX, "%.*s%s%.*s", (int)code.bytes, (const char *)code.data,
+             text.bytes > 0 ? ": " : "", (int)text.bytes, (const char *)text.data);
+    text = span_text(buffer);
     while (!span_is_text(text))
         text.bytes--;
     return text;
@@ -98,12 +101,14 @@ const char *mqtt_requests_on_answer(struct mqtt_session *session, const struct e
                                     struct span payload)
 {
     struct span data, error;
+    char text[TEXT_BYTES_MAX];
     struct response response = {.type = emit->type};
     if (!mqtt_message_find_header(emit->headers, MQTT_MESSAGE_CORRELATION, &data) ||
         data.bytes != CORRELATION_BYTES)
         return "an answer on " MQTT_REQUESTS_RESPONSE_TOPIC " needs its request's Correlation Data";
     if (mqtt_message_find_header(emit->headers, MQTT_MESSAGE_ERROR, &error)) {
-        response = (struct response){.outcome = ERROR_REJECTED, .message = shorten_text(error)};
+        response = (struct response){.outcome = ERROR_REJECTED,
+                                     .message = format_error(error, emit->headers, text)};
         payload = (struct span){0};
     }
     /* No request has the number 0, so the core counts such an answer as late. */

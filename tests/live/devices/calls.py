@@ -75,6 +75,10 @@ def a_webhook_sees_the_principal_of_permitted_calls(mesh):
     check(meter.try_publish("services/open", response_topic=REPLIES) == 0x87, "unsubscribed")
     check(len(shop.posts) == 1, shop.posts)
     a.wait_log("mqtt-rejected .*response topic")
+    meter.subscribe(REPLIES)
+    shop.answers["/who"] = 404, "text/plain", "one\ntwo\x85é\uffff€\U0001fffe😀"
+    got = call(meter, "services/open")
+    check(dict(got.properties["user"])["weft-message"] == "one two é € 😀", got)
 
 
 _hooks.need_hooks()

@@ -23,9 +23,9 @@ def answers_at_any_qos_complete_a_request(mesh):
         answer(meter, got, b"[21.5]", qos, retain=True)
         check(outcome(result.result()) == [21.5], result.result())
     result = begin_request(a, "devices/meter/rpc", session=target)
-    answer(meter, meter.message(), user=("weft-error", "x" + "é" * 600))
+    answer(meter, meter.message(), user=[("weft-error", "BUSY"), ("weft-message", "é" * 600)])
     error = result.result()["error"]
-    check(error["code"] == "REJECTED" and error["message"] == "x" + "é" * 511, error)
+    check(error["code"] == "REJECTED" and error["message"] == "BUSY: " + "é" * 508, error)
     _mqtt.expect_messages(spy, meter, [])
 
 
