@@ -13,6 +13,10 @@ enum error direct_target_find(struct requests *requests, const struct session *s
                               struct span path, struct local_handler **handler,
                               struct strbuf *text);
 
+/* Returns whether a device must begin no more requests or calls, because a drain or a rebalancing
+ * round has waited in vain for a gap between them. */
+bool direct_target_is_leaving(const struct requests *requests, const struct session *session);
+
 /* Returns whether requests on the path reach MQTT devices. */
 bool direct_target_is_for_devices(const struct requests *requests, struct span path);
 

@@ -368,20 +368,28 @@ static enum error route_cached_from_session(struct requests *requests,
     return ERROR_OK;
 }
 
-/* Refuses a device's call with ERROR, and returns false, if it could not receive the response. */
-static __attribute__((noinline)) bool check_response_path(struct requests *requests,
-                                                          struct session *session, struct span path,
-                                                          uint64_t number)
+/* Returns false if it has refused a device's call: with ERROR if the device could not receive the
+ * response, and otherwise with a response. */
+static __attribute__((noinline)) bool admit_device_call(struct requests *requests,
+                                                        struct session *session,
+                                                        struct span response_path, uint64_t number)
 {
     struct strbuf text;
     struct span parsed;
-    if (path_parse(path, &parsed) == ERROR_OK &&
-        requests->is_subscribed(requests->emitter, session, parsed))
+    if (path_parse(response_path, &parsed) != ERROR_OK ||
+        !requests->is_subscribed(requests->emitter, session, parsed)) {
+        strbuf_start(&text,
+                     "the caller is not subscribed to, or may not read, its response topic ");
+        strbuf_add_span(&text, response_path);
+        sessions_send_error(requests->env.sessions, session, number, ERROR_ACCESS_DENIED,
+                            strbuf_span(&text));
+        return false;
+    }
+    if (!direct_target_is_leaving(requests, session))
         return true;
-    strbuf_start(&text, "the caller is not subscribed to, or may not read, its response topic ");
-    strbuf_add_span(&text, path);
-    sessions_send_error(requests->env.sessions, session, number, ERROR_ACCESS_DENIED,
-                        strbuf_span(&text));
+    count(requests->env.context, COUNTER_requests_received);
+    responses_refuse(requests, session, number, ERROR_CLUSTER_ROUTING,
+                     span_text("this node is about to disconnect you; call again afterwards"));
     return false;
 }
 
@@ -398,7 +406,7 @@ static enum error route_from_session(struct requests *requests, struct session *
     if (!number_is_free(requests, session, number))
         return ERROR_INVALID_MESSAGE;
     if (request.response_path.bytes > 0 &&
-        !check_response_path(requests, session, request.response_path, number))
+        !admit_device_call(requests, session, request.response_path, number))
         return ERROR_OK;
     struct payload payload = {.type = request.type, .body = message->body};
     if (request.timeout_ms == 0)
