@@ -15,7 +15,14 @@ reports a registration or a client that has ended. Values are a number, padded w
     watch ROOM                        value ROOM NUMBER BYTES, for the data of a user
     call PATH                         called OK BYTES, or called ERROR MAY_HAVE_RUN
     ask PATH                          unanswered ERROR, only if that request fails
-    enter ROOM, own PATH, close       none"""
+    enter ROOM, own PATH, close       none
+
+MQTT 5 clients differ in these commands. A call ends as DISCONNECTED if it loses its connection.
+
+    direct PATH                       asked PATH NUMBER, or holding as above
+    responses PATH                    none; it subscribes to the Response Topic for calls to PATH
+    ask PATH NUMBER QOS               outcome NUMBER, and then the words of `called`;
+                                      resent PATH/NUMBER, for each connection that repeats it"""
 
 import asyncio
 import collections

@@ -96,13 +96,16 @@ class Streamed(Holding):
             else:
                 # A refused login does not show whether a handler had it.
                 was_sent = getattr(call.error, "may_have_run", call.began < self.world.interrupted)
-                what = "calls in flight" if was_sent else self.failures
+                what = "calls in flight" if was_sent else self.failure_of(call.error)
                 yield Loss(what, repr(call.error), "An error", may_heal=False,
                            is_overdue=call.ended - served.began >= HANDLER_WAIT_S)
         gaps = [call for call in calls if not call.error and call.number not in effects]
         if self.gaps and gaps:
             yield Loss(self.gaps, f"{[call.number for call in gaps]} did not arrive", self.report(),
                        is_overdue=bool(self.report()) and self.is_overdue(gaps[0]))
+
+    def failure_of(self, error: Exception) -> str:
+        return self.failures
 
     def is_overdue(self, first_gap):
         return False
@@ -497,12 +500,15 @@ class RequestInFlight(CallInFlight):
     def runs(self):
         return len(self.remote.events["holding"])
 
+    def address(self) -> dict[str, object]:
+        return {"wait": 60}
+
     async def begin(self):
         async def call():
             with contextlib.suppress(asyncio.CancelledError):
                 try:
                     self.outcomes.append(["OK", str(len(await self.world.controller.request(
-                        f"{self.path}/hold", " " * self.world.large_bytes, wait=60)))])
+                        f"{self.path}/hold", " " * self.world.large_bytes, **self.address())))])
                 except weft.Error as why:
                     self.outcomes.append([why.code.name, str(int(why.may_have_run))])
 

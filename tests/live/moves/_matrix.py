@@ -15,7 +15,7 @@ from _agents import PROGRAMS, Agent, Remote
 from _causes import CAUSES, SETTINGS
 from _holdings import HOLDINGS, Loss
 from _mesh import Failed, Mesh, check
-from _plan import CLIENTS, KINDS, case_name, check_coverage, parse, plan, run_name
+from _plan import CLIENTS, KINDS, case_name, check_coverage, holdings_of, parse, plan, run_name
 from _python import LIMIT_S, until, weft
 from _world import PERIOD_S, PORTS, World, eventually
 
@@ -30,7 +30,7 @@ class Case:
         self.library, self.port, self.scheme = CLIENTS[row["client"]]
         self.remote = Remote(agents[self.library])
         self.opens, self.listed = self.remote.events["open"], None
-        self.holdings = [HOLDINGS[name](self) for name in HOLDINGS if row[name]]
+        self.holdings = [holdings_of(row["client"])[name](self) for name in HOLDINGS if row[name]]
 
     async def open(self):
         world, expiry = self.world, KINDS[self.row["kind"]]

@@ -2,11 +2,13 @@
 
 A case's name is CAUSE+SETTING+../CLIENT/KIND+HOLDING+.., and its first part names its run."""
 
+import functools
 import itertools
 
 from _causes import CAUSES, SETTINGS
 from _covering import combinations, cover, covered
-from _holdings import HOLDINGS
+from _device_holdings import DEVICE_HOLDINGS
+from _holdings import HOLDINGS, Holding
 from _mesh import check
 
 # client -> (agent, the node's port, URL scheme)
@@ -26,6 +28,13 @@ FACTORS = {**RUN_FACTORS, "client": tuple(CLIENTS), "kind": tuple(KINDS),
 assert len(FACTORS) == 3 + len(SETTINGS) + len(HOLDINGS), "the names are distinct"
 
 
+@functools.cache
+def holdings_of(client: str) -> dict[str, type[Holding]]:
+    """Returns what that client can hold, by name."""
+    found = {name: each for name, each in HOLDINGS.items() if CLIENTS[client][0] in each.libraries}
+    return found | DEVICE_HOLDINGS if client.startswith("mqtt5") else found
+
+
 def is_valid(row):
     """MQTT has no unnamed sessions, and lacks most holdings. Without permissions, a session rightly
     loses its ephemeral topics, and a ZeroMQ client, which no load balancer holds back, the rest."""
@@ -34,9 +43,9 @@ def is_valid(row):
         return False
     if "client" not in row:
         return True
-    library = CLIENTS[row["client"]][0]
+    library, possible = CLIENTS[row["client"]][0], holdings_of(row["client"])
     return (library, row.get("kind")) != ("mqtt", "unnamed") and all(
-        library in HOLDINGS[name].libraries for name in row if name in HOLDINGS and row[name])
+        name in possible for name in row if name in HOLDINGS and row[name])
 
 
 def run_name(row):
