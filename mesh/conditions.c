@@ -80,11 +80,13 @@ static const struct lost_host *next_host(const struct mesh *mesh, const struct l
 }
 
 static void add_host(struct strbuf *detail, const char *heading, const struct lost_host *host,
-                     const struct node *node)
+                     const struct node *node, bool has_only_replicas)
 {
     strbuf_add(detail, detail->bytes == 0 ? heading : ", ");
     strbuf_add_span(detail, peers_name(node));
-    if (host->is_counted)
+    if (host->is_counted && has_only_replicas)
+        add_number(detail, " (replicas of up to ", host->missing, ")");
+    else if (host->is_counted)
         add_number(detail, " (", host->missing, ")");
 }
 
@@ -102,7 +104,7 @@ static bool has_stranded_sessions(struct mesh *mesh, struct strbuf *detail)
         until_ns = host->until_ns > until_ns ? host->until_ns : until_ns;
         if (keeper == NULL)
             continue;
-        add_host(detail, heading, host, keeper);
+        add_host(detail, heading, host, keeper, keeper->instance != host->instance);
         if (conditions->gives_up_ns == 0 || until_ns < conditions->gives_up_ns)
             conditions->gives_up_ns = until_ns;
     }
@@ -127,7 +129,7 @@ static bool has_lost_sessions(struct mesh *mesh, struct strbuf *detail)
         if (successor != NULL && is_recent(mesh, successor->joined_ns) &&
             named_control_find_keeper(env, host) == NULL)
             add_host(detail, "nodes have returned without their durable sessions: ", host,
-                     successor);
+                     successor, false);
     }
     if (detail->bytes == 0 && is_recent(mesh, mesh->conditions.given_up_ns))
         strbuf_add(detail, "stranded sessions have not returned within sessions.hint_window");

@@ -1,5 +1,5 @@
 /* check_notes.c - most conditions hold on all nodes at once, so each gets one note, with the
- * details of the first node. */
+ * details of the first node. Nodes with other details add a short note each. */
 #include "client/ctl/check_notes.h"
 
 #include <stdio.h>
@@ -84,6 +84,26 @@ bool check_notes_append_conditions(const struct weft_result *status, char *text,
     return findings.count > 0 || findings.evaluating == 0;
 }
 
+static void print_other_details(const struct weft_result *status, const struct condition_row *first)
+{
+    struct weft_node_answer answer = {0};
+    struct condition_row row;
+    enum error error;
+    for (unsigned printed = 1; printed < NODES_NAMED && coverage_next(status, &answer);) {
+        if (answer.error != WEFT_OK)
+            continue;
+        struct status_row node = coverage_status(answer.rows);
+        while (schema_group_next(&condition_row_schema, &node.conditions, &row, &error)) {
+            if (row.is_pending || !span_equal(row.name, first->name) ||
+                span_equal(row.detail, first->detail))
+                continue;
+            output_error_note("note", "%.*s (on %.*s): %.*s", SPAN_ARGUMENTS(row.name),
+                              SPAN_ARGUMENTS(answer.node), SPAN_ARGUMENTS(row.detail));
+            printed++;
+        }
+    }
+}
+
 /* A strict check also shows the pending ones, and the nodes that are too old to have any. */
 static void print_conditions(const struct weft_result *status, bool is_strict)
 {
@@ -94,18 +114,51 @@ static void print_conditions(const struct weft_result *status, bool is_strict)
         output_error_note("note", "%.*s (%sreported by %s): %.*s. %.*s", SPAN_ARGUMENTS(row->name),
                           row->is_pending ? "pending; " : "", findings.nodes[i].text,
                           SPAN_ARGUMENTS(row->detail), SPAN_ARGUMENTS(row->remedy));
+        print_other_details(status, row);
     }
     if (is_strict && findings.older.count > 0)
         output_error_note("note", "releases before 0.7.0 report no conditions: %s",
                           findings.older.text);
 }
 
-void check_notes_print(const struct ctl *ctl, const struct weft_result *status, bool has_passed)
+/* Explains the failures whose verdict suggests no remedy. */
+static void print_causes(const struct weft_result *status)
+{
+    struct weft_node_answer answer = {0};
+    struct node_list without_quorum = {0};
+    bool has_hints = false;
+    while (coverage_next(status, &answer)) {
+        if (answer.error != WEFT_OK)
+            continue;
+        struct status_row node = coverage_status(answer.rows);
+        has_hints = has_hints || node.hints > 0;
+        if (node.min_members > status->nodes_asked)
+            add_node(&without_quorum, answer.node);
+    }
+    if (without_quorum.count > 0)
+        output_error_note("note",
+                          "writes.min_members on %s exceeds the number of members, which is %u; "
+                          "start the missing nodes, or see `weftctl cluster plan --nodes N`",
+                          without_quorum.text, status->nodes_asked);
+    if (has_hints)
+        output_error_note("note",
+                          "hints are messages that wait until their sessions' nodes or clients "
+                          "return, or until sessions.hint_window ends; `weftctl node remove` does "
+                          "not delete them");
+}
+
+bool check_notes_print(const struct ctl *ctl, const struct weft_result *status, bool has_passed,
+                       char *text, size_t text_bytes)
 {
     char overdue[CMD_REMOVE_NOTE_BYTES];
     cmd_remove_note(status, overdue);
     print_conditions(status, ctl_flag(ctl, FLAG_STRICT) != NULL);
-    if (has_passed)
-        safety_notes_print(ctl, status);
+    print_causes(status);
+    const char *weakness = has_passed ? safety_notes_print(ctl, status) : NULL;
     (void)fputs(overdue, stderr);
+    if (weakness == NULL || ctl_flag(ctl, FLAG_STRICT) == NULL)
+        return false;
+    size_t used = strlen(text);
+    (void)snprintf(text + used, text_bytes - used, "; %s", weakness);
+    return true;
 }

@@ -12,7 +12,9 @@ bool check_notes_append_conditions(const struct weft_result *status, char *text,
 
 /* Prints the notes on conditions and overdue sessions, and after a check that has passed, those of
  * safety_notes.h. They go to standard error, because scripts compare the verdict's line.
- * Invalidates `status`. */
-void check_notes_print(const struct ctl *ctl, const struct weft_result *status, bool has_passed);
+ * Invalidates `status`. Returns whether the nodes' settings fail --strict, and then appends the
+ * reason to the text. */
+bool check_notes_print(const struct ctl *ctl, const struct weft_result *status, bool has_passed,
+                       char *text, size_t text_bytes);
 
 #endif

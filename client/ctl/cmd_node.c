@@ -876,8 +876,9 @@ int cmd_node_cluster_check(struct ctl *ctl)
         ctl->timeout_ms = whole_ms;
         uint64_t now_ms = ctl_now_ms();
         if (verdict == VERDICT_OK || now_ms >= end_ms) {
-            if (status != NULL)
-                check_notes_print(ctl, status, verdict == VERDICT_OK);
+            if (status != NULL &&
+                check_notes_print(ctl, status, verdict == VERDICT_OK, text, sizeof text))
+                verdict = VERDICT_WARNING;
             verdict = add_storage(ctl, (uint32_t)expected, verdict, text, sizeof text);
             return print_verdict(ctl, verdict, text);
         }

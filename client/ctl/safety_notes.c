@@ -173,31 +173,34 @@ static void print_contradictions(const struct survey *survey)
                    "can lose acknowledged data\n");
 }
 
-/* Prints nothing unless every node has reported its settings. */
-static void print_settings_notes(const struct weft_result *settings)
+/* Prints nothing unless every node has reported its settings. Returns as safety_notes_print. */
+static const char *print_settings_notes(const struct weft_result *settings)
 {
     struct survey survey = {.min_members.lowest = UINT32_MAX, .copies.lowest = UINT32_MAX};
     struct weft_rows nodes = settings->nodes;
     struct weft_node_answer answer;
     if (settings->error != WEFT_OK || !settings->is_complete)
-        return;
+        return NULL;
     while (weft_next_node(&nodes, &answer)) {
         if (answer.error != WEFT_OK)
-            return;
+            return NULL;
         survey_node(&survey, answer.rows);
     }
     print_tolerance(&survey);
     print_contradictions(&survey);
+    if (survey.majority > 0 && survey.majority + survey.older < survey.nodes)
+        return "sessions.safety is majority on only some nodes";
+    return NULL;
 }
 
 /* After a full shutdown, `expect` nodes would serve without the sessions in the others' files. */
-static void print_low_expect(const struct weft_result *settings)
+static void print_low_expect(const struct weft_result *settings, bool includes_default)
 {
     struct weft_node_answer answer;
     char value[VALUE_BYTES];
     for (struct weft_rows nodes = settings->nodes; weft_next_node(&nodes, &answer);) {
         unsigned long expect = strtoul(find_setting(answer.rows, "expect", value), NULL, 10);
-        if (expect > 1 && expect < settings->nodes_asked &&
+        if ((expect > 1 || includes_default) && expect < settings->nodes_asked &&
             *find_setting(answer.rows, "topics.file", value) != '\0') {
             PRINT_NOTE("expect is %lu with %u nodes; raise it, or a restart of all nodes can lose "
                        "messages for durable sessions\n",
@@ -207,7 +210,7 @@ static void print_low_expect(const struct weft_result *settings)
     }
 }
 
-void safety_notes_print(const struct ctl *ctl, const struct weft_result *status)
+const char *safety_notes_print(const struct ctl *ctl, const struct weft_result *status)
 {
     struct weft_rows nodes = status->nodes;
     struct weft_node_answer answer;
@@ -236,14 +239,16 @@ void safety_notes_print(const struct ctl *ctl, const struct weft_result *status)
                       lowest, members);
     print_difference(status, span_text("permissions"), hash_permissions);
     if (members == 1 && highest <= 1)
-        return;
+        return NULL;
     const struct weft_result *settings = weft_settings_wait(ctl->client, NULL, ctl->timeout_ms);
     for (struct span rest = span_text(equal_settings); rest.bytes > 0;)
         print_difference(settings, span_split(&rest, ','), hash_setting);
     print_lacking(settings, "mqtt.requests",
                   "MQTT clients there receive no requests, and publishers can pose as callers");
     print_lacking(settings, "mqtt.calls", "MQTT clients there cannot call handlers");
-    print_low_expect(settings);
-    if (highest > 1)
-        print_settings_notes(settings);
+    print_low_expect(settings, ctl_flag(ctl, FLAG_STRICT) != NULL);
+    if (highest <= 1)
+        return NULL;
+    const char *weakness = print_settings_notes(settings);
+    return lowest == 1 ? "writes.min_members is above 1 on only some nodes" : weakness;
 }

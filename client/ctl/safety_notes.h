@@ -9,7 +9,8 @@
  * the cluster is not. With writes.min_members above 1, it also notes how many nodes can be lost.
  * It notes the settings that differ between nodes although they should be equal.
  * All goes to standard error, because the cluster is healthy, and scripts wait for that verdict.
- * It may query the nodes' settings, which invalidates `status`. */
-void safety_notes_print(const struct ctl *ctl, const struct weft_result *status);
+ * It may query the nodes' settings, which invalidates `status`.
+ * Returns a description if only some nodes are configured for a majority, and otherwise NULL. */
+const char *safety_notes_print(const struct ctl *ctl, const struct weft_result *status);
 
 #endif

@@ -48,6 +48,10 @@ const struct node *named_control_find_keeper(const struct service_env *env,
                  lost->lost_ns < host->lost_ns + LOST_ORPHANED_MS * MS_NS)
             other = &lost->node;
     }
+    /* A node that has started since the loss has the host's name only from the members' reports. */
+    const struct lost_node *reported = lost_nodes_find(env, host->instance);
+    if (name.bytes == 0 && other != NULL && reported != NULL && reported->state != LOST_REMOVED)
+        return &reported->node;
     return is_absent ? &host->node : other;
 }
 

@@ -4,7 +4,7 @@ import asyncio
 import time
 
 import _mqtt
-from _conditions import (STRANDING, Configured, expect_healthy, expect_raised, raised,
+from _conditions import (STRANDING, Configured, expect_healthy, expect_raised, raised, run_check,
                          strand_sessions)
 from _mesh import LIMIT_S, Mesh, check, run_tests, wait_until
 from _python import weft
@@ -18,6 +18,38 @@ def a_removal_gives_stranded_sessions_up(mesh: Mesh) -> None:
     expect_raised(cluster, "sessions-stranded", "n1 (5)")
     mesh.ctl(cluster[0], "node", "remove", "n1")
     expect_healthy(cluster)
+
+
+def expect_note(cluster: Configured, text: str) -> None:
+    wait_until(lambda: text in run_check(cluster, wait_s=1, code=None)[1], f"the note {text!r}")
+
+
+def a_later_node_names_the_lost_ones(mesh: Mesh) -> None:
+    cluster = Configured(mesh, 3, {}, *STRANDING)
+    names = cluster.create(5, cluster[1:])
+    cluster.agree()
+    cluster.kill(*cluster[1:])
+    expect_note(cluster, "n1 (3)")
+    line = r" condition-raised name=sessions-stranded (?=.*n1 \(3\))(?=.*n2 \(2\))"
+    cluster.add("later").wait_log(line)
+    cluster.broadcast(b"hinted")
+    mesh.ctl(cluster[0], "node", "remove", "n1")
+    expect_note(cluster, "n2 (replicas of up to 3)")
+    mesh.ctl(cluster[0], "node", "remove", "n2")
+    expect_note(cluster, "`weftctl node remove` does not delete them")
+    for name in names:
+        _mqtt.connect(cluster[0], name, persistent=True).disconnect()
+    run_check(cluster)
+
+
+def notes_cover_each_node(mesh: Mesh) -> None:
+    cluster = Configured(mesh, 2, {}, "sessions.inbox_messages=20")
+    cluster.create(2)
+    for _ in range(16):
+        cluster.broadcast(b"kept")
+    expect_note(cluster, "inbox-nearly-full (on n1): the inbox of d1 is 80% full")
+    cluster.reload({"writes.min_members": 3})
+    expect_note(cluster, "writes.min_members on n0, n1 exceeds the number of members, which is 2")
 
 
 def new_sessions_do_not_hide_stranded_ones(mesh: Mesh) -> None:
@@ -85,5 +117,6 @@ def drops_clear_and_a_wrong_expect_is_logged_with_time(mesh: Mesh) -> None:
 
 
 run_tests([a_removal_gives_stranded_sessions_up, new_sessions_do_not_hide_stranded_ones,
+           a_later_node_names_the_lost_ones, notes_cover_each_node,
            a_node_returns_with_the_wrong_volume, the_only_authentication_handler_ends,
            rolling_restarts_raise_nothing, drops_clear_and_a_wrong_expect_is_logged_with_time])

@@ -1,8 +1,8 @@
 """Conditions appear, and clear after their remedies. long_remedies.py has those that take long."""
 
-from _conditions import (STRANDING, Configured, expect_healthy, expect_raised, raised,
+from _conditions import (STRANDING, Configured, expect_healthy, expect_raised, raised, run_check,
                          strand_sessions)
-from _mesh import Mesh, run_tests, wait_until
+from _mesh import Mesh, check, run_tests, wait_until
 
 
 def an_inbox_warns_before_it_drops(mesh: Mesh) -> None:
@@ -28,6 +28,20 @@ def settings_must_follow_the_size(mesh: Mesh) -> None:
     expect_raised(cluster, "expect-too-high", "expect is 4 with 3 nodes", is_logged=False)
     cluster.reload({"expect": 3, "writes.min_members": 2})
     expect_healthy(cluster)
+    cluster.reload({"writes.min_members": 2})
+    check("expect is 1 with 3 nodes" in run_check(cluster, "--strict")[1], "the default is noted")
+
+
+def a_majority_needs_the_settings_of_all_nodes(mesh: Mesh) -> None:
+    cluster = Configured(mesh, 2, {})
+    cluster.add("safe", "writes.min_members=2", "sessions.safety=majority")
+    for setting in "writes.min_members", "sessions.safety":
+        run_check(cluster)
+        verdict, _ = run_check(cluster, "--strict", code=1)
+        check(f"; {setting} is " in verdict, verdict)
+        cluster.reload({"writes.min_members": 2})
+    cluster.reload({"writes.min_members": 2, "sessions.safety": "majority"})
+    expect_healthy(cluster)
 
 
 def a_strict_check_fails_until_stranded_sessions_return(mesh: Mesh) -> None:
@@ -39,4 +53,5 @@ def a_strict_check_fails_until_stranded_sessions_return(mesh: Mesh) -> None:
 
 
 run_tests([an_inbox_warns_before_it_drops, settings_must_follow_the_size,
+           a_majority_needs_the_settings_of_all_nodes,
            a_strict_check_fails_until_stranded_sessions_return])
