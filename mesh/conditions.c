@@ -70,12 +70,13 @@ static bool has_dropped_messages(struct mesh *mesh, struct strbuf *detail)
 /* ---- sessions ---- */
 
 /* Iterates over the lost nodes with durable sessions that no member is known to have continued. */
-static const struct lost_host *next_host(const struct mesh *mesh, const struct lost_host *host)
+static struct lost_host *next_host(const struct mesh *mesh, struct lost_host *host)
 {
     do {
         host = lost_hosts_at(host == NULL ? mesh->services->emitter->lost.hosts.first
                                           : host->link.next);
-    } while (host != NULL && (host->is_settled || (host->is_counted && host->missing == 0)));
+    } while (host != NULL &&
+             (host->is_settled || host->is_given_up || (host->is_counted && host->missing == 0)));
     return host;
 }
 
@@ -90,6 +91,24 @@ static void add_host(struct strbuf *detail, const char *heading, const struct lo
         add_number(detail, " (", host->missing, ")");
 }
 
+/* Returns the node that may have the host's sessions, or NULL. It also preserves two facts that
+ * lost_nodes.h would forget: a removal once the name is reused, and a graceful departure once its
+ * witnesses have restarted. */
+static const struct node *track_keeper(const struct service_env *env, struct lost_host *host)
+{
+    const struct node *keeper = named_control_find_keeper(env, host);
+    struct lost_node *lost = lost_nodes_find(env, host->instance);
+    bool is_witness = host->node.instance != 0;
+    host->is_given_up = keeper == NULL && lost_nodes_is_removed(env, host->instance);
+    if (lost == NULL || lost->state != LOST_ENDED || !host->is_counted)
+        return keeper;
+    if (!lost->has_stranded && (host->is_offered || !is_witness)) {
+        lost->has_stranded = true;
+        lost_nodes_review_at(env, env->context->now_ns);
+    }
+    return is_witness ? keeper : &lost->node;
+}
+
 /* Also records the end of their hint window, after which the cluster forgets such sessions. */
 static bool has_stranded_sessions(struct mesh *mesh, struct strbuf *detail)
 {
@@ -98,8 +117,8 @@ static bool has_stranded_sessions(struct mesh *mesh, struct strbuf *detail)
     if (conditions->gives_up_ns != 0 && mesh->context.now_ns >= conditions->gives_up_ns)
         conditions->given_up_ns = conditions->gives_up_ns;
     conditions->gives_up_ns = 0;
-    for (const struct lost_host *host = NULL; (host = next_host(mesh, host)) != NULL;) {
-        const struct node *keeper = named_control_find_keeper(&mesh->services->env, host);
+    for (struct lost_host *host = NULL; (host = next_host(mesh, host)) != NULL;) {
+        const struct node *keeper = track_keeper(&mesh->services->env, host);
         uint64_t until_ns = host->lost_ns + LOST_ORPHANED_MS * MS_NS;
         until_ns = host->until_ns > until_ns ? host->until_ns : until_ns;
         if (keeper == NULL)
@@ -124,7 +143,7 @@ static bool has_stranded_sessions(struct mesh *mesh, struct strbuf *detail)
 static bool has_lost_sessions(struct mesh *mesh, struct strbuf *detail)
 {
     const struct service_env *env = &mesh->services->env;
-    for (const struct lost_host *host = NULL; (host = next_host(mesh, host)) != NULL;) {
+    for (struct lost_host *host = NULL; (host = next_host(mesh, host)) != NULL;) {
         const struct node *successor = peers_named(env->peers, peers_name(&host->node));
         if (successor != NULL && is_recent(mesh, successor->joined_ns) &&
             named_control_find_keeper(env, host) == NULL)

@@ -1,6 +1,6 @@
 /* conditions.h - the states in which a cluster serves, but is about to lose data or has just lost
  * some. conditions.c has the one list, from which the metrics, the log, the dashboard and `weftctl
- * check cluster` take their texts. A node evaluates only what it knows anyway, and sends nothing.
+ * check cluster` take their texts. A node evaluates only what it knows, and queries no other.
  *
  *               its test holds              for settle_ms
  *      CLEAR -------------------> PENDING ---------------> ACTIVE

@@ -44,6 +44,7 @@ struct lost_host {
     bool is_lasting;  /* adoptions may not cover all its sessions, so joiners need the shard */
     bool is_settled;  /* its shard is no longer needed */
     bool is_expiring; /* the scan is the last one, and logs the end of the window */
+    bool is_given_up; /* set by conditions.c: an operator has accepted the loss of its sessions */
 };
 
 enum { LOST_HOSTS_POLL_MS = 20 }; /* while a shard or a log is being pulled */

@@ -65,6 +65,8 @@ struct lost_node {
     enum lost_evidence evidence;
     uint64_t list_ns;  /* when lost_reports.c lists it in the directory; 0: it need not */
     uint32_t replaced; /* its durable sessions whose clients have had to take new ones since */
+    bool
+        has_stranded; /* set by conditions.c: it has left with sessions, so joiners need its name */
 };
 
 struct lost_nodes {

@@ -11,7 +11,8 @@
  * An ENDED record is listed while any node is absent, because that one has missed the end and will
  * expect it. It is also listed while a member lists the node as expected. For example, a node that
  * is declared dead and then leaves is unknown to the membership of a joiner, which has taken the
- * report of its loss in between. The joiner lists it, and the others correct it. */
+ * report of its loss in between. The joiner lists it, and the others correct it. Finally, it is
+ * listed once the node has stranded sessions, so that the warning outlasts a rolling restart. */
 #include "mesh/service_base/lost_reports.h"
 
 #include "proto/envelope.h"
@@ -135,7 +136,7 @@ static bool must_list(const struct service_env *env, const struct lost_node *los
     uint32_t listers = 0;
     bool is_shared, has_evidence = features_of_all(&env->context->features, FEATURE_LINK_CHECKS);
     bool is_needed =
-        lost->state == LOST_REMOVED ||
+        lost->state == LOST_REMOVED || lost->has_stranded ||
         (has_evidence && lost_nodes_is_silent(env, lost) && last_join_ns(env) >= lost->lost_ns) ||
         (env->lost_nodes->is_shared &&
          (lost_nodes_is_expected(env, lost) || (lost->state == LOST_ENDED && has_absent)));

@@ -18,6 +18,22 @@ def a_removal_gives_stranded_sessions_up(mesh: Mesh) -> None:
     expect_raised(cluster, "sessions-stranded", "n1 (5)")
     mesh.ctl(cluster[0], "node", "remove", "n1")
     expect_healthy(cluster)
+    empty = cluster.add("n1", f"topics.file={mesh.folder}/empty")
+    expect_healthy(cluster)
+    cluster.stop(empty)
+    expect_healthy(cluster)
+
+
+def stranded_sessions_outlast_a_rolling_restart(mesh: Mesh) -> None:
+    cluster = Configured(mesh, 3, {}, *STRANDING)
+    strand_sessions(cluster)
+    for node in list(cluster):
+        cluster.stop(node)
+        cluster.add(node.node_name)
+        run_check(cluster)
+    expect_raised(cluster, "sessions-stranded", "n2 (5)")
+    mesh.ctl(cluster[0], "node", "remove", "n2")
+    expect_healthy(cluster)
 
 
 def expect_note(cluster: Configured, text: str) -> None:
@@ -118,5 +134,6 @@ def drops_clear_and_a_wrong_expect_is_logged_with_time(mesh: Mesh) -> None:
 
 run_tests([a_removal_gives_stranded_sessions_up, new_sessions_do_not_hide_stranded_ones,
            a_later_node_names_the_lost_ones, notes_cover_each_node,
+           stranded_sessions_outlast_a_rolling_restart,
            a_node_returns_with_the_wrong_volume, the_only_authentication_handler_ends,
            rolling_restarts_raise_nothing, drops_clear_and_a_wrong_expect_is_logged_with_time])
