@@ -114,16 +114,23 @@ static bool has_stranded_sessions(struct mesh *mesh, struct strbuf *detail)
 {
     static const char heading[] = "durable sessions exist only on nodes that are gone: ";
     struct conditions *conditions = &mesh->conditions;
-    if (conditions->gives_up_ns != 0 && mesh->context.now_ns >= conditions->gives_up_ns)
+    if (conditions->gives_up_ns != 0 && mesh->context.now_ns >= conditions->gives_up_ns) {
+        if (!is_recent(mesh, conditions->given_up_ns)) /* a later list lacks the first node */
+            conditions->given_up = conditions->stranded;
         conditions->given_up_ns = conditions->gives_up_ns;
+    }
     conditions->gives_up_ns = 0;
+    strbuf_start(&conditions->stranded, "");
     for (struct lost_host *host = NULL; (host = next_host(mesh, host)) != NULL;) {
         const struct node *keeper = track_keeper(&mesh->services->env, host);
         uint64_t until_ns = host->lost_ns + LOST_ORPHANED_MS * MS_NS;
         until_ns = host->until_ns > until_ns ? host->until_ns : until_ns;
         if (keeper == NULL)
             continue;
-        add_host(detail, heading, host, keeper, keeper->instance != host->instance);
+        bool has_only_replicas = keeper->instance != host->instance;
+        add_host(detail, heading, host, keeper, has_only_replicas);
+        add_host(&conditions->stranded, "sessions.hint_window has ended with sessions stranded on ",
+                 host, keeper, has_only_replicas);
         if (conditions->gives_up_ns == 0 || until_ns < conditions->gives_up_ns)
             conditions->gives_up_ns = until_ns;
     }
@@ -151,7 +158,7 @@ static bool has_lost_sessions(struct mesh *mesh, struct strbuf *detail)
                      successor, false);
     }
     if (detail->bytes == 0 && is_recent(mesh, mesh->conditions.given_up_ns))
-        strbuf_add(detail, "stranded sessions have not returned within sessions.hint_window");
+        *detail = mesh->conditions.given_up;
     return detail->bytes > 0;
 }
 
@@ -251,8 +258,8 @@ static const struct condition_type types[] = {
      "and reload.",
      .holds = is_inbox_nearly_full},
     {"messages-dropped", "Acknowledged messages are dropped",
-     "Find the sessions with `weftctl events --past`, bring their clients or nodes back or raise "
-     "the limit, and resend what they need.",
+     "Find the sessions with `weftctl events --past`, or look for a group whose members are all "
+     "full. Bring their clients or nodes back or raise the limit, and resend what they need.",
      .holds = has_dropped_messages, .is_critical = true},
     {"sessions-stranded", "Durable sessions are stranded",
      "Keep the volumes of those nodes and start them again, or give the sessions up with `weftctl "

@@ -12,6 +12,7 @@
 #ifndef WEFT_MESH_CONDITIONS_H
 #define WEFT_MESH_CONDITIONS_H
 
+#include "mesh/base/strbuf.h"
 #include "mesh/stats.h"
 
 struct mesh;
@@ -30,6 +31,7 @@ struct conditions {
     uint64_t earlier_drops;     /* those from before the condition was raised */
     uint64_t given_up_ns;       /* when the hint window of stranded sessions last ended; 0: never */
     uint64_t gives_up_ns;       /* when the next one ends; 0: no session is stranded */
+    struct strbuf stranded, given_up; /* their nodes at the last test, and when a window ended */
 };
 
 /* Evaluates all conditions, and logs their changes. Call it about once a second. From the first

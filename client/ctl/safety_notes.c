@@ -101,8 +101,9 @@ static void print_difference(const struct weft_result *result, struct span name,
                           first.data);
 }
 
-/* Names the nodes without a setting that another node has, including those too old to know it. */
-static void print_lacking(const struct weft_result *settings, const char *name,
+/* Names the nodes without a setting that another node has, including those too old to know it.
+ * Returns whether there are any. */
+static bool print_lacking(const struct weft_result *settings, const char *name,
                           const char *consequence)
 {
     struct weft_node_answer answer = {0};
@@ -116,9 +117,16 @@ static void print_lacking(const struct weft_result *settings, const char *name,
             (void)snprintf(lacking + used, sizeof lacking - used, "%s%.*s", used == 0 ? "" : ", ",
                            (int)answer.node.bytes, answer.node.data);
     }
-    if (is_used && lacking[0] != '\0')
-        output_error_note("note", "%s is not set on %s, so %s", name, lacking, consequence);
-    else
+    if (!is_used || lacking[0] == '\0')
+        return false;
+    output_error_note("note", "%s is not set on %s, so %s", name, lacking, consequence);
+    return true;
+}
+
+static void print_unequal(const struct weft_result *settings, const char *name,
+                          const char *consequence)
+{
+    if (!print_lacking(settings, name, consequence))
         print_difference(settings, span_text(name), hash_setting);
 }
 
@@ -243,10 +251,14 @@ const char *safety_notes_print(const struct ctl *ctl, const struct weft_result *
     const struct weft_result *settings = weft_settings_wait(ctl->client, NULL, ctl->timeout_ms);
     for (struct span rest = span_text(equal_settings); rest.bytes > 0;)
         print_difference(settings, span_split(&rest, ','), hash_setting);
-    print_lacking(settings, "mqtt.requests",
+    print_unequal(settings, "mqtt.requests",
                   "MQTT clients there receive no requests, and publishers can pose as callers");
-    print_lacking(settings, "mqtt.calls", "MQTT clients there cannot call handlers");
-    print_low_expect(settings, ctl_flag(ctl, FLAG_STRICT) != NULL);
+    print_unequal(settings, "mqtt.calls", "MQTT clients there cannot call handlers");
+    bool is_strict = ctl_flag(ctl, FLAG_STRICT) != NULL;
+    print_low_expect(settings, is_strict);
+    if (is_strict)
+        (void)print_lacking(settings, "topics.file",
+                            "a restart of all nodes can lose their durable sessions");
     if (highest <= 1)
         return NULL;
     const char *weakness = print_settings_notes(settings);

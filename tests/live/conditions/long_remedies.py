@@ -58,8 +58,17 @@ def a_later_node_names_the_lost_ones(mesh: Mesh) -> None:
     run_check(cluster)
 
 
+def the_end_of_the_hint_window_names_the_node(mesh: Mesh) -> None:
+    cluster = Configured(mesh, 2, {}, *STRANDING, "sessions.hint_window=20s")
+    strand_sessions(cluster)
+    cluster[0].wait_log(r" name=sessions-lost .* stranded on n1 \(5\)", 60 + LIMIT_S)
+
+
 def notes_cover_each_node(mesh: Mesh) -> None:
     cluster = Configured(mesh, 2, {}, "sessions.inbox_messages=20")
+    volatile = cluster.add("volatile", "topics.file=")
+    check("topics.file is not set on volatile," in run_check(cluster, "--strict")[1], "it is named")
+    cluster.stop(volatile)
     cluster.create(2)
     for _ in range(16):
         cluster.broadcast(b"kept")
@@ -134,6 +143,6 @@ def drops_clear_and_a_wrong_expect_is_logged_with_time(mesh: Mesh) -> None:
 
 run_tests([a_removal_gives_stranded_sessions_up, new_sessions_do_not_hide_stranded_ones,
            a_later_node_names_the_lost_ones, notes_cover_each_node,
-           stranded_sessions_outlast_a_rolling_restart,
+           stranded_sessions_outlast_a_rolling_restart, the_end_of_the_hint_window_names_the_node,
            a_node_returns_with_the_wrong_volume, the_only_authentication_handler_ends,
            rolling_restarts_raise_nothing, drops_clear_and_a_wrong_expect_is_logged_with_time])
