@@ -256,11 +256,10 @@ const char *safety_notes_print(const struct ctl *ctl, const struct weft_result *
     print_unequal(settings, "mqtt.calls", "MQTT clients there cannot call handlers");
     bool is_strict = ctl_flag(ctl, FLAG_STRICT) != NULL;
     print_low_expect(settings, is_strict);
-    if (is_strict)
-        (void)print_lacking(settings, "topics.file",
-                            "a restart of all nodes can lose their durable sessions");
-    if (highest <= 1)
-        return NULL;
-    const char *weakness = print_settings_notes(settings);
-    return lowest == 1 ? "writes.min_members is above 1 on only some nodes" : weakness;
+    const char *weakness = highest > 1 ? print_settings_notes(settings) : NULL;
+    if (is_strict && print_lacking(settings, "topics.file",
+                                   "a restart of all nodes can lose their durable sessions"))
+        return "topics.file is set on only some nodes";
+    return highest > 1 && lowest == 1 ? "writes.min_members is above 1 on only some nodes"
+                                      : weakness;
 }

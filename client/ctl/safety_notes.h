@@ -10,7 +10,7 @@
  * It notes the settings that differ between nodes although they should be equal.
  * All goes to standard error, because the cluster is healthy, and scripts wait for that verdict.
  * It may query the nodes' settings, which invalidates `status`.
- * Returns a description if only some nodes are configured for a majority, and otherwise NULL. */
+ * Returns a description of the unequal setting that fails a strict check, or NULL. */
 const char *safety_notes_print(const struct ctl *ctl, const struct weft_result *status);
 
 #endif

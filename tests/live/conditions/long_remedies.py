@@ -67,7 +67,9 @@ def the_end_of_the_hint_window_names_the_node(mesh: Mesh) -> None:
 def notes_cover_each_node(mesh: Mesh) -> None:
     cluster = Configured(mesh, 2, {}, "sessions.inbox_messages=20")
     volatile = cluster.add("volatile", "topics.file=")
-    check("topics.file is not set on volatile," in run_check(cluster, "--strict")[1], "it is named")
+    run_check(cluster)
+    _, notes = run_check(cluster, "--strict", code=1)
+    check("topics.file is not set on volatile," in notes, notes)
     cluster.stop(volatile)
     cluster.create(2)
     for _ in range(16):
