@@ -160,6 +160,11 @@ Test(role_inboxes, messages_of_varying_size_do_not_erode_an_inbox_above_its_byte
         cr_assert_leq(inbox_on(0)->bytes, bytes);
         cr_assert_geq(inbox_on(0)->bytes, bytes - bytes / 20);
     }
+    /* Only the last notice keeps its text, so those of the conditions must not follow it. */
+    struct condition *conditions = cluster_nodes[0].mesh->conditions.all;
+    for (unsigned i = 0; i < STATS_CONDITIONS; i++)
+        conditions[i].is_logged = strcmp(conditions_name(i), "inbox-nearly-full") == 0 ||
+                                  strcmp(conditions_name(i), "messages-dropped") == 0;
     cr_assert_eq(sweep(0), 1);
     cr_assert_not_null(strstr(cluster_said(0, NOTICE_INBOX_NEARLY_FULL), "limits.inbox_bytes"));
 }
