@@ -21,13 +21,13 @@ void peers_restart(void)
     client_read = core_read = 0;
 }
 
-void peers_init(void)
+void mqtt_peers_init(void)
 {
     peers_context = (struct mqtt_context){.settings = MQTT_SETTINGS_DEFAULT};
     peers_restart();
 }
 
-void peers_clear(void)
+void mqtt_peers_clear(void)
 {
     mqtt_session_destroy(&peers_session);
     cr_assert_eq(peers_context.buffered_bytes, 0);

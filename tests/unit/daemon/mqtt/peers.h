@@ -12,8 +12,8 @@
 extern struct mqtt_context peers_context;
 extern struct mqtt_session *peers_session;
 
-void peers_init(void);
-void peers_clear(void);
+void mqtt_peers_init(void);
+void mqtt_peers_clear(void);
 
 /* Replaces the session by a new one, and discards all output. */
 void peers_restart(void);

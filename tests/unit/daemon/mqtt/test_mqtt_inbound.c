@@ -4,7 +4,7 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
-TestSuite(mqtt_inbound, .init = peers_init, .fini = peers_clear);
+TestSuite(mqtt_inbound, .init = mqtt_peers_init, .fini = mqtt_peers_clear);
 
 static struct emit emit;
 

@@ -3,7 +3,7 @@
 
 #include <criterion/criterion.h>
 
-TestSuite(mqtt_login, .init = peers_init, .fini = peers_clear);
+TestSuite(mqtt_login, .init = mqtt_peers_init, .fini = mqtt_peers_clear);
 
 static void welcome(struct client_welcome fields)
 {

@@ -3,7 +3,7 @@
 
 #include <criterion/criterion.h>
 
-TestSuite(mqtt_outbound, .init = peers_init, .fini = peers_clear);
+TestSuite(mqtt_outbound, .init = mqtt_peers_init, .fini = mqtt_peers_clear);
 
 static struct emit_delivery queued(const char *path, uint64_t position, uint8_t level)
 {

@@ -3,7 +3,7 @@
 
 #include <criterion/criterion.h>
 
-TestSuite(mqtt_packet, .init = peers_init, .fini = peers_clear);
+TestSuite(mqtt_packet, .init = mqtt_peers_init, .fini = mqtt_peers_clear);
 
 Test(mqtt_packet, a_length_has_up_to_four_bytes)
 {

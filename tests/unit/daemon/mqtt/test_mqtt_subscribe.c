@@ -5,7 +5,7 @@
 
 #include <criterion/criterion.h>
 
-TestSuite(mqtt_subscribe, .init = peers_init, .fini = peers_clear);
+TestSuite(mqtt_subscribe, .init = mqtt_peers_init, .fini = mqtt_peers_clear);
 
 static struct subscription subscription;
 
