@@ -94,7 +94,7 @@ void peers_write(struct span bytes)
     collect_output();
 }
 
-void peers_send(const char *packet)
+void mqtt_peers_send(const char *packet)
 {
     peers_write(peers_packet(packet));
 }
@@ -148,7 +148,7 @@ void peers_open(const char *connect)
     struct client_hello hello;
     struct mqtt_packet packet;
     peers_restart();
-    peers_send(connect);
+    mqtt_peers_send(connect);
     (void)peers_take(KIND_HELLO, &client_hello_schema, &hello);
     peers_answer(KIND_WELCOME, 0, &client_welcome_schema,
                  &(struct client_welcome){.version = 1, .expiry_s = hello.expiry_s}, "");

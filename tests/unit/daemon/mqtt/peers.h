@@ -26,7 +26,7 @@ struct span peers_packet(const char *text);
 
 /* Passes input to the session, and collects its output. */
 void peers_write(struct span bytes);
-void peers_send(const char *packet);
+void mqtt_peers_send(const char *packet);
 void peers_answer(enum kind kind, uint64_t correlation, const struct schema *schema,
                   const void *fields, const char *body);
 void peers_fail(uint64_t correlation, enum error code);

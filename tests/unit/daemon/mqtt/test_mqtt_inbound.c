@@ -10,7 +10,7 @@ static struct emit emit;
 
 static uint64_t publish(const char *packet)
 {
-    peers_send(packet);
+    mqtt_peers_send(packet);
     return peers_take(KIND_EMIT, &emit_schema, &emit).correlation;
 }
 
@@ -108,7 +108,7 @@ Test(mqtt_inbound, an_alias_stands_for_its_latest_name)
     (void)publish("30 \"b\" 03 23 0002");
     (void)publish("30 \"\" 03 23 0002");
     cr_assert(span_equal(emit.path, span_text("b")) && emit.headers.bytes == 0);
-    peers_send("30 \"\" 03 23 0001");
+    mqtt_peers_send("30 \"\" 03 23 0001");
     peers_expect_end(MQTT_DISCONNECT, MQTT_PROTOCOL_ERROR);
 }
 
@@ -122,7 +122,7 @@ Test(mqtt_inbound, acknowledgments_keep_the_order_of_the_publishes)
         snprintf(text, sizeof(text), "32 \"a\" %04x 00", i + 1);
         calls[i] = publish(text);
     }
-    peers_send("32 \"$SYS/x\" 0100 00");
+    mqtt_peers_send("32 \"$SYS/x\" 0100 00");
     for (unsigned i = COUNT - 1; i > 0; i--)
         confirm(calls[i]);
     cr_assert(peers_client_is_idle() && peers_core_is_idle());
@@ -166,7 +166,7 @@ Test(mqtt_inbound, qos_2_holds_its_slot_until_the_key_is_released)
     cr_assert(emit.key == 7 && emit.delivery == 2);
     peers_expect("50 0007");
     for (int i = 0; i < 2; i++) {
-        peers_send("62 0007");
+        mqtt_peers_send("62 0007");
         uint64_t call = peers_take(KIND_ACK, &emit_ack_schema, &ack).correlation;
         cr_assert(ack.key == 7 && peers_client_is_idle());
         peers_answer(KIND_DONE, call, NULL, NULL, "");
@@ -176,7 +176,7 @@ Test(mqtt_inbound, qos_2_holds_its_slot_until_the_key_is_released)
     peers_expect("50 0008");
     confirm(publish("32 \"a\" 0009 00"));
     peers_expect("40 0009");
-    peers_send("34 \"a\" 000a 00");
+    mqtt_peers_send("34 \"a\" 000a 00");
     peers_expect_end(MQTT_DISCONNECT, MQTT_RECEIVE_MAX_EXCEEDED);
 }
 
@@ -186,7 +186,7 @@ Test(mqtt_inbound, before_version_5_a_full_window_pauses_input)
     peers_open(PEERS_V311);
     uint64_t first = publish("32 \"a\" 0001");
     (void)publish("32 \"a\" 0002");
-    peers_send("32 \"c\" 0003");
+    mqtt_peers_send("32 \"c\" 0003");
     cr_assert(!mqtt_session_wants_input(peers_session) && peers_core_is_idle());
     confirm(first);
     (void)peers_take(KIND_EMIT, &emit_schema, &emit);

@@ -16,8 +16,8 @@ Test(mqtt_login, connect_carries_name_credentials_will_and_window)
     struct client_hello hello;
     struct emit will;
     enum error error;
-    peers_send("10 \"MQTT\" 05 f4 003c 08 11 00000064 21 0005 \"dev\" "
-               "0a 18 00000007 02 00000009 \"/gone\" \"1\" \"ann\" \"pw\"");
+    mqtt_peers_send("10 \"MQTT\" 05 f4 003c 08 11 00000064 21 0005 \"dev\" "
+                    "0a 18 00000007 02 00000009 \"/gone\" \"1\" \"ann\" \"pw\"");
     (void)peers_take(KIND_HELLO, &client_hello_schema, &hello);
     cr_assert(span_equal(hello.name, span_text("dev")) && !hello.is_fresh);
     cr_assert(span_equal(hello.principal, span_text("ann")));
@@ -35,7 +35,7 @@ Test(mqtt_login, connack_announces_the_assigned_identifier_and_keepalive)
 {
     peers_context.settings.keepalive_max_s = 30;
     peers_restart();
-    peers_send("10 \"MQTT\" 05 00 0000 00 \"\"");
+    mqtt_peers_send("10 \"MQTT\" 05 00 0000 00 \"\"");
     (void)peers_take(KIND_HELLO, NULL, NULL);
     welcome((struct client_welcome){.version = 1});
     peers_expect("20 00 00 36 22 0020 21 0400 27 000fe000 13 001e "
@@ -48,7 +48,7 @@ Test(mqtt_login, connack_announces_the_assigned_identifier_and_keepalive)
 Test(mqtt_login, a_will_under_sys_is_dropped)
 {
     struct client_hello hello;
-    peers_send("10 \"MQTT\" 84 2c 003c \"id\" \"$SYS/broker/uptime\" \"0\"");
+    mqtt_peers_send("10 \"MQTT\" 84 2c 003c \"id\" \"$SYS/broker/uptime\" \"0\"");
     (void)peers_take(KIND_HELLO, &client_hello_schema, &hello);
     cr_assert(hello.will.bytes == 0 && hello.will_value.bytes == 0);
 }
@@ -56,7 +56,7 @@ Test(mqtt_login, a_will_under_sys_is_dropped)
 Test(mqtt_login, version_3_1_has_no_session_present)
 {
     struct client_hello hello;
-    peers_send("10 \"MQIsdp\" 03 00 003c \"id\"");
+    mqtt_peers_send("10 \"MQIsdp\" 03 00 003c \"id\"");
     (void)peers_take(KIND_HELLO, &client_hello_schema, &hello);
     cr_assert(hello.expiry_s == UINT32_MAX && hello.window == 1024);
     welcome((struct client_welcome){.is_resumed = true});
@@ -85,7 +85,7 @@ Test(mqtt_login, an_invalid_connect_is_refused_without_the_core)
     };
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         peers_restart();
-        peers_send(rows[i].packet);
+        mqtt_peers_send(rows[i].packet);
         cr_assert(peers_session->state == MQTT_ENDED && peers_core_is_idle(), "%s", rows[i].packet);
         if (rows[i].code != 0)
             peers_expect_end(MQTT_CONNACK, (enum mqtt_reason)rows[i].code);
@@ -101,8 +101,8 @@ Test(mqtt_login, a_refusal_has_the_code_of_its_version)
                                        {ERROR_NOT_READY, MQTT_SERVER_UNAVAILABLE, 3}};
     for (size_t i = 0; i < 6; i++) {
         peers_restart();
-        peers_send(i % 2 == 0 ? PEERS_V5 : PEERS_V311);
-        peers_send("30 \"early\" 00");
+        mqtt_peers_send(i % 2 == 0 ? PEERS_V5 : PEERS_V311);
+        mqtt_peers_send("30 \"early\" 00");
         (void)peers_take(KIND_HELLO, NULL, NULL);
         peers_answer(KIND_REFUSED, 0, &client_refused_schema,
                      &(struct client_refused){.code = (uint16_t)rows[i / 2][0]}, "");
@@ -138,7 +138,7 @@ Test(mqtt_login, disconnect_decides_on_the_will_and_the_expiry)
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         struct client_goodbye goodbye;
         peers_open("10 \"MQTT\" 05 02 003c 05 11 00000064 \"id\"");
-        peers_send(rows[i].packet);
+        mqtt_peers_send(rows[i].packet);
         (void)peers_take(KIND_GOODBYE, &client_goodbye_schema, &goodbye);
         cr_assert(goodbye.detach == rows[i].detach && goodbye.fire_will == rows[i].fire_will &&
                       goodbye.expiry_s == rows[i].expiry_s && peers_client_is_idle(),

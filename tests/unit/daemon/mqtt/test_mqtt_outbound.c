@@ -40,18 +40,18 @@ Test(mqtt_outbound, qos_2_sends_pubrel_only_for_the_stub)
     peers_open(PEERS_V5);
     peers_deliver(again, "");
     peers_expect("3c \"a\" 0001 00");
-    peers_send("50 0001");
+    mqtt_peers_send("50 0001");
     expect_ack(1, 0, true);
     cr_assert(peers_client_is_idle());
     peers_deliver((struct emit_delivery){.position = 1, .is_stub = true}, "");
     peers_expect("62 0001");
-    peers_send("70 0001");
+    mqtt_peers_send("70 0001");
     expect_ack(1, 0, false);
     peers_deliver(queued("a", 2, 2), "");
     peers_expect("34 \"a\" 0002 00");
-    peers_send("50 0002 80");
+    mqtt_peers_send("50 0002 80");
     expect_ack(2, 0, false);
-    peers_send("50 0009");
+    mqtt_peers_send("50 0009");
     peers_expect("62 0009 92");
 }
 
@@ -130,7 +130,7 @@ Test(mqtt_outbound, the_ping_of_a_takeover_is_answered_behind_the_input)
 {
     peers_open(PEERS_V311);
     peers_answer(KIND_PING, CLIENT_PING_AFTER_INPUT | 9, NULL, NULL, "");
-    peers_send("30 \"a\"");
+    mqtt_peers_send("30 \"a\"");
     (void)peers_take(KIND_EMIT, NULL, NULL);
     cr_assert(peers_core_is_idle());
     mqtt_session_confirm_input(peers_session);

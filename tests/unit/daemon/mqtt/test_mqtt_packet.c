@@ -73,7 +73,7 @@ Test(mqtt_packet, an_invalid_packet_ends_the_session_and_has_no_effect)
 {
     for (size_t i = 0; i < sizeof(invalid) / sizeof(invalid[0]); i++) {
         peers_open(PEERS_V5);
-        peers_send(invalid[i].packet);
+        mqtt_peers_send(invalid[i].packet);
         cr_assert(peers_session->state == MQTT_ENDED, "%s", invalid[i].packet);
         peers_expect_end(MQTT_DISCONNECT, invalid[i].reason);
         cr_assert(peers_core_is_idle(), "%s", invalid[i].packet);
@@ -84,7 +84,7 @@ Test(mqtt_packet, an_invalid_packet_ends_the_session_and_has_no_effect)
 Test(mqtt_packet, before_version_5_an_invalid_packet_just_closes)
 {
     peers_open(PEERS_V311);
-    peers_send("82 0001 \"a\" 04");
+    mqtt_peers_send("82 0001 \"a\" 04");
     cr_assert(peers_session->state == MQTT_ENDED && peers_client_is_idle());
 }
 

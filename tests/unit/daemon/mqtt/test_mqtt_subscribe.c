@@ -21,7 +21,7 @@ static void confirm(uint64_t correlation)
 
 static void subscribe(const char *packet)
 {
-    peers_send(packet);
+    mqtt_peers_send(packet);
     confirm(take_call(KIND_SUBSCRIBE));
     peers_expect("90 0001 00 00");
 }
@@ -34,7 +34,7 @@ static void deliver_retained(const char *path)
 Test(mqtt_subscribe, suback_waits_for_all_filters_while_input_continues)
 {
     peers_open(PEERS_V5);
-    peers_send("82 0005 00 \"a/#\" 26 \"$share/g/b\" 01 \"c\" 00");
+    mqtt_peers_send("82 0005 00 \"a/#\" 26 \"$share/g/b\" 01 \"c\" 00");
     uint64_t first = take_call(KIND_SUBSCRIBE);
     cr_assert(span_equal(subscription.selector, span_text("a/**")) && subscription.emitted);
     cr_assert(subscription.delivery == 2 && subscription.skip_own);
@@ -43,9 +43,9 @@ Test(mqtt_subscribe, suback_waits_for_all_filters_while_input_continues)
     cr_assert(span_equal(subscription.group, span_text("g")));
     peers_fail(take_call(KIND_SUBSCRIBE), ERROR_ACCESS_DENIED);
     peers_fail(second, ERROR_LIMIT_REACHED);
-    peers_send("a2 0006 00 \"x\"");
+    mqtt_peers_send("a2 0006 00 \"x\"");
     peers_fail(take_call(KIND_UNSUBSCRIBE), ERROR_NO_SUCH_TOPIC);
-    peers_send("c0");
+    mqtt_peers_send("c0");
     peers_expect("d0");
     confirm(first);
     peers_expect("90 0005 00 02 97 80");
@@ -55,10 +55,10 @@ Test(mqtt_subscribe, suback_waits_for_all_filters_while_input_continues)
 Test(mqtt_subscribe, before_version_5_there_is_one_failure_code)
 {
     peers_open(PEERS_V311);
-    peers_send("82 0005 \"a\" 01");
+    mqtt_peers_send("82 0005 \"a\" 01");
     peers_fail(take_call(KIND_SUBSCRIBE), ERROR_LIMIT_REACHED);
     peers_expect("90 0005 80");
-    peers_send("a2 0006 \"a\"");
+    mqtt_peers_send("a2 0006 \"a\"");
     peers_fail(take_call(KIND_UNSUBSCRIBE), ERROR_NO_SUCH_TOPIC);
     peers_expect("b0 0006");
 }
@@ -74,7 +74,7 @@ Test(mqtt_subscribe, a_delivery_has_the_options_of_all_matching_subscriptions)
         (struct emit_delivery){.path = span_text("a/b"), .is_group = true, .tag = subscription.tag},
         "");
     peers_expect("30 \"a/b\" 02 0b04");
-    peers_send("82 0001 02 0b05 \"#\" 00");
+    mqtt_peers_send("82 0001 02 0b05 \"#\" 00");
     peers_fail(take_call(KIND_SUBSCRIBE), ERROR_ACCESS_DENIED);
     peers_expect("90 0001 00 80");
     deliver_retained("a/b");
@@ -82,7 +82,7 @@ Test(mqtt_subscribe, a_delivery_has_the_options_of_all_matching_subscriptions)
     deliver_retained("$x/b");
     peers_expect("30 \"$x/b\" 00");
     subscribe("82 0001 00 \"+/b\" 00");
-    peers_send("a2 0002 00 \"a/a\"");
+    mqtt_peers_send("a2 0002 00 \"a/a\"");
     deliver_retained("a/b");
     deliver_retained("a/a");
     peers_expect("30 \"a/b\" 02 0b01");
@@ -101,7 +101,7 @@ Test(mqtt_subscribe, a_resumed_session_recovers_its_options)
 Test(mqtt_subscribe, a_bridge_gets_no_local_and_retain_as_published)
 {
     peers_open("10 \"MQTT\" 84 02 003c \"id\"");
-    peers_send("82 0001 \"#\" 00");
+    mqtt_peers_send("82 0001 \"#\" 00");
     (void)take_call(KIND_SUBSCRIBE);
     cr_assert(subscription.skip_own);
     deliver_retained("a");
@@ -120,7 +120,7 @@ Test(mqtt_subscribe, statistics_need_the_permission_each_time)
     peers_context.stats.values[MQTT_STAT_UPTIME_S] = 12;
     peers_open(PEERS_V311);
     for (int i = 0; i < 2; i++) {
-        peers_send("82 0001 \"$SYS/+/uptime\" 00");
+        mqtt_peers_send("82 0001 \"$SYS/+/uptime\" 00");
         peers_fail(take_call(KIND_SUBSCRIBE), ERROR_ACCESS_DENIED); /* it needs no read_topic */
         answer_check(i == 0 ? ERROR_ACCESS_DENIED : ERROR_OK);
         peers_expect(i == 0 ? "90 0001 80" : "90 0001 00");
