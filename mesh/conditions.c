@@ -112,7 +112,11 @@ static const struct node *track_keeper(const struct service_env *env, struct los
 /* Also records the end of their hint window, after which the cluster forgets such sessions. */
 static bool has_stranded_sessions(struct mesh *mesh, struct strbuf *detail)
 {
-    static const char heading[] = "durable sessions exist only on nodes that are gone: ";
+    const struct mesh_config *config = mesh->context.config;
+    const char *heading =
+        config->sessions_need_majority && mesh->services->peers.count < config->min_members
+            ? "below writes.min_members, no replica can continue the durable sessions of "
+            : "durable sessions exist only on nodes that are gone: ";
     struct conditions *conditions = &mesh->conditions;
     if (conditions->gives_up_ns != 0 && mesh->context.now_ns >= conditions->gives_up_ns) {
         if (!is_recent(mesh, conditions->given_up_ns)) /* a later list lacks the first node */
@@ -174,19 +178,20 @@ static uint32_t count_nodes(const struct mesh *mesh)
     return nodes;
 }
 
-static void add_size(struct strbuf *detail, const char *setting, uint32_t value, uint32_t nodes)
+static void add_size(const struct mesh *mesh, struct strbuf *detail, const char *setting,
+                     uint32_t value, uint32_t nodes)
 {
     strbuf_add(detail, setting);
     add_number(detail, " is ", value, "");
     add_number(detail, " with ", nodes, nodes == 1 ? " node" : " nodes");
+    if (nodes > mesh->services->peers.count)
+        add_number(detail, " (", nodes - mesh->services->peers.count, " absent)");
 }
 
 static bool is_quorum_too_small(struct mesh *mesh, struct strbuf *detail)
 {
     uint32_t quorum = mesh->context.config->min_members, nodes = count_nodes(mesh);
-    add_size(detail, "writes.min_members", quorum, nodes);
-    if (nodes > mesh->services->peers.count)
-        add_number(detail, " (", nodes - mesh->services->peers.count, " absent)");
+    add_size(mesh, detail, "writes.min_members", quorum, nodes);
     strbuf_add(detail, ", so a partition can lose acknowledged writes");
     return quorum > 1 && quorum <= nodes / 2;
 }
@@ -194,7 +199,7 @@ static bool is_quorum_too_small(struct mesh *mesh, struct strbuf *detail)
 static bool is_expect_too_high(struct mesh *mesh, struct strbuf *detail)
 {
     uint32_t expect = mesh->context.config->expect, nodes = count_nodes(mesh);
-    add_size(detail, "expect", expect, nodes);
+    add_size(mesh, detail, "expect", expect, nodes);
     strbuf_add(detail, ", so backups fail, and a restarted node waits for the others");
     return expect > nodes;
 }
@@ -204,7 +209,7 @@ static bool is_expect_too_low(struct mesh *mesh, struct strbuf *detail)
 {
     const struct mesh_config *config = mesh->context.config;
     uint32_t members = mesh->services->peers.count;
-    add_size(detail, "expect", config->expect, members);
+    add_size(mesh, detail, "expect", config->expect, members);
     strbuf_add(detail, ", so a restart of all nodes can lose messages for durable sessions");
     return config->persists_topics && config->expect > 1 && config->expect < members;
 }

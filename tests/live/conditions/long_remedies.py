@@ -64,6 +64,16 @@ def the_end_of_the_hint_window_names_the_node(mesh: Mesh) -> None:
     cluster[0].wait_log(r" name=sessions-lost .* stranded on n1 \(5\)", 60 + LIMIT_S)
 
 
+def replicas_wait_for_a_quorum(mesh: Mesh) -> None:
+    cluster = Configured(mesh, 3, {}, "writes.min_members=3", "sessions.safety=majority")
+    cluster.create(5, cluster[-1:])
+    cluster.agree()
+    cluster.reload({"expect": 5})
+    cluster.kill(cluster[-1])
+    expect_note(cluster, "no replica can continue the durable sessions of n2 (5)")
+    expect_note(cluster, "expect is 5 with 3 nodes (1 absent)")
+
+
 def notes_cover_each_node(mesh: Mesh) -> None:
     cluster = Configured(mesh, 2, {}, "sessions.inbox_messages=20")
     volatile = cluster.add("volatile", "topics.file=")
@@ -144,7 +154,7 @@ def drops_clear_and_a_wrong_expect_is_logged_with_time(mesh: Mesh) -> None:
 
 
 run_tests([a_removal_gives_stranded_sessions_up, new_sessions_do_not_hide_stranded_ones,
-           a_later_node_names_the_lost_ones, notes_cover_each_node,
+           a_later_node_names_the_lost_ones, notes_cover_each_node, replicas_wait_for_a_quorum,
            stranded_sessions_outlast_a_rolling_restart, the_end_of_the_hint_window_names_the_node,
            a_node_returns_with_the_wrong_volume, the_only_authentication_handler_ends,
            rolling_restarts_raise_nothing, drops_clear_and_a_wrong_expect_is_logged_with_time])
