@@ -169,6 +169,15 @@ packages_advise() {
     esac
 }
 
+# Keeps Debian's PostgreSQL from creating and starting a system-wide database, because the tests
+# start their own. The setting is removed when the calling subshell ends.
+packages_omit_database() {
+    setting=/etc/postgresql-common/createcluster.d/weft-tests.conf
+    trap '$as_root rm -f "$setting"' EXIT
+    $as_root mkdir -p "${setting%/*}" &&
+        echo "create_main_cluster = false" | $as_root tee "$setting" >/dev/null
+}
+
 packages_warn() { [ -z "$outdated" ] || echo "Warning: $outdated." >&2; }
 
 install_packages() ( # a subshell, so that the caller keeps its variables
@@ -198,6 +207,7 @@ install_packages() ( # a subshell, so that the caller keeps its variables
     packages_find_missing "$@" || return 2 # only now does apt know what it offers
     if [ -n "$missing" ]; then
         echo "Installing with apt:$missing"
+        case "$missing " in *" postgresql "*) packages_omit_database || return 1 ;; esac
         # shellcheck disable=SC2086 # a list of words on purpose
         packages_run $as_root env DEBIAN_FRONTEND=noninteractive apt-get -q -y \
             -o DPkg::Lock::Timeout=120 install --no-install-recommends $missing || return 1
