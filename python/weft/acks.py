@@ -16,6 +16,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from . import wire
+from .credit import INBOX_WINDOW
 from .numbers import Kind
 
 MORE_MAX = 65535
@@ -46,6 +47,8 @@ class Acks:
         self._range: dict[str, int] | None = None  # consecutive positions share an ACK
         self._is_stopped = False
         self._last_job = 0  # the highest position of a group's level 2 message
+        self._failed: set[int] = set()  # positions that wait for another attempt
+        self._is_blocked = False  # they have filled the window, and still take half of it
 
     def admit(self, fields: dict[str, Any]) -> bool:
         """Records a DELIVER. Returns whether it is for the callbacks."""
@@ -72,9 +75,18 @@ class Acks:
         if receipt := self._receipts.get(fields.get("position", 0)):
             receipt.is_unstarted = False
 
+    def fail(self, fields: dict[str, Any]) -> bool:
+        """Records that a delivery keeps its place in the window until a retry succeeds. Returns
+        True once when such deliveries fill the window."""
+        self._failed.add(fields["position"])
+        was_blocked = self._is_blocked
+        self._is_blocked = len(self._failed) >= (INBOX_WINDOW // 2 if was_blocked else INBOX_WINDOW)
+        return self._is_blocked and not was_blocked
+
     def settle(self, fields: dict[str, Any]) -> None:
         """Acknowledges a delivery that was admitted."""
         position = fields.get("position", 0)
+        self._failed.discard(position)
         receipt = self._receipts.get(position)
         if receipt is None or receipt.fields is not fields or self._is_stopped:
             return

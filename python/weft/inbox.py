@@ -12,13 +12,16 @@ entry is a consumer. An entry without consumers is stale: a durable session stil
      is asked for those that no replay has brought again, one page at a time and with pauses, so
      that the program keeps its share of a rate limit.
 (I5) In a move, the new node replays retained values while the former one still delivers. A replay
-     is dropped if the former node has delivered a message for its path, which may be newer."""
+     is dropped if the former node has delivered a message for its path, which may be newer.
+(I6) A job is one attempt, and only its first outcome counts. A retry is a new job, so a late ack()
+     or nack() cannot affect it. After `max_attempts` failures, the jobs call `dead_letter`."""
 
 from __future__ import annotations
 
 import asyncio
 import inspect
 from collections.abc import AsyncGenerator, Awaitable, Callable
+from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
 from typing import Any, NamedTuple
@@ -38,7 +41,7 @@ from .paths import has_wildcard, is_match, normal_selector
 from .places import Places
 from .session import Session, fields_of
 from .standing import Confirmation, Standing
-from .updates import Update, emitted_update_of
+from .updates import ManualUpdate, Update, emitted_update_of
 from .wire import Message
 
 REPLAYS, IF_NEW, NEVER = ("always", "if_new", "never"), 1, 2
@@ -46,6 +49,8 @@ RETRY_S, RETRY_MAX_S = 1.0, 30.0
 ROUTES_MAX = 65536  # paths whose entries are remembered
 RETAINED_MAX = 100_000  # paths that an entry remembers
 COMPARE_S, PAGE = 0.25, 10000
+
+DeadLetter = Callable[[Update, BaseException], Any]
 
 
 class Subscription(NamedTuple):
@@ -62,6 +67,25 @@ class Wanted(NamedTuple):
     group: str = ""
     skip_own: bool = False
     replay: str = "always"
+    manual_ack: bool = False
+    max_attempts: int | None = None
+    dead_letter: DeadLetter | None = None
+
+    def check(self) -> None:
+        """Raises Error for an invalid option."""
+        check_delivery(self.delivery)
+        if self.replay not in REPLAYS:
+            raise Error(Code.INVALID_ARGUMENT, f"replay is {self.replay!r:.60}, not one of "
+                        f"{', '.join(REPLAYS)}")
+        if not isinstance(self.group, str):
+            raise Error(Code.INVALID_ARGUMENT, "group must be a string")
+        if (self.max_attempts is None) != (self.dead_letter is None):
+            raise Error(Code.INVALID_ARGUMENT, "max_attempts and dead_letter require each other")
+        if self.max_attempts is not None:
+            must_be_callable(self.dead_letter)
+            if type(self.max_attempts) is not int or self.max_attempts < 1:
+                raise Error(Code.INVALID_ARGUMENT, f"max_attempts is {self.max_attempts!r:.60}, "
+                            "and must be a whole number of at least 1")
 
 
 def tag_of(key: Subscription) -> int:
@@ -70,6 +94,14 @@ def tag_of(key: Subscription) -> int:
     for byte in f"{key.group}\0{key.selector}".encode():
         value = (value ^ byte) * 0x100000001b3 % (1 << 53)
     return value
+
+
+def _is_running(loop: asyncio.AbstractEventLoop) -> bool:
+    """Whether the caller runs in this loop."""
+    try:
+        return asyncio.get_running_loop() is loop
+    except RuntimeError:
+        return False
 
 
 @dataclass(slots=True)
@@ -88,12 +120,14 @@ class _Delivery:
 
 @dataclass(slots=True, eq=False)
 class _Job:
-    """A delivery of level 1 or 2 for one consumer."""
+    """One consumer's attempt at a delivery of level 1 or 2 (I6)."""
 
     delivery: _Delivery
-    failures: int = 0
-    timer: asyncio.TimerHandle | None = None  # until its next attempt
-    is_running: bool = False
+    is_retry: bool = False  # a callback has received the delivery before
+    failures: int = 0  # of this consumer
+    fatal: BaseException | None = None  # the error of the last permitted attempt
+    timer: asyncio.TimerHandle | None = None  # until it is due
+    is_started: bool = False
 
 
 @dataclass(eq=False)
@@ -140,6 +174,7 @@ class _Consumer:
         self.has_gap = False  # it may have missed messages, and has not received `missed` yet
         self.overtaken: set[str] = set()  # paths whose replay it must not get (I5)
         self._loop, self._callback, self._give_back = session.loop, callback, give_back
+        self._running: _Job | None = None  # the job whose callback has not returned
 
     def put(self, job: _Job) -> None:
         job.timer = None
@@ -159,26 +194,34 @@ class _Consumer:
         """Returns the jobs that it will not finish."""
         is_own_wish = self.feed.is_current()  # then the running callback is not cancelled
         self.feed.stop()
-        left = [job for job in self.jobs if not (job.is_running and is_own_wish)]
+        left = [job for job in self.jobs if not (job is self._running and is_own_wish)]
         for job in left:
             del self.jobs[job]
             if job.timer is not None:
                 job.timer.cancel()
-        return [_Job(job.delivery, job.failures + job.is_running) for job in left]
+        return [_Job(job.delivery, job.is_retry or job.is_started) for job in left]
 
     def _call(self, item: Update | _Job) -> Any:
         if isinstance(item, Update):
             return self._callback(item)
-        item.is_running = True
+        item.is_started, self._running = True, item
         item.delivery.acks.start(item.delivery.fields)
         try:
-            result = self._callback(emitted_update_of(item.delivery.fields, item.delivery.body,
-                                                      item.failures > 0))
-        except FAILURES:
-            return self._failed(item)
+            result = self._attempt(item)
+        except FAILURES as why:
+            return self._raised(item, why)
         if result is not None and inspect.isawaitable(result):
             return self._await(item, result)
-        return self._succeeded(item)
+        return self._returned(item)
+
+    def _attempt(self, job: _Job) -> Any:
+        fields, body = job.delivery.fields, job.delivery.body
+        if job.fatal is not None and self.wanted.dead_letter is not None:
+            return self.wanted.dead_letter(emitted_update_of(fields, body, True), job.fatal)
+        make: Callable[..., Update] = Update
+        if self.wanted.manual_ack:  # deepcopy() shares a lambda, but would copy a partial's job
+            make = partial(ManualUpdate, _settle=lambda error: self._settle(job, error))
+        return self._callback(emitted_update_of(fields, body, job.is_retry, make))
 
     async def _await(self, job: _Job, result: Awaitable[Any]) -> None:
         try:
@@ -186,25 +229,61 @@ class _Consumer:
         except FAILURES as why:
             if is_own_cancellation(why):
                 raise
-            self._failed(job)
+            self._raised(job, why)
         else:
+            self._returned(job)
+
+    def _returned(self, job: _Job) -> None:
+        self._running = None
+        if not self.wanted.manual_ack or job.fatal is not None:
             self._succeeded(job)
+        elif self.feed.stopped.done() and job in self.jobs:  # it has stopped itself
+            del self.jobs[job]
+            self._give_back(_Job(job.delivery, True))
+
+    def _raised(self, job: _Job, error: BaseException) -> None:
+        self._running = None
+        LOG.exception("the %s of %s failed%s", "callback" if job.fatal is None else "dead_letter",
+                      self.standing, ", so its message is not acknowledged" * (job in self.jobs))
+        self._failed(job, error)
+
+    def _settle(self, job: _Job, error: BaseException | None) -> None:
+        """Handles ack() and nack(), which any thread may call."""
+        if not _is_running(self._loop):
+            with suppress(RuntimeError):  # the loop is closed
+                self._loop.call_soon_threadsafe(self._settle, job, error)
+        elif error is None:
+            self._succeeded(job)
+        else:
+            self._failed(job, error)
 
     def _succeeded(self, job: _Job) -> None:
         if job in self.jobs:
             del self.jobs[job]
             job.delivery.finish()
 
-    def _failed(self, job: _Job) -> None:
-        LOG.exception("the callback of %s failed, so its message is not acknowledged",
-                      self.standing)
+    def _failed(self, job: _Job, error: BaseException) -> None:
+        if job not in self.jobs:
+            return
+        del self.jobs[job]
+        retry = _Job(job.delivery, True, job.failures + 1, job.fatal)
+        if self.feed.stopped.done():  # it has stopped itself
+            self._give_back(retry)
+            return
         pause = min(RETRY_S * 2 ** min(job.failures, 5), RETRY_MAX_S)
-        job.failures, job.is_running = job.failures + 1, False
-        if not self.feed.stopped.done():
-            job.timer = self._loop.call_later(pause, self.put, job)
-        elif job in self.jobs:  # it has stopped itself
-            del self.jobs[job]
-            self._give_back(job)
+        if retry.failures == self.wanted.max_attempts:
+            retry.fatal, pause = error, 0
+        elif self.wanted.max_attempts is None:
+            self._note_stuck(job, "Set max_attempts and dead_letter for")
+        elif job.fatal is not None:
+            self._note_stuck(job, "Repair the dead_letter callback of")
+        self.jobs[retry] = None
+        retry.timer = self._loop.call_later(pause, self.put, retry)
+
+    def _note_stuck(self, job: _Job, advice: str) -> None:
+        if job.delivery.acks.fail(job.delivery.fields):
+            LOG.warning("%d failed messages fill the session's window, so it receives no others of "
+                        "levels 1 and 2. %s %s", INBOX_WINDOW, advice, self.standing)
 
 
 class Inbox:
@@ -245,6 +324,9 @@ class Inbox:
             return (consumer.feed, lambda: self._end(consumer, self._session.is_durable),
                     confirmation)
 
+        if wanted.max_attempts is not None and not wanted.manual_ack:
+            raise Error(Code.INVALID_ARGUMENT, "in a loop, max_attempts requires manual_ack=True, "
+                        "because only nack() can report a failure")
         return FeedIterator(self._session, begin, is_acknowledged=True)
 
     async def unsubscribe(self, selector: str) -> bool:
@@ -271,12 +353,7 @@ class Inbox:
                ) -> tuple[_Consumer, Confirmation]:
         session, key = self._session, Subscription(normal_selector(selector), wanted.group)
         must_be_callable(callback)
-        check_delivery(wanted.delivery)
-        if wanted.replay not in REPLAYS:
-            raise Error(Code.INVALID_ARGUMENT, f"replay is {wanted.replay!r:.60}, not one of "
-                        f"{', '.join(REPLAYS)}")
-        if not isinstance(key.group, str):
-            raise Error(Code.INVALID_ARGUMENT, "group must be a string")
+        wanted.check()
         session.check_emit()
         session.check()
         entry = self._entries.get(key) or _Entry(key, [])
@@ -580,7 +657,7 @@ class Inbox:
                 consumer.overtaken.add(fields.get("path", ""))
             if "position" in fields:
                 delivery.pending += 1
-                consumer.put(_Job(delivery, job.failures))
+                consumer.put(_Job(delivery, job.is_retry))
             else:
                 consumer.feed.put(emitted_update_of(fields, delivery.body, False),
                                   len(delivery.body))

@@ -25,7 +25,7 @@ from .durations import Duration, seconds
 from .emit_fields import Absent
 from .errors import Error, error_of
 from .feed import FOR_LOOP, Feed, Merging
-from .inbox import Inbox, Subscription, Wanted
+from .inbox import DeadLetter, Inbox, Subscription, Wanted
 from .iterator import FeedIterator
 from .numbers import Code, Ended, Kind, Policy, Type, named
 from .options import Withdrawn
@@ -310,18 +310,21 @@ class Topics:
     def subscribe(self, selector: str, callback: Callable[[Update], Any], *,
                   last: int | None = None, late: bool = False, amendments: bool = False,
                   emitted: bool = False, delivery: int = 0, group: str = "", skip_own: bool = False,
-                  replay: str = "always") -> Coroutine[Any, Any, Stop]: ...
+                  replay: str = "always", manual_ack: bool = False, max_attempts: int | None = None,
+                  dead_letter: DeadLetter | None = None) -> Coroutine[Any, Any, Stop]: ...
 
     @overload
     def subscribe(self, selector: str, *, last: int | None = None, late: bool = False,
                   amendments: bool = False, emitted: bool = False, delivery: int = 0,
-                  group: str = "", skip_own: bool = False, replay: str = "always"
-                  ) -> AsyncGenerator[Update, None]: ...
+                  group: str = "", skip_own: bool = False, replay: str = "always",
+                  manual_ack: bool = False, max_attempts: int | None = None,
+                  dead_letter: DeadLetter | None = None) -> AsyncGenerator[Update, None]: ...
 
     def subscribe(self, selector: str, callback: Any = FOR_LOOP, *, last: int | None = None,
                   late: bool = False, amendments: bool = False, emitted: bool = False,
-                  delivery: int = 0, group: str = "", skip_own: bool = False, replay: str = "always"
-                  ) -> Any:
+                  delivery: int = 0, group: str = "", skip_own: bool = False,
+                  replay: str = "always", manual_ack: bool = False, max_attempts: int | None = None,
+                  dead_letter: DeadLetter | None = None) -> Any:
         """Calls callback(update) with the value of each matching topic, and then with each change
         and message. In a selector, `+` matches one segment and a final `**` everything at and
         below. An async callback applies backpressure: later updates wait, and the node conflates
@@ -338,14 +341,20 @@ class Topics:
             require it. A leading wildcard then does not match a leading `$`
         delivery: the highest level to accept. A message of level 1 or 2 is acknowledged when the
             callback returns. If that raises, it is retried after 1 s, doubling to 30 s, while later
-            messages continue
+            messages continue, until 896 of the session's messages are unacknowledged
+        manual_ack: a message is acknowledged only by update.ack(), at any time and in any order.
+            update.nack(error) counts as a failed attempt, like an exception
+        max_attempts, dead_letter: after this many failed attempts, call dead_letter(update, error),
+            which may be async. The message is acknowledged when that returns. If it raises, it is
+            retried in place of the callback
         group: each emitted message goes to one member of the group with this name and selector
         skip_own: omit this session's emitted messages, unless an overlapping subscription requests
             them
         replay: whether current values are delivered first: `always`, `never`, or `if_new` for a
             subscription that the session did not have"""
-        wanted, of_emitted = _Wanted(last, late, amendments), Wanted(delivery, group, skip_own,
-                                                                     replay)
+        wanted = _Wanted(last, late, amendments)
+        of_emitted = Wanted(delivery, group, skip_own, replay, manual_ack, max_attempts,
+                            dead_letter)
         if emitted and wanted != _Wanted(None, False, False):
             raise Error(Code.INVALID_ARGUMENT, "last, late and amendments are for subscriptions "
                         "without `emitted`")
@@ -353,8 +362,8 @@ class Topics:
             return (self._inbox.iterate(selector, of_emitted) if callback is FOR_LOOP
                     else self._inbox.subscribe(selector, callback, of_emitted))
         if of_emitted != Wanted():
-            raise Error(Code.INVALID_ARGUMENT, "delivery, group, skip_own and replay require "
-                        "emitted=True")
+            raise Error(Code.INVALID_ARGUMENT, "delivery, group, skip_own, replay, manual_ack, "
+                        "max_attempts and dead_letter require emitted=True")
         if callback is FOR_LOOP:
             return self._iterate(selector, wanted)
         return self._subscribe(selector, callback, wanted)

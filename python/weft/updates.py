@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from typing import Any
 
 from .emit_fields import Header, headers_decode
-from .numbers import Ended, Type
+from .errors import Error
+from .numbers import Code, Ended, Type
 from .records import Version, version_of
 from .values import value_decode
 from .wire import SessionId
@@ -53,11 +55,37 @@ class Update:
     # The unparsed text of a JSON value, such as `1.10` from an MQTT device.
     text: str | None = field(default=None, repr=False, compare=False)
 
+    def ack(self) -> None:
+        """Acknowledges a message of a subscription with `manual_ack`, from any thread. Only the
+        first ack() or nack() of an update counts. They have no effect at level 0, or once the
+        subscription has ended."""
+
+    def nack(self, error: BaseException | str = "nack() was called") -> None:
+        """Counts a failed attempt, as an exception in the callback does. `dead_letter` receives a
+        text as a RuntimeError. At levels 1 and 2, raises Error without `manual_ack`."""
+        if self.delivery:
+            raise Error(Code.INVALID_ARGUMENT, "nack() requires manual_ack=True")
+
     def merged(self, later: Update, is_gap: bool = True) -> Update:
         """Returns the update that results from conflating this one with a later one.
         is_gap: the program must learn that values were skipped"""
         return replace(later, is_snapshot=self.is_snapshot or later.is_snapshot,
                        is_resync=is_gap or self.is_resync or later.is_resync)
+
+
+@dataclass(slots=True)
+class ManualUpdate(Update):
+    """One attempt at a message of level 1 or 2 with `manual_ack`. It is a subclass so that other
+    updates remain plain data, which programs can pickle."""
+
+    _settle: Callable[[BaseException | None], None] = field(default=lambda _: None, repr=False,
+                                                            compare=False)
+
+    def ack(self) -> None:
+        self._settle(None)
+
+    def nack(self, error: BaseException | str = "nack() was called") -> None:
+        self._settle(error if isinstance(error, BaseException) else RuntimeError(error))
 
 
 def update_of(fields: dict[str, Any], body: bytes) -> Update:
@@ -80,10 +108,11 @@ def update_of(fields: dict[str, Any], body: bytes) -> Update:
     return update
 
 
-def emitted_update_of(fields: dict[str, Any], body: bytes, is_retry: bool) -> Update:
+def emitted_update_of(fields: dict[str, Any], body: bytes, is_retry: bool,
+                      make: Callable[..., Update] = Update) -> Update:
     """Makes an update of a DELIVER."""
     clears = fields.get("clears", False)
-    return Update(
+    return make(
         fields.get("path", ""), None if clears else value_decode(fields.get("type", 0), body),
         is_snapshot=fields.get("is_replay", False), ended=Ended.REMOVED if clears else None,
         is_emitted=True, headers=headers_decode(fields["headers"]) if "headers" in fields else (),
