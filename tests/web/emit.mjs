@@ -480,3 +480,93 @@ test('a will is sent with HELLO; detach follows the last ACK; replaced is final'
     assert.deepEqual([states, other.mesh.sockets.length],
         [['disconnected', 'open', 'replaced'], 2]);
 });
+
+const MANUAL = { delivery: 2, manualAck: true };
+
+test('manualAck acknowledges once, in any order, and only the first outcome', async context => {
+    const { mesh, client, seen, subscribe, acks } = await start(context);
+    await subscribe('jobs/1', MANUAL);
+    mesh.say(job(1), job(2), job(3, { delivery: 2 }), deliver('level 0'));
+    assert.deepEqual(await acks(), []);
+    const [first, second, third, plain] = seen.splice(0);
+    second.nack(new Error('later'));
+    for (const { ack, nack } of [third, plain, first, second, first]) [ack, nack].map(end => end());
+    assert.deepEqual(await acks(), ['r3', '1']);
+    await sleep(1100);
+    second.ack();
+    assert.deepEqual(seen.map(update => [update.value, update.isRedelivery]), [['j2', true]]);
+    await client.close();
+    seen[0].ack();
+    assert.deepEqual(await acks(), []);
+});
+
+test('a held message survives a failover, and never acknowledges another', async context => {
+    for (const isResumed of [true, false]) {
+        const { mesh, seen, subscribe, reconnect, acks } = await start(context, DURABLE);
+        await subscribe('jobs/1', MANUAL);
+        mesh.say(job(1), job(2));
+        assert.deepEqual(await acks(), []);
+        const held = seen.splice(0);
+        await reconnect({ is_resumed: isResumed, epoch: 1 });
+        await mesh.done('SUBSCRIBE');
+        mesh.say(job(1), job(2, { seq: 77 }));
+        assert.deepEqual(await acks(), []);
+        for (const { ack } of [...held, ...seen.filter(({ missed }) => missed)]) ack();
+        assert.deepEqual(await acks(), isResumed ? ['1'] : []);
+        assert.equal(seen.filter(({ value }) => value).length, isResumed ? 1 : 2);
+    }
+});
+
+test('overlapping subscriptions each hold a message until they end', async context => {
+    const { mesh, seen, subscribe, acks } = await start(context);
+    await subscribe('jobs/1', MANUAL);
+    const { stop } = await subscribe('jobs/+', MANUAL);
+    mesh.say(job(1), job(2));
+    await until(() => seen.length === 4, 'both callbacks');
+    seen[0].ack();
+    assert.deepEqual(await acks(), []);
+    await Promise.all([stop(), mesh.done('UNSUBSCRIBE')]);
+    seen[3].ack();
+    assert.deepEqual(await acks(), ['1']);
+});
+
+test('a batch can be acknowledged after its loop, and the rest comes again', async context => {
+    const { mesh, client, subscribe, acks, values } = await start(context, DURABLE), batch = [];
+    void mesh.done('SUBSCRIBE').then(() => mesh.say(job(1), job(2), job(3)));
+    for await (const update of client.subscribe('jobs/1', { emitted: true, ...MANUAL }))
+        if (batch.push(update) === 2) break;
+    assert.deepEqual(await acks(), []);
+    for (const { ack } of batch) ack();
+    await subscribe('jobs/1', MANUAL);
+    assert.deepEqual([await acks(), values()], [['1-2'], ['j3']]);
+});
+
+test('after maxAttempts, deadLetter is called until it succeeds', async context => {
+    const { mesh, client, subscribe, acks } = await start(context), letters = [];
+    let attempts = 0;
+    watchConsole(context);
+    const deadLetter = async ({ value }, { message }) => {
+        if (letters.push(`${value} ${message}`) === 1) throw new Error('disk full');
+    };
+    await subscribe('jobs/1', { delivery: 1, maxAttempts: 2, deadLetter },
+        () => Promise.reject(new Error(`e${++attempts}`)));
+    mesh.say(job(1));
+    await sleep(1100);
+    assert.deepEqual([await acks(), letters], [[], ['j1 e2']]);
+    await sleep(2000);
+    assert.deepEqual([await acks(), letters], [['1'], ['j1 e2', 'j1 e2']]);
+    for (const bad of [{ deadLetter }, { maxAttempts: 1 }, { maxAttempts: 0, deadLetter },
+        { maxAttempts: 1, deadLetter, emitted: false }])
+        await assert.rejects(client.subscribe('a', () => {}, { emitted: true, ...bad }),
+            /maxAttempts/);
+});
+
+test('a window full of failed messages is logged with the remedy', async context => {
+    const { mesh, subscribe } = await start(context), lines = watchConsole(context);
+    await subscribe('jobs/1', MANUAL, (_, { nack }) => nack());
+    for (let position = 1; position < 896; position++) mesh.say(job(position));
+    await sleep(1100);
+    assert.deepEqual(lines, []);
+    mesh.say(job(896));
+    await until(() => /maxAttempts/.test(lines.join()), 'the warning');
+});

@@ -26,6 +26,7 @@ const isUnstarted = ({ fields, update }) => isJob(fields) && (!update || unyield
 export class Acks {
     /** By position. @type {Map<number, Receipt>} */ #receipts = new Map();
     /** Consecutive positions share an ACK. @type {Fields | undefined} */ #range;
+    /** Unsettled positions whose callback has failed. @type {Set<number>} */ #failed = new Set();
     isMuted = false; // after GOODBYE, or because positions now mean other messages
     #send;
     #isStopped = false;
@@ -62,9 +63,16 @@ export class Acks {
         if (receipt && isUnstarted(receipt)) receipt.update = update;
     }
 
+    /** Records a failed attempt. Returns how many unacknowledged deliveries have had one.
+     *  @param {Fields} fields */
+    fail({ position }) {
+        return this.#failed.add(position).size;
+    }
+
     /** Acknowledges a delivery that was admitted. @param {Fields} fields */
     settle(fields) {
         const { position, delivery } = fields, receipt = this.#receipts.get(position);
+        this.#failed.delete(position);
         if (receipt?.fields !== fields || this.#isStopped) return;
         if (delivery === 2) receipt.isProcessed = true;
         else this.#receipts.delete(position);

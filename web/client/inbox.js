@@ -6,6 +6,7 @@
 //
 // (I1) A delivery is acknowledged when all of its consumers have succeeded. One that fails is
 //      called again, and a stale entry holds the delivery until it has a consumer or is dropped.
+//      With `manualAck`, success is update.ack(). After `maxAttempts`, it is that of `deadLetter`.
 // (I2) Only stop() and dropStale() remove a subscription from a durable session.
 // (I3) UNSUBSCRIBE precedes the ACKs of what was not processed, so that a group can take it back.
 // (I4) A retained message that was cleared while the client was away is reported as gone. The node
@@ -29,6 +30,7 @@ const REPLAYS = ['always', 'if_new', 'never'], IF_NEW = 1, NEVER = 2;
 const RETRY_MS = 1000, RETRY_MAX_MS = 30000;
 const RETAINED_MAX = 100000; // paths that an entry remembers
 const COMPARE_MS = 250, PAGE = 10000;
+const NO_ACKS = { ack() {}, nack() {} }; // for updates that are not in the inbox
 
 /**
  * @typedef {import('./codec.js').Fields} Fields
@@ -37,10 +39,14 @@ const COMPARE_MS = 250, PAGE = 10000;
  * @typedef {{ fields: Fields, body: Uint8Array, acks: Acks, pending: number,
  *             isFormer: boolean }} Delivery
  *     pending: consumers and stale entries that have not finished with it
- * @typedef {{ delivery: Delivery, failures: number }} Job a delivery for one consumer
+ * @typedef {{ delivery: Delivery, failures: number, isRepeat?: boolean }} Job
+ *     a delivery for one consumer. isRepeat: another consumer has left it unfinished
  * @typedef {{ then: import('./weft.js').Watcher, delivery: number, skipOwn: boolean,
  *             replay: number, isReady: boolean, hasGap?: boolean, overtaken?: Set<string>,
- *             failed: Map<Job, ReturnType<typeof setTimeout>> }} Consumer
+ *             manualAck: boolean, maxAttempts: number,
+ *             deadLetter: import('./weft.js').SubscribeOptions['deadLetter'],
+ *             waiting: Map<Job, ReturnType<typeof setTimeout> | undefined> }} Consumer
+ *     waiting: the jobs that await a retry, with its timer, or else update.ack()
  * @typedef {{ key: string, selector: string, group: string, tags: (number | bigint)[],
  *             pattern: RegExp | null, consumers: Consumer[], offered: number, held: Job[],
  *             mayExist: boolean, isRenewing?: boolean, retained: Set<string>,
@@ -60,15 +66,23 @@ function tagOf(key) {
 
 /** @param {import('./weft.js').Watcher} then @param {import('./weft.js').SubscribeOptions} options
  *  @returns {Consumer} */
-function consumerOf(then, { delivery, skipOwn, replay = 'always', last, late, amendments }) {
+function consumerOf(then, { delivery, skipOwn, replay = 'always', last, late, amendments,
+    manualAck, maxAttempts, deadLetter }) {
     if (typeof then !== 'function') throw mistake('the second argument must be a function');
     if (last !== undefined || late || amendments)
         throw mistake('last, late and amendments are for subscriptions without `emitted`');
     if (!REPLAYS.includes(replay))
         throw mistake(`replay is "${replay}", and can be ${REPLAYS.join(', ')}`);
+    if (maxAttempts !== undefined && !(Number.isInteger(maxAttempts) && maxAttempts > 0))
+        throw mistake(`maxAttempts is ${JSON.stringify(maxAttempts)}, and must be 1, 2 or more`);
+    if (typeof deadLetter !== (maxAttempts ? 'function' : 'undefined'))
+        throw mistake('maxAttempts and the function deadLetter require each other');
     return {
-        then, delivery: readDelivery(delivery), skipOwn: !!skipOwn,
-        replay: REPLAYS.indexOf(replay), isReady: false, failed: new Map(),
+        then: !manualAck ? then
+        : (value, update) => then(value, update.ack ? update : Object.assign(update, NO_ACKS)),
+        delivery: readDelivery(delivery), skipOwn: !!skipOwn, replay: REPLAYS.indexOf(replay),
+        manualAck: !!manualAck, maxAttempts: maxAttempts ?? Infinity, deadLetter,
+        isReady: false, waiting: new Map(),
     };
 }
 
@@ -188,11 +202,12 @@ export class Inbox {
     /** @param {Entry} entry @param {Consumer} consumer */
     #detach(entry, consumer) {
         entry.consumers = entry.consumers.filter(other => other !== consumer);
-        for (const [job, timer] of consumer.failed) {
+        for (const [job, timer] of consumer.waiting) {
             clearTimeout(timer);
+            job.isRepeat = true;
             this.#giveBack(entry, job);
         }
-        consumer.failed.clear();
+        consumer.waiting.clear();
     }
 
     /** @param {Entry} entry */
@@ -439,33 +454,83 @@ export class Inbox {
     #run(entry, consumer, job) {
         const { delivery } = job, { fields, body } = delivery;
         if (!entry.consumers.includes(consumer)) return this.#giveBack(entry, job);
-        const update = emittedUpdateOf(fields, body, job.failures > 0);
+        const update = emittedUpdateOf(fields, body, job.failures > 0 || !!job.isRepeat);
         if (!fields.position) return this.#wire.tell(consumer.then, update.value, update);
         delivery.acks.start(fields, update);
-        const succeeded = (/** @type {unknown} */ result) => {
-            if (result !== NOT_TAKEN) this.#finish(delivery);
-            else this.#giveBack(entry, { delivery, failures: job.failures + 1 });
+        const { ack, nack, leave } = this.#attempt(entry, consumer, job);
+        if (consumer.manualAck) Object.assign(update, { ack, nack });
+        return this.#call(() => consumer.then(update.value, update), result => {
+            if (result === NOT_TAKEN) leave();
+            else if (!consumer.manualAck) ack();
+        }, error => {
+            console.error(`weft: the callback for "${fields.path}" failed`
+                + `${consumer.manualAck ? '' : ', so its message is not acknowledged'}:`, error);
+            nack(error);
+        });
+    }
+
+    /** Returns the functions that end an attempt. Only the first outcome counts.
+     *  @param {Entry} entry @param {Consumer} consumer @param {Job} job */
+    #attempt(entry, consumer, job) {
+        let isOpen = true;
+        if (consumer.manualAck) consumer.waiting.set(job, undefined);
+        const take = () => isOpen && (!consumer.manualAck || consumer.waiting.delete(job));
+        // A program may leave its loop and then acknowledge the batch, which the entry now holds.
+        const reclaim = () => isOpen && entry.held.includes(job)
+            && entry.held.splice(entry.held.indexOf(job), 1);
+        return {
+            ack: () => {
+                if (take() || reclaim()) this.#finish(job.delivery);
+                isOpen = false;
+            },
+            nack: (/** @type {unknown} */ error) => {
+                const isTaken = take();
+                isOpen = false;
+                if (isTaken) this.#fail(entry, consumer, job, error);
+            },
+            leave: () => {
+                job.isRepeat = true;
+                if (take()) this.#giveBack(entry, job);
+            },
         };
-        const failed = (/** @type {unknown} */ error) => this.#retry(entry, consumer, job, error);
+    }
+
+    /** Calls the program, whose function may be asynchronous. @param {() => any} callback
+     *  @param {(result: unknown) => void} succeeded @param {(error: unknown) => void} failed */
+    #call(callback, succeeded, failed) {
         try {
-            const result = /** @type {any} */ (consumer.then(update.value, update));
-            if (typeof result?.then !== 'function') return succeeded(result);
-            return this.#wire.hold(Promise.resolve(result).then(succeeded, failed));
+            const result = callback();
+            if (typeof result?.then !== 'function') succeeded(result);
+            else this.#wire.hold(Promise.resolve(result).then(succeeded, failed));
         } catch (error) {
-            return failed(error);
+            failed(error);
         }
     }
 
-    /** @param {Entry} entry @param {Consumer} consumer @param {Job} job @param {unknown} error */
-    #retry(entry, consumer, job, error) {
-        const ms = Math.min(RETRY_MS * 2 ** job.failures++, RETRY_MAX_MS);
-        console.error(`weft: the callback for "${job.delivery.fields.path}" failed, so its message `
-            + 'is not acknowledged:', error);
+    /** Retries a job, or after its last attempt calls `deadLetter` until that succeeds.
+     *  @param {Entry} entry @param {Consumer} consumer @param {Job} job @param {unknown} error */
+    #fail(entry, consumer, job, error) {
+        const { delivery } = job, { fields, body } = delivery, { deadLetter } = consumer;
+        if (!deadLetter && delivery.acks.fail(fields) === INBOX_WINDOW)
+            hint(`the session receives nothing more, because ${INBOX_WINDOW} messages keep `
+                + `failing. Subscribe to "${entry.selector}" with maxAttempts and deadLetter`);
+        if (++job.failures < consumer.maxAttempts || !entry.consumers.includes(consumer))
+            return this.#retry(entry, consumer, job, () => this.#run(entry, consumer, job));
+        return this.#call(() => deadLetter?.(emittedUpdateOf(fields, body, true), error),
+            () => this.#finish(delivery), failure => {
+                console.error(`weft: deadLetter failed for "${fields.path}", so its message is not `
+                    + 'acknowledged:', failure);
+                this.#retry(entry, consumer, job, () => this.#fail(entry, consumer, job, error));
+            });
+    }
+
+    /** @param {Entry} entry @param {Consumer} consumer @param {Job} job @param {() => void} step */
+    #retry(entry, consumer, job, step) {
         if (!entry.consumers.includes(consumer)) return this.#giveBack(entry, job);
-        consumer.failed.set(job, setTimeout(() => {
-            consumer.failed.delete(job);
-            this.#run(entry, consumer, job);
-        }, ms));
+        consumer.waiting.set(job, setTimeout(() => {
+            consumer.waiting.delete(job);
+            step();
+        }, Math.min(RETRY_MS * 2 ** (job.failures - 1), RETRY_MAX_MS)));
         return undefined;
     }
 

@@ -18,7 +18,8 @@ import { trimmed, updateOf } from './updates.js';
 import { versionOf } from './versions.js';
 
 const GONE = ['', 'requested', 'authorization', 'back_pressure', 'removed'];
-const EMITTED_OPTIONS = /** @type {const} */ (['delivery', 'group', 'skipOwn', 'replay']);
+const EMITTED_OPTIONS = /** @type {const} */ (['delivery', 'group', 'skipOwn', 'replay',
+    'manualAck', 'maxAttempts', 'deadLetter']);
 const FIRST = { term: 0, instance: 0, n: 0 };
 const LAST_MAX = 10000, ALL = 2 ** 32 - 1; // as `last` on the wire: all that follow the places
 // Of places: in one SUBSCRIBE, and in those of all selectors, which wait to be sent together.

@@ -438,6 +438,10 @@ export interface Update {
     isRedelivery?: boolean;
     /** The unparsed text of a `json` value, such as `1.10` from an MQTT device. */
     text?: string;
+    /** With `manualAck`: acknowledges the message. Only the first `ack` or `nack` counts. */
+    ack?(): void;
+    /** With `manualAck`: counts as a failed attempt, like an exception in the callback. */
+    nack?(error?: unknown): void;
 }
 export interface SubscribeOptions extends CallOptions {
     /** Replays up to this many history entries per path, from 0 to 10000. It also enables
@@ -448,7 +452,7 @@ export interface SubscribeOptions extends CallOptions {
     late?: boolean;
     /** Also delivers erasures and replacements of messages, as updates with `amends`. */
     amendments?: boolean;
-    /** Also delivers emitted messages. It excludes the three options above, and the four below
+    /** Also delivers emitted messages. It excludes the three options above, and all those below
      *  require it. A leading wildcard then does not match a leading `$`. */
     emitted?: boolean;
     /** The highest delivery level to accept. Default: 0. */
@@ -461,6 +465,12 @@ export interface SubscribeOptions extends CallOptions {
     /** Whether current values are delivered first; with 'if_new', only if the session did not have
      *  the subscription. Default: 'always'. */
     replay?: 'always' | 'if_new' | 'never';
+    /** Only `update.ack()` acknowledges a message, at any time. A session can hold 896. */
+    manualAck?: boolean;
+    /** Passes a message of level 1 or 2 to `deadLetter` after this many failed attempts. */
+    maxAttempts?: number;
+    /** Receives the last error too. Its success acknowledges the message; a failure is retried. */
+    deadLetter?: (update: Update, error: unknown) => unknown;
 }
 export interface PublishOptions extends CallOptions {
     /** The principal that a rule with `authors` records instead of this session's. Requires the
