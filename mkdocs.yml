@@ -44,6 +44,7 @@ nav:
       - guides/http-api.md
       - guides/mqtt.md
       - guides/devices.md
+      - guides/accounts.md
       - guides/mqtt-migration.md
       - guides/webhooks.md
       - guides/multi-tenancy.md
