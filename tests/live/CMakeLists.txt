@@ -48,7 +48,7 @@ elseif(WEFT_PROFILE STREQUAL "dev")
       authentication bench_fleet bench_logins bursts_weftbench churn_discovery fleet_costs
       fleet_growth hooks_rooms library_websockets logins_passwords publishing renewal
     WITHOUT allocations append connection_numbers fanout memory keys_load membership metrics_cost
-      instructions scale_losses scale_long_losses
+      instructions scale_losses scale_long_losses integrations_accounts integrations_long_accounts
       weftbench weftbench_emit peers quickstart filter_commands workers browser browser_tokens
       dashboard http_clients http_events http_examples http_openapi javascript javascript_logins
       javascript_emit javascript_package javascript_rooms javascript_storage documents monitoring
