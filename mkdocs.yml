@@ -47,6 +47,7 @@ nav:
       - guides/accounts.md
       - guides/mqtt-migration.md
       - guides/webhooks.md
+      - guides/archive.md
       - guides/multi-tenancy.md
       - guides/load-testing.md
   - Operations:

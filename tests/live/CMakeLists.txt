@@ -56,6 +56,7 @@ elseif(WEFT_PROFILE STREQUAL "dev")
       chat_example chat_long_offline storage_round_trip moves_absence moves_matrix moves_long_matrix
       library_deltas library_examples library_retry libraries_of_others node_losses
       partitions_sessions partitions_long_sessions partitions_long_majority partitions_writers
+      integrations_archive integrations_long_archive
       conflation_slow_callbacks conflation_long_ages
       transfers_dashboard transfers_joins transfers_recoveries transfers_long_catch_up
       bad_links_three_nodes bad_links_long_ten_nodes bad_links_long_slow_networks

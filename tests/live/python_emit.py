@@ -230,8 +230,33 @@ def the_examples_of_the_guide_run(mesh):
                "its will is retained")
 
 
+def the_acknowledgement_examples_of_the_guide_run(mesh):
+    """More unusable messages than the window holds precede a valid one."""
+    node = mesh.start("a")
+    mesh.wait_ready(node)
+    given = "async def save(values):\n    print(*values, sep='\\n')"
+    programs = {heading: section(heading, node.clients, given, "await client.wait_closed()")
+                .replace(", principal='ada', credentials='open sesame'", "")
+                for heading in ("Manual acknowledgement", "Failed messages")}
+    batches, limited = (run_example(mesh, programs, subject) for subject in programs)
+
+    async def run():
+        async with weft.Client(node.clients, timeout=LIMIT_S) as client:
+            await client.emit("sensors/0", {"celsius": 0}, retain=True, delivery=1)
+            await until(lambda: batches.out() and limited.out(), "both have subscribed")
+            await asyncio.gather(*(client.emit("sensors/1", "garbage", delivery=1)
+                                   for _ in range(1100)))
+            await client.emit("sensors/2", {"celsius": 21.5}, delivery=1)
+
+    asyncio.run(run())
+    for program in (batches, limited):
+        wait_until(lambda: "21.5" in program.out() and program.out().count("garbage") == 1100,
+                   f"{program.name} has finished with all messages")
+
+
 if __name__ == "__main__":
     run_tests([a_worker_that_dies_loses_no_job, level_2_arrives_exactly_once_while_a_node_is_killed,
                an_ordinary_subscriber_loses_and_repeats_nothing_in_a_drain,
                a_slow_reader_learns_what_it_lost, a_backlog_of_jobs_does_not_stop_a_handler,
-               refusals_are_reported, deltas_give_exact_values, the_examples_of_the_guide_run])
+               refusals_are_reported, deltas_give_exact_values, the_examples_of_the_guide_run,
+               the_acknowledgement_examples_of_the_guide_run])

@@ -1,0 +1,182 @@
+#!/usr/bin/env python3
+"""Stores emitted messages in SQLite or PostgreSQL, and acknowledges them after the commit.
+See docs/guides/archive.md."""
+
+import argparse
+import asyncio
+import logging
+import os
+import signal
+import sys
+import time
+from collections import Counter, deque
+from datetime import datetime, timezone
+from pathlib import Path
+from typing import Any
+
+# In weft's source tree, the library needs no installation.
+sys.path.insert(1, str(Path(__file__).resolve().parent.parent.parent / "python"))
+import weft  # noqa: E402
+from database import Database, Message, database_at, payload_of  # noqa: E402
+
+BATCH_MAX = 448  # half of a session's window, so that the next batch arrives during a commit
+# Nodes send level 0 messages without waiting for acknowledgements, so these limit their memory.
+QUEUE_MAX, QUEUE_BYTES_MAX = 50_000, 64 * 1024 * 1024
+RETRY_S, REPORT_S, STOP_S = 1, 10, 5
+
+LOG = logging.getLogger("archive")
+
+
+class Archive:
+    """The messages that wait for their commit."""
+
+    def __init__(self, database: Database) -> None:
+        self._database = database
+        self._queue: deque[Message] = deque()
+        self._queued_bytes = 0
+        self._has_work = asyncio.Event()
+        self._is_stopping = False
+        self._totals: Counter[str] = Counter()
+        self._quiet_until: dict[str, float] = {}
+
+    def receive(self, update: weft.Update) -> None:
+        if update.missed:
+            self._warn("messages may have been lost in the cluster", update.missed, update.path)
+        elif not update.delivery and (len(self._queue) >= QUEUE_MAX or
+                                      self._queued_bytes >= QUEUE_BYTES_MAX):
+            self._warn("the queue is full, so level 0 messages are dropped", 1, update.path)
+        elif not (self._is_stopping and update.delivery):
+            now = datetime.now(timezone.utc).isoformat(" ", "milliseconds")
+            self._queue.append(Message(update, now, payload_of(update)))
+            self._queued_bytes += size_of(self._queue[-1])
+            self._has_work.set()
+
+    def stop(self) -> None:
+        """Makes run() return when the queue is empty."""
+        self._is_stopping = True
+        self._has_work.set()
+
+    async def run(self) -> None:
+        """Writes whatever has arrived during the last commit, so batches grow with the load."""
+        await self._commit([])  # creates the tables
+        LOG.info("ready")
+        while self._queue or not self._is_stopping:
+            if not self._queue:
+                self._has_work.clear()
+                await self._has_work.wait()
+                continue
+            batch = [self._queue.popleft() for _ in range(min(len(self._queue), BATCH_MAX))]
+            await self._commit(batch)
+            for message in batch:
+                message.update.ack()
+                self._queued_bytes -= size_of(message)
+        self._database.close()
+
+    async def _commit(self, batch: list[Message]) -> None:
+        """Repeats a batch until it is stored. Unlike nack(), that keeps the order."""
+        has_failed = False
+        while True:
+            try:
+                refused = await asyncio.to_thread(self._database.write, batch)
+                break
+            except Exception as error:
+                has_failed = True
+                self._warn("cannot write to the database, retrying", 1, error)
+                await asyncio.sleep(RETRY_S)
+        if has_failed:
+            LOG.info("the database works again")
+        if refused:
+            self._warn("messages went to the table `refused`", len(refused), "see its `details`")
+
+    def _warn(self, what: str, count: int, detail: object) -> None:
+        """Logs each kind of problem at most once in REPORT_S."""
+        self._totals[what] += count
+        if time.monotonic() >= self._quiet_until.get(what, 0):
+            self._quiet_until[what] = time.monotonic() + REPORT_S
+            LOG.warning("%s (%d so far): %s", what, self._totals[what],
+                        " ".join(str(detail).split()))
+
+
+def size_of(message: Message) -> int:
+    return len(message.payload) + sum(len(key) + len(text) for key, text in message.update.headers)
+
+
+def read_password(path: str | None) -> bytes:
+    if path is None:
+        return os.environb.get(b"WEFT_PASSWORD", b"")
+    return b"".join(Path(path).read_bytes().removeprefix(b"\xef\xbb\xbf").splitlines()[:1])
+
+
+async def serve(options: argparse.Namespace) -> str | None:
+    """Runs until a signal arrives, or returns the reason why it cannot continue."""
+    archive = Archive(database_at(options.database))
+    read_password(options.password_file)  # fails now if the file is unreadable
+    ends: asyncio.Queue[str | None] = asyncio.Queue()
+    async with weft.Client(
+            options.server, name=options.name, expiry=options.expiry, wait=True,
+            principal=options.user, credentials=lambda: read_password(options.password_file),
+            key_file=options.key, server_keys=options.server_key, tls=options.ca,
+            ended=lambda what: ends.put_nowait(f"the subscription to {what.path} was withdrawn"),
+            lost=lambda why: LOG.warning("no connection to weft: %s", why),
+            opened=lambda _: LOG.info("connected to weft")) as client:
+        for selector in options.selectors:
+            await client.subscribe(selector, archive.receive, emitted=True, delivery=1,
+                                   group=options.group, manual_ack=True)
+        for stale in await client.drop_stale_subscriptions():
+            LOG.warning("left %s in the group %s, which an earlier run had joined", *stale)
+        for number in (signal.SIGINT, signal.SIGTERM):
+            asyncio.get_running_loop().add_signal_handler(number, ends.put_nowait, None)
+        writer = asyncio.create_task(archive.run())
+        tasks: list[asyncio.Task[Any]] = [writer, asyncio.create_task(ends.get()),
+                                          asyncio.create_task(client.wait_closed())]
+        done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+        for number in (signal.SIGINT, signal.SIGTERM):  # a second signal ends a blocked write
+            signal.signal(number, signal.SIG_DFL)
+        archive.stop()
+        await asyncio.wait([writer], timeout=STOP_S)
+        why = done.pop().result()
+        return None if why is None else str(why)
+
+
+def parse_options() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(description=__doc__)
+    add, variable = parser.add_argument, os.environ.get
+    add("selectors", nargs="+", metavar="SELECTOR", help="what to store, such as 'sensors/**'")
+    add("--name", required=True, help="this copy's session name; keep it across restarts")
+    add("--database", default="archive.db",
+        help="an SQLite file, or postgresql://USER@HOST/DATABASE (default: archive.db)")
+    add("--group", default="archive", help="copies in a group share the work (default: archive)")
+    add("--expiry", type=int, default=7 * 86400, metavar="SECONDS",
+        help="how long the cluster keeps messages for a stopped copy (default: 7 days)")
+    add("-s", "--server", default=variable("WEFT_SERVER", "127.0.0.1:7310"),
+        help="nodes, as HOST[:PORT],.. or wss://HOST (default: WEFT_SERVER, 127.0.0.1)")
+    add("--user", default=variable("WEFT_USER", ""), help="the principal (default: WEFT_USER)")
+    add("--password-file", default=variable("WEFT_PASSWORD_FILE"), metavar="FILE",
+        help="its first line is the password (default: WEFT_PASSWORD_FILE, or WEFT_PASSWORD)")
+    add("--key", default=variable("WEFT_KEY"), metavar="FILE", help="your secret key, for CURVE")
+    add("--server-key", default=variable("WEFT_SERVER_KEY"), help="the nodes' public keys")
+    add("--ca", metavar="FILE", help="the certificate authority for wss://")
+    options = parser.parse_args()
+    if not (options.name and options.group and options.expiry > 0):
+        parser.error("--name and --group must not be empty, and --expiry must be above 0")
+    if any("#" in selector.split("/") for selector in options.selectors):
+        parser.error("in a selector, write ** instead of MQTT's #")
+    return options
+
+
+def main() -> int:
+    logging.basicConfig(format="%(asctime)s %(levelname)s %(message)s")
+    LOG.setLevel(logging.INFO)
+    try:
+        failure = asyncio.run(serve(parse_options()))
+    except (weft.Error, ValueError, OSError) as error:
+        failure = str(error)
+    except KeyboardInterrupt:
+        failure = None
+    if failure is not None:
+        LOG.error("%s", failure)
+    return int(failure is not None)
+
+
+if __name__ == "__main__":
+    sys.exit(main())

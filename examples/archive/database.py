@@ -1,0 +1,194 @@
+"""database.py - the archive's tables, in SQLite or PostgreSQL. To store other columns, change
+TABLES, INSERT and row_of()."""
+
+import json
+import sqlite3
+from contextlib import suppress
+from typing import Any, NamedTuple
+
+import weft
+
+TABLES = {
+    "messages": "id {id}, received_at {time} NOT NULL, path TEXT NOT NULL, value TEXT, "
+                "bytes {bytes}, headers TEXT, sender TEXT",
+    "refused": "id {id}, received_at {time} NOT NULL, details TEXT NOT NULL, bytes {bytes}",
+}
+# {rows} stands for the placeholders of a whole batch.
+INSERT = "INSERT INTO messages (received_at, path, value, bytes, headers, sender) VALUES {rows}"
+INSERT_REFUSED = "INSERT INTO refused (received_at, details, bytes) VALUES {rows}"
+
+Row = tuple[object, ...]
+
+
+class Message(NamedTuple):
+    update: weft.Update
+    received_at: str
+    payload: bytes
+
+
+def payload_of(update: weft.Update) -> bytes:
+    """Returns the bytes that were sent, or the digits of a number."""
+    if isinstance(update.value, bytes):
+        return update.value
+    if update.ended is not None:  # it clears a retained message
+        return b""
+    return (update.text or str(update.value)).encode()
+
+
+def row_of(message: Message) -> Row:
+    """Returns the parameters of INSERT. If this raises, the message is stored as refused."""
+    update, received_at, payload = message
+    is_text = not isinstance(update.value, bytes) and b"\0" not in payload
+    return (received_at, update.path, payload.decode() if is_text else None,
+            None if is_text else payload,
+            json.dumps(update.headers, default=bytes.hex) if update.headers else None,
+            update.principal or None)
+
+
+def refused_row_of(message: Message, error: Exception) -> Row:
+    """Returns only ASCII and bytes, which a database accepts whatever its encoding."""
+    update = message.update
+    details = {"error": f"{type(error).__name__}: {error}"[:500], "path": update.path,
+               "headers": update.headers, "sender": update.principal}
+    return message.received_at, json.dumps(details, default=bytes.hex), message.payload
+
+
+class Database:
+    """A connection that is reopened after each failure. One thread at a time may use it."""
+
+    placeholder = "?"
+    _connection: Any = None
+
+    def write(self, batch: list[Message]) -> list[Row]:
+        """Commits each message to one of the two tables, and returns the rows of `refused`. If
+        this raises, the caller must repeat the whole batch."""
+        rows, refused = [], []
+        for message in batch:
+            try:
+                rows.append((message, row_of(message)))
+            except Exception as error:
+                refused.append(refused_row_of(message, error))
+        try:
+            if not self._connection:
+                self._open()
+            self._begin()
+            if self._try_insert([row for _, row in rows]):
+                refused += [refused_row_of(message, why) for message, row in rows
+                            if (why := self._try_insert([row]))]
+            self._insert(INSERT_REFUSED, refused)
+            self._connection.execute("COMMIT")
+        except Exception:
+            self.close()
+            raise
+        return refused
+
+    def close(self) -> None:
+        connection, self._connection = self._connection, None
+        if connection is not None:
+            with suppress(Exception):
+                connection.close()
+
+    def _try_insert(self, rows: list[Row]) -> Exception | None:
+        """Inserts all rows, or none and returns why the database refuses their content."""
+        refusal = None
+        self._connection.execute("SAVEPOINT attempt")
+        try:
+            self._insert(INSERT, rows)
+        except Exception as error:
+            if not (isinstance(error, (UnicodeError, OverflowError)) or self._is_refusal(error)):
+                raise
+            refusal = error
+            self._connection.execute("ROLLBACK TO attempt")
+        self._connection.execute("RELEASE attempt")
+        return refusal
+
+    def _insert(self, statement: str, rows: list[Row]) -> None:
+        """Inserts all rows with one statement, which psycopg runs faster than executemany()."""
+        if rows:
+            marks = f"({','.join([self.placeholder] * len(rows[0]))})"
+            self._connection.execute(statement.replace("{rows}", ",".join([marks] * len(rows))),
+                                     [value for row in rows for value in row])
+
+    def _open(self) -> None:
+        raise NotImplementedError
+
+    def _begin(self) -> None:
+        raise NotImplementedError
+
+    def _is_refusal(self, error: Exception) -> bool:
+        """Whether a row has caused the error. All other errors count as an outage."""
+        raise NotImplementedError
+
+
+class SQLite(Database):
+    def __init__(self, path: str) -> None:
+        if path in ("", ":memory:") or "://" in path or "=" in path:
+            raise ValueError("--database must be a file name, or begin with postgresql://")
+        self._path = path
+
+    def _open(self) -> None:
+        self._connection = sqlite3.connect(self._path, isolation_level=None,
+                                           check_same_thread=False)
+        self._connection.execute("PRAGMA journal_mode = WAL")  # readers do not block the archive
+        self._connection.execute("PRAGMA synchronous = FULL")  # a commit survives a power failure
+        for name, columns in TABLES.items():
+            columns = columns.format(id="INTEGER PRIMARY KEY", time="TEXT", bytes="BLOB")
+            self._connection.execute(f"CREATE TABLE IF NOT EXISTS {name} ({columns})")
+
+    def _begin(self) -> None:
+        self._connection.execute("BEGIN IMMEDIATE")
+
+    def _is_refusal(self, error: Exception) -> bool:
+        # The texts are those of a JSON function in an index, and of a value without an SQL type.
+        return (isinstance(error, (sqlite3.IntegrityError, sqlite3.DataError)) or
+                str(error).startswith(("malformed JSON", "Error binding parameter")))
+
+
+class PostgreSQL(Database):
+    placeholder = "%s"
+    # Without the timeouts, a server that vanishes blocks a write for many minutes.
+    DEFAULTS = {"connect_timeout": 10, "keepalives_idle": 10, "keepalives_interval": 5,
+                "tcp_user_timeout": 30_000, "client_encoding": "UTF8"}
+    # SQLSTATE classes: invalid data, a constraint, a size limit, and a trigger's exception.
+    REFUSALS = ("22", "23", "54", "P0")
+
+    def __init__(self, url: str) -> None:
+        try:
+            import psycopg
+        except ImportError:
+            raise ValueError("PostgreSQL requires psycopg 3 (Debian: python3-psycopg)") from None
+        self._driver: Any = psycopg
+        try:
+            self._options = self.DEFAULTS | self._driver.conninfo.conninfo_to_dict(url)
+        except psycopg.Error:  # its text may quote a password
+            raise ValueError("--database is not a valid PostgreSQL URL") from None
+        if self._options.keys() & {"password", "sslpassword"}:
+            raise ValueError("other users can read a password in --database; put it into "
+                             "~/.pgpass or PGPASSWORD")
+
+    def _open(self) -> None:
+        connection = self._connection = self._driver.connect(**self._options, autocommit=True,
+                                                             prepare_threshold=None)
+        with connection.transaction():
+            # Copies may start together, and a role may lack the permission to create tables.
+            connection.execute("SELECT pg_advisory_xact_lock(hashtext('weft archive'))")
+            for name, columns in TABLES.items():
+                if connection.execute("SELECT to_regclass(%s)", [name]).fetchone()[0] is None:
+                    columns = columns.format(id="BIGINT GENERATED ALWAYS AS IDENTITY PRIMARY KEY",
+                                             time="TIMESTAMPTZ", bytes="BYTEA")
+                    connection.execute(f"CREATE TABLE {name} ({columns})")
+
+    def _begin(self) -> None:
+        self._connection.execute("BEGIN")
+        self._connection.execute("SET CONSTRAINTS ALL IMMEDIATE")  # so that no row fails COMMIT
+
+    def _is_refusal(self, error: Exception) -> bool:
+        return (isinstance(error, self._driver.DataError) or
+                str(error).startswith("cannot adapt type") or
+                (getattr(error, "sqlstate", None) or "").startswith(self.REFUSALS))
+
+
+def database_at(location: str) -> Database:
+    """Returns the database without connecting to it. Raises ValueError."""
+    is_postgres = location.startswith(("postgresql://", "postgres://"))
+    return PostgreSQL(location) if is_postgres else SQLite(location)
