@@ -109,8 +109,9 @@ struct weft_emitted {
     bool is_redelivery; /* it may have been delivered before */
 };
 
-/* Receives a message. Above level 0, it is acknowledged after the callback returns. If the program
- * dies before that, a durable session receives it again, or another member of its group does. */
+/* Receives a message. Above level 0, it is acknowledged after the callback returns, unless that
+ * calls weft_manual_ack. If the program dies first, a durable session receives it again, or another
+ * member of its group does. */
 typedef void weft_emitted_fn(struct weft_client *client, const struct weft_emitted *message,
                              void *user);
 
@@ -149,6 +150,37 @@ WEFT_EXPORT enum weft_error weft_subscribe_emitted_wait(struct weft_client *clie
  * callbacks are not called again. Returns the same errors as weft_unsubscribe. */
 WEFT_EXPORT enum weft_error weft_unsubscribe_emitted(struct weft_client *client,
                                                      const char *selector, const char *group);
+
+/* ---- manual acknowledgement and dead letters ---- */
+
+/* Takes over the acknowledgement of the current message, so that returning from the callback does
+ * not acknowledge it. Call it in a weft_emitted_fn or weft_dead_letter_fn, and copy what you need
+ * of the message. The node stops sending while 1,024 messages are unacknowledged.
+ * Returns a receipt for weft_ack or weft_nack. It is 0, which both ignore, at level 0, outside
+ * these callbacks, and without memory; in the last case the message stays unacknowledged. */
+WEFT_EXPORT uint64_t weft_manual_ack(struct weft_client *client);
+
+/* Acknowledges a message, at any time and in any order, also after a reconnection. Only the first
+ * weft_ack or weft_nack of a receipt counts, and none once its subscription or client has ended. */
+WEFT_EXPORT void weft_ack(struct weft_client *client, uint64_t receipt);
+
+/* Reports a failed attempt. The callback gets the message again after 1 s, and the delay doubles
+ * up to 30 s. If failed messages fill the window, a hint reports that (weft_watch_hints).
+ *   error  for the dead letter callback, which gets its first 255 bytes; may be NULL */
+WEFT_EXPORT void weft_nack(struct weft_client *client, uint64_t receipt, const char *error);
+
+/* Receives a message whose attempts have all failed, with the last error and the subscription's
+ * `user`. Returning acknowledges the message, unless it has called weft_manual_ack. After a
+ * weft_nack or a C++ exception, it is called again. */
+typedef void weft_dead_letter_fn(struct weft_client *client, const struct weft_emitted *message,
+                                 const char *error, void *user);
+
+/* Passes a message to dead_letter after max_attempts failed attempts; 0 and NULL: no limit. Call it
+ * after each weft_subscribe_emitted or weft_subscribe_emitted_wait, with the same selector and
+ * group. Returns WEFT_OK or WEFT_INVALID_ARGUMENT (see weft_last_mistake). */
+WEFT_EXPORT enum weft_error weft_set_max_attempts(struct weft_client *client, const char *selector,
+                                                  const char *group, uint32_t max_attempts,
+                                                  weft_dead_letter_fn *dead_letter);
 
 /* ---- named sessions ---- */
 

@@ -19,6 +19,7 @@
 #include "client/lib/api/hints.h"
 #include "client/lib/api/inbox.h"
 #include "client/lib/api/known_sessions.h"
+#include "client/lib/api/receipts.h"
 #include "client/lib/api/rooms.h"
 #include "client/lib/api/subscriptions.h"
 #include "client/lib/api/until_complete.h"
@@ -108,6 +109,7 @@ struct weft_client {
     struct deltas deltas;
     struct emit_subscriptions emit_subscriptions;
     struct inbox inbox;
+    struct receipts receipts;
     struct rooms rooms;
     struct hints hints;
 

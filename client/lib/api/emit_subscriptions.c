@@ -445,6 +445,7 @@ enum weft_error weft_subscribe_emitted(struct weft_client *client, const char *s
     entry->fields = fields;
     entry->callback = callback;
     entry->subscribed = subscribed;
+    entry->max_attempts = 0;
     entry->user = user;
     entry->is_answered = entry->has_begun = false;
     entry->restoration = (struct restoration){0};
@@ -481,6 +482,24 @@ enum weft_error weft_unsubscribe_emitted(struct weft_client *client, const char 
     entry->callback = NULL;
     path_map_clear(&entry->retained);
     entry->unseen = 0;
+    receipts_drop(client, entry->fields.tag);
+    return WEFT_OK;
+}
+
+enum weft_error weft_set_max_attempts(struct weft_client *client, const char *selector,
+                                      const char *group, uint32_t max_attempts,
+                                      weft_dead_letter_fn *dead_letter)
+{
+    struct emit_subscription *entry = find_active(client, selector, group);
+    if (entry == NULL || entry->callback == NULL)
+        return last_error_set(client, WEFT_INVALID_ARGUMENT,
+                              "no subscription has this selector and group; call "
+                              "weft_subscribe_emitted first");
+    if ((max_attempts == 0) != (dead_letter == NULL))
+        return last_error_set(client, WEFT_INVALID_ARGUMENT,
+                              "max_attempts and dead_letter must be given together");
+    entry->max_attempts = max_attempts;
+    entry->dead_letter = dead_letter;
     return WEFT_OK;
 }
 
@@ -571,6 +590,13 @@ static const struct emit_subscription *next_entry(const struct emit_subscription
     return NULL;
 }
 
+const struct emit_subscription *emit_subscriptions_find(const struct emit_subscriptions *all,
+                                                        uint64_t tag)
+{
+    const struct emit_subscription *entry = find_tagged(all, tag);
+    return entry != NULL && entry->callback != NULL ? entry : NULL;
+}
+
 bool emit_subscriptions_has_unclaimed(const struct emit_subscriptions *all,
                                       const struct emit_audience *audience)
 {
@@ -604,6 +630,7 @@ bool emit_subscriptions_deliver(struct weft_client *client, const struct emit_au
         if ((message->is_retained || message->is_removed) && !audience->is_group)
             note_retained(&all->entries[entry - all->entries],
                           span_of(message->path.data, message->path.bytes), message->is_removed);
+        client->emit_subscriptions.called_tag = entry->fields.tag;
         entry->callback(client, message, entry->user);
     }
     return has_any;

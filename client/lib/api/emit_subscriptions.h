@@ -14,6 +14,8 @@ struct emit_subscription {
     char *memory;
     weft_emitted_fn *callback; /* NULL: unclaimed or ending */
     weft_subscribed_fn *subscribed;
+    weft_dead_letter_fn *dead_letter;
+    uint32_t max_attempts; /* 0: unlimited */
     void *user;
     uint64_t claim; /* numbers the claims, from 1; 0: its messages are held */
     uint64_t slot;  /* of the SUBSCRIBE or UNSUBSCRIBE whose reply counts */
@@ -37,6 +39,7 @@ struct emit_subscriptions {
     uint32_t patterns;    /* entries with wildcards, outside groups */
     uint32_t unclaimed;   /* entries whose `claim` is 0, unless they are ending */
     uint64_t claims;
+    uint64_t called_tag; /* of the subscription that received the latest message */
     bool has_had_group;
     /* The search for retained messages that were cleared during an interruption. */
     struct {
@@ -84,6 +87,10 @@ bool emit_subscriptions_is_answered(const struct weft_client *client, const char
  * queued messages, so a transient error leaves it unclaimed instead of ending it. */
 void emit_subscriptions_abandon(struct weft_client *client, const char *selector, const char *group,
                                 enum weft_error error);
+
+/* Returns the subscription with this tag if it has a callback, or else NULL. */
+const struct emit_subscription *emit_subscriptions_find(const struct emit_subscriptions *all,
+                                                        uint64_t tag);
 
 /* Returns whether an unclaimed subscription is among the audience. */
 bool emit_subscriptions_has_unclaimed(const struct emit_subscriptions *all,

@@ -10,7 +10,10 @@
  * (I2) A job, which is a group's message of level 2, is declined only if no callback has received
  *      it or ever will. The node then passes it to another member.
  * (I3) In a migration, the new node replays retained values while the former one still delivers. A
- *      replay is dropped if the former node has delivered a message for its path since then. */
+ *      replay is dropped if the former node has delivered a message for its path since then.
+ * (I4) A deferred message is acknowledged only to a node that has sent it, because after a failover
+ *      its position may belong to another message. If a resumed session receives it again, no
+ *      callback runs, and the program's receipt applies to the new delivery. */
 #include "client/lib/api/inbox.h"
 
 #include <stdlib.h>
@@ -20,8 +23,10 @@
 #include "client/lib/client.h"
 #include "client/lib/core/calls.h"
 #include "client/lib/core/reactor.h"
+#include "proto/hash.h"
 
 enum { SEEN_MAX = 128 * 1024 };   /* per table; the older one is dropped when the newer is full */
+enum { FINISHED_MAX = 4096 };     /* four windows; some messages are never sent again */
 enum { PROCESSED = 1, DECLINED }; /* the values of inbox.received */
 
 /* How long the new node of a migration may still send what the former one has delivered. */
@@ -39,6 +44,30 @@ struct inbox_held {
 static struct span position_key(const uint64_t *position)
 {
     return span_of(position, sizeof *position);
+}
+
+/* Identifies a delivery across connections. */
+struct delivery_key {
+    uint64_t generation, position, origin, seq;
+    uint64_t replay; /* a hash, because a replay has no origin */
+};
+
+static struct delivery_key key_of(const struct emit_delivery *fields, struct span body,
+                                  uint32_t generation)
+{
+    return (struct delivery_key){generation, fields->position, fields->origin, fields->seq,
+                                 fields->is_replay ? hash_fnv1a(path_map_hash(fields->path), body)
+                                                   : 0};
+}
+
+static struct span key_span(const struct delivery_key *key)
+{
+    return span_of(key, sizeof *key);
+}
+
+static uint32_t generation_at(const struct inbox *inbox, enum slot_route route)
+{
+    return route == SLOT_CURRENT ? inbox->generation : inbox->former_generation;
 }
 
 static bool is_job(const struct emit_delivery *fields)
@@ -61,6 +90,9 @@ void inbox_clear(struct inbox *inbox)
     }
     path_map_clear(&inbox->received);
     path_map_clear(&inbox->overtaken);
+    path_map_clear(&inbox->deferred);
+    path_map_clear(&inbox->offered);
+    path_map_clear(&inbox->finished);
     forget_seen(inbox);
 }
 
@@ -72,11 +104,13 @@ void inbox_on_open(struct inbox *inbox, bool is_same_node, bool is_kept)
     if (!is_same_node) {
         inbox->run.position = 0;
         inbox->owed = is_kept ? inbox->received.count : 0;
+        path_map_clear(&inbox->offered);
     }
     if (is_kept)
         return;
     inbox->generation++;
     inbox->last_job = 0;
+    path_map_clear(&inbox->finished);
     path_map_clear(&inbox->received);
 }
 
@@ -117,6 +151,30 @@ static void acknowledge(struct weft_client *client, const struct emit_delivery *
         .position = fields->position, .is_received = is_received, .is_declined = is_declined};
     inbox->run_route = route;
     inbox->run_ns = client->context->recent_ns;
+}
+
+/* Applies the program's receipts to a delivery that it has deferred before (I4). Returns false for
+ * any other delivery. */
+static bool match_deferred(struct weft_client *client, const struct emit_delivery *fields,
+                           struct span body, enum slot_route route)
+{
+    struct inbox *inbox = &client->inbox;
+    if (inbox->deferred.count + inbox->finished.count == 0 || fields->is_stub)
+        return false;
+    const struct delivery_key key = key_of(fields, body, generation_at(inbox, route));
+    bool is_deferred = path_map_get(&inbox->deferred, key_span(&key)) != 0;
+    if (!is_deferred && path_map_get(&inbox->finished, key_span(&key)) == 0)
+        return false;
+    if (route != SLOT_CURRENT)
+        return true;
+    if (is_job(fields) && fields->position > inbox->last_job) /* I2 */
+        inbox->last_job = fields->position;
+    path_map_remove(&inbox->finished, key_span(&key));
+    if (is_deferred)
+        (void)path_map_put(&inbox->offered, key_span(&key), 1);
+    else
+        acknowledge(client, fields, route, false);
+    return true;
 }
 
 void inbox_decline_unread(struct weft_client *client, bool detaches)
@@ -217,10 +275,8 @@ static bool run_callbacks(struct weft_client *client, const struct emit_audience
     return has_any;
 }
 
-static void deliver(struct weft_client *client, const struct emit_delivery *fields,
-                    struct span body, uint64_t after_claim)
+static struct weft_emitted message_of(const struct emit_delivery *fields, struct span body)
 {
-    const struct emit_audience audience = audience_of(fields);
     struct weft_emitted message = {
         .path = client_text(fields->path),
         .headers = client_rows(fields->headers),
@@ -234,7 +290,22 @@ static void deliver(struct weft_client *client, const struct emit_delivery *fiel
         .is_redelivery = fields->is_redelivery,
     };
     calls_value_decode(&message.value, fields->type, body);
-    (void)run_callbacks(client, &audience, &message, fields->principal, after_claim);
+    return message;
+}
+
+static void end_delivery(struct inbox **inbox)
+{
+    (*inbox)->delivery = NULL;
+}
+
+static void deliver(struct weft_client *client, struct inbox_delivery delivery,
+                    uint64_t after_claim)
+{
+    __attribute__((cleanup(end_delivery))) struct inbox *inbox = &client->inbox;
+    const struct emit_audience audience = audience_of(delivery.fields);
+    const struct weft_emitted message = message_of(delivery.fields, delivery.body);
+    inbox->delivery = &delivery;
+    (void)run_callbacks(client, &audience, &message, delivery.fields->principal, after_claim);
     /* Slow callbacks are acknowledged one by one, so that a crash repeats few of them. */
     if (!client->is_destroyed && client->inbox.run.position != 0 &&
         reactor_recent_ns(client->context) != client->inbox.run_ns)
@@ -246,16 +317,15 @@ static size_t measure_copy(const struct emit_delivery *fields, struct span body)
     return fields->path.bytes + fields->headers.bytes + fields->principal.bytes + body.bytes;
 }
 
-/* Appends a copy to the held messages. Returns false without memory. */
-static bool hold(struct inbox *inbox, const struct emit_delivery *fields, struct span body,
-                 uint64_t claims)
+/* Returns NULL without memory. */
+static struct inbox_held *copy_message(const struct emit_delivery *fields, struct span body,
+                                       uint32_t generation)
 {
     size_t bytes = measure_copy(fields, body);
     struct inbox_held *held = malloc(sizeof *held + bytes);
     if (held == NULL)
-        return false;
-    *held = (struct inbox_held){
-        .fields = *fields, .body = body, .generation = inbox->generation, .claims = claims};
+        return NULL;
+    *held = (struct inbox_held){.fields = *fields, .body = body, .generation = generation};
     struct span *const spans[] = {&held->fields.path, &held->fields.headers,
                                   &held->fields.principal, &held->body};
     struct writer writer;
@@ -265,9 +335,20 @@ static bool hold(struct inbox *inbox, const struct emit_delivery *fields, struct
         writer_span(&writer, *spans[i]);
         spans[i]->data = copy;
     }
+    return held;
+}
+
+/* Appends a copy to the held messages. Returns false without memory. */
+static bool hold(struct inbox *inbox, const struct emit_delivery *fields, struct span body,
+                 uint64_t claims)
+{
+    struct inbox_held *held = copy_message(fields, body, inbox->generation);
+    if (held == NULL)
+        return false;
+    held->claims = claims;
     *(inbox->last == NULL ? &inbox->first : &inbox->last->next) = held;
     inbox->last = held;
-    inbox->held_bytes += sizeof *held + bytes;
+    inbox->held_bytes += sizeof *held + measure_copy(fields, body);
     return true;
 }
 
@@ -280,7 +361,8 @@ static void settle_held(struct weft_client *client, struct inbox_held *previous,
     if (inbox->last == held)
         inbox->last = previous;
     inbox->held_bytes -= sizeof *held + measure_copy(&held->fields, held->body);
-    if (held->generation == inbox->generation)
+    if (held->generation == inbox->generation &&
+        !match_deferred(client, &held->fields, held->body, SLOT_CURRENT))
         acknowledge(client, &held->fields, SLOT_CURRENT, is_unwanted(client, &held->fields));
 }
 
@@ -298,6 +380,10 @@ void inbox_release(struct weft_client *client)
     while (held != NULL && !client->is_destroyed && !client->is_closing) {
         __attribute__((cleanup(free_held))) struct inbox_held *settled = NULL;
         const struct emit_audience audience = audience_of(&held->fields);
+        const struct inbox_delivery delivery = {.fields = &held->fields,
+                                                .body = held->body,
+                                                .generation = held->generation,
+                                                .route = SLOT_CURRENT};
         uint64_t claims = held->claims;
         held->claims = client->emit_subscriptions.claims;
         if (held->generation == inbox->generation &&
@@ -308,7 +394,7 @@ void inbox_release(struct weft_client *client)
         if (settled != NULL)
             settle_held(client, previous, settled);
         if (!is_sent_by_both(&held->fields) || !is_duplicate(client, identity_of(&held->fields)))
-            deliver(client, &held->fields, held->body, claims);
+            deliver(client, delivery, claims);
         held = held->next;
     }
     inbox->is_releasing = false;
@@ -356,7 +442,8 @@ void inbox_on_deliver(struct weft_client *client, const struct message *message)
     struct inbox *inbox = &client->inbox;
     const enum slot_route route = client->reading_from;
     struct emit_delivery fields;
-    if (schema_decode(&emit_delivery_schema, message->fields, &fields) != ERROR_OK)
+    if (schema_decode(&emit_delivery_schema, message->fields, &fields) != ERROR_OK ||
+        match_deferred(client, &fields, message->body, route))
         return;
     bool is_current = route == SLOT_CURRENT, is_repeat = is_current && fields.is_redelivery;
     uint32_t known = is_repeat ? path_map_get(&inbox->received, position_key(&fields.position)) : 0;
@@ -374,6 +461,10 @@ void inbox_on_deliver(struct weft_client *client, const struct message *message)
          hold_for_former(client, &fields, message->body)))
         return;
     const struct emit_audience audience = audience_of(&fields);
+    const struct inbox_delivery delivery = {.fields = &fields,
+                                            .body = message->body,
+                                            .generation = generation_at(inbox, route),
+                                            .route = route};
     if (fields.position != 0 &&
         emit_subscriptions_has_unclaimed(&client->emit_subscriptions, &audience))
         (void)hold(inbox, &fields, message->body, client->emit_subscriptions.claims);
@@ -383,10 +474,103 @@ void inbox_on_deliver(struct weft_client *client, const struct message *message)
         (void)path_map_put(&inbox->overtaken, fields.path,
                            (uint32_t)client->emit_subscriptions.claims);
     if (!is_sent_by_both(&fields) || !is_duplicate(client, identity_of(&fields)))
-        deliver(client, &fields, message->body,
+        deliver(client, delivery,
                 fields.is_replay ? path_map_get(&inbox->overtaken, fields.path) : 0);
     if (!is_current && !client->is_destroyed)
         drop_seen(client);
+}
+
+/* ---- deferred acknowledgements (I4) ---- */
+
+struct inbox_held *inbox_defer(struct weft_client *client)
+{
+    struct inbox *inbox = &client->inbox;
+    const struct inbox_delivery *delivery = inbox->delivery;
+    const struct delivery_key key = key_of(delivery->fields, delivery->body, delivery->generation);
+    struct emit_ack *run = &inbox->run;
+    bool is_live = delivery->generation == generation_at(inbox, delivery->route);
+    /* The position is the last of the pending ACK (I1), unless it is already held or deferred. */
+    if (is_live && run->position != 0 && inbox->run_route == delivery->route &&
+        run->position + run->more == key.position) {
+        if (run->more > 0)
+            run->more--;
+        else
+            run->position = 0;
+    }
+    if (is_live && delivery->route == SLOT_CURRENT) {
+        path_map_remove(&inbox->received, position_key(&key.position));
+        (void)path_map_put(&inbox->offered, key_span(&key), 1);
+    }
+    uint32_t count = path_map_get(&inbox->deferred, key_span(&key));
+    if (path_map_put(&inbox->deferred, key_span(&key), count + 1) == NULL)
+        return NULL;
+    return copy_message(delivery->fields, delivery->body, delivery->generation);
+}
+
+/* Queues an ACK apart from the pending one, which may cover a callback that is still running. */
+static void send_single_ack(struct weft_client *client, const struct emit_delivery *fields,
+                            enum slot_route route)
+{
+    const struct emit_ack ack = {.position = fields->position,
+                                 .is_received = fields->delivery == EMIT_EXACTLY_ONCE};
+    if (ack.is_received && route == SLOT_CURRENT)
+        (void)path_map_put(&client->inbox.received, position_key(&ack.position), PROCESSED);
+    if (route == SLOT_CURRENT && !client_is_in_session(client))
+        return;
+    (void)send_buffer_put(&client_connection(client, route)->buffer, &emit_ack_schema, &ack,
+                          KIND_ACK, 0, (struct span){0});
+    reactor_make_ready(client->context, client);
+}
+
+static bool is_being_delivered(const struct inbox *inbox, const struct delivery_key *key)
+{
+    const struct inbox_delivery *delivery = inbox->delivery;
+    if (delivery == NULL || delivery->generation != generation_at(inbox, delivery->route))
+        return false;
+    const struct delivery_key own = key_of(delivery->fields, delivery->body, delivery->generation);
+    return span_equal(key_span(&own), key_span(key));
+}
+
+void inbox_finish(struct weft_client *client, const struct inbox_held *copy, bool is_processed)
+{
+    struct inbox *inbox = &client->inbox;
+    const struct emit_delivery *fields = &copy->fields;
+    const struct delivery_key key = key_of(fields, copy->body, copy->generation);
+    uint32_t count = path_map_get(&inbox->deferred, key_span(&key));
+    if (count > 1) {
+        (void)path_map_put(&inbox->deferred, key_span(&key), count - 1);
+        return;
+    }
+    bool is_offered = path_map_get(&inbox->offered, key_span(&key)) != 0;
+    bool is_current = copy->generation == inbox->generation;
+    path_map_remove(&inbox->deferred, key_span(&key));
+    path_map_remove(&inbox->offered, key_span(&key));
+    if (client->closing.is_begun || client->state == CLIENT_CLOSED ||
+        (is_current && is_held(inbox, fields->position)))
+        return;
+    if (is_being_delivered(inbox, &key)) { /* the next subscription can still defer it */
+        acknowledge(client, fields, inbox->delivery->route, false);
+        return;
+    }
+    bool is_at_former = !is_current && copy->generation == inbox->former_generation &&
+                        client->migration != NULL && client->migration->scout == NULL;
+    /* The former node gets no UNSUBSCRIBE, so an ACK would take the message from its group. */
+    if (is_offered || (is_at_former && (is_processed || !fields->is_group)))
+        send_single_ack(client, fields, is_offered ? SLOT_CURRENT : SLOT_FORMER);
+    if (!is_current || (is_offered && client->state == CLIENT_OPEN))
+        return;
+    if (inbox->finished.count == FINISHED_MAX)
+        path_map_clear(&inbox->finished);
+    (void)path_map_put(&inbox->finished, key_span(&key), 1);
+    inbox->owed += !is_offered && fields->delivery == EMIT_EXACTLY_ONCE;
+}
+
+struct weft_emitted inbox_repeat(const struct inbox_held *copy, struct span *principal)
+{
+    struct weft_emitted message = message_of(&copy->fields, copy->body);
+    message.is_redelivery = true;
+    *principal = copy->fields.principal;
+    return message;
 }
 
 /* ---- values and published messages ---- */

@@ -6,15 +6,26 @@
 
 #include "client/lib/core/path_map.h"
 #include "client/lib/core/slot_table.h"
+#include "client/weft_emit.h"
 #include "proto/emit.h"
 #include "proto/message.h"
 
 struct inbox_held;
 
+/* A DELIVER whose callbacks are running. */
+struct inbox_delivery {
+    const struct emit_delivery *fields;
+    struct span body;
+    uint32_t generation; /* of the inbox that it came from */
+    enum slot_route route;
+    uint64_t receipt, receipt_tag; /* the last result of weft_manual_ack, and its subscription */
+};
+
 struct inbox {
-    struct span principal; /* of the message whose callbacks are running */
-    uint32_t generation;   /* counts the session's inboxes; level 2 keys have the same lifetime */
-    struct emit_ack run;   /* consecutive positions whose ACK is not queued yet; position 0: none */
+    struct inbox_delivery *delivery; /* NULL: none */
+    struct span principal;           /* of the message whose callbacks are running */
+    uint32_t generation; /* counts the session's inboxes; level 2 keys have the same lifetime */
+    struct emit_ack run; /* consecutive positions whose ACK is not queued yet; position 0: none */
     enum slot_route run_route;
     uint64_t run_ns;
     uint64_t last_job; /* the highest acknowledged position of a group's level 2 message, or 0 */
@@ -28,6 +39,11 @@ struct inbox {
     bool has_overflowed;     /* this migration holds no more */
     struct path_map seen[2]; /* identities delivered during a migration; the newer ones first */
     uint64_t seen_ns;
+    uint32_t former_generation; /* of the inbox at the former node of a migration */
+    /* Deliveries whose acknowledgement the program has taken over (I4). */
+    struct path_map deferred; /* each value counts the subscriptions that have not finished */
+    struct path_map offered;  /* those that the current node has sent */
+    struct path_map finished; /* those that are acknowledged when the node sends them again */
 };
 
 void inbox_clear(struct inbox *inbox);
@@ -49,6 +65,17 @@ bool inbox_on_removal(struct weft_client *client, struct span path);
 
 /* Delivers the held messages that no longer have to wait. A callback may destroy the client. */
 void inbox_release(struct weft_client *client);
+
+/* Withholds the ACK of the running delivery until inbox_finish. Returns a copy of the message,
+ * which the caller frees, or NULL without memory. */
+struct inbox_held *inbox_defer(struct weft_client *client);
+
+/* Ends one inbox_defer; the last one of a message acknowledges it.
+ *   is_processed  false: its subscription has ended */
+void inbox_finish(struct weft_client *client, const struct inbox_held *copy, bool is_processed);
+
+/* Returns a deferred message as a redelivery, and its sender. Both point into the copy. */
+struct weft_emitted inbox_repeat(const struct inbox_held *copy, struct span *principal);
 
 /* Queues the pending ACK, of which there must be one. */
 void inbox_send_ack(struct weft_client *client);

@@ -421,6 +421,8 @@ static void restore_state(struct weft_client *client, const struct client_welcom
         events_restart(client);
     }
     deltas_on_open(client, welcome->takes_deltas, has_moved, has_gap);
+    if (has_moved)
+        client->inbox.former_generation = client->inbox.generation;
     inbox_on_open(&client->inbox, is_same_node, is_same_node || welcome->is_resumed);
     if (!has_moved && !is_same_node && !welcome->is_resumed)
         emit_subscriptions_note_gap(&client->emit_subscriptions);

@@ -60,6 +60,7 @@ void teardown_release(struct weft_client *client)
         migration_detach_scout(client);
     if (client->is_gone != NULL)
         *client->is_gone = true;
+    receipts_clear(client);
     if (client->state != CLIENT_CLOSED && !client->closing.is_begun)
         session_close(client);
     slot_table_clear(&client->slots, &context->timers);
