@@ -27,6 +27,11 @@ class _Receipt:
     fields: dict[str, Any]
     is_unstarted: bool  # it is a group's message of level 2, and no callback has received it
     is_processed: bool = False
+    is_offered: bool = True  # the current connection has delivered it
+
+
+def _has_stub(fields: dict[str, Any]) -> bool:
+    return fields.get("delivery") == 2
 
 
 def _is_job(fields: dict[str, Any]) -> bool:
@@ -45,7 +50,7 @@ class Acks:
         self._say = say
         self._receipts: dict[int, _Receipt] = {}
         self._range: dict[str, int] | None = None  # consecutive positions share an ACK
-        self._is_stopped = False
+        self._is_stopped = self._is_suspended = False
         self._last_job = 0  # the highest position of a group's level 2 message
         self._failed: set[int] = set()  # positions that wait for another attempt
         self._is_blocked = False  # they have filled the window, and still take half of it
@@ -59,11 +64,13 @@ class Acks:
             self._receipts.pop(position, None)
             self._add(position, False)
             return False
+        self._is_suspended = False
         # The two sides of a partition may have given a position to different messages.
         known = self._receipts.get(position)
         if known is not None and _identity(known.fields) == _identity(fields):
+            known.is_offered = True
             if known.is_processed:
-                self._add(position, True, known.is_unstarted)
+                self._acknowledge(position, known)
             return False
         self._receipts[position] = _Receipt(fields, _is_job(fields))
         if _is_job(fields):
@@ -90,10 +97,20 @@ class Acks:
         receipt = self._receipts.get(position)
         if receipt is None or receipt.fields is not fields or self._is_stopped:
             return
-        receipt.is_processed = fields.get("delivery") == 2
-        if not receipt.is_processed:
-            del self._receipts[position]
-        self._add(position, receipt.is_processed, receipt.is_unstarted)
+        receipt.is_processed = True
+        if receipt.is_offered:
+            self._acknowledge(position, receipt)
+
+    def suspend(self) -> None:
+        """Withholds each ACK until its message is sent again, because a durable session has lost
+        its connection, and the next node may have another message at that position."""
+        if self._is_suspended:
+            return
+        self._is_suspended = True
+        for position, receipt in list(self._receipts.items()):
+            receipt.is_offered = False
+            if receipt.is_processed and not _has_stub(receipt.fields):
+                del self._receipts[position]  # a whole connection has not brought it again
 
     def stop(self) -> None:
         """Settles nothing more, because the client closes and abandons what is unfinished."""
@@ -101,7 +118,7 @@ class Acks:
 
     def awaits_stubs(self) -> bool:
         """Whether the node has yet to confirm the ACK of a level 2 message."""
-        return any(receipt.is_processed for receipt in self._receipts.values())
+        return any(each.is_processed and _has_stub(each.fields) for each in self._receipts.values())
 
     def leave(self, detaches: bool) -> None:
         """Sends the last ACKs of a connection. They let other members have the jobs that have not
@@ -125,6 +142,12 @@ class Acks:
         waiting, self._range = self._range, None
         if waiting is not None and not self.is_muted:
             self._say(Kind.ACK, wire.encode("emit_ack", waiting))
+
+    def _acknowledge(self, position: int, receipt: _Receipt) -> None:
+        has_stub = _has_stub(receipt.fields)
+        if not has_stub:
+            del self._receipts[position]
+        self._add(position, has_stub, receipt.is_unstarted)
 
     def _add(self, position: int, is_received: bool, is_declined: bool = False) -> None:
         last = self._range

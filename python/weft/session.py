@@ -382,6 +382,8 @@ class Session:
     def _lost(self) -> None:
         self._silence.stop()
         self.here.hang_up()
+        if self.is_durable:
+            self.here.acks.suspend()
         LOG.info("no connection: %s", self.failure)
         notify(None if self.is_leaving else self.options.lost, self.failure)
 

@@ -13,8 +13,8 @@ const MORE_MAX = 65535;
 
 /**
  * @typedef {import('./codec.js').Fields} Fields
- * @typedef {{ fields: Fields, isProcessed: boolean, update?: object }} Receipt
- *     update: what a callback was given
+ * @typedef {{ fields: Fields, isProcessed: boolean, isOffered: boolean, update?: object }} Receipt
+ *     isOffered: the current connection has delivered it. update: what a callback was given
  */
 
 /** @param {Fields} fields */
@@ -30,6 +30,7 @@ export class Acks {
     isMuted = false; // after GOODBYE, or because positions now mean other messages
     #send;
     #isStopped = false;
+    #isSuspended = false;
     #lastJob = 0; // the highest position of a group's level 2 message
 
     /** @param {(fields: Fields) => void} send */
@@ -46,13 +47,15 @@ export class Acks {
             this.#add(position, false);
             return false;
         }
+        this.#isSuspended = false;
         // The two sides of a partition may have given a position to different messages.
         const known = this.#receipts.get(position);
         if (known && known.fields.origin === origin && known.fields.seq === seq) {
-            if (known.isProcessed) this.#add(position, true, isUnstarted(known));
+            known.isOffered = true;
+            if (known.isProcessed) this.#acknowledge(known);
             return false;
         }
-        this.#receipts.set(position, { fields, isProcessed: false });
+        this.#receipts.set(position, { fields, isProcessed: false, isOffered: true });
         if (isJob(fields)) this.#lastJob = Math.max(this.#lastJob, position);
         return true;
     }
@@ -71,11 +74,29 @@ export class Acks {
 
     /** Acknowledges a delivery that was admitted. @param {Fields} fields */
     settle(fields) {
-        const { position, delivery } = fields, receipt = this.#receipts.get(position);
+        const { position } = fields, receipt = this.#receipts.get(position);
         this.#failed.delete(position);
         if (receipt?.fields !== fields || this.#isStopped) return;
-        if (delivery === 2) receipt.isProcessed = true;
-        else this.#receipts.delete(position);
+        receipt.isProcessed = true;
+        if (receipt.isOffered) this.#acknowledge(receipt);
+    }
+
+    /** Withholds each ACK until its message is sent again, because a durable session has lost its
+     *  connection, and the next node may have another message at that position. */
+    suspend() {
+        if (this.#isSuspended) return;
+        this.#isSuspended = true;
+        for (const [position, receipt] of this.#receipts) {
+            receipt.isOffered = false;
+            if (receipt.isProcessed && receipt.fields.delivery !== 2)
+                this.#receipts.delete(position); // a whole connection has not brought it again
+        }
+    }
+
+    /** @param {Receipt} receipt */
+    #acknowledge(receipt) {
+        const { position, delivery } = receipt.fields;
+        if (delivery !== 2) this.#receipts.delete(position);
         this.#add(position, delivery === 2, isUnstarted(receipt));
     }
 
@@ -88,7 +109,8 @@ export class Acks {
 
     /** Whether the node has yet to confirm the ACK of a level 2 message. */
     get awaitsStubs() {
-        return [...this.#receipts.values()].some(({ isProcessed }) => isProcessed);
+        return [...this.#receipts.values()]
+            .some(each => each.isProcessed && each.fields.delivery === 2);
     }
 
     /** Sends the last ACKs of a connection. They let other members have the jobs that have not been

@@ -122,7 +122,10 @@ export class Client {
             },
             opened: opened => this.#opened(opened),
             changed: state => {
-                if (state.state === 'disconnected') rosters.pause();
+                if (state.state === 'disconnected') {
+                    rosters.pause();
+                    if (this.#session.isDurable) this.#inbox.acks?.suspend();
+                }
                 this.#emit('state', state);
             },
             closed: error => {
