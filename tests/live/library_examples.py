@@ -29,7 +29,7 @@ def examples(node):
     found = dict(re.findall(r"^\*\*(\w+)\b.*?^```c\n(.*?)^```", page, re.MULTILINE | re.DOTALL))
     check(list(found) == ["Connect", "Request", "Handle", "Subscribe", "Set", "Control"],
           f"the six examples are there: {list(found)}")
-    for subject in "Messages", "Emitted":
+    for subject in "Messages", "Emitted", "Manual":
         found[subject] = re.search(rf"^## {subject}.*?^```c\n(.*?)^```", page,
                                    re.MULTILINE | re.DOTALL).group(1)
     program = found["Connect"]
@@ -77,6 +77,9 @@ def all_run_as_they_stand(mesh):
     wait_until(lambda: chats.out() == ": hello\n", "the message comes, from nobody in particular")
 
     check(printed(run(mesh, programs, "Emitted")) == "resize 7\n", "the worker gets the job")
+
+    lines = sorted(printed(run(mesh, programs, "Manual")).splitlines())
+    check(lines == ["giving up on readings/8: not a number", "stored 21"], f"it sorts: {lines}")
 
     trial = mesh.ctl_stream(a, "--prop", "tier=trial", "events")
     out = printed(run(mesh, programs, "Control"))
