@@ -482,7 +482,8 @@ enum weft_error weft_unsubscribe_emitted(struct weft_client *client, const char 
     entry->callback = NULL;
     path_map_clear(&entry->retained);
     entry->unseen = 0;
-    receipts_drop(client, entry->fields.tag);
+    if (client->emit_subscriptions.ended != NULL)
+        client->emit_subscriptions.ended(client, entry->fields.tag);
     return WEFT_OK;
 }
 

@@ -40,6 +40,7 @@ struct emit_subscriptions {
     uint32_t unclaimed;   /* entries whose `claim` is 0, unless they are ending */
     uint64_t claims;
     uint64_t called_tag; /* of the subscription that received the latest message */
+    void (*ended)(struct weft_client *client, uint64_t tag); /* after an unsubscribe; may be NULL */
     bool has_had_group;
     /* The search for retained messages that were cleared during an interruption. */
     struct {

@@ -115,7 +115,9 @@ static void finish_receipt(struct receipt *receipt, bool is_processed)
     remove_receipt(receipt);
 }
 
-void receipts_drop(struct weft_client *client, uint64_t tag)
+/* Gives up the messages of a subscription. Their ACKs follow its UNSUBSCRIBE, which has returned a
+ * group's messages to the other members. */
+static void drop_receipts(struct weft_client *client, uint64_t tag)
 {
     for (uint32_t i = client->receipts.count; i > 0; i--)
         if (client->receipts.entries[i - 1]->tag == tag)
@@ -254,6 +256,7 @@ uint64_t weft_manual_ack(struct weft_client *client)
         free(message);
         return 0;
     }
+    client->emit_subscriptions.ended = drop_receipts;
     delivery->receipt_tag = tag;
     delivery->receipt = number_of(receipt);
     return delivery->receipt;

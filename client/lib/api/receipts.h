@@ -19,10 +19,6 @@ struct receipts {
     bool is_blockage_logged;
 };
 
-/* Gives up the messages of a subscription. Call it after queuing UNSUBSCRIBE, which returns a
- * group's messages to the other members. */
-void receipts_drop(struct weft_client *client, uint64_t tag);
-
 /* Frees all receipts of a client that is being destroyed. Held and failed messages stay
  * unacknowledged. */
 void receipts_clear(struct weft_client *client);
