@@ -55,6 +55,10 @@ async def serve(store: Store, args: argparse.Namespace) -> None:
             raise await client.wait_closed()
     except asyncio.CancelledError:
         log.info("stopped")
+    except weft.Error as error:
+        if error.code == weft.Code.ACCESS_DENIED:  # the node's text may blame the missing handler
+            log.error("check the password and the role of %s in the nodes' users file", args.user)
+        raise
 
 
 def read_password(name: str) -> bytes:
