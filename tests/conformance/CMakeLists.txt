@@ -10,7 +10,7 @@ function(weft_conformance client)
   weft_test(conformance_${client} LABEL live NEEDS ${arg_NEEDS} COMMAND
     "${WEFT_PYTHON}" -B "${PROJECT_SOURCE_DIR}/tests/conformance/run.py" ${arg_UNPARSED_ARGUMENTS})
   if(WEFT_PROFILE STREQUAL "release" OR client STREQUAL "c")
-    foreach(scenarios bursts moves)
+    foreach(scenarios acks bursts moves)
       weft_test(conformance_${scenarios}_${client} LABEL live TIMEOUT 300 NEEDS ${arg_NEEDS} COMMAND
         "${CMAKE_COMMAND}" -E env WEFT_LANGUAGE=${client}
         "${WEFT_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/${scenarios}.py")

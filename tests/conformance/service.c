@@ -163,6 +163,7 @@ static void on_removed(struct weft_client *client, const struct weft_topic_remov
 static void on_lost(struct weft_client *client, struct weft_text why, void *user)
 {
     (void)why, (void)user;
+    puts("lost");
     is_leaving = leave != NULL;
     if (is_leaving)
         leave(client);
@@ -180,6 +181,41 @@ static void on_job(struct weft_client *client, const struct weft_emitted *job, v
     (void)raise(SIGSTOP);
     if (leaves_after_job)
         on_lost(client, job->path, user);
+}
+
+static uint64_t receipts[JOBS];
+static size_t receipts_count, dead_letters;
+
+static void on_held(struct weft_client *client, const struct weft_emitted *message, void *user)
+{
+    const char *value = message->value.data;
+    (void)user;
+    if (value[0] == '-') {
+        weft_nack(client, weft_manual_ack(client), "negative");
+    } else {
+        receipts[receipts_count++] = weft_manual_ack(client);
+        printf("held %.*s\n", (int)message->value.bytes, value);
+    }
+}
+
+static void on_dead_letter(struct weft_client *client, const struct weft_emitted *message,
+                           const char *error, void *user)
+{
+    (void)user;
+    printf("dead %.*s %s\n", (int)message->value.bytes, (const char *)message->value.data, error);
+    if (++dead_letters == 1)
+        weft_nack(client, weft_manual_ack(client), "the first dead letter fails");
+}
+
+static void hold(struct weft_client *client, const char *path, char *rest)
+{
+    struct weft_emitted_options options = {.delivery = (enum weft_delivery)strtol(rest, &rest, 10)};
+    const char *group = strtok_r(rest, " ", &rest);
+    uint32_t attempts = (uint32_t)strtol(rest, NULL, 10);
+    options.group = strcmp(group, "-") == 0 ? NULL : group;
+    (void)weft_subscribe_emitted(client, path, &options, on_held, on_working, NULL);
+    if (attempts > 0)
+        (void)weft_set_max_attempts(client, path, options.group, attempts, on_dead_letter);
 }
 
 static void run_command(struct weft_client *client, char *line)
@@ -203,6 +239,16 @@ static void run_command(struct weft_client *client, char *line)
         leave = strstr(rest, "detach") != NULL ? weft_detach : weft_close;
         leaves_after_job = strstr(rest, "job") != NULL;
         (void)weft_subscribe_emitted(client, path, &options, on_job, on_working, NULL);
+    } else if (strcmp(command, "hold") == 0) {
+        hold(client, path, rest);
+    } else if (strcmp(command, "ack") == 0) {
+        weft_ack(client, receipts[strtol(path, NULL, 10)]);
+        puts("settled");
+    } else if (strcmp(command, "nack") == 0) {
+        weft_nack(client, receipts[strtol(path, NULL, 10)], path);
+        puts("settled");
+    } else if (strcmp(command, "drop") == 0) {
+        (void)weft_unsubscribe_emitted(client, path, strtok_r(NULL, " \n", &rest));
     } else if (strcmp(command, "watch") == 0) {
         weft_watch(client, &(struct weft_watcher){.value = on_value, .removed = on_removed});
         (void)weft_subscribe(client, path, NULL, NULL);

@@ -10,7 +10,8 @@ const { WebSocket } = globalThis.WebSocket ? globalThis
 const weft = await connect(process.argv[2].split(','),
     { WebSocket, principal, name, expiry: name && 60000, retry: !!retry, wait: true });
 const outcome = call => call.then(() => 'OK', error => error.code);
-const topics = new Map();
+const topics = new Map(), stops = new Map(), held = [];
+let deadLetters = 0;
 
 const commands = {
     async handle(path) {
@@ -45,6 +46,34 @@ const commands = {
         }, { emitted: true, delivery: 2 });
         console.log('handling');
     },
+    async hold(path, level, group, attempts) {
+        const deadLetter = (update, error) => {
+            console.log('dead', update.value, error);
+            if (++deadLetters === 1) throw new Error('the first dead letter fails');
+        };
+        stops.set(path, await weft.subscribe(path, (value, update) => {
+            if (update.missed) return;
+            if (Number(value) < 0) {
+                update.nack('negative');
+            } else {
+                held.push(update);
+                console.log('held', value);
+            }
+        }, {
+            emitted: true, delivery: Number(level), manualAck: true, ...group !== '-' && { group },
+            ...attempts !== '0' && { maxAttempts: Number(attempts), deadLetter },
+        }));
+        console.log('handling');
+    },
+    ack(index) {
+        held[index].ack();
+        console.log('settled');
+    },
+    nack(index) {
+        held[index].nack(index);
+        console.log('settled');
+    },
+    drop: path => stops.get(path)(),
     watch: selector => weft.subscribe(selector,
         (value, { path, gone }) => topics.set(path, gone ? 0 : Number(value))),
     sum: () => console.log(`sum ${[...topics.values()].reduce((sum, each) => sum + each, 0)}`),
@@ -52,6 +81,7 @@ const commands = {
 
 console.log('open', weft.node, weft.id);
 weft.on('connect', () => console.log('open', weft.node, weft.id));
+weft.on('disconnect', () => console.log('lost'));
 weft.on('close', ({ error }) => console.log('closed', error?.reason ?? error?.code.toLowerCase()));
 for await (const line of createInterface({ input: process.stdin })) {
     const [command, ...words] = line.split(' ');

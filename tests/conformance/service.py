@@ -27,6 +27,40 @@ async def outcome(call):
 class Commands:
     def __init__(self, client):
         self.client, self.topics = client, {}
+        self.held, self.dead_letters, self.stops = [], 0, {}
+
+    async def hold(self, path, level, group, attempts):
+        def on_message(update):
+            if update.missed:
+                return
+            if int(update.value) < 0:
+                update.nack("negative")
+            else:
+                self.held.append(update)
+                report("held", update.value)
+
+        def on_dead_letter(update, error):
+            report("dead", update.value, error)
+            self.dead_letters += 1
+            if self.dead_letters == 1:
+                raise OSError("the first dead letter fails")
+
+        self.stops[path, group] = await self.client.subscribe(
+            path, on_message, emitted=True, delivery=int(level), group=group.strip("-"),
+            manual_ack=True, max_attempts=int(attempts) or None,
+            dead_letter=on_dead_letter if int(attempts) else None)
+        report("handling")
+
+    async def ack(self, index):
+        self.held[int(index)].ack()
+        report("settled")
+
+    async def nack(self, index):
+        self.held[int(index)].nack(index)
+        report("settled")
+
+    async def drop(self, path, group):
+        await self.stops[path, group]()
 
     async def work(self, path, how, when):
         def on_job(_):
@@ -82,12 +116,16 @@ async def main():
     async def report_end():
         report("closed", (await client.wait_closed()).reason.name.lower())
 
+    def on_lost(_):
+        report("lost")
+        EVENTS["lost"].set()
+
     name = os.environ.get("SERVICE_NAME", "")
     async with weft.Client(sys.argv[1], retry="SERVICE_RETRY" in os.environ, timeout=120,
                            name=name, expiry=60 if name else 0,
                            principal=os.environ.get("SERVICE_USER", ""),
                            tls=os.environ.get("NODE_EXTRA_CA_CERTS"),
-                           lost=lambda _: EVENTS["lost"].set(),
+                           lost=on_lost,
                            opened=lambda how: report("open", how.node, how.session)) as client:
         commands, tasks = Commands(client), [asyncio.create_task(report_end())]
         while words := (await asyncio.to_thread(sys.stdin.readline)).split():
