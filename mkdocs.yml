@@ -45,6 +45,7 @@ nav:
       - guides/mqtt.md
       - guides/devices.md
       - guides/accounts.md
+      - guides/bridge.md
       - guides/mqtt-migration.md
       - guides/webhooks.md
       - guides/archive.md

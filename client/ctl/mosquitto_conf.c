@@ -25,6 +25,9 @@ static const struct limit {
 };
 
 #define PLUGIN_OPTION "@(auth|plugin)_opt_*"
+#define OBSTACLE                                                                                   \
+    "it cannot be translated and may restrict access, so the listeners "                           \
+    "that it affects admit no client"
 
 /* Every option of mosquitto 1.4 to 2.1 but clientid_prefixes, which is an obstacle, and why it is
  * not translated if no lookup has found it. The first row whose pattern matches a key applies. */
@@ -33,7 +36,7 @@ static const struct reason {
     enum finding finding;
     const char *why;
 } reasons[] = {
-    {"connection", FINDING_OMITTED, "weft opens no bridges; keep a mosquitto as a relay"},
+    {"connection", FINDING_OMITTED, "weft opens no bridges; see docs/guides/bridge.md"},
     {"@(bridge_*|?(remote_|local_)@(clientid|username|password|cleansession)|address?(es)|topic|"
      "notification@(s|s_local_only|_topic)|try_private|start_type|@(restart|idle)_timeout|"
      "keepalive_interval|round_robin|threshold)",
@@ -316,10 +319,11 @@ void mosquitto_conf_finish(struct mosquitto_conf *conf)
     translate_persistence(conf);
     for (const struct directive *at = conf->first; at != NULL; at = at->next) {
         const struct reason *reason = find_reason(at);
-        if (at->is_obstacle || reason == NULL)
+        if (at->is_obstacle && mosquitto_conf_is(at, "?(auth_|global_)plugin?(_use)"))
             conversion_report(conversion, &at->line, FINDING_OMITTED,
-                              "it cannot be translated and may restrict access, so the listeners "
-                              "that it affects admit no client");
+                              OBSTACLE "; for users in a database, see docs/guides/accounts.md");
+        else if (at->is_obstacle || reason == NULL)
+            conversion_report(conversion, &at->line, FINDING_OMITTED, OBSTACLE);
         else if (!at->is_translated)
             conversion_report(conversion, &at->line, reason->finding, reason->why);
     }

@@ -13,6 +13,8 @@ function(weft_files name)
   list(FILTER files EXCLUDE REGEX "\\.d\\.ts$|/(tsconfig|package)\\.json$")
   # The chat has its own server, and holds node_modules once it is built.
   list(FILTER files EXCLUDE REGEX "^examples/chat/")
+  # The bridge is not a page, and its folder holds node_modules and a site's configuration.
+  list(FILTER files EXCLUDE REGEX "^examples/bridge/")
   set(source "${CMAKE_BINARY_DIR}/${name}.c")
   set(paths ${files})
   list(TRANSFORM paths PREPEND "${PROJECT_SOURCE_DIR}/")

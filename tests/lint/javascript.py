@@ -24,18 +24,21 @@ def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("--build", type=pathlib.Path, required=True)
     tools = parser.parse_args().build / "javascript"
-    why = install(HERE, tools)
+    why = install(HERE, tools) or install(ROOT / "tests/live/mqttjs", tools / "bridge")
     if why is not None:
         print(f"SKIPPED: {why}")
         return SKIPPED
     shutil.copytree(ROOT / "web/client", tools / "node_modules/weft-client", dirs_exist_ok=True)
     chat = [shutil.copy(path, tools) for path in (ROOT / "examples/chat").glob("*.tsx")]
+    bridge = [shutil.copy(path, tools / "bridge") for path in ROOT.glob("examples/bridge/*.mjs")]
     programs = tools / "node_modules/.bin"
     commands = [
         [programs / "tsc", "-p", "web/tsconfig.json"],
         [programs / "tsc", "--allowJs", "--checkJs", "--strict", "--noEmit", "--target", "es2022",
          "--module", "nodenext", "--typeRoots", tools / "node_modules/@types", "--types", "node",
          *FOR_NODE],
+        [programs / "tsc", "--allowJs", "--checkJs", "--strict", "--noEmit", "--target", "es2022",
+         "--module", "nodenext", "--skipLibCheck", *bridge],
         [programs / "tsc", "--strict", "--noEmit", "--target", "es2022", "--module", "nodenext",
          "tests/web/types.ts"],
         [programs / "tsc", "--strict", "--noEmit", "--target", "es2022", "--module", "nodenext",

@@ -1,8 +1,10 @@
 """Installs packages from the npm registry for a check or a test, into the build folder."""
 
 import filecmp
+import pathlib
 import shutil
 import subprocess
+import sys
 
 
 def install(source, folder):
@@ -20,3 +22,7 @@ def install(source, folder):
         return "npm ci failed: " + " ".join(done.stderr.split())[:300]
     shutil.copy(lock, installed)
     return None
+
+
+if __name__ == "__main__":  # npm.py SOURCE FOLDER
+    sys.exit(install(*map(pathlib.Path, sys.argv[1:])))

@@ -60,6 +60,7 @@ elseif(WEFT_PROFILE STREQUAL "dev")
       conflation_slow_callbacks conflation_long_ages
       transfers_dashboard transfers_joins transfers_recoveries transfers_long_catch_up
       bad_links_three_nodes bad_links_long_ten_nodes bad_links_long_slow_networks
+      integrations_bridge integrations_long_bridge
       ${released})
   # CI runs the tests labelled quick in this build. Invalid input is what sanitizers are for.
   get_directory_property(hostile TESTS)
@@ -72,4 +73,15 @@ else()
   weft_scripts(live ${common}
     ONLY attack authentication chaos keys requests topics_file web_threads weftbench workers
     HEAVY ${heavy})
+endif()
+
+# The tests that run the bridge example have no network, so its packages are installed first.
+get_directory_property(bridged TESTS)
+list(FILTER bridged INCLUDE REGEX "^live_(migration_guide|integrations_(long_)?bridge)$")
+if(bridged)
+  weft_test(bridge_packages LABEL live TIMEOUT 600 NEEDS nodejs
+    COMMAND "${WEFT_PYTHON}" -B "${PROJECT_SOURCE_DIR}/tests/lint/npm.py"
+      "${CMAKE_CURRENT_SOURCE_DIR}/mqttjs" "${CMAKE_BINARY_DIR}/bridge")
+  set_tests_properties(bridge_packages PROPERTIES FIXTURES_SETUP bridge)
+  set_tests_properties(${bridged} PROPERTIES FIXTURES_REQUIRED bridge)
 endif()

@@ -191,8 +191,13 @@ def foreign_syntax_causes_warnings(mesh):
     node.wait_log(r"(?s)mqtt-prefix [^\n]*name=c1 .*mqtt-prefix [^\n]*name=c2 ")
 
 
+def bridges_and_plugins_point_to_their_guides(mesh):
+    found = str(convert(mesh, "listener 1\nplugin auth.so\nconnection cloud\naddress a:1\n"))
+    check("guides/bridge.md" in found and "guides/accounts.md" in found, found)
+
+
 run_tests([websocket_listeners_can_name_interfaces_of_other_machines,
            listeners_never_gain_access, the_service_can_write_the_topics_file,
            every_option_of_mosquitto_is_known, unreadable_input_writes_nothing,
            hundreds_of_users_keep_their_own_rules, exposed_listeners_need_protection,
-           foreign_syntax_causes_warnings])
+           foreign_syntax_causes_warnings, bridges_and_plugins_point_to_their_guides])

@@ -11,9 +11,10 @@ from _brokers import dial, issue, need_mosquitto, password_line, start_mosquitto
 from _mesh import BIN, SOURCE, check, in_own_network, run_tests, wait_until
 from _mqtt import NOT_AUTHORIZED, WebSocketStream, Will, connect, remaining_messages, settings
 from _websocket import WebSocket
+from integrations._bridge import guide_block, start_bridge
 
 GUIDE = pathlib.Path(SOURCE, "docs/guides/mqtt-migration.md").read_text()
-COMMANDS, COPY, BOTH, RELAY, PERMISSIONS = re.findall(r"```\w*\n(.*?)```", GUIDE, re.S)
+COMMANDS, COPY, BOTH, PERMISSIONS = re.findall(r"```\w*\n(.*?)```", GUIDE, re.S)
 TLS = "cafile issuer.crt\ncertfile server.crt\nkeyfile server.key\n"
 LISTENERS = (f"listener 1883\nlistener 8883\n{TLS}listener 9001\nprotocol websockets\n"
              f"listener 9002\nprotocol websockets\n{TLS}")
@@ -135,7 +136,8 @@ def an_installation_moves(mesh):
 
     start_mosquitto(mesh, "listener 8883\ncafile ca.crt\ncertfile cloud.crt\nkeyfile cloud.key\n"
                           "require_certificate true\nuse_identity_as_username true\n")
-    start_mosquitto(mesh, fill(RELAY))
+    write(mesh, "bridge.password", fill("KEY\n"))
+    start_bridge(mesh, [], **json.loads(fill(guide_block("text")).replace("site7/", "")))
     cloud = connect(None, sock=dial(mesh, ("127.0.0.1", 8883), certificate="site"))
     wait_forwarded(moved, cloud, "devices/pump/flow")
     wait_forwarded(cloud, connect(b, "p1", **PUMP), "commands/p1")
