@@ -169,7 +169,7 @@ struct mesh_config {
     uint32_t sync_grace_ms;  /* how long a lookup waits for the first synchronization */
     uint32_t stop_delay_ms;  /* after MESH_DRAIN the node keeps serving for this long */
     uint32_t drain_limit_ms; /* then clients have this long to move; 0: no draining */
-    uint32_t work_budget;    /* work budget of one loop iteration: mesh/backlog.h */
+    uint32_t work_budget;    /* work budget of one loop iteration: mesh/loop/backlog.h */
     bool persists_topics;    /* the daemon has a topics file: mesh_persist_changes */
     bool syncs_always;       /* acknowledgements wait for that file: mesh/node/disk_sync.h */
     bool has_crashed;        /* the previous run did not write all its changes to that file */

@@ -39,10 +39,10 @@ struct durable_chunk {
 /* KIND_REPLICATED: a cumulative acknowledgment. */
 struct durable_ack {
     uint64_t stream;
-    uint64_t index;      /* of the next chunk that the sender of this message expects */
-    uint64_t probe;      /* the highest received */
-    uint64_t head;       /* of its directory log */
-    uint64_t view;       /* with `probe`: a digest of its members; see mesh/durable/census.h */
+    uint64_t index; /* of the next chunk that the sender of this message expects */
+    uint64_t probe; /* the highest received */
+    uint64_t head;  /* of its directory log */
+    uint64_t view;  /* with `probe`: a digest of its members; see mesh/durable/recovery/census.h */
     uint64_t clock_ms;   /* with `probe`: its mesh/node/shared_clock.h */
     bool has_gap;        /* a later chunk arrived, so the missing ones must be resent */
     bool is_broken;      /* it cannot continue this stream */

@@ -1,5 +1,5 @@
 /* check_notes.h - what `weftctl check cluster` prints beside its verdict. The nodes supply all
- * texts of their conditions (mesh/conditions.c), so those of a later release are shown too. */
+ * texts of their conditions (mesh/loop/conditions.c), so those of a later release are shown too. */
 #ifndef WEFT_CLIENT_CTL_CHECK_NOTES_H
 #define WEFT_CLIENT_CTL_CHECK_NOTES_H
 

@@ -173,7 +173,8 @@ static void handle_ping(struct mqtt_session *session, const struct mqtt_packet *
         return;
     }
     bytebuf_append(&session->context->to_client, pingresp, sizeof(pingresp));
-    /* An empty ACK tells the core that clients can reach it; see mesh/durable/isolation.h. */
+    /* An empty ACK tells the core that clients can reach it; see
+     * mesh/durable/recovery/isolation.h. */
     (void)mqtt_output_to_core(session, &(struct mqtt_native){.kind = KIND_ACK});
 }
 

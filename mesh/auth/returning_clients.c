@@ -2,8 +2,8 @@
  * another node has adopted its will, and the will may move again. */
 #include "mesh/auth/returning_clients.h"
 
+#include "mesh/durable/host/will.h"
 #include "mesh/durable/name_index.h"
-#include "mesh/durable/will.h"
 #include "mesh/sessions/session_terms.h"
 
 enum {

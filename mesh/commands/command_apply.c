@@ -2,7 +2,7 @@
 #include "mesh/commands/command_apply.h"
 
 #include "mesh/durable/named_control.h"
-#include "mesh/emit/emit_subscriptions.h"
+#include "mesh/emit/subscriptions/emit_subscriptions.h"
 #include "mesh/failover/session_draft.h"
 #include "mesh/service_base/tombstones.h"
 #include "mesh/sessions/client_events.h"

@@ -2,8 +2,8 @@
 #include "mesh/commands/command_subscribers.h"
 
 #include "mesh/commands/session_details.h"
-#include "mesh/emit/inbox_limits.h"
-#include "mesh/emit/recipient.h"
+#include "mesh/emit/delivery/inbox_limits.h"
+#include "mesh/emit/delivery/recipient.h"
 #include "mesh/topics/topics.h"
 #include "proto/selector.h"
 

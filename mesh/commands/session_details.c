@@ -1,8 +1,8 @@
 /* session_details.c - statistics are local: they restart when a session moves to another node. */
 #include "mesh/commands/session_details.h"
 
-#include "mesh/emit/inbox_limits.h"
-#include "mesh/emit/recipient.h"
+#include "mesh/emit/delivery/inbox_limits.h"
+#include "mesh/emit/delivery/recipient.h"
 #include "mesh/sessions/rate_limits.h"
 #include "mesh/sessions/session_table.h"
 #include "mesh/sessions/session_terms.h"

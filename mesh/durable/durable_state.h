@@ -13,13 +13,13 @@
 #ifndef WEFT_MESH_DURABLE_DURABLE_STATE_H
 #define WEFT_MESH_DURABLE_DURABLE_STATE_H
 
-#include "mesh/durable/census.h"
-#include "mesh/durable/departure.h"
 #include "mesh/durable/durable.h"
-#include "mesh/durable/mark_expiry.h"
-#include "mesh/durable/migration.h"
-#include "mesh/durable/op_stream.h"
-#include "mesh/durable/rebalance.h"
+#include "mesh/durable/host/mark_expiry.h"
+#include "mesh/durable/moves/departure.h"
+#include "mesh/durable/moves/migration.h"
+#include "mesh/durable/moves/rebalance.h"
+#include "mesh/durable/recovery/census.h"
+#include "mesh/durable/replicas/op_stream.h"
 #include "mesh/emit/state.h"
 #include "mesh/node/retry.h"
 #include "proto/session_record.h"

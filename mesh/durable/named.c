@@ -2,11 +2,11 @@
  * costs O(1), and one that is undone before the next write is never written. */
 #include "mesh/durable/named.h"
 
-#include "mesh/durable/inbox_stage.h"
 #include "mesh/durable/name_index.h"
-#include "mesh/durable/unhosted.h"
-#include "mesh/emit/recipient.h"
-#include "mesh/emit/window.h"
+#include "mesh/durable/replicas/inbox_stage.h"
+#include "mesh/durable/storage/unhosted.h"
+#include "mesh/emit/delivery/recipient.h"
+#include "mesh/emit/publish/window.h"
 #include "mesh/service_base/lost_nodes.h"
 
 static struct hashmap_key handle_key(uint64_t source, uint64_t handle)

@@ -1,11 +1,11 @@
 /* named_control.c - commands wait for the same tickets as emitted messages do. */
 #include "mesh/durable/named_control.h"
 
-#include "mesh/durable/host_state.h"
+#include "mesh/durable/host/host_state.h"
 #include "mesh/durable/name_index.h"
 #include "mesh/durable/named.h"
-#include "mesh/durable/peer_stream.h"
-#include "mesh/emit/lost_hosts.h"
+#include "mesh/durable/replicas/peer_stream.h"
+#include "mesh/emit/recovery/lost_hosts.h"
 #include "mesh/service_base/lost_nodes.h"
 #include "mesh/sessions/session_terms.h"
 

@@ -8,9 +8,9 @@
 #ifndef WEFT_MESH_EMIT_STATE_H
 #define WEFT_MESH_EMIT_STATE_H
 
-#include "mesh/emit/inbox.h"
-#include "mesh/emit/interest_index.h"
-#include "mesh/emit/slow_start.h"
+#include "mesh/emit/delivery/inbox.h"
+#include "mesh/emit/delivery/slow_start.h"
+#include "mesh/emit/routing/interest_index.h"
 #include "mesh/node/retry.h"
 #include "mesh/queue/fanout.h"
 #include "mesh/service_base/service_env.h"
@@ -122,7 +122,7 @@ enum recipient_change {
     RECIPIENT_CHANGED_LAZILY = 8, /* with any of these: nothing waits for it to commit */
 };
 
-/* How far a session has moved to another node; mesh/durable/host_state.h has the diagram. */
+/* How far a session has moved to another node; mesh/durable/host/host_state.h has the diagram. */
 enum recipient_handover {
     HANDOVER_NONE,
     HANDOVER_SENT,     /* its state is on its way, and the receiver has not answered */

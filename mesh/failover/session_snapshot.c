@@ -1,7 +1,7 @@
 /* session_snapshot.c - writes, reads and checks session records. */
 #include "mesh/failover/session_snapshot.h"
 
-#include "mesh/emit/emit_subscriptions.h"
+#include "mesh/emit/subscriptions/emit_subscriptions.h"
 #include "mesh/sessions/reauth.h"
 #include "mesh/sessions/restoration.h"
 #include "mesh/sessions/session_import.h"

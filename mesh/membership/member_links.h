@@ -44,8 +44,8 @@ void member_links_reset_health(struct peer *peer);
 
 enum { LINK_TRIAL_MS = 5000 }; /* two handshakes in a row, even if each loses a SYN */
 
-/* Returns the link for one round of a trial (mesh/step_out.h) with a member that counts as dead, or
- * NULL. It is bound to no instance, so no service sees it, and it closes by itself. */
+/* Returns the link for one round of a trial (mesh/loop/step_out.h) with a member that counts as
+ * dead, or NULL. It is bound to no instance, so no service sees it, and it closes by itself. */
 struct link *member_links_trial(struct membership *membership, uint64_t instance, uint64_t round);
 
 #endif

@@ -3,7 +3,8 @@
  * Two nodes that cannot reach each other can order requests only by time. With wall clocks, one
  * wrong clock would let an earlier Clean Start discard a later session. This clock therefore starts
  * from the wall clock and then runs monotonically. In a cluster with named sessions, members
- * exchange it in their probes (mesh/durable/peer_sync.h), and follow the one that is ahead.
+ * exchange it in their probes (mesh/durable/recovery/peer_sync.h), and follow the one that is
+ * ahead.
  * Memory: it is part of struct context. Zeroed, it starts at its first reading. */
 #ifndef WEFT_MESH_NODE_SHARED_CLOCK_H
 #define WEFT_MESH_NODE_SHARED_CLOCK_H

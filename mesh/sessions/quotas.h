@@ -40,7 +40,7 @@ struct quota_account {
     uint64_t refused_until_ns;        /* .. and is valid until then */
     struct {
         uint64_t number, bytes, largest_bytes;
-    } survey; /* used by mesh/emit/inbox_limits.c */
+    } survey; /* used by mesh/emit/delivery/inbox_limits.c */
 };
 
 struct quotas {

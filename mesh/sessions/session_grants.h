@@ -34,7 +34,7 @@ void session_grants_describe(const struct sessions *sessions, struct span princi
                              struct strbuf *text);
 
 /* Records whether the node has lacked members for long enough to refuse clients
- * (mesh/minority.h). */
+ * (mesh/loop/minority.h). */
 void session_grants_set_minority(struct sessions *sessions, bool is_minority);
 
 /* Returns why such a node does not serve the session, or NULL if it does. */

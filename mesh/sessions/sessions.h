@@ -50,7 +50,8 @@ enum session_change {
     SESSION_CHANGED_GRANTS = 128, /* the grant record of its principal */
 };
 
-/* Progress of an open session's migration in a drain or a rebalancing round (mesh/lifecycle.h).
+/* Progress of an open session's migration in a drain or a rebalancing round
+ * (mesh/loop/lifecycle.h).
  *
  *     STAYS -> MOVE_SENT                     the drain reaches it
  *     MOVE_SENT -> UNLISTED                  its client cannot move, or has not moved in time
@@ -218,9 +219,10 @@ struct session {
     struct session_terms *terms; /* NULL: it has no name; see session_named.h */
     uint32_t large_bytes_max;    /* see large_messages.h; 0: its client takes only 1 MiB */
     uint32_t emitted_subscriptions; /* set by mesh/emit */
-    uint64_t connected_event_ms;    /* used by mesh/emit/system_events.c; 0: it is not connected */
-    uint32_t operations;            /* used by mesh/topics: its pending SETs and REMOVEs */
-    uint32_t removals;              /* of those, the REMOVEs of many topics */
+    uint64_t
+        connected_event_ms; /* used by mesh/emit/publish/system_events.c; 0: it is not connected */
+    uint32_t operations;    /* used by mesh/topics: its pending SETs and REMOVEs */
+    uint32_t removals;      /* of those, the REMOVEs of many topics */
     struct {
         uint32_t sent;        /* MOVE_SENT: messages sent to it by the last poll .. */
         bool had_backlog : 1; /* .. and whether more were waiting for credit */
@@ -320,7 +322,7 @@ const struct auth_chain *sessions_chain(const struct sessions *sessions);
 struct span sessions_anonymous_roles(const struct sessions *sessions);
 
 /* Returns the rules that session->permissions refers to, which may be those from before a reload
- * (mesh/reload.h). Call it before reading that set, because it may update it. */
+ * (mesh/loop/reload.h). Call it before reading that set, because it may update it. */
 const struct permissions *sessions_permissions_of(struct sessions *sessions,
                                                   const struct session *session);
 
@@ -477,7 +479,7 @@ void sessions_note_departure(struct sessions *sessions, const struct session *se
 void sessions_watch_departures(struct sessions *sessions, session_departure_fn *call, void *owner);
 const struct session_moves *sessions_moves(const struct sessions *sessions);
 
-/* Sends MOVE, which asks the client to migrate. mesh/lifecycle.h schedules the drain. */
+/* Sends MOVE, which asks the client to migrate. mesh/loop/lifecycle.h schedules the drain. */
 void sessions_drain_send_move(struct sessions *sessions, struct session *session);
 
 uint32_t

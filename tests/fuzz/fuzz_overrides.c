@@ -2,7 +2,7 @@
  * Its principal never changes. The first byte of the input says how long the first list is. */
 #include <stdlib.h>
 
-#include "mesh/core.h"
+#include "mesh/loop/core.h"
 #include "mesh/sessions/session_named.h"
 #include "mesh/sessions/session_overrides.h"
 #include "mesh/sessions/session_table.h"

@@ -67,6 +67,8 @@ PROGRAM_HEADERS_REFUSED = {
 def room_of(path):
     """proto, daemon, client, client/ctl, bench, ..; inside the mesh: mesh or mesh/ROOM."""
     parts = path.split("/")
+    if path.startswith("mesh/loop/"):  # the top layer, together with mesh/mesh.c
+        return "mesh"
     if parts[0] in ("mesh", "client", "tests") and len(parts) > 2 and parts[1] != "lib":
         return "/".join(parts[:2])
     return parts[0]
@@ -75,7 +77,7 @@ def room_of(path):
 def is_vocabulary(root, path):
     """The words of the door (config, counters, orders): headers in mesh/ itself, the door apart,
     that stand on proto and on each other only. Every room and the daemon may speak them."""
-    if room_of(path) != "mesh" or path == DOOR or not path.endswith(".h"):
+    if not re.fullmatch(r"mesh/\w+\.h", path) or path == DOOR:
         return False
     targets = [target for kind, target in INCLUDE.findall(read(root, path)) if kind == '"']
     return all(target.startswith("proto/") or (target != path and (root / target).exists()

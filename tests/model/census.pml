@@ -1,5 +1,5 @@
-/* census.pml - a model of the census (mesh/durable/census.h) and of the tombstone that depends on
- * it (mesh/durable/name_tombstones.h), for the model checker Spin.
+/* census.pml - a model of the census (mesh/durable/recovery/census.h) and of the tombstone that
+ * depends on it (mesh/durable/recovery/name_tombstones.h), for the model checker Spin.
  *
  * A session has copies on some of N nodes when its client ends it at node 0, which may never have
  * heard of it. Until a node sees the tombstone, it replicates and moves its copy as usual. There
@@ -57,8 +57,9 @@ inline host(i) {
 
 inline forget_replica(i) { source[i] = NOBODY; dropping = dropping & ~(1 << i) }
 
-/* A node cannot confirm a census while it has an orphan, or a DROP that is not acknowledged. Nor can
- * one that was declared dead meanwhile: a census is void before such a node can have returned. */
+/* A node cannot confirm a census while it has an orphan, or a DROP that is not acknowledged. Nor
+ * can one that was declared dead meanwhile: a census is void before such a node can have
+ * returned. */
 inline review(i) {
     is_busy = doubted >> i & 1;
 #ifndef NO_ORPHAN_RULE

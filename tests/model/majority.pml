@@ -1,5 +1,5 @@
-/* majority.pml - a model of one durable session that is stored on a majority (mesh/durable/quorum.h,
- * ballot.h and revision.h). tests/sim/long_census.sh checks it.
+/* majority.pml - a model of one durable session that is stored on a majority
+ * (mesh/durable/majority/quorum.h, ballot.h and revision.h). tests/sim/long_census.sh checks it.
  *
  * Each node has at most one copy, which stands for the merge of its hosted session, its replicas
  * and its file. Any node with a copy may act as a host at any time, and a copy may reach any node

@@ -9,7 +9,7 @@
  * A file that is older than a removal which the cluster has forgotten would bring that topic back.
  * Nodes that start together exchange their files before they can know this, so files are
  * *provisional* at first: their entries are served, but not adopted, and can still be discarded.
- * They are confirmed by a serving member whose own are, or else by mesh/lifecycle.c.
+ * They are confirmed by a serving member whose own are, or else by mesh/loop/lifecycle.c.
  * Memory: one log writer for the file. */
 #ifndef WEFT_MESH_TOPICS_STORE_PERSIST_H
 #define WEFT_MESH_TOPICS_STORE_PERSIST_H

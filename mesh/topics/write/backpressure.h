@@ -1,6 +1,7 @@
 /* backpressure.h - delays writes whose subscribers cannot keep up.
  * Batching makes an update so cheap that one publisher can outrun thousands of subscribers that
- * read at full speed. Only writes to their topics wait; mesh/backlog.h holds them meanwhile. */
+ * read at full speed. Only writes to their topics wait; mesh/loop/backlog.h holds them
+ * meanwhile. */
 #ifndef WEFT_MESH_TOPICS_WRITE_BACKPRESSURE_H
 #define WEFT_MESH_TOPICS_WRITE_BACKPRESSURE_H
 

@@ -11,7 +11,7 @@
  * weftd. */
 #include "daemon/base/clock.h"
 #include "daemon/gateway/gateway.h"
-#include "mesh/core.h"
+#include "mesh/loop/core.h"
 #include "proto/kind.h"
 
 #include <inttypes.h>

@@ -7,13 +7,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "mesh/durable/host_state.h"
+#include "mesh/durable/host/host_state.h"
 #include "mesh/durable/name_index.h"
-#include "mesh/durable/name_tombstones.h"
 #include "mesh/durable/named.h"
-#include "mesh/durable/state_codec.h"
-#include "mesh/emit/lost_hosts.h"
-#include "mesh/emit/session_names.h"
+#include "mesh/durable/recovery/name_tombstones.h"
+#include "mesh/durable/replicas/state_codec.h"
+#include "mesh/emit/recovery/lost_hosts.h"
+#include "mesh/emit/recovery/session_names.h"
 #include "tests/sim/devices/inspect.h"
 
 struct line {

@@ -4,7 +4,7 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
-#include "mesh/core.h"
+#include "mesh/loop/core.h"
 
 struct heard_event heard_events[HEARD_EVENTS_MAX];
 size_t heard_events_count;

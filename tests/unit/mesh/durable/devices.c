@@ -2,8 +2,8 @@
 
 #include <stdio.h>
 
-#include "mesh/core.h"
 #include "mesh/durable/durable_state.h"
+#include "mesh/loop/core.h"
 #include "tests/unit/mesh/tenants.h"
 
 enum { PATIENCE_MS = 15000 };

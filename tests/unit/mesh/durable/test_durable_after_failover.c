@@ -1,6 +1,6 @@
 /* test_durable_after_failover.c - a lost node still lists its sessions. What they hold must neither
  * end before their clients are back, nor outlast them afterwards. */
-#include "mesh/core.h"
+#include "mesh/loop/core.h"
 #include "tests/unit/mesh/durable/devices.h"
 #include "tests/unit/mesh/listed_users.h"
 #include "tests/unit/mesh/returners.h"

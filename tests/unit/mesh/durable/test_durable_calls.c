@@ -1,7 +1,7 @@
 /* test_durable_calls.c - calls from and to a session that has one connection while it moves. */
 #include <criterion/criterion.h>
 
-#include "mesh/core.h"
+#include "mesh/loop/core.h"
 #include "mesh/session_timeouts.h"
 #include "tests/unit/mesh/durable/devices.h"
 #include "tests/unit/mesh/returners.h"

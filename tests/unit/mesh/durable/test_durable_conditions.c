@@ -1,7 +1,7 @@
-/* test_durable_conditions.c - when the conditions of mesh/conditions.c begin and end. */
+/* test_durable_conditions.c - when the conditions of mesh/loop/conditions.c begin and end. */
 #include <stdio.h>
 
-#include "mesh/core.h"
+#include "mesh/loop/core.h"
 #include "tests/unit/mesh/durable/devices.h"
 
 enum { NEAR, HOST };

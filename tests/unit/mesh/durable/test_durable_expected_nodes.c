@@ -2,7 +2,7 @@
  * nodes learn of them, and how an operator removes one. */
 #include <stdio.h>
 
-#include "mesh/core.h"
+#include "mesh/loop/core.h"
 #include "mesh/service_base/lost_reports.h"
 #include "tests/unit/mesh/cluster_disks.h"
 #include "tests/unit/mesh/durable/devices.h"

@@ -2,7 +2,7 @@
  * one slice has. */
 #include <stdio.h>
 
-#include "mesh/core.h"
+#include "mesh/loop/core.h"
 #include "mesh/sessions/session_grants.h"
 #include "tests/unit/mesh/durable/devices.h"
 #include "tests/unit/mesh/grants/grantees.h"

@@ -1,9 +1,9 @@
 /* test_durable_groups.c - durable members of groups, whose inboxes are replicated. */
 #include <string.h>
 
-#include "mesh/core.h"
-#include "mesh/emit/marks.h"
+#include "mesh/emit/delivery/marks.h"
 #include "mesh/emit/state.h"
+#include "mesh/loop/core.h"
 #include "tests/unit/mesh/durable/devices.h"
 
 #define JOIN(client) SUBSCRIBE(client, "jobs/+", .group = span_text("workers"), .delivery = 1)

@@ -1,7 +1,7 @@
 /* test_durable_limits.c - full inboxes of offline sessions, and a node without memory for a peer's
  * subscription. */
-#include "mesh/core.h"
-#include "mesh/emit/recipient.h"
+#include "mesh/emit/delivery/recipient.h"
+#include "mesh/loop/core.h"
 #include "tests/unit/mesh/durable/devices.h"
 
 TestSuite(durable_limits, .init = devices_begin, .fini = cluster_end);

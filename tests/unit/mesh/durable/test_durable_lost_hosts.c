@@ -1,7 +1,7 @@
 /* test_durable_lost_hosts.c - messages for a session that moves while its publisher's node cannot
  * see all of its hosts. That node must neither take the session for ended nor address it twice. */
-#include "mesh/core.h"
 #include "mesh/emit/state.h"
+#include "mesh/loop/core.h"
 #include "proto/durable.h"
 #include "tests/unit/mesh/cluster_disks.h"
 #include "tests/unit/mesh/durable/devices.h"

@@ -1,5 +1,5 @@
 /* test_durable_moving_inboxes.c - a small inbox on a full node, while large ones change nodes. */
-#include "mesh/core.h"
+#include "mesh/loop/core.h"
 #include "tests/unit/mesh/durable/devices.h"
 
 enum { LIMIT_BYTES = 256 * 1024 };

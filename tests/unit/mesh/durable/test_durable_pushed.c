@@ -1,8 +1,8 @@
 /* test_durable_pushed.c - a durable session keeps the subscriptions of controllers. */
 #include <stdio.h>
 
-#include "mesh/core.h"
-#include "mesh/event_pump.h"
+#include "mesh/loop/core.h"
+#include "mesh/loop/event_pump.h"
 #include "mesh/topics/read/pushed_subscriptions.h"
 #include "proto/selector.h"
 #include "tests/unit/mesh/durable/devices.h"

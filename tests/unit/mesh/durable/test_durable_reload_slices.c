@@ -1,6 +1,6 @@
 /* test_durable_reload_slices.c - a reload reaches every kind of receiver on every transport in
  * slices. What it still permits is never lost, and what it revokes ends before it is reported. */
-#include "mesh/core.h"
+#include "mesh/loop/core.h"
 #include "mesh/sessions/session_table.h"
 #include "tests/unit/mesh/durable/devices.h"
 

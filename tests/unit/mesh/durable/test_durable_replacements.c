@@ -2,7 +2,7 @@
  * does when it loses the cluster. */
 #include <stdio.h>
 
-#include "mesh/core.h"
+#include "mesh/loop/core.h"
 #include "tests/unit/mesh/durable/devices.h"
 
 TestSuite(replacements, .init = devices_begin, .fini = cluster_end);

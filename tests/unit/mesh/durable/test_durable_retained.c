@@ -3,8 +3,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "mesh/core.h"
-#include "mesh/emit/last_retained.h"
+#include "mesh/emit/recovery/last_retained.h"
+#include "mesh/loop/core.h"
 #include "mesh/topics/retained_values.h"
 #include "tests/unit/mesh/durable/devices.h"
 

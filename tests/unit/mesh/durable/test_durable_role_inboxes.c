@@ -1,9 +1,9 @@
 /* test_durable_role_inboxes.c - inbox limits per role, lowered limits, and the warning at 80%. */
 #include <stdio.h>
 
-#include "mesh/core.h"
-#include "mesh/emit/inbox_watch.h"
-#include "mesh/emit/recipient.h"
+#include "mesh/emit/delivery/inbox_watch.h"
+#include "mesh/emit/delivery/recipient.h"
+#include "mesh/loop/core.h"
 #include "tests/unit/mesh/durable/devices.h"
 
 static struct mesh_role_inbox roles[2];

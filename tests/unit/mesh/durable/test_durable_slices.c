@@ -1,8 +1,8 @@
 /* test_durable_slices.c - a node with more sessions than its background tasks take in one slice. */
 #include <stdio.h>
 
-#include "mesh/core.h"
 #include "mesh/durable/durable_state.h"
+#include "mesh/loop/core.h"
 #include "mesh/session_timeouts.h"
 #include "mesh/sessions/session_table.h"
 #include "tests/unit/mesh/durable/devices.h"

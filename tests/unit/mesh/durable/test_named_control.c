@@ -2,7 +2,7 @@
  * meets. */
 #include <stdio.h>
 
-#include "mesh/core.h"
+#include "mesh/loop/core.h"
 #include "mesh/sessions/session_overrides.h"
 #include "mesh/topics/read/pushed_subscriptions.h"
 #include "tests/unit/mesh/durable/devices.h"

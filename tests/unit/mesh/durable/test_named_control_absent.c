@@ -2,7 +2,7 @@
  * exists only on absent nodes, and no longer. */
 #include <stdio.h>
 
-#include "mesh/core.h"
+#include "mesh/loop/core.h"
 #include "mesh/service_base/lost_nodes.h"
 #include "mesh/sessions/session_capacity.h"
 #include "tests/unit/mesh/cluster_disks.h"

@@ -1,5 +1,5 @@
 /* test_routing.c - a message reaches the matching subscriptions, and only their nodes. */
-#include "mesh/core.h"
+#include "mesh/loop/core.h"
 #include "tests/unit/mesh/emit/emitters.h"
 
 static uint32_t publisher, near, far;

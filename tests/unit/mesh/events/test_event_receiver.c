@@ -2,9 +2,9 @@
  * hostile. */
 #include <criterion/criterion.h>
 
-#include "mesh/core.h"
 #include "mesh/events/event_subscriptions.h"
 #include "mesh/events/listeners.h"
+#include "mesh/loop/core.h"
 #include "mesh/service_base/tombstones.h"
 #include "tests/unit/mesh/heard_events.h"
 

@@ -3,11 +3,11 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
-#include "mesh/core.h"
 #include "mesh/events/event_subscriptions.h"
 #include "mesh/events/listeners.h"
 #include "mesh/filter/filter.h"
 #include "mesh/filter/program.h"
+#include "mesh/loop/core.h"
 #include "tests/unit/mesh/heard_events.h"
 
 TestSuite(event_subscriptions, .init = heard_events_trio, .fini = cluster_end);

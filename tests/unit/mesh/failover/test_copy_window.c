@@ -1,7 +1,7 @@
 /* test_copy_window.c - a joiner behind a slow link gets the replicas of many sessions in slices. */
 #include <criterion/criterion.h>
 
-#include "mesh/core.h"
+#include "mesh/loop/core.h"
 #include "tests/unit/mesh/returners.h"
 
 enum { SESSIONS = 100, VALUE_BYTES = 1000, SLICE_BYTES = 64 * 1024 };

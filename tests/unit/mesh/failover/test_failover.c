@@ -3,7 +3,7 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
-#include "mesh/core.h"
+#include "mesh/loop/core.h"
 #include "mesh/topics/topics.h"
 #include "proto/topic.h"
 #include "tests/unit/mesh/heard_events.h"

@@ -1,7 +1,7 @@
 /* test_failover_drain.c - a node that drains, and its clients. Node 0 drains. */
 #include <criterion/criterion.h>
 
-#include "mesh/core.h"
+#include "mesh/loop/core.h"
 #include "tests/unit/mesh/returners.h"
 
 enum { LIMIT_MS = 20000 };

@@ -3,7 +3,7 @@
  * must survive the client's next failover, in every combination below. */
 #include <criterion/criterion.h>
 
-#include "mesh/core.h"
+#include "mesh/loop/core.h"
 #include "tests/unit/mesh/returners.h"
 
 /* What node 2 has received from node 1 before the crash. */

@@ -2,7 +2,7 @@
  * hosts the session at first. */
 #include <criterion/criterion.h>
 
-#include "mesh/core.h"
+#include "mesh/loop/core.h"
 #include "proto/topic.h"
 #include "tests/unit/mesh/returners.h"
 

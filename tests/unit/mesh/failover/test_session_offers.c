@@ -1,7 +1,7 @@
 /* test_session_offers.c - a drain hands over the unnamed sessions whose clients are away. */
 #include <criterion/criterion.h>
 
-#include "mesh/core.h"
+#include "mesh/loop/core.h"
 #include "mesh/sessions/session_table.h"
 #include "tests/unit/mesh/returners.h"
 

@@ -2,10 +2,10 @@
  * hosts the session at first. */
 #include <criterion/criterion.h>
 
-#include "mesh/core.h"
 #include "mesh/failover/failover.h"
 #include "mesh/failover/session_replicas.h"
 #include "mesh/filter/program.h"
+#include "mesh/loop/core.h"
 #include "mesh/service_base/lost_nodes.h"
 #include "mesh/service_base/session_match.h"
 #include "proto/topic.h"

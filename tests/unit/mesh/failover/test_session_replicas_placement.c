@@ -1,8 +1,8 @@
 /* test_session_replicas_placement.c - nodes find a session's replicas without a query. */
 #include <criterion/criterion.h>
 
-#include "mesh/core.h"
 #include "mesh/failover/session_replicas.h"
+#include "mesh/loop/core.h"
 #include "tests/unit/mesh/cluster.h"
 
 enum { MEMBERS = 6, ROUNDS = 300 };

@@ -1,7 +1,7 @@
 /* test_large_barrier.c - the frames that subscriptions and moving sessions cost a large cluster. */
 #include <stdio.h>
 
-#include "mesh/core.h"
+#include "mesh/loop/core.h"
 #include "tests/unit/mesh/durable/devices.h"
 
 static uint32_t pulls, pushes; /* the latter from the first node to the second */

@@ -1,6 +1,6 @@
 /* test_large_isolation.c - hosts do not all probe each other after a death. */
-#include "mesh/core.h"
-#include "mesh/durable/isolation.h"
+#include "mesh/durable/recovery/isolation.h"
+#include "mesh/loop/core.h"
 #include "tests/unit/mesh/durable/devices.h"
 
 TestSuite(isolation, .init = devices_begin, .fini = cluster_end);

@@ -1,6 +1,6 @@
 /* test_large_link_health.c - stalled forward connections are replaced, and others are left
  * alone. */
-#include "mesh/core.h"
+#include "mesh/loop/core.h"
 #include "tests/unit/mesh/durable/devices.h"
 
 TestSuite(link_health, .init = devices_begin, .fini = cluster_end);

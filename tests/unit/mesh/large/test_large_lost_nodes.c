@@ -1,5 +1,5 @@
 /* test_large_lost_nodes.c - a joiner judges a loss as its witnesses do. */
-#include "mesh/core.h"
+#include "mesh/loop/core.h"
 #include "tests/unit/mesh/durable/devices.h"
 
 TestSuite(lost_nodes, .init = devices_begin, .fini = cluster_end);

@@ -1,5 +1,5 @@
 /* test_large_step_out.c - a node with broken links steps out, but only if others can serve. */
-#include "mesh/core.h"
+#include "mesh/loop/core.h"
 #include "tests/unit/mesh/durable/devices.h"
 
 TestSuite(step_out, .init = devices_begin, .fini = cluster_end);

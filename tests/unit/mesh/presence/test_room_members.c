@@ -2,7 +2,7 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
-#include "mesh/core.h"
+#include "mesh/loop/core.h"
 #include "mesh/presence/room_members.h"
 #include "tests/unit/mesh/listed_users.h"
 #include "tests/unit/mesh/returners.h"

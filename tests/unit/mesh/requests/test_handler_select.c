@@ -1,7 +1,7 @@
 /* test_handler_select.c - which of several handlers gets a request. */
 #include <criterion/criterion.h>
 
-#include "mesh/core.h"
+#include "mesh/loop/core.h"
 #include "mesh/requests/handler_select.h"
 #include "tests/unit/mesh/cluster.h"
 

@@ -2,7 +2,7 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
-#include "mesh/core.h"
+#include "mesh/loop/core.h"
 #include "mesh/requests/missing_topics.h"
 #include "mesh/topics/read/subscribers.h"
 #include "mesh/topics/store/topic_merge.h"

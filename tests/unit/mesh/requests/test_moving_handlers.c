@@ -2,7 +2,7 @@
  * The workers here cannot open a second connection, like the clients of named sessions. */
 #include <criterion/criterion.h>
 
-#include "mesh/core.h"
+#include "mesh/loop/core.h"
 #include "mesh/session_timeouts.h"
 #include "proto/missing.h"
 #include "proto/topic.h"

@@ -1,7 +1,7 @@
 /* test_requests.c - checks that each request gets exactly one outcome, the right one. */
 #include <criterion/criterion.h>
 
-#include "mesh/core.h"
+#include "mesh/loop/core.h"
 #include "mesh/queue/send_queue.h"
 #include "mesh/requests/dispatch.h"
 #include "mesh/requests/handler_select.h"

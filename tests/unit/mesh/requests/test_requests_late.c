@@ -5,7 +5,7 @@
  * as lost. */
 #include <criterion/criterion.h>
 
-#include "mesh/core.h"
+#include "mesh/loop/core.h"
 #include "tests/unit/mesh/cluster.h"
 
 #define HOUR_NS (UINT64_C(3600) * 1000000000)

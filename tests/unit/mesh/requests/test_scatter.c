@@ -3,7 +3,7 @@
 #include <criterion/criterion.h>
 #include <string.h>
 
-#include "mesh/core.h"
+#include "mesh/loop/core.h"
 #include "tests/unit/mesh/returners.h"
 
 TestSuite(scatter, .init = cluster_begin, .fini = cluster_end);

@@ -2,7 +2,7 @@
  * 0 to node 1. The caller is on node 2. */
 #include <criterion/criterion.h>
 
-#include "mesh/core.h"
+#include "mesh/loop/core.h"
 #include "mesh/session_timeouts.h"
 #include "tests/unit/mesh/returners.h"
 

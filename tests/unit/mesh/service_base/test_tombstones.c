@@ -2,7 +2,7 @@
  * that has closed its session, and at whichever node it returns. */
 #include <criterion/criterion.h>
 
-#include "mesh/core.h"
+#include "mesh/loop/core.h"
 #include "mesh/service_base/tombstones.h"
 #include "tests/unit/mesh/cluster.h"
 

@@ -3,7 +3,7 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
-#include "mesh/core.h"
+#include "mesh/loop/core.h"
 #include "mesh/topics/index/eras.h"
 #include "mesh/topics/index/log_writers.h"
 #include "mesh/topics/store/topic_merge.h"

@@ -1,7 +1,7 @@
 /* test_delivery.c - a loss on more paths than a subscriber's queue has places. */
 #include <criterion/criterion.h>
 
-#include "mesh/core.h"
+#include "mesh/loop/core.h"
 #include "mesh/topics/delivery/delivery.h"
 #include "mesh/topics/delivery/subscriber_state.h"
 #include "tests/unit/mesh/cluster.h"

@@ -5,7 +5,7 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
-#include "mesh/core.h"
+#include "mesh/loop/core.h"
 #include "mesh/membership/internal.h"
 #include "mesh/topics/index/eras.h"
 #include "mesh/topics/index/sequencer_map.h"

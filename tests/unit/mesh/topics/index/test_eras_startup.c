@@ -1,7 +1,7 @@
 /* test_eras_startup.c - a failure while the cluster starts fences no later write. */
 #include <criterion/criterion.h>
 
-#include "mesh/core.h"
+#include "mesh/loop/core.h"
 #include "mesh/topics/internal.h"
 #include "tests/unit/mesh/topics/writers.h"
 

@@ -2,7 +2,7 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
-#include "mesh/core.h"
+#include "mesh/loop/core.h"
 #include "mesh/topics/index/views.h"
 #include "tests/unit/mesh/tenants.h"
 #include "tests/unit/mesh/topics/writers.h"

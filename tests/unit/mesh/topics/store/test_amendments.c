@@ -3,7 +3,7 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
-#include "mesh/core.h"
+#include "mesh/loop/core.h"
 #include "mesh/topics/internal.h"
 #include "tests/unit/mesh/topics/readers.h"
 #include "tests/unit/mesh/topics/writers.h"

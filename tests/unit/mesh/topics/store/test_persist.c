@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "mesh/core.h"
+#include "mesh/loop/core.h"
 #include "mesh/topics/topics.h"
 #include "tests/unit/mesh/topics/messages.h"
 

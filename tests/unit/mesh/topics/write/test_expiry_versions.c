@@ -2,7 +2,7 @@
  * does not bring that version back. */
 #include <criterion/criterion.h>
 
-#include "mesh/core.h"
+#include "mesh/loop/core.h"
 #include "mesh/topics/internal.h"
 #include "mesh/topics/store/topic_merge.h"
 #include "tests/unit/mesh/topics/writers.h"

@@ -1,7 +1,7 @@
 /* test_write_acks.c - a write is acknowledged only when a second node has it. */
 #include <criterion/criterion.h>
 
-#include "mesh/core.h"
+#include "mesh/loop/core.h"
 #include "tests/unit/mesh/topics/writers.h"
 
 enum { X = 0, S = 1, T = 2 }; /* S sequences `path`, and T succeeds it */

@@ -2,7 +2,7 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
-#include "mesh/core.h"
+#include "mesh/loop/core.h"
 #include "tests/unit/mesh/topics/pubsub.h"
 
 enum { ALL = 7, NOT_YET = UINT16_MAX };

@@ -1,0 +1,56 @@
+/* member_status.h - the directory entry in which each node publishes its state and load.
+ *
+ * Every change travels to all members. A node therefore publishes nothing until the cluster has
+ * named sessions, rebalances or drains, and its counts only during a rebalancing round. A member
+ * without an entry counts as staying. */
+#ifndef WEFT_MESH_DURABLE_MOVES_MEMBER_STATUS_H
+#define WEFT_MESH_DURABLE_MOVES_MEMBER_STATUS_H
+
+#include "mesh/durable/durable.h"
+
+enum { STATUS_STARTING, STATUS_SERVING, STATUS_LEAVING };
+
+enum load_kind { LOAD_CLIENTS, LOAD_OFFLINE, LOAD_KINDS };
+
+/* The entry's value consists of these fields in this order, each a little-endian u32. Later
+ * releases may append more. */
+struct member_status {
+    uint32_t state;
+    uint32_t capacity_permille; /* the higher of its use of sessions.max and of memory.inboxes */
+    uint32_t sessions_max;
+    uint32_t is_full;      /* it has reached sessions.max */
+    uint32_t has_overflow; /* it keeps orphans for which it has no slot */
+    uint32_t is_adopting;  /* it has more orphans to adopt than one slice takes */
+    /* Of the last rebalancing round: */
+    uint32_t round, round_state, rate;
+    uint32_t is_busy; /* it has many waiting logins, or a backup is running */
+    uint32_t clients_at_start;
+    uint32_t counts[LOAD_KINDS];
+    uint32_t moved[LOAD_KINDS]; /* evicted clients, and pushed sessions */
+};
+
+struct durable_peer;
+
+/* Returns this node's capacity ratio in millionths. It can exceed a million. */
+uint64_t member_status_capacity_ppm(const struct durable *durable);
+
+/* Updates this node's entry: at once if its state has changed, and otherwise once per second. */
+void member_status_publish(struct durable *durable);
+
+/* Reads a new directory entry with the kind of names, if it is a member's status. */
+void member_status_read(struct durable *durable, const struct handler *handler);
+
+/* Reads the entry of a new member, which may have arrived before it joined. */
+void member_status_load(struct durable *durable, const struct durable_peer *peer);
+
+/* Returns whether the peer is a member that can have named sessions, and is not leaving. */
+bool member_status_is_staying(const struct durable_peer *peer);
+
+/* Iterates over the other members that have is_adopting; *slot starts at 0. */
+const struct durable_peer *member_status_next_adopter(const struct durable *durable,
+                                                      uint32_t *slot);
+
+/* Returns whether the peer is a member whose release publishes a status. */
+bool member_status_is_supported(const struct durable *durable, const struct durable_peer *peer);
+
+#endif

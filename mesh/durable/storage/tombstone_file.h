@@ -1,0 +1,27 @@
+/* tombstone_file.h - stores the tombstones of closes and of names in the sessions file.
+ *
+ * A session that has ended leaves nothing in the files of its host and replicas. If all of them
+ * restarted, the file of a node that had stopped earlier would therefore bring it back. A node
+ * stores the tombstones that it writes, and with a majority (quorum.h) also those of all others,
+ * because any majority may have to continue alone. After a restart, it writes them as its own.
+ * Memory: about 60 bytes of MEMORY_TABLES for each tombstone, and the reason of a close. */
+#ifndef WEFT_MESH_DURABLE_STORAGE_TOMBSTONE_FILE_H
+#define WEFT_MESH_DURABLE_STORAGE_TOMBSTONE_FILE_H
+
+#include "mesh/durable/durable_state.h"
+
+/* Notes a new directory entry of OWNERSHIP_KIND_NAME, if it is a tombstone to be stored. */
+void tombstone_file_note(struct durable *durable, const struct handler *handler);
+
+/* Writes the changes since the last call, or to DURABLE_DUMP all tombstones. */
+void tombstone_file_write(struct durable *durable, enum durable_channel channel);
+
+/* Reads a DURABLE_TOMBSTONE of the file. */
+void tombstone_file_read(struct durable *durable, const struct durable_op *op);
+
+/* Adds the tombstones to the directory, once the whole file is read. */
+void tombstone_file_restore(struct durable *durable);
+
+void tombstone_file_clear(struct durable *durable);
+
+#endif

@@ -1,0 +1,12 @@
+/* group_load.h - finds the local members of groups that are falling behind. Such a member is marked
+ * as busy in the directory, so that all nodes prefer the others, and passes its backlog to them.
+ * Members that keep up cause no traffic, and still take turns. */
+#ifndef WEFT_MESH_EMIT_ROUTING_GROUP_LOAD_H
+#define WEFT_MESH_EMIT_ROUTING_GROUP_LOAD_H
+
+#include "mesh/emit/state.h"
+
+/* Reviews a member that has received a message periodically, until it has caught up. */
+void group_load_watch(struct emitter *emitter, struct recipient *recipient);
+
+#endif

@@ -1,0 +1,676 @@
+/* backlog.c - per-source input queues. A source is a connection, or a peer's held updates.
+ *
+ * (B1) a source with entries is in `waiting`, `held` or `limited`; an empty one is freed
+ * (B2) a list's `bytes` is the size of its sources' entries
+ * (B3) while a source waits only for budget, the core's deadline is now
+ * (B4) while a message is held, so are all later ones of its source
+ * (B5) credit in a queued client frame is applied on arrival, and not again later; so are an MQTT
+ *      client's acknowledgements behind a rate limit, which can hold its frames for minutes */
+#include "mesh/loop/backlog.h"
+
+#include "mesh/base/slots.h"
+#include "mesh/loop/core.h"
+#include "mesh/loop/event_pump.h"
+#include "mesh/loop/lifecycle.h"
+#include "mesh/loop/receive.h"
+#include "mesh/queue/fanout.h"
+#include "mesh/queue/outbox.h"
+#include "mesh/session_timeouts.h"
+#include "mesh/sessions/rate_limits.h"
+#include "mesh/write_timeouts.h"
+#include "proto/pack.h"
+
+enum {
+    /* Peers' frames may use a third of the budget, clients' frames the rest of two thirds, and
+     * queued input the remainder. All three therefore progress in every iteration. */
+    SHARES = 3,
+    /* Ports are not read while this much is queued, so TCP blocks the senders. It is the largest
+     * client frame, and what the daemon reads from a port in one iteration. */
+    BACKLOG_BYTES = 2 * 1024 * 1024,
+    /* Held messages are flushed when they exceed 1/HELD_SHARE of the queue memory. */
+    HELD_SHARE = 16,
+    /* A source uses 1/SLICES of the budget before the next one is served, so a request waits for
+     * only a part of a long frame. */
+    SLICES = 8,
+    /* Retry interval of rate-limited sessions. Polling thousands of them every millisecond would
+     * delay the others; twice the interval makes a client wait longer than necessary. */
+    LIMITED_MS = 50,
+    /* Cost of polling a held message, in units of outbox_charge: thousands of clients may wait. */
+    POLL_WORK = 10,
+    /* Minimum size of a cursor in SUBSCRIBE: its version is two large numbers. */
+    CURSOR_BYTES = 32,
+};
+
+struct backlog_entry {
+    struct backlog_entry *next;
+    struct mesh_input input; /* its spans point into `content` */
+    size_t read;             /* bytes of the frame already processed; 0: not yet inspected */
+    size_t content_bytes;
+    bool has_applied_acks; /* see (B5) */
+    uint8_t content[];
+};
+
+struct backlog_source {
+    struct list_node link;
+    struct backlog_list *list; /* NULL while it is being processed */
+    struct hashmap_key key;
+    uint32_t number;
+    enum backlog_stream stream;
+    bool has_progressed;                /* in its last turn */
+    struct backlog_entry *first, *last; /* oldest first */
+    size_t bytes;
+    /* For a client without space for replies: its queue's send count, and when it last changed. */
+    uint64_t sent_total, stalled_since_ns;
+};
+
+void backlog_init(struct backlog *backlog, struct context *context)
+{
+    slots_init(&backlog->sources, &context->memory);
+    hashmap_init_trusted(&backlog->by_key, &context->memory, MEMORY_TABLES, context->instance);
+}
+
+/* Returns whether input may be processed under that limit. A flush, with UINT64_MAX, always may. */
+static bool may_work(const struct mesh *mesh, uint64_t work_max)
+{
+    return outbox_work(mesh->context.outbox) < work_max &&
+           (!mesh->context.holds_input || work_max == UINT64_MAX);
+}
+
+bool backlog_has_time(const struct mesh *mesh, enum channel channel)
+{
+    uint32_t share = mesh->context.config->work_budget / SHARES;
+    uint64_t work_max = mesh->backlog.timer_work + (channel == CHANNEL_CLIENT ? 2 * share : share);
+    if (mesh->backlog.work_max != 0)
+        work_max = mesh->backlog.work_max;
+    return channel == CHANNEL_GOSSIP || may_work(mesh, work_max);
+}
+
+static bool is_empty(const struct backlog *backlog)
+{
+    return backlog->sources.count == 0;
+}
+
+/* -- held messages -- */
+
+/* Returns whether held messages are processed regardless of what they wait for. */
+static bool must_flush_held(const struct mesh *mesh)
+{
+    const struct backlog *backlog = &mesh->backlog;
+    return backlog->work_max == UINT64_MAX ||
+           backlog->held.bytes > mesh->context.memory.limit[MEMORY_QUEUES] / HELD_SHARE;
+}
+
+/* Returns how many replies the message may cause at once. */
+static uint32_t max_replies(const struct message *message)
+{
+    switch (message->kind) {
+    case KIND_RESPONSE:
+    case KIND_RESPONSES:
+    case KIND_CANCEL:
+    case KIND_DECISION:
+        return 0;
+    case KIND_ACK:
+        return (message->flags & MESSAGE_WANTS_ANSWER) != 0;
+    case KIND_REQUESTS:
+        return PACK_MESSAGES_MAX;
+    case KIND_SUBSCRIBE: /* each cursor may name a path that this node does not know */
+        return 1 + (uint32_t)message->body.bytes / CURSOR_BYTES;
+    default:
+        return kind_is_numbered(message->kind);
+    }
+}
+
+/* Returns whether the replies fit into the client's queue, including those of forwarded SETs. Topic
+ * updates do not count, because they free space by conflation. */
+static bool has_reply_capacity(const struct session *session, const struct message *message)
+{
+    uint32_t operations = session->operations, more = max_replies(message);
+    return more == 0 || (session->outbound.others == 0 && operations == 0) ||
+           operations + more <= send_queue_share_left(&session->outbound, QUEUE_FOR_REPLIES);
+}
+
+/* Returns whether the client has accepted a frame recently. */
+static bool is_reading(struct mesh *mesh, const struct send_queue *queue)
+{
+    struct backlog_source *source = mesh->backlog.current;
+    uint64_t now_ns = mesh->context.now_ns;
+    if (source == NULL)
+        return true;
+    if (source->stalled_since_ns == 0 || source->sent_total != queue->sent_total) {
+        source->sent_total = queue->sent_total;
+        source->stalled_since_ns = now_ns;
+    }
+    return now_ns - source->stalled_since_ns < SET_BACKPRESSURE_MS * MS_NS;
+}
+
+bool backlog_may_wait(const struct mesh *mesh, const struct mesh_input *input, uint32_t max_ms)
+{
+    return !must_flush_held(mesh) && mesh->context.now_ns - input->now_ns < max_ms * MS_NS;
+}
+
+/* Returns until when a message may wait for its rate limit; 0: not at all. Such input has its own
+ * memory share, so it never forces held messages to be flushed. */
+static uint64_t rate_deadline_ns(const struct mesh *mesh, const struct mesh_input *input,
+                                 const struct session *session, const struct message *message)
+{
+    const struct backlog *backlog = &mesh->backlog;
+    const struct backlog_source *source = backlog->current;
+    if (backlog->work_max == UINT64_MAX ||
+        backlog->limited.bytes > mesh->context.memory.limit[MEMORY_QUEUES] / HELD_SHARE)
+        return 0;
+    /* The front end bounds a paced client's input. Once the connection is lost, waiting would only
+     * delay the will. */
+    if (rate_limits_is_paced(session, message) &&
+        (source == NULL || source->last->input.type != MESH_CONNECTION_LOST))
+        return UINT64_MAX;
+    return source == NULL || source->bytes <= BACKLOG_BYTES ? input->now_ns + RATE_WAIT_MS * MS_NS
+                                                            : 0;
+}
+
+static enum backlog_verdict check_rate_limits(struct mesh *mesh, const struct mesh_input *input,
+                                              struct session *session,
+                                              const struct message *message)
+{
+    uint64_t until_ns = rate_deadline_ns(mesh, input, session, message);
+    switch (rate_limits_check(mesh->sessions, session, message, until_ns)) {
+    case RATE_ACCEPT:
+        break;
+    case RATE_WAIT:
+        mesh->backlog.is_limited = true;
+        return BACKLOG_HOLD;
+    case RATE_SPLIT:
+        return BACKLOG_SPLIT;
+    case RATE_REJECT:
+        return BACKLOG_REFUSE;
+    }
+    return BACKLOG_ACCEPT;
+}
+
+static bool is_paused_call(const struct mesh *mesh, const struct mesh_input *input,
+                           const struct session *session, const struct message *message)
+{
+    return session->leaving.state == SESSION_UNLISTED && session->resends_calls &&
+           max_replies(message) > 0 && backlog_may_wait(mesh, input, BUSY_PAUSE_MS);
+}
+
+enum backlog_verdict backlog_check(struct mesh *mesh, const struct mesh_input *input,
+                                   struct session *session, const struct message *message)
+{
+    uint64_t since_ns = mesh->context.now_ns - input->now_ns;
+    if (session->leaving.is_paused && is_paused_call(mesh, input, session, message))
+        return BACKLOG_HOLD;
+    if (!must_flush_held(mesh) &&
+        ((!has_reply_capacity(session, message) && is_reading(mesh, &session->outbound)) ||
+         topics_must_wait(mesh->topics, session, message, since_ns) ||
+         (message->kind == KIND_COMMAND &&
+          commands_must_wait(&mesh->services->commands, session)) ||
+         (session->terms != NULL && durable_holds_input(mesh->services->durable)) ||
+         emitter_must_wait(mesh->services->emitter, session, message, since_ns)))
+        return BACKLOG_HOLD;
+    return session->admission_threshold > 0 ? BACKLOG_ACCEPT
+                                            : check_rate_limits(mesh, input, session, message);
+}
+
+static enum backlog_stream stream_of(const struct message *message)
+{
+    if (message->kind == KIND_SET || message->kind == KIND_REMOVE)
+        return BACKLOG_OPERATIONS;
+    return message->kind == KIND_LOG_ENTRIES && topics_is_log_message(message) ? BACKLOG_LOGS
+                                                                               : BACKLOG_FRAMES;
+}
+
+static bool is_too_early(const struct mesh *mesh, const struct mesh_input *input)
+{
+    return mesh->stage < MESH_READY && input->channel == CHANNEL_CLIENT &&
+           lifecycle_holds_clients(mesh) && !must_flush_held(mesh);
+}
+
+/* Returns whether an early client's frame, or the next of a peer's updates, must stay held. */
+static bool is_held(struct mesh *mesh, const struct backlog_source *source)
+{
+    const struct backlog_entry *entry = source->first;
+    struct reader frame;
+    struct message message;
+    enum error error;
+    if (source->stream == BACKLOG_FRAMES)
+        return is_too_early(mesh, &entry->input);
+    if (must_flush_held(mesh))
+        return false;
+    reader_init(&frame, receive_rest(&entry->input, entry->read));
+    return message_next(&frame, &message, &error) &&
+           topics_must_wait(mesh->topics, NULL, &message,
+                            mesh->context.now_ns - entry->input.now_ns);
+}
+
+/* -- entries and sources -- */
+
+static size_t copy_span(uint8_t *content, struct span *span)
+{
+    if (span->bytes > 0)
+        memcpy(content, span->data, span->bytes);
+    span->data = content;
+    return span->bytes;
+}
+
+/* Copies the frame's envelope and its bytes from .. to; from is 0 for an uninspected frame. */
+static struct backlog_entry *entry_new(struct mesh *mesh, const struct mesh_input *input,
+                                       size_t from, size_t to)
+{
+    size_t read = from == 0 ? 0 : envelope_bytes(input->channel);
+    struct span envelope = span_of(input->bytes.data, read);
+    struct span rest = span_of(input->bytes.data + from, to - from);
+    size_t bytes = read + rest.bytes + input->address.bytes + input->owner.bytes +
+                   input->owner_roles.bytes + input->credentials.bytes;
+    struct backlog_entry *entry =
+        memory_new(&mesh->context.memory, MEMORY_QUEUES, sizeof *entry + bytes);
+    if (entry == NULL)
+        return NULL;
+    entry->input = *input;
+    entry->input.late_ns = mesh->context.late_ns;
+    entry->read = read;
+    entry->content_bytes = bytes;
+    uint8_t *content = entry->content;
+    entry->input.bytes = span_of(content, read + rest.bytes);
+    content += copy_span(content, &envelope);
+    content += copy_span(content, &rest);
+    content += copy_span(content, &entry->input.address);
+    content += copy_span(content, &entry->input.owner);
+    content += copy_span(content, &entry->input.owner_roles);
+    (void)copy_span(content, &entry->input.credentials);
+    return entry;
+}
+
+/* Wipes the content, which may contain credentials. */
+static void entry_free(struct mesh *mesh, struct backlog_entry *entry)
+{
+    size_t bytes = entry->content_bytes;
+    outbox_wipe_bytes(entry->content, bytes);
+    memory_free(&mesh->context.memory, MEMORY_QUEUES, entry, sizeof *entry + bytes);
+}
+
+static size_t entry_bytes(const struct backlog_entry *entry)
+{
+    return sizeof *entry + entry->content_bytes;
+}
+
+static void queue_append(struct backlog_list *list, struct backlog_source *source)
+{
+    list_append(&list->sources, &source->link);
+    list->bytes += source->bytes;
+    source->list = list;
+}
+
+static void queue_remove(struct backlog_list *list, struct backlog_source *source)
+{
+    list_remove(&list->sources, &source->link);
+    list->bytes -= source->bytes;
+    source->list = NULL;
+}
+
+static struct backlog_source *queue_pop(struct backlog_list *list)
+{
+    struct backlog_source *source = CONTAINER_OF(list->sources.first, struct backlog_source, link);
+    queue_remove(list, source);
+    return source;
+}
+
+static struct backlog_source *source_find(const struct backlog *backlog, struct hashmap_key key)
+{
+    uint32_t number = hashmap_get(&backlog->by_key, key);
+    return number == HASHMAP_NONE ? NULL : slots_get(&backlog->sources, number);
+}
+
+static struct backlog_source *source_new(struct mesh *mesh, struct hashmap_key key)
+{
+    struct backlog *backlog = &mesh->backlog;
+    struct memory *memory = &mesh->context.memory;
+    struct backlog_source *source = memory_new(memory, MEMORY_QUEUES, sizeof *source);
+    if (source == NULL)
+        return NULL;
+    source->key = key;
+    source->stream = (enum backlog_stream)(key.high >> 8);
+    if (slots_add(&backlog->sources, source, &source->number)) {
+        if (hashmap_put(&backlog->by_key, key, source->number))
+            return source;
+        slots_remove(&backlog->sources, source->number);
+    }
+    memory_free(memory, MEMORY_QUEUES, source, sizeof *source);
+    return NULL;
+}
+
+static void source_free(struct mesh *mesh, struct backlog_source *source)
+{
+    struct backlog *backlog = &mesh->backlog;
+    hashmap_remove(&backlog->by_key, source->key);
+    slots_remove(&backlog->sources, source->number);
+    memory_free(&mesh->context.memory, MEMORY_QUEUES, source, sizeof *source);
+}
+
+/* Appends the bytes from .. to of a frame to a source; a new one joins `list`. False: no memory. */
+static bool source_add(struct mesh *mesh, struct hashmap_key key, struct backlog_list *list,
+                       const struct mesh_input *input, size_t from, size_t to)
+{
+    struct backlog_source *source = source_find(&mesh->backlog, key);
+    struct backlog_entry *entry = entry_new(mesh, input, from, to);
+    if (entry == NULL)
+        return false;
+    if (source == NULL) {
+        source = source_new(mesh, key);
+        if (source == NULL) {
+            entry_free(mesh, entry);
+            return false;
+        }
+        queue_append(list, source);
+    }
+    entry->next = NULL;
+    if (source->last == NULL)
+        source->first = entry;
+    else
+        source->last->next = entry;
+    source->last = entry;
+    source->bytes += entry_bytes(entry);
+    if (source->list != NULL)
+        source->list->bytes += entry_bytes(entry);
+    return true;
+}
+
+/* -- processing -- */
+
+/* Unlinks the oldest entry of the current source. It stays valid until the pull ends. */
+static void retire_entry(struct backlog *backlog, struct backlog_source *source)
+{
+    struct backlog_entry *entry = source->first;
+    source->first = entry->next;
+    if (source->first == NULL)
+        source->last = NULL;
+    source->bytes -= entry_bytes(entry);
+    entry->next = backlog->processed;
+    backlog->processed = entry;
+}
+
+/* Processes the oldest entry of a source within the budget. Returns false if a part remains. */
+static bool process_entry(struct mesh *mesh, struct backlog_source *source)
+{
+    struct context *context = &mesh->context;
+    struct backlog_entry *entry = source->first;
+    struct mesh_input input = entry->input;
+    uint64_t late_ns = context->late_ns;
+    if (is_held(mesh, source))
+        return false;
+    context->late_ns = input.late_ns + context->now_ns - input.now_ns;
+    context->held_ns = context->now_ns - input.now_ns;
+    mesh->backlog.current = source;
+    bool is_done = receive_input(mesh, &input, &entry->read);
+    mesh->backlog.current = NULL;
+    context->held_ns = 0;
+    if (is_done)
+        retire_entry(&mesh->backlog, source);
+    context->late_ns = 0;
+    event_pump_run(mesh);
+    context->late_ns = late_ns;
+    return is_done;
+}
+
+/* Processes all of an unlisted source unconditionally, because new input would overtake it. */
+static void flush_source(struct mesh *mesh, struct backlog_source *source)
+{
+    struct backlog *backlog = &mesh->backlog;
+    struct backlog_source *current = backlog->current;
+    uint64_t work_max = backlog->work_max;
+    backlog->work_max = UINT64_MAX;
+    while (source->first != NULL)
+        (void)process_entry(mesh, source);
+    source_free(mesh, source);
+    backlog->work_max = work_max;
+    backlog->current = current;
+}
+
+static void flush_list(struct mesh *mesh, struct backlog_list *list)
+{
+    while (list->sources.first != NULL)
+        flush_source(mesh, queue_pop(list));
+}
+
+static void flush_all(struct mesh *mesh)
+{
+    flush_list(mesh, &mesh->backlog.held);
+    flush_list(mesh, &mesh->backlog.limited);
+    flush_list(mesh, &mesh->backlog.waiting);
+}
+
+/* Returns the list for a source with remaining input. */
+static struct backlog_list *list_for(struct mesh *mesh, bool had_time)
+{
+    struct backlog *backlog = &mesh->backlog;
+    bool is_limited = backlog->is_limited;
+    backlog->is_limited = false;
+    if (!is_limited)
+        return had_time ? &backlog->held : &backlog->waiting;
+    if (backlog->limited.sources.first == NULL)
+        backlog->limited_to_ns = mesh->context.now_ns + LIMITED_MS * MS_NS;
+    return &backlog->limited;
+}
+
+/* Processes one slice of a source and requeues it at the end. Returns whether it progressed. */
+static bool process_source(struct mesh *mesh, struct backlog_source *source)
+{
+    struct backlog *backlog = &mesh->backlog;
+    struct outbox *outbox = mesh->context.outbox;
+    const struct backlog_entry *first = source->first;
+    size_t read = first->read;
+    bool has_more = true;
+    while (has_more && source->first != NULL)
+        has_more = process_entry(mesh, source) && may_work(mesh, backlog->work_max);
+    if (source->first == NULL) {
+        source_free(mesh, source);
+        return true;
+    }
+    source->has_progressed = source->first != first || first->read != read;
+    queue_append(list_for(mesh, may_work(mesh, backlog->work_max)), source);
+    outbox_charge(outbox, POLL_WORK);
+    return source->has_progressed;
+}
+
+/* Serves a list round-robin up to work_max; with is_once, each source only once. Returns whether
+ * any source progressed. */
+static bool process_list(struct mesh *mesh, struct backlog_list *list, uint64_t work_max,
+                         bool is_once)
+{
+    struct backlog *backlog = &mesh->backlog;
+    const struct outbox *outbox = mesh->context.outbox;
+    const struct list_node *last = list->sources.last;
+    uint32_t slice = mesh->context.config->work_budget / SLICES;
+    bool progressed = false, has_more = !mesh->context.holds_input;
+    while (has_more && list->sources.first != NULL && mesh->stage != MESH_TERMINATED) {
+        struct backlog_source *source = queue_pop(list);
+        uint64_t slice_end = outbox_work(outbox) + slice;
+        backlog->work_max = slice_end < work_max ? slice_end : work_max;
+        has_more = !is_once || &source->link != last;
+        progressed = process_source(mesh, source) || progressed;
+        has_more = has_more && may_work(mesh, work_max);
+    }
+    backlog->work_max = 0;
+    return progressed;
+}
+
+void backlog_process(struct mesh *mesh)
+{
+    struct backlog *backlog = &mesh->backlog;
+    uint64_t work = outbox_work(mesh->context.outbox);
+    uint64_t work_max = backlog->timer_work + mesh->context.config->work_budget;
+    /* Sessions that share a quota must take turns, because the first one may use all of it. */
+    while (backlog->limited.sources.first != NULL &&
+           mesh->context.now_ns >= backlog->limited_to_ns) {
+        struct backlog_source *source = queue_pop(&backlog->limited);
+        queue_append(source->has_progressed ? &backlog->limited : &backlog->waiting, source);
+        source->has_progressed = false;
+    }
+    bool shares = backlog->held.sources.first != NULL && work < work_max;
+    (void)process_list(mesh, &backlog->waiting, shares ? (work + work_max) / 2 : work_max, false);
+    backlog->is_ready = process_list(mesh, &backlog->held, work_max, true);
+    if (backlog->has_stop && (is_empty(backlog) || mesh->context.now_ns >= backlog->stop_by_ns)) {
+        backlog->has_stop = false;
+        lifecycle_stop_begin(mesh);
+        event_pump_run(mesh);
+    }
+}
+
+/* -- new input -- */
+
+bool backlog_is_full(const struct mesh *mesh, enum channel channel)
+{
+    const struct backlog *backlog = &mesh->backlog;
+    return channel != CHANNEL_GOSSIP &&
+           (backlog->waiting.bytes >= BACKLOG_BYTES ||
+            backlog->held.bytes > mesh->context.memory.limit[MEMORY_QUEUES] / HELD_SHARE ||
+            !backlog_has_time(mesh, channel));
+}
+
+uint64_t backlog_deadline_ns(const struct mesh *mesh)
+{
+    const struct backlog *backlog = &mesh->backlog;
+    uint64_t now_ns = mesh->context.now_ns;
+    if (mesh->context.holds_input)
+        return UINT64_MAX; /* a timer ends that */
+    if (backlog->waiting.sources.first != NULL)
+        return now_ns;
+    if (backlog->held.sources.first != NULL)
+        return backlog->is_ready ? now_ns : (now_ns / MS_NS + 1) * MS_NS;
+    return backlog->limited.sources.first != NULL ? backlog->limited_to_ns : UINT64_MAX;
+}
+
+/* Applies what must not wait in a client's frame that has just been queued (B5). */
+static void apply_urgent(struct mesh *mesh, struct hashmap_key key, const struct mesh_input *input,
+                         size_t read)
+{
+    const struct backlog_source *source = source_find(&mesh->backlog, key);
+    if (input->channel != CHANNEL_CLIENT || source == NULL)
+        return;
+    source->last->has_applied_acks = source->list == &mesh->backlog.limited;
+    receive_client_held(mesh, input, read, source->last->has_applied_acks);
+}
+
+bool backlog_has_applied_acks(const struct backlog *backlog)
+{
+    return backlog->current != NULL && backlog->current->first->has_applied_acks;
+}
+
+static bool defer_stop(struct mesh *mesh)
+{
+    struct backlog *backlog = &mesh->backlog;
+    if (is_empty(backlog))
+        return false;
+    backlog->has_stop = true;
+    backlog->stop_by_ns = mesh->context.now_ns + SET_STOPPING_MS * MS_NS;
+    lifecycle_stop_prepare(mesh);
+    return true;
+}
+
+bool backlog_hold(struct mesh *mesh, const struct mesh_input *input)
+{
+    struct backlog *backlog = &mesh->backlog;
+    if (input->type == MESH_STOP)
+        return defer_stop(mesh);
+    if ((input->type != MESH_FRAME && input->type != MESH_CONNECTION_LOST) ||
+        input->channel == CHANNEL_GOSSIP)
+        return false;
+    struct hashmap_key key = backlog_key(BACKLOG_FRAMES, input->channel, input->connection);
+    bool is_queued = !is_empty(backlog) && source_find(backlog, key) != NULL;
+    bool is_early = is_too_early(mesh, input);
+    if (!is_queued && !is_early && backlog_has_time(mesh, input->channel))
+        return false;
+    if (is_early)
+        outbox_wipe_input(mesh->context.outbox); /* a HELLO may have credentials */
+    if (source_add(mesh, key, is_early ? &backlog->held : &backlog->waiting, input, 0,
+                   input->bytes.bytes)) {
+        apply_urgent(mesh, key, input, 0);
+        return true;
+    }
+    if (is_queued)
+        flush_all(mesh);
+    return false;
+}
+
+void backlog_defer_rest(struct mesh *mesh, const struct mesh_input *input, size_t read)
+{
+    struct backlog *backlog = &mesh->backlog;
+    struct hashmap_key key = backlog_key(BACKLOG_FRAMES, input->channel, input->connection);
+    bool is_held = backlog_has_time(mesh, input->channel);
+    if (source_add(mesh, key, list_for(mesh, is_held), input, read, input->bytes.bytes)) {
+        apply_urgent(mesh, key, input, read);
+        return;
+    }
+    backlog->work_max = UINT64_MAX;
+    (void)receive_input(mesh, input, &read);
+    backlog->work_max = 0;
+}
+
+bool backlog_is_processing_deferred(const struct backlog *backlog)
+{
+    return backlog->current != NULL && backlog->current->stream != BACKLOG_FRAMES;
+}
+
+bool backlog_defer_message(struct mesh *mesh, const struct mesh_input *input, uint64_t sender,
+                           const struct message *message, size_t from, size_t to)
+{
+    struct backlog *backlog = &mesh->backlog;
+    enum backlog_stream stream = stream_of(message);
+    struct hashmap_key key = backlog_key(stream, input->channel, sender);
+    if (stream == BACKLOG_FRAMES || backlog_is_processing_deferred(backlog) ||
+        backlog->work_max == UINT64_MAX)
+        return false;
+    if (source_find(backlog, key) == NULL &&
+        (must_flush_held(mesh) ||
+         !topics_must_wait(mesh->topics, NULL, message, mesh->context.now_ns - input->now_ns)))
+        return false;
+    bool is_queued = source_add(mesh, key, &backlog->held, input, from, to);
+    while (!is_queued && source_find(backlog, key) != NULL && outbox_reclaim(mesh->context.outbox))
+        is_queued = source_add(mesh, key, &backlog->held, input, from, to);
+    if (is_queued)
+        return true;
+    struct backlog_source *source = source_find(backlog, key);
+    if (source != NULL) {
+        queue_remove(source->list, source);
+        flush_source(mesh, source);
+    }
+    return false;
+}
+
+/* -- cleanup -- */
+
+void backlog_pull_ended(struct mesh *mesh)
+{
+    struct backlog *backlog = &mesh->backlog;
+    bool is_lagging = outbox_batches(mesh->context.outbox)->is_behind;
+    struct backlog_entry *entry;
+    while ((entry = backlog->processed) != NULL) {
+        backlog->processed = entry->next;
+        entry_free(mesh, entry);
+    }
+    backlog->is_ready = backlog->is_ready || (backlog->was_lagging && !is_lagging);
+    backlog->was_lagging = is_lagging;
+    backlog->timer_work = 0;
+}
+
+static void queue_clear(struct mesh *mesh, struct backlog_list *list)
+{
+    while (list->sources.first != NULL) {
+        struct backlog_source *source = queue_pop(list);
+        while (source->first != NULL)
+            retire_entry(&mesh->backlog, source);
+        source_free(mesh, source);
+    }
+}
+
+void backlog_clear(struct mesh *mesh)
+{
+    struct backlog *backlog = &mesh->backlog;
+    if (backlog->sources.memory == NULL)
+        return;
+    queue_clear(mesh, &backlog->waiting);
+    queue_clear(mesh, &backlog->held);
+    queue_clear(mesh, &backlog->limited);
+    backlog_pull_ended(mesh);
+    slots_clear(&backlog->sources);
+    hashmap_clear(&backlog->by_key);
+}
