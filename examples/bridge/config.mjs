@@ -96,7 +96,7 @@ export function readConfig(file) {
     const given = JSON.parse(readText(file)), folder = dirname(file);
     checkKeys('the configuration', given, { name: 'string', local: 'object', remote: 'object',
         out: 'array', in: 'array', refused_file: 'string' });
-    check(/^[\w.:-]+$/.test(given.name ?? ''), '"name" must consist of letters, digits and _.:-');
+    check(/^[\w.:-]+$/.test(given.name ?? ''), '"name" needs ASCII letters, digits or _.:-');
     const outbound = readRules(given.out ?? [], true), inbound = readRules(given.in ?? [], false);
     check(outbound.length + inbound.length > 0, '"out" or "in" must have a rule');
     for (const a of outbound)
