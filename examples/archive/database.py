@@ -1,5 +1,5 @@
 """database.py - the archive's tables, in SQLite or PostgreSQL. To store other columns, change
-TABLES, INSERT and row_of()."""
+TABLES, MESSAGES and row_of()."""
 
 import json
 import sqlite3
@@ -13,9 +13,8 @@ TABLES = {
                 "bytes {bytes}, headers TEXT, sender TEXT",
     "refused": "id {id}, received_at {time} NOT NULL, details TEXT NOT NULL, bytes {bytes}",
 }
-# {rows} stands for the placeholders of a whole batch.
-INSERT = "INSERT INTO messages (received_at, path, value, bytes, headers, sender) VALUES {rows}"
-INSERT_REFUSED = "INSERT INTO refused (received_at, details, bytes) VALUES {rows}"
+MESSAGES = "messages (received_at, path, value, bytes, headers, sender)"
+REFUSED = "refused (received_at, details, bytes)"
 
 Row = tuple[object, ...]
 
@@ -36,7 +35,7 @@ def payload_of(update: weft.Update) -> bytes:
 
 
 def row_of(message: Message) -> Row:
-    """Returns the parameters of INSERT. If this raises, the message is stored as refused."""
+    """Returns the columns of MESSAGES. If this raises, the message is stored as refused."""
     update, received_at, payload = message
     is_text = not isinstance(update.value, bytes) and b"\0" not in payload
     return (received_at, update.path, payload.decode() if is_text else None,
@@ -56,7 +55,6 @@ def refused_row_of(message: Message, error: Exception) -> Row:
 class Database:
     """A connection that is reopened after each failure. One thread at a time may use it."""
 
-    placeholder = "?"
     _connection: Any = None
 
     def write(self, batch: list[Message]) -> list[Row]:
@@ -72,10 +70,11 @@ class Database:
             if not self._connection:
                 self._open()
             self._begin()
-            if self._try_insert([row for _, row in rows]):
+            if rows and self._try_insert([row for _, row in rows]):
                 refused += [refused_row_of(message, why) for message, row in rows
                             if (why := self._try_insert([row]))]
-            self._insert(INSERT_REFUSED, refused)
+            if refused:
+                self._insert(REFUSED, refused)
             self._connection.execute("COMMIT")
         except Exception:
             self.close()
@@ -93,7 +92,7 @@ class Database:
         refusal = None
         self._connection.execute("SAVEPOINT attempt")
         try:
-            self._insert(INSERT, rows)
+            self._insert(MESSAGES, rows)
         except Exception as error:
             if not (isinstance(error, (UnicodeError, OverflowError)) or self._is_refusal(error)):
                 raise
@@ -102,12 +101,8 @@ class Database:
         self._connection.execute("RELEASE attempt")
         return refusal
 
-    def _insert(self, statement: str, rows: list[Row]) -> None:
-        """Inserts all rows with one statement, which psycopg runs faster than executemany()."""
-        if rows:
-            marks = f"({','.join([self.placeholder] * len(rows[0]))})"
-            self._connection.execute(statement.replace("{rows}", ",".join([marks] * len(rows))),
-                                     [value for row in rows for value in row])
+    def _insert(self, target: str, rows: list[Row]) -> None:
+        raise NotImplementedError
 
     def _open(self) -> None:
         raise NotImplementedError
@@ -138,6 +133,11 @@ class SQLite(Database):
     def _begin(self) -> None:
         self._connection.execute("BEGIN IMMEDIATE")
 
+    def _insert(self, target: str, rows: list[Row]) -> None:
+        marks = f"({','.join('?' * len(rows[0]))})"
+        self._connection.execute(f"INSERT INTO {target} VALUES {','.join([marks] * len(rows))}",
+                                 [value for row in rows for value in row])
+
     def _is_refusal(self, error: Exception) -> bool:
         # The texts are those of a JSON function in an index, and of a value without an SQL type.
         return (isinstance(error, (sqlite3.IntegrityError, sqlite3.DataError)) or
@@ -145,7 +145,6 @@ class SQLite(Database):
 
 
 class PostgreSQL(Database):
-    placeholder = "%s"
     # Without the timeouts, a server that vanishes blocks a write for many minutes.
     DEFAULTS = {"connect_timeout": 10, "keepalives_idle": 10, "keepalives_interval": 5,
                 "tcp_user_timeout": 30_000, "client_encoding": "UTF8"}
@@ -179,8 +178,13 @@ class PostgreSQL(Database):
                     connection.execute(f"CREATE TABLE {name} ({columns})")
 
     def _begin(self) -> None:
-        self._connection.execute("BEGIN")
-        self._connection.execute("SET CONSTRAINTS ALL IMMEDIATE")  # so that no row fails COMMIT
+        self._connection.execute("BEGIN; SET CONSTRAINTS ALL IMMEDIATE")  # no row may fail COMMIT
+
+    def _insert(self, target: str, rows: list[Row]) -> None:
+        """Uses COPY, for which psycopg needs a quarter of the CPU time of an INSERT."""
+        with self._connection.cursor().copy(f"COPY {target} FROM STDIN") as copy:
+            for row in rows:
+                copy.write_row(row)
 
     def _is_refusal(self, error: Exception) -> bool:
         return (isinstance(error, self._driver.DataError) or

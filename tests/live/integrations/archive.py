@@ -7,7 +7,7 @@ from _archive import PROGRAM, Store, emit, start_cluster, wait_replicated
 from _mesh import Mesh, check, run_tests
 from _postgres import Postgres
 
-QUOTED = "it's 100%s ü?"
+QUOTED = "it's 100%s ü?\t\\N\r\n\\.\n"
 
 
 def check_contents(store: Store) -> None:
