@@ -81,7 +81,8 @@ class Archive:
                 break
             except Exception as error:
                 has_failed = True
-                self._warn("cannot write to the database, retrying", 1, error)
+                why = str(error).partition("\nCONTEXT:")[0]  # the rest may quote a payload
+                self._warn("cannot write to the database, retrying", 1, why)
                 await asyncio.sleep(RETRY_S)
         if has_failed:
             LOG.info("the database works again")
@@ -138,6 +139,18 @@ async def serve(options: argparse.Namespace) -> str | None:
         return None if why is None else str(why)
 
 
+async def serve_when_admitted(options: argparse.Namespace) -> str | None:
+    """Repeats a first login that no authentication handler could decide yet, as after a reboot."""
+    while True:
+        try:
+            return await serve(options)
+        except weft.Closed as error:
+            if not error.retry_after:
+                raise
+            LOG.warning("%s", error)
+            await asyncio.sleep(error.retry_after)
+
+
 def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__)
     add, variable = parser.add_argument, os.environ.get
@@ -168,7 +181,7 @@ def main() -> int:
     logging.basicConfig(format="%(asctime)s %(levelname)s %(message)s")
     LOG.setLevel(logging.INFO)
     try:
-        failure = asyncio.run(serve(parse_options()))
+        failure = asyncio.run(serve_when_admitted(parse_options()))
     except (weft.Error, ValueError, OSError) as error:
         failure = str(error)
     except KeyboardInterrupt:

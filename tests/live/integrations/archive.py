@@ -1,11 +1,14 @@
 """examples/archive stores every acknowledged message, whatever its content and whatever fails."""
 
+import asyncio
 import json
 import signal
+from pathlib import Path
 
 from _archive import PROGRAM, Store, emit, start_cluster, wait_replicated
 from _mesh import Mesh, check, run_tests
 from _postgres import Postgres
+from _python import LIMIT_S, weft
 
 QUOTED = "it's 100%s ü?\t\\N\r\n\\.\n"
 
@@ -67,6 +70,28 @@ def held_messages_survive_the_loss_of_database_copy_and_node(mesh: Mesh) -> None
         store.wait_count(2500)
 
 
+def it_waits_for_an_authentication_handler(mesh: Mesh) -> None:
+    config, password = Path(mesh.folder, "weftd.json"), Path(mesh.folder, "password")
+    config.write_text(json.dumps({
+        "auth": {"chain": ["anonymous", "handler:h"]},
+        "permissions": {"*": ["register_handler", "authenticate"],
+                        "r": ["read_topic:sensors/**"]}}))
+    password.write_bytes(b"\xef\xbb\xbfsesame\r\n")
+    node = mesh.start("a", "-c", str(config))
+    mesh.wait_ready(node)
+    copy = mesh.run("archive", [*PROGRAM, "-s", node.clients, "--name", "n", "--user", "u",
+                                "--password-file", str(password), "sensors/**"], cwd=mesh.folder)
+    copy.wait_log("try again later")
+
+    async def admit() -> None:
+        async with weft.Client(node.clients, timeout=LIMIT_S) as client:
+            await client.handle_logins("h", lambda login: (
+                login.allow(roles=["r"]) if login.secret == "sesame" else login.deny()))
+            await asyncio.to_thread(copy.wait_log, "INFO ready")
+
+    asyncio.run(admit())
+
+
 def unsafe_options_are_refused(mesh: Mesh) -> None:
     for words in (["--database", "postgresql://u:sesame@127.0.0.1:1/d"], ["--expiry", "0"],
                   ["--database", ":memory:"], ["sensors/#"]):
@@ -77,4 +102,5 @@ def unsafe_options_are_refused(mesh: Mesh) -> None:
 
 if __name__ == "__main__":
     run_tests([sqlite_keeps_any_content, postgres_keeps_any_content, unsafe_options_are_refused,
+               it_waits_for_an_authentication_handler,
                held_messages_survive_the_loss_of_database_copy_and_node])
