@@ -90,8 +90,8 @@ static __attribute__((noinline)) bool apply_options(struct mqtt_session *session
     return !properties.is_bad;
 }
 
-static inline __attribute__((always_inline)) bool
-write_publish(struct mqtt_session *session, const struct emit_delivery *delivery, struct span value)
+bool mqtt_outbound_write(struct mqtt_session *session, const struct emit_delivery *delivery,
+                         struct span value)
 {
     struct mqtt_context *context = session->context;
     char number[MQTT_MESSAGE_NUMBER_BYTES];
@@ -125,12 +125,6 @@ write_publish(struct mqtt_session *session, const struct emit_delivery *delivery
     return true;
 }
 
-bool mqtt_outbound_write(struct mqtt_session *session, const struct emit_delivery *delivery,
-                         struct span value)
-{
-    return write_publish(session, delivery, value);
-}
-
 static __attribute__((noinline)) void report_withheld(struct mqtt_session *session,
                                                       struct span path)
 {
@@ -143,15 +137,17 @@ static __attribute__((noinline)) void report_withheld(struct mqtt_session *sessi
 }
 
 /* A device cannot distinguish a message from a request. Every message passes this point, whichever
- * node accepted it, and also if it was queued or retained before mqtt.requests was set. */
-void mqtt_outbound_publish(struct mqtt_session *session, const struct emit_delivery *delivery,
-                           struct span value)
+ * node accepted it, and also if it was queued or retained before mqtt.requests was set.
+ * `flatten` keeps the encoder inline here, although requests and calls use it too. */
+__attribute__((flatten)) void mqtt_outbound_publish(struct mqtt_session *session,
+                                                    const struct emit_delivery *delivery,
+                                                    struct span value)
 {
     const struct mqtt_context *context = session->context;
     if (delivery->path.bytes > 0 && context->may_be_request[delivery->path.data[0]] &&
         selector_list_matches(context->request_selectors, delivery->path))
         report_withheld(session, delivery->path);
-    else if (write_publish(session, delivery, value))
+    else if (mqtt_outbound_write(session, delivery, value))
         return;
     if (delivery->position != 0)
         mqtt_output_settle(session, delivery->position); /* [MQTT-3.1.2-25] */
