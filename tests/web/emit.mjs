@@ -561,6 +561,21 @@ test('after maxAttempts, deadLetter is called until it succeeds', async context 
             /maxAttempts/);
 });
 
+test('with maxAttempts or manualAck, a failure outside the inbox is only logged', async context => {
+    const lines = watchConsole(context), letters = [];
+    const fail = () => { throw new Error('junk'); };
+    for (const options of [MANUAL, { maxAttempts: 1, deadLetter: update => letters.push(update) }])
+        for (const then of [fail, async () => fail()]) {
+            const { mesh, subscribe } = await start(context);
+            await subscribe('jobs/1', { delivery: 1, ...options }, then);
+            lines.length = 0;
+            mesh.say(deliver('level 0'), { kind: 'MISSED', fields: { path: 'jobs/1', count: 1 } },
+                { kind: 'UPDATE', body: text('set'), fields: { path: 'jobs/1', type: 2 } });
+            await until(() => lines.filter(line => line.endsWith('junk')).length === 3, 'the log');
+        }
+    assert.deepEqual(letters, []);
+});
+
 test('a window full of failed messages is logged with the remedy', async context => {
     const { mesh, subscribe } = await start(context), lines = watchConsole(context);
     await subscribe('jobs/1', MANUAL, (_, { nack }) => nack());

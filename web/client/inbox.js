@@ -285,8 +285,8 @@ export class Inbox {
         for (const path of entry.unseen) {
             const fields = { path, is_retained: true, clears: true };
             noteRetained(entry, fields);
-            for (const { then } of entry.consumers)
-                this.#wire.tell(then, undefined, emittedUpdateOf(fields, EMPTY, false));
+            for (const consumer of entry.consumers)
+                this.#notify(consumer, emittedUpdateOf(fields, EMPTY, false));
         }
     }
 
@@ -311,7 +311,7 @@ export class Inbox {
         entry.isRenewing = false;
         for (const consumer of entry.consumers.filter(({ hasGap }) => hasGap)) {
             consumer.hasGap = false;
-            this.#wire.tell(consumer.then, undefined,
+            this.#notify(consumer,
                 { path: entry.selector, missed: 1, isUnknown: true, isEmitted: true });
         }
     }
@@ -365,10 +365,7 @@ export class Inbox {
         if (fields.is_emitted || fields.is_snapshot || fields.amends_term) return;
         const consumers = this.#matching(fields.path).flatMap(entry => entry.consumers);
         if (consumers.length === 0 || !this.#versions.take(fields)) return;
-        for (const { then } of consumers) {
-            const update = updateOf(fields, body);
-            this.#wire.tell(then, update.value, update);
-        }
+        for (const consumer of consumers) this.#notify(consumer, updateOf(fields, body));
     }
 
     /** A topic is gone, so its versions may start again. @param {string} path */
@@ -384,8 +381,8 @@ export class Inbox {
         // A selector finds its own entry twice, by its text and by its wildcards.
         const entries = [...new Set(this.#matching(path, true))]
             .filter(entry => !isSelector || entry.selector === path);
-        for (const { then } of entries.flatMap(entry => entry.consumers))
-            this.#wire.tell(then, undefined, { ...update, isEmitted: true });
+        for (const consumer of entries.flatMap(entry => entry.consumers))
+            this.#notify(consumer, { ...update, isEmitted: true });
         return true;
     }
 
@@ -455,7 +452,7 @@ export class Inbox {
         const { delivery } = job, { fields, body } = delivery;
         if (!entry.consumers.includes(consumer)) return this.#giveBack(entry, job);
         const update = emittedUpdateOf(fields, body, job.failures > 0 || !!job.isRepeat);
-        if (!fields.position) return this.#wire.tell(consumer.then, update.value, update);
+        if (!fields.position) return this.#notify(consumer, update);
         delivery.acks.start(fields, update);
         const { ack, nack, leave } = this.#attempt(entry, consumer, job);
         if (consumer.manualAck) Object.assign(update, { ack, nack });
@@ -467,6 +464,15 @@ export class Inbox {
                 + `${consumer.manualAck ? '' : ', so its message is not acknowledged'}:`, error);
             nack(error);
         });
+    }
+
+    /** Passes on an update that is not in the inbox, and so is never retried. A consumer whose
+     *  options expect failures survives this one too, because the publisher chooses the level.
+     *  @param {Consumer} consumer @param {any} update */
+    #notify({ then, manualAck, deadLetter }, update) {
+        if (!manualAck && !deadLetter) return this.#wire.tell(then, update.value, update);
+        return this.#call(() => then(update.value, update), () => {},
+            error => console.error(`weft: the callback for "${update.path}" failed:`, error));
     }
 
     /** Returns the functions that end an attempt. Only the first outcome counts.
