@@ -4,6 +4,7 @@
 // delivered its message. Calls on a link that has ended may never settle.
 import mqtt from 'mqtt';
 import { generate } from 'mqtt-packet';
+import { Quarantine } from './quarantine.mjs';
 
 /**
  * @typedef {import('mqtt').IPublishPacket} Packet
@@ -15,14 +16,21 @@ const WINDOW_V3 = 100; // MQTT 3.1.1 cannot announce a limit
 const BACKLOG_BYTES_MAX = 16 * 1024 * 1024, PACKET_OVERHEAD_BYTES = 256;
 const KEEPALIVE_S = 15, CONNECT_MS = 10000;
 const DEFERRED = new Error('the acknowledgement is deferred');
-// mosquitto disconnects a client that sends these, so one such message would block all others.
+// mosquitto disconnects a client that sends these, which would interrupt all other messages.
 const FORBIDDEN = /[\p{Cc}\p{Noncharacter_Code_Point}]/u, LEVELS_MAX = 200;
+const TOPIC_BYTES_MAX = 65535;
+
+/** By broker, shared by the links of its persistent session. @type {Map<object, Quarantine>} */
+const quarantines = new Map();
 
 export class Link {
     /** @type {import('mqtt').IConnackPacket['properties']} */ #limits;
     /** Sends that wait for the connection or its window. @type {(() => void)[]} */ #queue = [];
+    /** The message that is in flight alone. @type {Packet | undefined} */ #probe;
+    #quarantine = new Quarantine();
     #backlogBytes = 0;
-    #credit = 0;
+    #window = 0;
+    #inFlight = 0;
     #client;
     #url;
 
@@ -30,8 +38,13 @@ export class Link {
      *  @param {import('./config.mjs').Broker} broker @param {import('mqtt').IClientOptions} options
      *  @param {AbortController} term ends the link, and is aborted if the link fails
      *  @param {Receiver} receive */
-    constructor({ label, urls, options: login }, options, term, receive) {
+    constructor(broker, options, term, receive) {
+        const { label, urls, options: login } = broker;
         term.signal.throwIfAborted();
+        if (options.clean === false) {
+            this.#quarantine = quarantines.get(broker) ?? this.#quarantine;
+            quarantines.set(broker, this.#quarantine);
+        }
         urls.push(this.#url = /** @type {string} */ (urls.shift()));
         const client = this.#client = mqtt.connect(this.#url, {
             ...login, ...options, properties: { ...options.properties, receiveMaximum: WINDOW },
@@ -41,9 +54,16 @@ export class Link {
         /** @type {import('net').Socket} */ (client.stream).setNoDelay?.(true);
         const fail = (/** @type {unknown} */ why) =>
             term.abort(new Error(`${label} broker ${this.#url}: ${why}`));
-        term.signal.addEventListener('abort', () => client.end(true));
+        term.signal.addEventListener('abort', () => {
+            this.#window = 0;
+            client.end(true);
+        });
         client.on('error', error => fail(error.message || Reflect.get(error, 'code')));
-        client.on('disconnect', ({ reasonCode }) => fail(`DISCONNECT with the code ${reasonCode}`));
+        client.on('disconnect', ({ reasonCode = 0 }) => {
+            if (term.signal.aborted) return;
+            this.#quarantine.noteDisconnect(reasonCode, this.#probe);
+            fail(`DISCONNECT with the code ${reasonCode}`);
+        });
         client.on('close', () => fail('the connection was closed'));
         // MQTT.js reads no further packet until `done`, which would allow one message per round
         // trip. Passing an error makes it continue without sending PUBACK.
@@ -58,8 +78,9 @@ export class Link {
         /** Resolves with whether the broker had the session. @type {Promise<boolean>} */
         this.opened = new Promise(resolve => client.once('connect', connack => {
             this.#limits = connack.properties;
-            this.#grant(this.#limits?.receiveMaximum
-                ?? (login.protocolVersion === 5 ? WINDOW : WINDOW_V3));
+            this.#window = this.#limits?.receiveMaximum
+                ?? (login.protocolVersion === 5 ? WINDOW : WINDOW_V3);
+            this.#sendQueued();
             resolve(connack.sessionPresent);
         }));
     }
@@ -81,26 +102,32 @@ export class Link {
     /** Publishes in the order of the calls. Rejects if the broker refuses the message, or would.
      *  @param {Packet} packet */
     async publish(packet) {
-        const { topic, payload, qos, properties } = packet;
+        const { topic, payload, properties } = packet;
         const bytes = PACKET_OVERHEAD_BYTES + (packet.length ?? 0);
         this.#backlogBytes += bytes;
         await new Promise(resolve => {
             this.#queue.push(() => resolve(undefined));
-            this.#grant(0);
+            this.#sendQueued();
         });
         try {
             this.#validate(packet);
+            this.#quarantine.check(packet);
+            if (this.#quarantine.probesLeft > 0) this.#probe = packet;
+            const qos = this.#probe ? 1 : packet.qos; // only PUBACK shows that a probe has passed
             const retain = packet.retain && this.#limits?.retainAvailable !== false;
             await this.#client.publishAsync(topic, payload, { qos, retain, properties });
         } finally {
             this.#backlogBytes -= bytes;
-            this.#grant(1);
+            if (this.#probe && this.#window > 0) this.#quarantine.probesLeft--;
+            this.#probe = undefined;
+            this.#inFlight--;
+            this.#sendQueued();
         }
     }
 
-    /** @param {number} credit */
-    #grant(credit) {
-        for (this.#credit += credit; this.#credit > 0 && this.#queue.length > 0; this.#credit--)
+    #sendQueued() {
+        const limit = this.#quarantine.probesLeft > 0 ? Math.min(this.#window, 1) : this.#window;
+        for (; this.#inFlight < limit && this.#queue.length > 0; this.#inFlight++)
             this.#queue.shift()?.();
     }
 
@@ -112,6 +139,10 @@ export class Link {
             throw new Error('its topic or a property has a control character or a noncharacter');
         if (!topic || topic.split('/').length > LEVELS_MAX)
             throw new Error(`its topic is empty, or has more than ${LEVELS_MAX} levels`);
+        if (Buffer.byteLength(topic) > TOPIC_BYTES_MAX)
+            throw new Error(`its topic exceeds ${TOPIC_BYTES_MAX} bytes with the prefix`);
+        if (responseTopic !== undefined && !/^[^+#]+$/.test(responseTopic))
+            throw new Error('its response topic is empty, or has a wildcard');
         const limit = this.#limits?.maximumPacketSize;
         if (limit && generate({ ...packet, messageId: 1 }, { protocolVersion: 5 }).length > limit)
             throw new Error(`it exceeds the broker's limit of ${limit} bytes`);

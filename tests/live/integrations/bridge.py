@@ -4,7 +4,7 @@ import json
 from typing import Any
 
 from _bridge import CLOUD, Site, Stream, guide_block, start_bridge
-from _mesh import Mesh, check, in_own_network, run_tests, wait_until
+from _mesh import SOURCE, Mesh, check, in_own_network, run_tests, wait_until
 from _mqtt import connect
 from migration._brokers import (need_mosquitto, password_line, read, start_mosquitto, start_node,
                                 write)
@@ -27,7 +27,11 @@ def messages_cross_unchanged_or_are_set_aside(mesh: Mesh) -> None:
     backend.subscribe("site7/devices/#", 9)  # QoS 1, and Retain As Published
     device.subscribe("commands/#", 9)
     device.publish("devices/early", retain=True)
-    start_bridge(mesh, [], local=local).wait_log("forwarding;")
+    bridge = start_bridge(mesh, [], local=local)
+    links = mesh.run("links", ["node", f"{SOURCE}/tests/live/integrations/_bridge_link.mjs",
+                               f"{mesh.folder}/example", local["urls"][0]])
+    check(links.wait_exit() == 0, links.log())
+    bridge.wait_log("forwarding;")
     check(backend.message().topic == "site7/devices/early", "retained values are copied")
     properties: dict[str, Any] = {
         "content_type": "a/b", "response_topic": "r", "correlation": b"\0\xff",
@@ -43,10 +47,16 @@ def messages_cross_unchanged_or_are_set_aside(mesh: Mesh) -> None:
             check(got.properties.pop("message_expiry") and got.properties == properties, f"{got}")
     refused = {"devices/denied": b"x", "devices/large": bytes(2000), "devices/\uffff": b"x"}
     device.publish_many(list(refused.items()))
+    for topic, response in (("site7/commands/a", "a/#"), ("site7/commands/b", "+")):
+        refused[topic] = b"x"
+        backend.publish(topic, response_topic=response)
+    backend.publish("site7/commands/next")
+    check(device.message().topic == "commands/next" and "DISCONNECT" not in bridge.log(),
+          "an invalid response topic interrupts nothing")
     stream = Stream("devices/1")
     stream.send(node, 300, user="device", password="secret")  # above the Receive Maximum
     stream.expect(backend)
-    wait_until(lambda: read(mesh, "refused.jsonl").count("\n") == 3, "refused messages are saved")
+    wait_until(lambda: read(mesh, "refused.jsonl").count("\n") == 5, "refused messages are saved")
     check({json.loads(line)["topic"] for line in read(mesh, "refused.jsonl").splitlines()}
           == set(refused), "with their topics")
 
