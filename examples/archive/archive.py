@@ -77,7 +77,11 @@ class Archive:
         has_failed = False
         while True:
             try:
-                refused = await asyncio.to_thread(self._database.write, batch)
+                write = asyncio.create_task(asyncio.to_thread(self._database.write, batch))
+                while not (await asyncio.wait([write], timeout=REPORT_S))[0]:
+                    has_failed = True
+                    self._warn("the database does not answer", 1, "is a table locked?")
+                refused = write.result()
                 break
             except Exception as error:
                 has_failed = True

@@ -3,10 +3,11 @@
 import asyncio
 import json
 import signal
+import sys
 from pathlib import Path
 
 from _archive import PROGRAM, Store, emit, start_cluster, wait_replicated
-from _mesh import Mesh, check, run_tests
+from _mesh import SOURCE, Mesh, check, run_tests
 from _postgres import Postgres
 from _python import LIMIT_S, weft
 
@@ -92,6 +93,16 @@ def it_waits_for_an_authentication_handler(mesh: Mesh) -> None:
     asyncio.run(admit())
 
 
+def a_write_that_hangs_is_logged(mesh: Mesh) -> None:
+    script = ("import archive, asyncio, threading, types\n"
+              "archive.REPORT_S = 0.05\n"
+              "database = types.SimpleNamespace(write=lambda _: threading.Event().wait())\n"
+              "asyncio.run(archive.Archive(database).run())")
+    copy = mesh.run("archive", [sys.executable, "-Bc", script], cwd=f"{SOURCE}/examples/archive")
+    copy.wait_log("the database does not answer")
+    copy.kill()
+
+
 def unsafe_options_are_refused(mesh: Mesh) -> None:
     for words in (["--database", "postgresql://u:sesame@127.0.0.1:1/d"], ["--expiry", "0"],
                   ["--database", ":memory:"], ["sensors/#"]):
@@ -102,5 +113,5 @@ def unsafe_options_are_refused(mesh: Mesh) -> None:
 
 if __name__ == "__main__":
     run_tests([sqlite_keeps_any_content, postgres_keeps_any_content, unsafe_options_are_refused,
-               it_waits_for_an_authentication_handler,
+               it_waits_for_an_authentication_handler, a_write_that_hangs_is_logged,
                held_messages_survive_the_loss_of_database_copy_and_node])
