@@ -2,6 +2,7 @@
 //
 // A link never reconnects, because an acknowledgement is valid only on the connection that
 // delivered its message. Calls on a link that has ended may never settle.
+import { createRequire } from 'node:module';
 import mqtt from 'mqtt';
 import { generate } from 'mqtt-packet';
 import { Quarantine } from './quarantine.mjs';
@@ -19,6 +20,12 @@ const DEFERRED = new Error('the acknowledgement is deferred');
 // mosquitto disconnects a client that sends these, which would interrupt all other messages.
 const FORBIDDEN = /[\p{Cc}\p{Noncharacter_Code_Point}]/u, LEVELS_MAX = 200;
 const TOPIC_BYTES_MAX = 65535;
+
+// mosquitto 2.0 refuses a payload above message_size_limit with the code 0x95, which MQTT does not
+// define for PUBACK. The parser of MQTT.js would end the connection, so let it accept any refusal.
+const requireInMqtt = createRequire(createRequire(import.meta.url).resolve('mqtt'));
+const { MQTT5_PUBACK_PUBREC_CODES: pubackCodes } = requireInMqtt('mqtt-packet/constants.js');
+for (let code = 0x80; code <= 0xff; code++) pubackCodes[code] ??= 'Refused';
 
 /** By broker, shared by the links of its persistent session. @type {Map<object, Quarantine>} */
 const quarantines = new Map();

@@ -22,7 +22,8 @@ def messages_cross_unchanged_or_are_set_aside(mesh: Mesh) -> None:
     local = {"urls": [f"mqtt://127.0.0.1:{node.mqtt[1]}"], "username": "bridge",
              "password_file": write(mesh, "password", "\ufeffsecret\r\n")}
     write(mesh, "acl", "topic site7/#\ntopic deny site7/devices/denied\n")
-    cloud = start_mosquitto(mesh, f"{CLOUD}max_packet_size 2000\nacl_file acl\n")
+    cloud = start_mosquitto(mesh, f"{CLOUD}max_packet_size 2000\nmessage_size_limit 1000\n"
+                                  "acl_file acl\n")
     device, backend = connect(node, user="device", password="secret"), connect(cloud)
     backend.subscribe("site7/devices/#", 9)  # QoS 1, and Retain As Published
     device.subscribe("commands/#", 9)
@@ -45,7 +46,8 @@ def messages_cross_unchanged_or_are_set_aside(mesh: Mesh) -> None:
             check((got.topic, got.payload, got.qos, got.retain)
                   == (mapped, payload, min(qos, 1), retain), f"{got}")
             check(got.properties.pop("message_expiry") and got.properties == properties, f"{got}")
-    refused = {"devices/denied": b"x", "devices/large": bytes(2000), "devices/\uffff": b"x"}
+    refused = {"devices/denied": b"x", "devices/large": bytes(2000), "devices/\uffff": b"x",
+               "devices/payload": bytes(1001)}
     device.publish_many(list(refused.items()))
     for topic, response in (("site7/commands/a", "a/#"), ("site7/commands/b", "+")):
         refused[topic] = b"x"
@@ -55,10 +57,10 @@ def messages_cross_unchanged_or_are_set_aside(mesh: Mesh) -> None:
           "an invalid response topic interrupts nothing")
     stream = Stream("devices/1")
     stream.send(node, 300, user="device", password="secret")  # above the Receive Maximum
-    stream.expect(backend)
-    wait_until(lambda: read(mesh, "refused.jsonl").count("\n") == 5, "refused messages are saved")
+    wait_until(lambda: read(mesh, "refused.jsonl").count("\n") == 6, "refused messages are saved")
     check({json.loads(line)["topic"] for line in read(mesh, "refused.jsonl").splitlines()}
           == set(refused), "with their topics")
+    stream.expect(backend)
 
 
 def failures_lose_nothing(mesh: Mesh) -> None:
