@@ -42,9 +42,14 @@ class Mover:
         self.send(wire.HELLO, fields, self.body)
 
     def answer(self):
-        """The code of REFUSED; 0 after WELCOME: then the client stays."""
-        if not self.sock.poll(20000):
-            return -1
+        """Returns the code of REFUSED, or 0 after WELCOME. Returns -1 without an answer,
+        and does so at once if the connection has ended, as a client library would."""
+        end_s = time.monotonic() + 20
+        while not self.sock.poll(100):
+            is_closed = self.sock.get(zmq.EVENTS) == 0  # neither readable nor writable
+            if is_closed or time.monotonic() > end_s:
+                print(f"  HELLO has no answer; its connection is closed: {is_closed}", flush=True)
+                return -1
         frame = self.sock.recv()
         kind, _, size = struct.unpack_from("<BBH", frame, 8)
         fields = wire.fields_decode(frame[24:24 + size])
