@@ -57,7 +57,4 @@ struct mesh_stats {
     struct span member_rows; /* groups of struct member_row, STATS_MEMBERS_MAX at most */
 };
 
-/* Returns the name of a condition, by its index in mesh_stats.conditions. */
-const char *conditions_name(unsigned number);
-
 #endif

@@ -2,6 +2,8 @@
  * counter of COUNTER_LIST has its own name, so none is forgotten. */
 #include "daemon/http/metrics.h"
 
+#include "mesh/mesh.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -248,7 +250,7 @@ static void metrics_conditions(struct bytebuf *out, const struct mesh_stats *mes
 {
     metrics_start(out, "condition", "gauge", "1 while this node has the condition, otherwise 0.");
     for (unsigned i = 0; i < STATS_CONDITIONS; i++)
-        bytebuf_printf(out, "weft_condition{name=\"%s\"} %d\n", conditions_name(i),
+        bytebuf_printf(out, "weft_condition{name=\"%s\"} %d\n", mesh_condition_name(i),
                        mesh->conditions[i]);
 }
 

@@ -39,4 +39,7 @@ struct conditions {
  * of sessions. */
 void conditions_review(struct mesh *mesh);
 
+/* Returns the name of a condition, by its index in mesh_stats.conditions. */
+const char *conditions_name(unsigned number);
+
 #endif
