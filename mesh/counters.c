@@ -16,7 +16,7 @@ const char *counters_name(enum counter counter)
 const char *counters_help(enum counter counter)
 {
     static const char *const helps[] = {
-#define COUNTER_HELP(name, help) help,
+#define COUNTER_HELP(name, help) (help),
         COUNTER_LIST(COUNTER_HELP)
 #undef COUNTER_HELP
     };

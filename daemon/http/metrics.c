@@ -2,13 +2,12 @@
  * counter of COUNTER_LIST has its own name, so none is forgotten. */
 #include "daemon/http/metrics.h"
 
-#include "mesh/mesh.h"
-
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "daemon/http/health.h"
+#include "mesh/mesh.h"
 #include "proto/command.h"
 #include "proto/envelope.h"
 
