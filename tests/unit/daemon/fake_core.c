@@ -2,6 +2,8 @@
 
 #include <stdio.h>
 
+#include "mesh/loop/conditions.h"
+
 struct fake_input fake_core_inputs[FAKE_CORE_INPUTS_MAX];
 unsigned fake_core_count;
 uint64_t fake_core_updates;
@@ -142,6 +144,11 @@ void mesh_get_stats(struct mesh *mesh, struct mesh_stats *stats)
 {
     (void)mesh;
     *stats = (struct mesh_stats){0};
+}
+
+const char *mesh_condition_name(unsigned number)
+{
+    return conditions_name(number);
 }
 
 uint64_t mesh_instance(const struct mesh *mesh)
