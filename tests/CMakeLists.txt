@@ -30,16 +30,19 @@ endif()
 # The tests of a plain `tests/run.sh`, labelled quick: all that are labelled fast, and these. They
 # cover each main feature on real processes and need only the packages that run.sh installs first.
 set(WEFT_QUICK_TESTS sim_smoke sim_repeat conformance_c conformance_javascript conformance_python
-  live_chaos live_command_line live_draining live_events live_filter_commands live_handlers
-  live_hooks live_http_api live_http_streams live_javascript live_join live_keys
-  live_library_messages live_limits live_python_rooms live_requests live_resume live_rights
-  live_session_events live_sessions live_shared_pushes live_slow_reader live_takeovers live_tls
-  live_tokens live_topics live_topics_file live_web_login live_weftbench live_mqtt_statements)
+  live_requests_chaos live_clients_command_line live_elastic_draining live_cluster_events
+  live_control_filter_commands live_requests_handlers live_integrations_hooks live_http_api
+  live_http_streams live_clients_javascript live_cluster_join live_security_keys
+  live_clients_library_messages live_limits_rates live_clients_python_rooms live_requests_routing
+  live_sessions_resume live_security_rights live_sessions_events live_control_sessions
+  live_config_shared_pushes live_delivery_slow_reader live_sessions_takeovers live_security_tls
+  live_logins_tokens live_topics_values live_topics_file live_web_login live_bench_weftbench
+  live_mqtt_statements)
 # Under ThreadSanitizer the label marks CI's short run instead: the planted race, and a test for
 # each kind of thread.
 if(WEFT_PROFILE STREQUAL "tsan")
-  set(WEFT_QUICK_TESTS planted_race_fails planted_race_is_named
-    live_authentication live_keys live_topics_file live_web_threads live_workers)
+  set(WEFT_QUICK_TESTS planted_race_fails planted_race_is_named live_logins_authentication
+    live_security_keys live_topics_file live_web_threads live_clients_library_workers)
 endif()
 
 # The target quick_programs builds only what those tests run. weft_test adds the programs that are
@@ -56,8 +59,8 @@ elseif(WEFT_PYTHON AND NOT WEFT_PROFILE STREQUAL "fuzz")
 endif()
 
 # Live tests that download packages. All others get a network namespace of their own.
-set(WEFT_ONLINE_TESTS live_oidc_login live_react live_libraries_of_others live_mqtt_javascript
-  live_long_mqtt_failover)
+set(WEFT_ONLINE_TESTS live_logins_oidc live_clients_react live_logins_libraries_of_others
+  live_mqtt_javascript live_mqtt_long_failover)
 
 # weft_test(name LABEL labels COMMAND command... [TIMEOUT seconds] [NEEDS need])
 # Exit code 77 means skipped. The test is also skipped if the system lacks its need (needs.sh).
@@ -100,23 +103,25 @@ endfunction()
 # folder as tests, labelled with its kind: all, only some, or all without some. Those in JavaScript
 # need Node.js. Those that load a core take two places of ctest's -j, and are begun first.
 # The scripts named after LONG are labelled long instead, like those whose names begin with long_.
-# With SUBDIRECTORIES, the script subject/name.py is the test subject_name, and it imports the
-# folder's helpers as the scripts beside them do. FIXTURES are subdirectories that hold no tests.
+# With SUBDIRECTORIES, the script subject/name.py is the test subject_name, and it imports Python
+# modules from helpers/. A name that matches no script is an error.
 function(weft_scripts kind)
-  cmake_parse_arguments(arg "SUBDIRECTORIES" "TIMEOUT" "ONLY;WITHOUT;HEAVY;LONG;FIXTURES" ${ARGN})
+  cmake_parse_arguments(arg "SUBDIRECTORIES" "TIMEOUT" "ONLY;WITHOUT;HEAVY;LONG" ${ARGN})
   set(patterns *.sh *.py *.mjs)
   if(arg_SUBDIRECTORIES)
     list(APPEND patterns */*.sh */*.py */*.mjs)
   endif()
   file(GLOB scripts CONFIGURE_DEPENDS RELATIVE "${CMAKE_CURRENT_SOURCE_DIR}" ${patterns})
+  set(unknown ${arg_ONLY} ${arg_WITHOUT} ${arg_HEAVY} ${arg_LONG})
   foreach(path IN LISTS scripts)
     set(script "${CMAKE_CURRENT_SOURCE_DIR}/${path}")
     get_filename_component(subject "${path}" DIRECTORY)
     get_filename_component(stem "${path}" NAME_WE)
     string(JOIN _ name ${subject} ${stem})
+    list(REMOVE_ITEM unknown ${name})
     set(label ${kind})
     set(timeout ${arg_TIMEOUT})
-    if(stem MATCHES "^_" OR name IN_LIST arg_WITHOUT OR subject IN_LIST arg_FIXTURES)
+    if(stem MATCHES "^_" OR name IN_LIST arg_WITHOUT)
       continue()
     elseif(arg_ONLY AND NOT name IN_LIST arg_ONLY)
       continue()
@@ -139,12 +144,15 @@ function(weft_scripts kind)
       COMMAND ${interpreter} "${script}")
     if(subject)
       set_property(TEST ${kind}_${name} APPEND PROPERTY ENVIRONMENT
-        "PYTHONPATH=${CMAKE_CURRENT_SOURCE_DIR}")
+        "PYTHONPATH=${CMAKE_CURRENT_SOURCE_DIR}/helpers")
     endif()
     if(name IN_LIST arg_HEAVY)
       set_tests_properties(${kind}_${name} PROPERTIES PROCESSORS 2 COST 1)
     endif()
   endforeach()
+  if(unknown)
+    message(FATAL_ERROR "No script in tests/${kind} matches these names: ${unknown}")
+  endif()
 endfunction()
 
 set(kinds unit fuzz bench sim live release lint install web python conformance)

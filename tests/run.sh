@@ -202,7 +202,7 @@ quick_offline() {
 lane_long() {
     lane=long
     export WEFT_RELEASES=all # --all builds and mixes only the oldest and the newest
-    run_tests release releases -R '^release_|_released' -LE '^long$' -j5
+    run_tests release releases -R '^release_|^live_compatibility_' -LE '^long$' -j5
     build tsan unit_daemon runner_planted && run_tests tsan rest -LE '^(long|quick)$' -j4
     build fuzz && run_tests fuzz all -j2
     run_tests release long -L '^long$'

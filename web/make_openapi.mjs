@@ -2,7 +2,7 @@
 //
 //     node web/make_openapi.mjs > web/api/openapi.json
 //
-// tests/live/http_openapi.py compares it with what a node does.
+// tests/live/http/openapi.py compares it with what a node does.
 
 /** @typedef {{ [name: string]: any }} Schema */
 

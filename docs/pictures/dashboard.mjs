@@ -7,9 +7,9 @@
 import { spawnSync } from 'node:child_process';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { openBrowser } from '../../tests/live/_browser.mjs';
-import { withMesh } from '../../tests/live/_mesh.mjs';
-import { withShop } from '../../tests/live/_shop.mjs';
+import { openBrowser } from '../../tests/live/helpers/_browser.mjs';
+import { withMesh } from '../../tests/live/helpers/_mesh.mjs';
+import { withShop } from '../../tests/live/helpers/_shop.mjs';
 import { openShop, parkTracker } from './shop.mjs';
 
 const HERE = dirname(fileURLToPath(import.meta.url));

@@ -7,8 +7,8 @@
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { join } from 'node:path';
-import { openBrowser } from '../../tests/live/_browser.mjs';
-import { withMesh } from '../../tests/live/_mesh.mjs';
+import { openBrowser } from '../../tests/live/helpers/_browser.mjs';
+import { withMesh } from '../../tests/live/helpers/_mesh.mjs';
 
 const DEVICES = 10000, AT_ONCE = 200;
 const LOOKS = { light: [1280, 720, false], dark: [1280, 720, true], phone: [390, 844, false] };

@@ -3,8 +3,8 @@
 //
 //     WEFT_BIN=build/release/bin node tests/bench/deltas.mjs
 import { readdirSync, readFileSync } from 'node:fs';
-import { edit, newDocument, openReader } from '../live/_documents.mjs';
-import { until, withMesh } from '../live/_mesh.mjs';
+import { edit, newDocument, openReader } from '../live/helpers/_documents.mjs';
+import { until, withMesh } from '../live/helpers/_mesh.mjs';
 
 const SUBSCRIBERS = 1000, CHANGES = 5;
 

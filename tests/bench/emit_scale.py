@@ -15,7 +15,7 @@ from typing import Any
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 os.environ.setdefault("WEFT_BIN", os.path.join(HERE, "..", "..", "build", "release", "bin"))
-sys.path.insert(0, os.path.join(HERE, "..", "live"))
+sys.path.insert(0, os.path.join(HERE, "..", "live", "helpers"))
 from _emit import OK, Session, turn_until, wire  # noqa: E402
 from _mesh import BIN, Mesh, check, resident_bytes, wait_until  # noqa: E402
 

@@ -12,7 +12,8 @@ import sys
 import time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [os.path.join(HERE, "..", "live"), os.path.join(HERE, "..", "..", "examples")]
+sys.path[:0] = [os.path.join(HERE, "..", "live", "helpers"),
+                os.path.join(HERE, "..", "..", "examples")]
 import client as wire  # noqa: E402
 from _mesh import Mesh, wait_until  # noqa: E402
 

@@ -19,7 +19,7 @@ import time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 os.environ.setdefault("WEFT_BIN", os.path.join(HERE, "..", "..", "build", "release", "bin"))
-sys.path.insert(0, os.path.join(HERE, "..", "live"))
+sys.path.insert(0, os.path.join(HERE, "..", "live", "helpers"))
 from _mesh import BIN, Mesh, Node, check, wait_until  # noqa: E402
 from _mqtt import (CONNACK, HOUR_S, SUBACK, V5, Client, connect, connect_packet,  # noqa: E402
                    subscribe_packet)

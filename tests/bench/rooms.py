@@ -15,7 +15,7 @@ import time
 HERE = os.path.dirname(os.path.abspath(__file__))
 SOURCE = os.path.join(HERE, "..", "..")
 os.environ.setdefault("WEFT_BIN", os.path.join(SOURCE, "build", "release", "bin"))
-sys.path.insert(0, os.path.join(HERE, "..", "live"))
+sys.path.insert(0, os.path.join(HERE, "..", "live", "helpers"))
 from _mesh import BIN, Mesh  # noqa: E402
 
 USERS = int(sys.argv[1]) if len(sys.argv) > 1 else 10000

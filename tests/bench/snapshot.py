@@ -21,7 +21,7 @@ import sys
 import tempfile
 import time
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "live"))
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../live/helpers"))
 from _directory import log_ms  # noqa: E402
 from _mesh import BIN, Mesh, Node  # noqa: E402
 

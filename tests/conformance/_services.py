@@ -9,7 +9,7 @@ import socket
 import sys
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(HERE, "..", "live"))
+sys.path.insert(0, os.path.join(HERE, "..", "live", "helpers"))
 from _mesh import BIN, check, in_own_network, run_tests  # noqa: E402
 from _proxy import Proxy  # noqa: E402
 from _python import LIMIT_S, until, weft  # noqa: E402

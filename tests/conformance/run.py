@@ -10,7 +10,7 @@ import sys
 import time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(HERE, "..", "live"))
+sys.path.insert(0, os.path.join(HERE, "..", "live", "helpers"))
 from _mesh import LIMIT_S, Failed, check, run_tests, wait_until  # noqa: E402
 
 RUNNER, sys.argv[1:] = sys.argv[1:], []

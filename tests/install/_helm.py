@@ -10,7 +10,7 @@ import sys
 
 import yaml
 
-sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "live"))
+sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "live", "helpers"))
 from _mesh import BIN, SOURCE, check  # noqa: E402
 
 BUILD = pathlib.Path(BIN).resolve().parent

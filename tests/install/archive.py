@@ -17,7 +17,7 @@ import tempfile
 import threading
 from typing import Any, Callable, Optional
 
-sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "live"))
+sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "live", "helpers"))
 import _hooks  # noqa: E402
 import _identity  # noqa: E402
 import _mqtt  # noqa: E402

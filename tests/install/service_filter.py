@@ -18,7 +18,7 @@ import subprocess
 import sys
 from typing import Callable
 
-sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "live"))
+sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "live", "helpers"))
 import _hooks  # noqa: E402
 import _mqtt  # noqa: E402
 from _mesh import BIN, SOURCE, Mesh, check, run_tests  # noqa: E402

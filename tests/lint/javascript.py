@@ -24,7 +24,7 @@ def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("--build", type=pathlib.Path, required=True)
     tools = parser.parse_args().build / "javascript"
-    why = install(HERE, tools) or install(ROOT / "tests/live/mqttjs", tools / "bridge")
+    why = install(HERE, tools) or install(ROOT / "tests/live/helpers/mqttjs", tools / "bridge")
     if why is not None:
         print(f"SKIPPED: {why}")
         return SKIPPED

@@ -1,27 +1,23 @@
-# Live tests: real processes on real sockets. Each *.sh, *.py and *.mjs here is a test of its own,
-# told where the programs are by WEFT_BIN; those named long_... take hours and run only when asked
-# for, those named _... are helpers. Subdirectories group tests by subject.
+# Live tests: real processes on real sockets. README.md lists the folders. Each *.sh, *.py and *.mjs
+# in them is a test of its own, told where the programs are by WEFT_BIN; those named long_... take
+# hours and run only when asked for, those named _... are helpers.
 
 if(NOT TARGET weftd)
   return()
 endif()
 
-set(common TIMEOUT 300 SUBDIRECTORIES FIXTURES mqttjs npm oidc react runtimes)
-set(heavy chat_example conflation_slow_callbacks moves_matrix scale_losses
-  allocations attack authentication browser browser_tokens chaos dashboard directory
-  draining fanout filter_commands hostile javascript_emit keys_load membership metrics_cost
-  node_losses publishing oidc_login react released_mesh released_tools resume slow_reader
-  storage_round_trip weftbench weftbench_emit)
+set(common TIMEOUT 300 SUBDIRECTORIES)
+set(heavy bench_emit bench_weftbench clients_browser clients_javascript_emit clients_react
+  cluster_membership compatibility_mesh compatibility_tools control_filter_commands
+  delivery_conflation delivery_fanout delivery_slow_reader elastic_draining examples_chat
+  limits_allocations logins_authentication logins_browser_tokens logins_oidc monitoring_dashboard
+  monitoring_metrics_cost moves_matrix requests_chaos scale_losses security_attack security_hostile
+  security_keys_load sessions_directory sessions_resume storage_round_trip topics_node_losses
+  topics_publishing)
 # Those that mix programs of earlier releases with today's (tests/release/).
-set(released chat_released_edits churn_released_marks control_released_commands
-  control_released_logins_and_pages delivery_released_large diagnosis_released_tracing
-  elastic_released_drains elastic_released_rollback hints_released_hints released_append
-  released_ctl_emit released_durable released_emit released_expiry released_files released_grants
-  transfers_released_inboxes bad_links_released_links devices_released_callers
-  conditions_released_conditions elastic_released_plans
-  released_hooks released_http released_library released_logins released_mesh released_restarts
-  released_rooms released_scripts released_storage released_tools safety_released_views
-  shared_released moves_released scale_long_upgrade transfers_released_joins)
+file(GLOB released RELATIVE "${CMAKE_CURRENT_SOURCE_DIR}"
+  compatibility/[a-z]*.py scale/long_upgrade.py)
+list(TRANSFORM released REPLACE "/(.*)[.]py$" "_\\1")
 if(WEFT_PROFILE STREQUAL "release")
   weft_scripts(live ${common} HEAVY ${heavy})
   set_tests_properties(live_moves_matrix PROPERTIES TIMEOUT 600)
@@ -31,36 +27,40 @@ if(WEFT_PROFILE STREQUAL "release")
   foreach(name IN LISTS released)
     set_tests_properties(live_${name} PROPERTIES FIXTURES_REQUIRED releases)
   endforeach()
-  set_tests_properties(live_storage_round_trip live_released_storage PROPERTIES TIMEOUT 600)
+  set_tests_properties(live_storage_round_trip live_compatibility_storage PROPERTIES TIMEOUT 600)
   # The chat example runs in a network namespace of its own, where npm cannot download anything.
   if(WEFT_NODE)
     weft_test(chat_packages LABEL live TIMEOUT 600
-      COMMAND "${WEFT_NODE}" "${CMAKE_CURRENT_SOURCE_DIR}/chat/_install.mjs")
+      COMMAND "${WEFT_NODE}" "${CMAKE_CURRENT_SOURCE_DIR}/examples/_chat_install.mjs")
     set_tests_properties(chat_packages PROPERTIES FIXTURES_SETUP chat)
-    set_tests_properties(live_chat_example live_chat_long_offline PROPERTIES FIXTURES_REQUIRED chat)
+    set_tests_properties(live_examples_chat live_examples_long_chat_offline
+      PROPERTIES FIXTURES_REQUIRED chat)
   endif()
 elseif(WEFT_PROFILE STREQUAL "dev")
   # Under sanitizers not those that only measure, load or walk through what others walk through: an
   # allocator of the sanitizer's own is not to be counted, its speed not to be loaded, and nothing
   # can be preloaded before it. The most expensive of the others run with sanitizers only in --long.
   weft_scripts(live ${common} HEAVY ${heavy}
-    LONG bench_calls bench_series
-      authentication bench_fleet bench_logins bursts_weftbench churn_discovery fleet_costs
-      fleet_growth hooks_rooms library_websockets logins_passwords publishing renewal
-    WITHOUT allocations append connection_numbers fanout memory keys_load membership metrics_cost
-      instructions scale_losses scale_long_losses integrations_accounts integrations_long_accounts
-      weftbench weftbench_emit peers quickstart filter_commands workers browser browser_tokens
-      dashboard http_clients http_events http_examples http_openapi javascript javascript_logins
-      javascript_emit javascript_package javascript_rooms javascript_storage documents monitoring
-      shop mqtt_clients mqtt_javascript oidc_login react web_balancer web_proxies web_slow
-      chat_example chat_long_offline storage_round_trip moves_absence moves_matrix moves_long_matrix
-      library_deltas library_examples library_retry libraries_of_others node_losses
-      partitions_sessions partitions_long_sessions partitions_long_majority partitions_writers
-      integrations_archive integrations_long_archive
-      conflation_slow_callbacks conflation_long_ages
-      transfers_dashboard transfers_joins transfers_recoveries transfers_long_catch_up
-      bad_links_three_nodes bad_links_long_ten_nodes bad_links_long_slow_networks
-      integrations_bridge integrations_long_bridge
+    LONG bench_calls bench_fleet bench_logins bench_series bench_timeouts clients_library_websockets
+      cluster_discovery devices_costs devices_growth integrations_hooks_rooms logins_authentication
+      logins_passwords logins_renewal topics_publishing
+    WITHOUT bench_emit bench_peers bench_weftbench clients_browser clients_javascript
+      clients_javascript_emit clients_javascript_logins clients_javascript_package
+      clients_javascript_rooms clients_javascript_storage clients_library_deltas
+      clients_library_examples clients_library_retry clients_library_workers clients_react
+      cluster_long_lossy_links cluster_long_slow_networks cluster_lossy_links cluster_membership
+      control_filter_commands delivery_conflation delivery_fanout delivery_long_conflation
+      examples_chat examples_documents examples_long_chat_offline examples_quickstart examples_shop
+      http_clients http_events http_examples http_openapi integrations_accounts integrations_archive
+      integrations_bridge integrations_long_accounts integrations_long_archive
+      integrations_long_bridge limits_allocations limits_instructions limits_memory
+      logins_browser_tokens logins_libraries_of_others logins_oidc monitoring_dashboard
+      monitoring_metrics_cost monitoring_prometheus moves_absence moves_long_matrix moves_matrix
+      mqtt_clients mqtt_javascript partitions_long_majority partitions_long_sessions
+      partitions_sessions partitions_writers scale_long_losses scale_losses
+      security_connection_numbers security_keys_load storage_round_trip topics_append
+      topics_node_losses transfers_dashboard transfers_joins transfers_long_catch_up
+      transfers_recoveries web_balancer web_proxies web_slow
       ${released})
   # CI runs the tests labelled quick in this build. Invalid input is what sanitizers are for.
   get_directory_property(hostile TESTS)
@@ -71,7 +71,8 @@ else()
   # Those in which threads meet: the node's with the hasher's, the key handler's, the file
   # writer's and libzmq's; and those of a program that uses libweft.
   weft_scripts(live ${common}
-    ONLY attack authentication chaos keys requests topics_file web_threads weftbench workers
+    ONLY bench_weftbench clients_library_workers logins_authentication requests_chaos
+      requests_routing security_attack security_keys topics_file web_threads
     HEAVY ${heavy})
 endif()
 
@@ -81,7 +82,7 @@ list(FILTER bridged INCLUDE REGEX "^live_(migration_guide|integrations_(long_)?b
 if(bridged)
   weft_test(bridge_packages LABEL live TIMEOUT 600 NEEDS nodejs
     COMMAND "${WEFT_PYTHON}" -B "${PROJECT_SOURCE_DIR}/tests/lint/npm.py"
-      "${CMAKE_CURRENT_SOURCE_DIR}/mqttjs" "${CMAKE_BINARY_DIR}/bridge")
+      "${CMAKE_CURRENT_SOURCE_DIR}/helpers/mqttjs" "${CMAKE_BINARY_DIR}/bridge")
   set_tests_properties(bridge_packages PROPERTIES FIXTURES_SETUP bridge)
   set_tests_properties(${bridged} PROPERTIES FIXTURES_REQUIRED bridge)
 endif()

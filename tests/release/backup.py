@@ -3,8 +3,7 @@
 import os
 import sys
 
-LIVE = os.path.join(os.path.dirname(__file__), "..", "live")
-sys.path[:0] = [LIVE, os.path.join(LIVE, "setup")]
+sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "live", "helpers"))
 import _mqtt  # noqa: E402
 from _backups import files, leave_offline, read_inbox, start_cluster, weftd  # noqa: E402
 from _mesh import check  # noqa: E402

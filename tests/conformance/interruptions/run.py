@@ -17,7 +17,7 @@ from concurrent.futures import ProcessPoolExecutor
 from typing import NamedTuple
 
 RUNNERS = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
-sys.path += [os.path.join(RUNNERS, "..", "live")]
+sys.path += [os.path.join(RUNNERS, "..", "live", "helpers")]
 sys.path.insert(1, os.path.join(RUNNERS, "..", "..", "python"))
 from _batch import run_batch  # noqa: E402
 from _mesh import BIN, SMALL, Mesh  # noqa: E402

@@ -1,5 +1,6 @@
 // react.mjs - the client's hooks in React itself, with the client as a package, against a node that
-// the test plays. Also runs the last example of the guide. tests/live/react.mjs has real nodes.
+// the test plays. Also runs the last example of the guide.
+// tests/live/clients/react.mjs has real nodes.
 //
 // Usage: node react.mjs REPOSITORY, in a folder with react, react-test-renderer and weft-client.
 import assert from 'node:assert/strict';

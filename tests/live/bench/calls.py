@@ -3,7 +3,7 @@
 import json
 import pathlib
 
-from _faults import Kind, at, change, corrupt, faulty_proxy, measure, run, wire
+from _load_faults import Kind, at, change, corrupt, faulty_proxy, measure, run, wire
 from _mesh import check, in_own_network, run_tests, wait_until
 
 AUTH = ("--set", "auth.chain=handler:weftbench,anonymous", "--set", 'permissions={"*":["*"]}')

@@ -7,7 +7,7 @@ import pathlib
 import signal
 from xml.etree import ElementTree
 
-from _faults import Kind, at, corrupt, faulty_proxy, measure, run
+from _load_faults import Kind, at, corrupt, faulty_proxy, measure, run
 from _mesh import BIN, check, run_tests
 
 

@@ -5,11 +5,11 @@ import signal
 
 import _mqtt
 import _partitions
-from _fleet import OPEN, WRITERS, eventually, is_done, listing, wait_count, with_clients
+from _controlled import OPEN, WRITERS, eventually, is_done, listing, wait_count, with_clients
 from _mesh import check, run_tests
 from _mqtt_nodes import Nodes, return_to
 from _python import until, weft
-from _soak import Device
+from _command_soak import Device
 
 
 async def quarantine(controller, session):

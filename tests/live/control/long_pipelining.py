@@ -4,7 +4,7 @@ import asyncio
 import time
 
 import _partitions
-from _fleet import leave_offline, listing, with_clients
+from _controlled import leave_offline, listing, with_clients
 from _mesh import check, run_tests
 from _mqtt_nodes import Nodes
 from _python import LIMIT_S

@@ -3,14 +3,15 @@
 import resource
 
 import _partitions
-import _soak
-from _fleet import with_clients
+import _command_soak
+from _controlled import with_clients
 from _mesh import run_tests
 
 
 @with_clients
 async def no_session_escapes(mesh, connect):
-    await _soak.run(mesh, connect, 50000, 100000, ["drain", "pause", "kill"] * 2, workers=100)
+    await _command_soak.run(mesh, connect, 50000, 100000, ["drain", "pause", "kill"] * 2,
+                            workers=100)
 
 
 _partitions.enter_own_network()

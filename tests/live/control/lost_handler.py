@@ -11,7 +11,7 @@ import sys
 import _mqtt
 import _web
 from _http import Api
-from _logins import login, start_gate, words
+from _gated_logins import login, start_gate, words
 from _mesh import BIN, check, run_tests, wait_until
 from _python import until, weft
 
@@ -96,7 +96,7 @@ async def a_drain_opens_no_gap(mesh):
 
 KEEPER = """
 import asyncio, json, sys, types
-from _logins import start_gate
+from _gated_logins import start_gate
 async def main():
     keeper = await start_gate(types.SimpleNamespace(clients=sys.argv[1]), **json.loads(sys.argv[2]))
     print("registered", file=sys.stderr, flush=True)
@@ -110,8 +110,7 @@ async def a_crashed_program_keeps_its_step_and_can_return(mesh):
     for name, options in (("a", "{}"), ("b", '{"name": "gate", "expiry": 600}')):
         node = mesh.start(name, *words(mesh, GATED))
         mesh.wait_ready(node)
-        program = mesh.run("keeper", [sys.executable, "-B", "-c", KEEPER, node.clients, options],
-                           cwd=os.path.dirname(__file__))
+        program = mesh.run("keeper", [sys.executable, "-B", "-c", KEEPER, node.clients, options])
         program.wait_log("registered")
         program.kill()
         wait_until(lambda: "disconnected" in mesh.ctl(node, "session", "ls")[0], "it is noticed")

@@ -6,8 +6,8 @@ import signal
 
 import _mqtt
 import _partitions
-from _fleet import (NAMED, begin_login, eventually, is_done, leave_offline, listing, wait_count,
-                    with_clients)
+from _controlled import (NAMED, begin_login, eventually, is_done, leave_offline, listing,
+                         wait_count, with_clients)
 from _mesh import check, run_tests
 from _mqtt_nodes import Nodes
 from _python import until, weft

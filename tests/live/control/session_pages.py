@@ -9,7 +9,7 @@ import subprocess
 import _web
 from _http import OPEN, Api
 from _mesh import SOURCE, check, run_tests
-from _pages import FILTER, list_with_ctl, list_with_python, open_sessions
+from _session_pages import FILTER, list_with_ctl, list_with_python, open_sessions
 from _python import until, weft
 
 SCRIPT = """

@@ -6,7 +6,7 @@ import json
 import signal
 from typing import Any
 
-from _fleet import OPEN, eventually, with_clients
+from _controlled import OPEN, eventually, with_clients
 from _http import Api
 from _mesh import Mesh, check, run_tests
 from _python import LIMIT_S, weft

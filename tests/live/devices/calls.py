@@ -2,7 +2,7 @@
 
 import signal
 
-from _devices import cluster, device, secured
+from _responders import cluster, device, secured
 import _hooks
 import _mqtt
 from _mesh import check, run_tests

@@ -9,7 +9,7 @@ import paho.mqtt.client as paho
 from paho.mqtt.packettypes import PacketTypes
 from paho.mqtt.properties import Properties
 
-from _devices import cluster, session_of
+from _responders import cluster, session_of
 from _mesh import LIMIT_S, SOURCE, check, run_tests
 from _python import weft
 

@@ -6,7 +6,7 @@ import itertools
 import select
 
 import _mqtt
-from _devices import SELECTORS, answer, begin_request, device, outcome, session_of
+from _responders import SELECTORS, answer, begin_request, device, outcome, session_of
 from _mesh import Mesh, Node, check, run_tests, wait_until
 from _python import LIMIT_S, until, weft
 

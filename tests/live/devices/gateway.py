@@ -1,11 +1,7 @@
 """What devices and their operators see of rate limits, content types and pushed subscriptions."""
 
-import os
-import sys
-
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-import _mqtt  # noqa: E402
-from _mesh import Mesh, check, run_tests, wait_until  # noqa: E402
+import _mqtt
+from _mesh import Mesh, check, run_tests, wait_until
 
 
 def a_publisher_that_is_not_read_gets_pingresp(mesh: Mesh) -> None:

@@ -2,15 +2,12 @@
 them, so this needs a machine that is not overloaded."""
 
 import itertools
-import os
 import signal
-import sys
 import time
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-import _mqtt  # noqa: E402
-from _mesh import Mesh, check, run_tests  # noqa: E402
-from _websocket import WebSocket  # noqa: E402
+import _mqtt
+from _mesh import Mesh, check, run_tests
+from _websocket import WebSocket
 
 
 def reconnect_during_pauses(mesh: Mesh, *settings: str) -> None:

@@ -1,7 +1,7 @@
 """Requests reach MQTT 5 devices on the paths of mqtt.requests, and nothing else does."""
 
-from _devices import (SELECTORS, answer, begin_request, cluster, device, outcome, outcomes, secured,
-                      session_of)
+from _responders import (SELECTORS, answer, begin_request, cluster, device, outcome, outcomes,
+                         secured, session_of)
 import _mqtt
 from _mesh import check, run_tests, wait_until
 

@@ -8,9 +8,9 @@ from pathlib import Path
 
 import _mqtt
 from _mesh import Mesh, Process, check, run_tests
-from integrations._accounts import (ALLOWED, COMMAND_S, DENIED, LATER, PROGRAM, Site, attempt,
-                                    begin_login, expect, outcome, run_ctl)
-from integrations._postgres import Postgres
+from _accounts import (ALLOWED, COMMAND_S, DENIED, LATER, PROGRAM, Site, attempt, begin_login,
+                       expect, outcome, run_ctl)
+from _postgres import Postgres
 
 ODD = "o' or all or x is '\\\"; --%s?é"  # special in filters, in SQL and for the drivers
 

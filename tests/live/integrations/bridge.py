@@ -6,8 +6,7 @@ from typing import Any
 from _bridge import CLOUD, Site, Stream, guide_block, start_bridge
 from _mesh import SOURCE, Mesh, check, in_own_network, run_tests, wait_until
 from _mqtt import connect
-from migration._brokers import (need_mosquitto, password_line, read, start_mosquitto, start_node,
-                                write)
+from _brokers import need_mosquitto, password_line, read, start_mosquitto, start_node, write
 
 
 def messages_cross_unchanged_or_are_set_aside(mesh: Mesh) -> None:

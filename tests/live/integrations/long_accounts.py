@@ -8,9 +8,9 @@ from concurrent.futures import ThreadPoolExecutor
 
 import _mqtt
 from _mesh import Mesh, check, run_tests
-from integrations._accounts import (ALLOWED, COMMAND_S, DENIED, LATER, Site, attempt, begin_login,
-                                    expect, outcome, run_ctl)
-from integrations._postgres import Postgres
+from _accounts import (ALLOWED, COMMAND_S, DENIED, LATER, Site, attempt, begin_login, expect,
+                       outcome, run_ctl)
+from _postgres import Postgres
 
 ACCOUNTS, DEVICES, AT_ONCE = 1_000_000, 10_000, 200
 

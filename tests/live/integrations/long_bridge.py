@@ -6,7 +6,7 @@ import time
 from _bridge import CLOUD, Site, Stream, start_bridge
 from _mesh import Mesh, check, in_own_network, run_tests
 from _mqtt import cluster, connect
-from migration._brokers import issue, need_mosquitto, start_mosquitto
+from _brokers import issue, need_mosquitto, start_mosquitto
 
 COUNT = 20000
 

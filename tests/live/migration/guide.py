@@ -11,7 +11,7 @@ from _brokers import dial, issue, need_mosquitto, password_line, start_mosquitto
 from _mesh import BIN, SOURCE, check, in_own_network, run_tests, wait_until
 from _mqtt import NOT_AUTHORIZED, WebSocketStream, Will, connect, remaining_messages, settings
 from _websocket import WebSocket
-from integrations._bridge import guide_block, start_bridge
+from _bridge import guide_block, start_bridge
 
 GUIDE = pathlib.Path(SOURCE, "docs/guides/mqtt-migration.md").read_text()
 COMMANDS, COPY, BOTH, PERMISSIONS = re.findall(r"```\w*\n(.*?)```", GUIDE, re.S)

@@ -1,5 +1,5 @@
 // _subscriber.mjs - prints what a level 1 subscription receives, as `weftctl topic sub` does.
-import { WebSocket } from '../_mesh.mjs';
+import { WebSocket } from '../helpers/_mesh.mjs';
 import { connect } from '../../../web/client/weft.js';
 
 const weft = await connect(process.argv.slice(2), { WebSocket, inOrder: true });

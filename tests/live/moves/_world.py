@@ -9,15 +9,12 @@ import json
 import os
 import pathlib
 import signal
-import sys
 import time
 
 import _mqtt
 from _mesh import BIN, SMALL, Failed, check
 from _python import LIMIT_S, weft
-
-sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "logins"))
-from _users import hash_of  # noqa: E402
+from _users import hash_of
 
 PORTS = {"zmq": 7310, "web": 8310, "mqtt": 1883}
 PERIOD_S = 0.3  # between two calls of a stream, and between two looks at a condition

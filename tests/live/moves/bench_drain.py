@@ -3,10 +3,8 @@
 import json
 import os
 import signal
-import sys
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from _mesh import BIN, check, run_tests, wait_until  # noqa: E402
+from _mesh import BIN, check, run_tests, wait_until
 
 
 def a_drain_passes(mesh):

@@ -3,13 +3,11 @@
 import asyncio
 import logging
 import os
-import sys
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-import _mqtt  # noqa: E402
-from _hooks import HOOKS, open_shop, serve  # noqa: E402
-from _mesh import check, run_tests  # noqa: E402
-from _python import until, weft  # noqa: E402
+import _mqtt
+from _hooks import HOOKS, open_shop, serve
+from _mesh import check, run_tests
+from _python import until, weft
 
 BAD_CREDENTIALS, UNAVAILABLE = 0x86, 0x88
 

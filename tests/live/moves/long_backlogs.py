@@ -5,15 +5,13 @@ import itertools
 import json
 import os
 import signal
-import sys
 
 import paho.mqtt.client as paho
 from paho.mqtt.packettypes import PacketTypes
 from paho.mqtt.properties import Properties
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-import _mqtt  # noqa: E402
-from _mesh import check, run_tests, wait_until  # noqa: E402
+import _mqtt
+from _mesh import check, run_tests, wait_until
 
 COUNT = 60  # three times Paho's window, and about six seconds at each of the limits
 SETTINGS = {

@@ -1,13 +1,10 @@
 """With mqtt.silent_close, third-party MQTT clients return after a disconnect and a drain."""
 
-import os
 import shutil
 import signal
-import sys
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-import _mqtt  # noqa: E402
-from _mesh import check, run_tests, wait_until  # noqa: E402
+import _mqtt
+from _mesh import check, run_tests, wait_until
 
 SILENT = _mqtt.settings("mqtt.silent_close=true", "drain.limit=25s")
 

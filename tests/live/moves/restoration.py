@@ -4,13 +4,11 @@ import asyncio
 import json
 import os
 import signal
-import sys
 from contextlib import AsyncExitStack
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-import _mqtt  # noqa: E402
-from _mesh import check, run_tests  # noqa: E402
-from _python import until, weft  # noqa: E402
+import _mqtt
+from _mesh import check, run_tests
+from _python import until, weft
 
 # One burst of setups allows 1,000, which a rate of 1 does not refill during a test.
 QUOTA = {"quotas": {"*": {"calls_per_second": 1}}}

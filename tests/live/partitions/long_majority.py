@@ -18,13 +18,12 @@ import subprocess
 import sys
 import tempfile
 
-sys.path[1:1] = [os.path.join(os.path.dirname(__file__), each) for each in ("..", "../soak")]
-import _balancers  # noqa: E402
-import _partitions  # noqa: E402
-from _devices import Lost  # noqa: E402
-from _fleet import Fleet, Violated  # noqa: E402
-from _mesh import SEED, Failed, Mesh  # noqa: E402
-from _outages import FAULTS, MajorityCluster  # noqa: E402
+import _balancers
+import _partitions
+from _devices import Lost
+from _fleet import Fleet, Violated
+from _mesh import SEED, Failed, Mesh
+from _outages import FAULTS, MajorityCluster
 
 CLUSTER_FAULTS = 10
 TIMELINE_LINES = 60

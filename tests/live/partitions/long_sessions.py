@@ -2,14 +2,12 @@
 mode. The seed fixes the faults and the devices' choices, but not their timing."""
 
 import argparse
-import os
 import random
 import sys
 
-sys.path.insert(0, os.path.join(os.path.dirname(__file__), ".."))
-import _partitions  # noqa: E402
-from _mesh import BIN, SEED  # noqa: E402
-from _runs import PARTITIONS, Plan, play  # noqa: E402
+import _partitions
+from _mesh import BIN, SEED
+from _runs import PARTITIONS, Plan, play
 
 parser = argparse.ArgumentParser(description=__doc__)
 parser.add_argument("--partitions", type=int, default=100)

@@ -3,11 +3,9 @@
 import os
 import signal
 import subprocess
-import sys
 
-sys.path.insert(0, os.path.join(os.path.dirname(__file__), ".."))
-from _mesh import SOURCE, check, outlast_cold_start, run_tests, wait_until  # noqa: E402
-from _partitions import cluster, cut, enter_own_network, heal  # noqa: E402
+from _mesh import SOURCE, check, outlast_cold_start, run_tests, wait_until
+from _partitions import cluster, cut, enter_own_network, heal
 
 LIBRARY = os.path.join(os.environ["WEFT_BUILD"], "lib")
 
@@ -15,7 +13,7 @@ LIBRARY = os.path.join(os.environ["WEFT_BUILD"], "lib")
 def start_publisher(mesh, *nodes):
     program = os.path.join(mesh.folder, f"durable-{len(mesh.processes)}")
     subprocess.run(["cc", "-o", program, "-I", os.path.join(SOURCE, "client"),
-                    os.path.join(SOURCE, "tests", "live", "_durable.c"),
+                    os.path.join(SOURCE, "tests", "live", "helpers", "_durable.c"),
                     os.path.join(LIBRARY, "libweft.so")], check=True)
     servers = ",".join(node.clients for node in nodes)
     return mesh.run("publisher", [program, "publish", servers, "orders", "m"],

@@ -21,7 +21,7 @@ def nothing_is_lost_and_load_spreads(mesh):
 
 need(HAPROXY)
 Fleet.mqttjs = pathlib.Path(BIN).parent / "mqttjs"
-if why := install(pathlib.Path(SOURCE, "tests", "live", "mqttjs"), Fleet.mqttjs):
+if why := install(pathlib.Path(SOURCE, "tests", "live", "helpers", "mqttjs"), Fleet.mqttjs):
     sys.exit(f"FAILED: {why}")
 _partitions.enter_own_network()
 run_tests([nothing_is_lost_and_load_spreads])

@@ -1,6 +1,6 @@
 // _dashboard.mjs MEMBER JOINER - the browser of dashboard.py, which gets the URLs of two nodes. It
 // logs `seen` when both pages have shown the progress of n2, and ends once n2 serves its page.
-import { openBrowser } from '../_browser.mjs';
+import { openBrowser } from '../helpers/_browser.mjs';
 
 const LIMIT_MS = 90000;
 const PROGRESS = String.raw`It has received [\d.]+ .iB, at [\d.]+ .iB/s. .* write [\d.]+ .iB/s`;

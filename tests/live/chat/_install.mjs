@@ -1,4 +1,0 @@
-// _install.mjs - installs the packages of the chat example's tests, which have no network.
-import { installReact } from '../_react.mjs';
-
-for (const mode of ['development', 'production']) installReact(`chat-${mode}`);

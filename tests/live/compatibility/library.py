@@ -1,0 +1,67 @@
+"""Programs that were built for an earlier libweft run with today's, on old and new nodes."""
+
+import json
+import os
+import re
+import subprocess
+
+from _mesh import SOURCE, check
+from _releases import VERSION, run_with_releases, start_mesh
+
+LIBRARIES = os.path.join(os.environ["WEFT_BUILD"], "lib")
+CHAIN = {"auth": {"chain": ["anonymous", "handler:corporate"], "trust_anonymous": True},
+         "permissions": {"*": ["*"]}}
+# The program has one file a subject; it may use only what every release has.
+PROGRAM = os.path.join(SOURCE, "tests", "release", "program")
+
+
+def compile_program(mesh, headers, library):
+    """Builds the program for that library; returns its path."""
+    path = os.path.join(mesh.folder, "program")
+    files = [os.path.join(PROGRAM, name) for name in os.listdir(PROGRAM) if name.endswith(".c")]
+    done = subprocess.run(["cc", "-std=c17", "-Wall", "-Wextra", "-Werror", "-I", str(headers),
+                           "-I", SOURCE, "-o", path, *files, str(library)],
+                          capture_output=True, text=True, check=False)
+    check(done.returncode == 0, f"the program can be built: {done.stderr}")
+    return path
+
+
+def functions(path, *options):
+    """The functions of libweft that a program uses, or that a library has."""
+    out = subprocess.run(["nm", "-D", *options, str(path)], capture_output=True, text=True,
+                         check=True).stdout
+    return set(re.findall(r" [TU] (weft_\w+)$", out, re.MULTILINE))
+
+
+def run_program(mesh, path, library, *nodes):
+    done = subprocess.run([path, *(node.clients for node in nodes)], capture_output=True, text=True,
+                          env=dict(os.environ, LD_LIBRARY_PATH=str(library)), timeout=120,
+                          check=False)
+    check(done.returncode == 0, f"it does all that it did, on {[n.version for n in nodes]}: "
+          f"{done.returncode} {done.stdout}{done.stderr}")
+    return done.stdout
+
+
+def an_old_program_runs_with_the_new_library(mesh, release):
+    program = compile_program(mesh, release.source, release.library)
+    if release.version == "0.1.0":
+        unused = functions(release.library, "--defined-only") - functions(program)
+        check(not unused, f"it uses every function of the first release, but not {unused}")
+    chain = os.path.join(mesh.folder, "chain.json")
+    with open(chain, "w") as file:
+        json.dump(CHAIN, file)
+    old, new = start_mesh(mesh, release, ["old", "new"], "-c", chain)
+    out = run_program(mesh, program, release.library.parent, old, old)
+    check(f"libweft {release.version} " in out, f"it does so with its own library: {out!r}")
+    for nodes in ((new, new), (old, new), (new, old)):
+        out = run_program(mesh, program, LIBRARIES, *nodes)
+        check(f"libweft {VERSION} " in out, f"the new library was used: {out!r}")
+
+
+def an_old_program_compiles_with_the_new_headers(mesh, release):
+    compile_program(mesh, SOURCE, os.path.join(LIBRARIES, "libweft.so"))
+
+
+if __name__ == "__main__":
+    run_with_releases([an_old_program_runs_with_the_new_library,
+                       an_old_program_compiles_with_the_new_headers])

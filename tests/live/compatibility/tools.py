@@ -1,0 +1,300 @@
+"""What scripts see stays: weftctl of an earlier release and of this build say the same of nodes of
+both, in every form that scripts read. JSON may have more keys. All flags are still there."""
+
+import csv
+import io
+import json
+import os
+import re
+import shlex
+import signal
+import subprocess
+import sys
+
+from _hooks import write
+from _mesh import BIN, check, wait_until
+from _releases import VERSION, for_releases, run_with_releases, start
+
+# Run in this order, in each form; ID is a session with the property tier=gold, FILE has sessions.
+COMMANDS = [shlex.split(line) for line in """
+    cluster status
+    cluster status --expect 1
+    cluster status --expect 2
+    check cluster --nodes 1
+    check cluster
+    node ls
+    node ls --all
+    node stats
+    node stats a
+    node why a
+    node why nobody
+    session ls -f "tier is 'gold'"
+    session ls -f "tier is 'gold'" --keys tier --sort tier --limit 1
+    session ls -f "has nothing"
+    session ls -f "tier is"
+    session get ID
+    session get ID --keys tier
+    session get 0123456789abcdef-0123456789abcdef
+    session set ID desk=7
+    session set ID --unset desk
+    session set -f "tier is 'gold'" desk=7
+    session set ID
+    session roles ID --add x --remove y
+    session roles -f "tier is 'gold'" --remove x
+    session conflate ID off
+    session conflate -f "tier is 'gold'" on
+    session subscribe ID news
+    session unsubscribe ID news
+    session subscribe -f "tier is 'gold'" news
+    session unsubscribe -f "tier is 'gold'" news
+    session close -f "tier is 'gold'" --dry-run
+    session close -f "has nothing" --expect-max 3
+    session close 0123456789abcdef-0123456789abcdef
+    session close all
+    session open --number 2 --count 2
+    handler ls
+    handler stats
+    handler auth corporate --allow --role x --for 20s
+    handler missing old --for 50ms
+    req echo tea
+    req echo --type int64 7
+    req echo --type json "[1]" --idempotent --wait 5s
+    req nobody/here
+    req --to 0123456789abcdef-0123456789abcdef chat x
+    req -f "has nothing" chat x
+    topic ls old/**
+    topic set old/a 1
+    topic set old/b 2.5 --type double --policy always
+    topic set old/a 2 --if-value 1
+    topic set old/a 3 --if-absent
+    topic ls old/** --limit 1
+    topic get old/b
+    topic get old/no
+    topic sub old/b --count 1
+    topic rm old/**
+    topic rm old/**
+    events --kind member --count 1
+    events --kind session -f "tier is 'gold'" --keys tier --count 1
+    filter check "TIER IS 'gold' And not has desk"
+    filter check "tier is"
+    filter match "tier is 'gold'" --sessions FILE
+    no such verb
+""".strip().splitlines()]
+# The same for the verbs that 0.3.0 added.
+COMMANDS_0_3 = [shlex.split(line) for line in """
+    topic keep chat/** --last 1 --authors
+    topic rules
+    topic publish chat/7 one
+    topic history chat/8
+    topic unkeep chat/**
+    topic append text/a one
+    topic export text/**
+    topic rm text/**
+    room ls
+    room users nobody
+    room count nobody
+""".strip().splitlines()]
+# Numbers that are the same each time; of all others only the type is compared.
+EXACT = {"matched", "applied", "failed", "total", "removed", "bytes", "sent", "answered", "shown",
+         "nodes_asked", "nodes_answered", "line", "column", "value", "conflated_total"}
+# Strings that are others each time, and what stands for them.
+PATTERNS = [(re.compile(pattern), stand_in) for pattern, stand_in in (
+    (r"\b\d+-[0-9a-f]{16}-\d+\b", "TOPIC-VERSION"), (r"\b[0-9a-f]{16}-[0-9a-f]{16}\b", "SESSION"),
+    (r"\b[0-9a-f]{32}\b", "COMMAND"), (r"\b[0-9a-f]{16}\b", "HEX"),
+    (r"127\.0\.0\.1:\d+", "ADDRESS"), (r"\b\d{13}\b", "MILLISECONDS"),
+    (r"\b\d{4}-\d\d-\d\dT[0-9:.]+Z", "TIME"))]
+
+
+def commands(release):
+    return COMMANDS + (COMMANDS_0_3 if release.is_at_least("0.3.0") else [])
+
+
+def plain(text, version):
+    for pattern, stand_in in PATTERNS:
+        text = pattern.sub(stand_in, text)
+    return text.replace(version, "VERSION") if version else text
+
+
+def shape(value, key=None, versions=()):
+    """A JSON value with what changes each time left out."""
+    if isinstance(value, dict):
+        return {name: shape(inner, name, versions) for name, inner in value.items()}
+    if isinstance(value, list):
+        return [shape(inner, key, versions) for inner in value]
+    if isinstance(value, str):
+        for version in versions:
+            value = plain(value, version)
+        return value
+    if isinstance(value, bool) or value is None or key in EXACT:
+        return value
+    return "NUMBER"
+
+
+def holds_all(old, new):
+    """Whether new has all that old has; an object may have more keys."""
+    if isinstance(old, dict) and isinstance(new, dict):
+        return all(key in new and holds_all(inner, new[key]) for key, inner in old.items())
+    if isinstance(old, list) and isinstance(new, list):
+        return len(old) == len(new) and all(map(holds_all, old, new))
+    return old == new
+
+
+def read_csv(text, versions):
+    """Rows of cells; a number stays only in a column of EXACT ones."""
+    rows = list(csv.reader(io.StringIO(text)))
+    heads = list(rows[0]) if rows else []
+    for row in rows:
+        for at, cell in enumerate(row):
+            head = heads[at] if at < len(heads) else ""
+            is_number = re.fullmatch(r"-?\d{1,13}(\.\d+)?", cell) and head not in EXACT
+            row[at] = "NUMBER" if is_number else shape(cell, head, versions)
+    return rows
+
+
+class Tool:
+    """A weftctl of one build that asks a node of one build."""
+
+    def __init__(self, mesh, programs, node, versions):
+        self.mesh, self.programs, self.node, self.versions = mesh, programs, node, versions
+        self.session = mesh.ctl_stream(node, "--prop", "tier=gold", "session", "open",
+                                       programs=programs)
+        self.echo = mesh.ctl_stream(node, "reply", "echo", "--echo", programs=programs)
+        self.sessions = os.path.join(mesh.folder, "sessions")
+        with open(self.sessions, "w") as file:
+            file.write(json.dumps({"$SessionId": self.session.session, "tier": "gold"}) + "\n")
+
+    def run(self, form, words):
+        """What a script sees: exit code, codes of problems, and the output as it reads it."""
+        given = {"ID": self.session.session, "FILE": self.sessions}
+        line = [os.path.join(self.programs, "weftctl"), "-s", self.node.clients, "-o", form]
+        done = subprocess.run(line + [given.get(word, word) for word in words],
+                              stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=60,
+                              check=False)
+        problems = re.findall(r"^weftctl: ([A-Z_]+):", done.stderr, re.MULTILINE)
+        if form == "csv":
+            out = read_csv(done.stdout, self.versions)
+            if words[:2] == ["node", "stats"]:  # a row a counter: there may be more
+                out = {row[0]: row[1:] for row in out}
+        elif form == "json" and not re.search(r"^\}\n\{|^\{.*\}$", done.stdout, re.MULTILINE):
+            out = shape(json.loads(done.stdout or "null"), None, self.versions)
+        else:
+            out = [shape(json.loads(row), None, self.versions)
+                   for row in done.stdout.splitlines() if row]
+        return {"exit": done.returncode, "problems": problems, "out": out}
+
+    def end(self):
+        for stream in (self.session, self.echo):
+            stream.signal(signal.SIGTERM)
+            stream.wait_exit()
+        wait_until(lambda: not self.mesh.json(self.node, "handler", "ls", code=None)["handlers"],
+                   "its handler is gone")
+
+
+def scripts_see_the_same(mesh, release):
+    versions = (release.version, VERSION)
+    nodes = [start(mesh, release, kind, "a") for kind in ("old", "new")]
+    mesh.wait_ready(*nodes)
+    seen = {}
+    for node in nodes:
+        for programs in (release.programs, BIN):
+            tool = Tool(mesh, programs, node, versions)
+            for form in ("json", "jsonl", "csv"):
+                for number, words in enumerate(commands(release)):
+                    now = tool.run(form, words)
+                    before = seen.setdefault((form, number), now)
+                    check(holds_all(before, now),
+                          f"weftctl of {programs} asks {node.version}: -o {form} {words}: was\n"
+                          f"{json.dumps(before)}\nis\n{json.dumps(now)}")
+            tool.end()
+
+
+def flags(program, *words):
+    """The long flags in a program's help, and its short ones."""
+    done = subprocess.run([str(program), *words, "--help"], capture_output=True, text=True,
+                          check=False)
+    check(done.returncode == 0, f"{program} {words} has a help: {done.stderr}")
+    return set(re.findall(r"^ {1,8}(?:(-\w), )?(--[a-z-]+)", done.stdout, re.MULTILINE))
+
+
+def all_flags_are_there(_, release):
+    verbs = {tuple(words[:1 if words[0] in ("req", "events") else 2])
+             for words in commands(release) if words[0] != "no"}
+    verbs |= {("reply",), ("key", "new"), ("passwd",)}
+    calls = [("weftctl", *verb) for verb in sorted(verbs)] + [("weftctl",), ("weftd",)]
+    calls += [("weftbench",), ("weftbench", "req"), ("weftbench", "conn"), ("weftbench", "pubsub")]
+    if release.is_at_least("0.3.0"):
+        calls += [("weft-hooks",), ("weftctl", "apikey"), ("weftctl", "topic", "import"),
+                  ("weftctl", "room", "watch"), ("weftctl", "room", "enter")]
+    for program, *words in calls:
+        old = flags(release.programs / program, *words)
+        gone = old - flags(os.path.join(BIN, program), *words)
+        check(old and not gone, f"{program} {words} still has {gone or 'flags'}")
+
+
+def an_old_python_client_works(mesh, release):
+    """The example of that release, which speaks the wire protocol by itself."""
+    a = mesh.start("a")
+    mesh.wait_ready(a)
+    client = [sys.executable, str(release.source / "examples" / "client.py"), a.clients]
+    server = mesh.run("python-serve", [*client, "serve", "py"])
+    server.wait_log(r"serving py")
+    asker = mesh.run("python-ask", [*client, "ask", "py", "Bob"])
+    check(asker.wait_exit() == 0 and asker.out() == "hello Bob, this is Python\n", asker.out())
+
+
+PYTHON_PROGRAM = """
+import asyncio, sys, weft
+
+async def main():
+    async with weft.Client(sys.argv[1]) as client:
+        await client.set("tea", {"eur": 4.2})
+        print(await client.request("echo", "Ada"))
+
+asyncio.run(main())
+"""
+
+
+@for_releases(since="0.3.0")
+def the_old_python_package_works(mesh, release):
+    a = mesh.start("a")
+    mesh.wait_ready(a)
+    mesh.ctl_stream(a, "reply", "echo", "--echo")
+    program = mesh.run("python", [sys.executable, "-B", "-c", PYTHON_PROGRAM, a.clients],
+                       cwd=release.source / "python")
+    check(program.wait_exit() == 0 and program.out() == "Ada\n", program.out())
+    check(json.loads(mesh.ctl(a, "topic", "get", "tea")[0]) == {"eur": 4.2}, "it sets a topic")
+
+
+@for_releases(before="0.4.0")
+def new_subcommands_name_the_version_that_they_need(mesh, release):
+    old = start(mesh, release, "old", "a")
+    mesh.wait_ready(old)
+    version = "1-0000000000000001-1"
+    for line in ("topic set a 1 --ttl 1h", "topic append a 1 --ttl 1h --retry",
+                 f"topic erase a {version}", f"topic replace a {version} x --retry",
+                 "grant set ada a=1", "grant set ada a=1 --revision 1", "grant ls",
+                 "auth can-i read a", "auth can-i read a --as ada --claim a=1"):
+        error = mesh.ctl(old, *line.split(), code=1)[1]
+        check("VERSION_MISMATCH" in error and "needs weft 0.4.0" in error, f"{line}: {error}")
+    check(mesh.json(old, "topic", "ls")["total"] == 0, "no write was executed without its option")
+    stream = mesh.ctl_stream(old, "topic", "sub", "a", "--amendments")
+    mesh.ctl(old, "topic", "set", "a", "plain")
+    wait_until(lambda: "plain" in stream.out(), "a subscription to amendments works without them")
+
+
+@for_releases(before="0.4.0")
+def a_long_token_skips_an_old_node(mesh, release):
+    old, new = (start(mesh, release, kind, kind) for kind in ("old", "new"))
+    mesh.wait_ready(old, new)
+    login = ("--password-file", write(mesh, "token", "x" * 4097))
+    error = mesh.ctl(old, *login, "node", "ls", code=1)[1]
+    check("more than 4 KiB need a node of 0.4.0" in error, error)
+    nodes = mesh.json(f"{old.clients},{new.clients}", *login, "node", "ls")["nodes"]
+    check([node["name"] for node in nodes] == ["new"], f"the next server is used: {nodes}")
+
+
+if __name__ == "__main__":
+    run_with_releases([scripts_see_the_same, all_flags_are_there, an_old_python_client_works,
+                       the_old_python_package_works,
+                       new_subcommands_name_the_version_that_they_need,
+                       a_long_token_skips_an_old_node])
