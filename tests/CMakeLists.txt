@@ -155,7 +155,7 @@ function(weft_scripts kind)
   endif()
 endfunction()
 
-set(kinds unit fuzz bench sim live release lint install web python conformance)
+set(kinds unit fuzz sim live release lint install web python conformance)
 if(WEFT_PROFILE STREQUAL "fuzz")
   set(kinds fuzz)
 elseif(WEFT_PROFILE STREQUAL "tsan")

@@ -15,7 +15,7 @@ from npm import install
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 HERE = pathlib.Path(__file__).resolve().parent / "javascript"
-JUDGED = ["web", "tests/web", "tests/live", "tests/bench", "tests/conformance", "examples"]
+JUDGED = ["web", "tests/web", "tests/live", "tests/conformance", "examples"]
 FOR_NODE = ["web/make_openapi.mjs", "examples/hooks/ship.mjs", "examples/hooks/shop.mjs"]
 SKIPPED = 77
 

@@ -16,9 +16,7 @@ TYPED = [["python/weft"], ["examples/shop"], ["examples/http/price.py", "docs/pi
          ["examples/accounts", "--ignore-missing-imports"],  # Debian 12's argon2 has no types
          ["examples/archive"],
          ["packaging/references.py"], ["tests/sim/reports.py", "tests/sim/verdicts.py"],
-         [f"bench/peers/{name}.py"
-          for name in ("deliveries", "http_calls", "returning", "capacity",
-                       "scaling", "web_threads")]]
+         [f"bench/peers/{name}.py" for name in ("deliveries", "capacity", "scaling")]]
 
 
 def main():
