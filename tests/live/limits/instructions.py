@@ -1,5 +1,5 @@
 """The instructions of a request and of an MQTT message stay within a budget. Unlike a time, that
-count hardly depends on the machine's load. tests/bench/instructions.py shows where they go."""
+count hardly depends on the machine's load. bench/peers/instructions.py shows where they go."""
 
 import os
 import platform
@@ -20,7 +20,7 @@ with open(os.path.join(os.environ["WEFT_BUILD"], "CMakeCache.txt")) as cache:
         print("SKIPPED: the budgets apply to x86-64 with WEFT_LTO")
         sys.exit(77)
 
-counters = runpy.run_path(f"{os.environ['WEFT_SOURCE']}/tests/bench/instructions.py")
+counters = runpy.run_path(f"{os.environ['WEFT_SOURCE']}/bench/peers/instructions.py")
 for name, counter, argument, sample, budget in LOADS:
     few, many = (counters[counter](BIN, count, argument).total()
                  for count in (BASELINE, BASELINE + sample))

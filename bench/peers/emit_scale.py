@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """emit_scale.py - measures many subscriptions to emitted messages, or many nodes, on this machine.
 
-    tests/bench/emit_scale.py subscriptions 1000000
-    tests/bench/emit_scale.py nodes 100
+    bench/peers/emit_scale.py subscriptions 1000000
+    bench/peers/emit_scale.py nodes 100
 
 WEFT_BIN names the folder of the programs. At most 254 nodes."""
 
@@ -13,9 +13,9 @@ import sys
 import time
 from typing import Any
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-os.environ.setdefault("WEFT_BIN", os.path.join(HERE, "..", "..", "build", "release", "bin"))
-sys.path.insert(0, os.path.join(HERE, "..", "live", "helpers"))
+ROOT = os.path.join(os.path.dirname(os.path.realpath(__file__)), "..", "..")
+os.environ.setdefault("WEFT_BIN", os.path.join(ROOT, "build", "release", "bin"))
+sys.path.insert(0, os.path.join(ROOT, "tests", "live", "helpers"))
 from _emit import OK, Session, turn_until, wire  # noqa: E402
 from _mesh import BIN, Mesh, check, resident_bytes, wait_until  # noqa: E402
 

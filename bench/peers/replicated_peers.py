@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """replicated_peers.py - compares replicated MQTT sessions on weft and on RabbitMQ.
 
-    tests/bench/replicated_peers.py [--rabbitmq DIRECTORY] [--weftd NAME=PROGRAM] [--rounds N]
+    bench/peers/replicated_peers.py [--rabbitmq DIRECTORY] [--weftd NAME=PROGRAM] [--rounds N]
 
 Each system has three nodes, and acknowledges a QoS 1 message to a persistent session when its
 copies are synced to disk: all three in weft, and two of three in RabbitMQ's quorum queues. Each
@@ -23,9 +23,9 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-os.environ.setdefault("WEFT_BIN", os.path.join(HERE, "..", "..", "build", "release", "bin"))
-sys.path.insert(0, os.path.join(HERE, "..", "live", "helpers"))
+ROOT = os.path.join(os.path.dirname(os.path.realpath(__file__)), "..", "..")
+os.environ.setdefault("WEFT_BIN", os.path.join(ROOT, "build", "release", "bin"))
+sys.path.insert(0, os.path.join(ROOT, "tests", "live", "helpers"))
 from _mesh import BIN, Failed, check, resident_bytes, wait_until  # noqa: E402
 from _mqtt import (CONNACK, HOUR_S, SUBACK, V5, Client, connect, connect_packet,  # noqa: E402
                    subscribe_packet)

@@ -3,7 +3,7 @@
 source files that they are in; likewise for an MQTT message between two clients of one node.
 Valgrind counts them, but other load on the machine can change how many messages share a frame.
 
-    tests/bench/instructions.py [FOLDER...]     folders of programs, to compare; default: WEFT_BIN
+    bench/peers/instructions.py [FOLDER...]     folders of programs, to compare; default: WEFT_BIN
 
 Build with WEFT_LTO=ON, as releases are. Two runs differ only in the number of requests, as
 there is no warm-up. What starting and stopping costs is the same in both, and falls out."""
@@ -16,9 +16,9 @@ import signal
 import subprocess
 import sys
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-os.environ.setdefault("WEFT_BIN", os.path.join(HERE, "..", "..", "build", "release", "bin"))
-sys.path.insert(0, os.path.join(HERE, "..", "live", "helpers"))
+ROOT = os.path.join(os.path.dirname(os.path.realpath(__file__)), "..", "..")
+os.environ.setdefault("WEFT_BIN", os.path.join(ROOT, "build", "release", "bin"))
+sys.path.insert(0, os.path.join(ROOT, "tests", "live", "helpers"))
 import _mqtt  # noqa: E402
 from _mesh import BIN, Mesh, check  # noqa: E402
 

@@ -2,7 +2,7 @@
 """granted_fanout.py - counts the instructions that one delivery to a subscriber costs its node,
 with and without variables in the permission. Valgrind counts them.
 
-    tests/bench/granted_fanout.py       programs: WEFT_BIN, by default build/release/bin
+    bench/peers/granted_fanout.py       programs: WEFT_BIN, by default build/release/bin
 
 A subscription to one channel is delivered in a fan-out group. One with a wildcard is checked for
 each subscriber unless a permission covers all of it, so it is compared with both kinds of fixed
@@ -16,9 +16,9 @@ import subprocess
 import sys
 import uuid
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-os.environ.setdefault("WEFT_BIN", os.path.join(HERE, "..", "..", "build", "release", "bin"))
-sys.path.insert(0, os.path.join(HERE, "..", "live", "helpers"))
+ROOT = os.path.join(os.path.dirname(os.path.realpath(__file__)), "..", "..")
+os.environ.setdefault("WEFT_BIN", os.path.join(ROOT, "build", "release", "bin"))
+sys.path.insert(0, os.path.join(ROOT, "tests", "live", "helpers"))
 from _mesh import BIN, Mesh, check, wait_until  # noqa: E402
 from _topics import OK, Party  # noqa: E402
 
