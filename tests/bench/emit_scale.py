@@ -1,0 +1,1 @@
+../../bench/peers/emit_scale.py

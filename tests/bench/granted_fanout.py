@@ -1,0 +1,1 @@
+../../bench/peers/granted_fanout.py

@@ -1,0 +1,1 @@
+../../bench/peers/replicated_peers.py
