@@ -10,4 +10,4 @@ main([_link_cases.blocked_forward_port, _link_cases.mtu_black_hole,
       _link_cases.idle_node_behind_a_rejecting_firewall,
       _link_cases.node_joins_while_another_is_cut_off,
       _link_cases.reply_is_lost_with_its_connection, _link_cases.stopped_seed_behind_a_proxy],
-      lanes=8)
+     lanes=8)
