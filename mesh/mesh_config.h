@@ -163,6 +163,7 @@ struct mesh_config {
     uint32_t emit_link_delay_ms; /* how long level 0 messages may wait for others on a link */
     uint32_t inbox_messages, inbox_bytes; /* per session */
     uint32_t inbox_slice_bytes;           /* of a copy; only tests change it */
+    bool audits_recovery;                 /* only tests set it; see recovery_audit.h */
     uint64_t inbox_memory_max;            /* node-wide */
     uint64_t subscription_memory_max;     /* node-wide */
     uint32_t requests_in_flight_max;

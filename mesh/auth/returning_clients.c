@@ -5,6 +5,7 @@
 #include "mesh/durable/host/will.h"
 #include "mesh/durable/name_index.h"
 #include "mesh/sessions/session_terms.h"
+#include "mesh/sessions/will_state.h"
 
 enum {
     ENTRIES_MAX = 8192, /* two per client; three threads check as many within two minutes */
@@ -103,7 +104,7 @@ void returning_clients_record(struct returning_clients *returning, const struct 
         return;
     record_key(returning, name_index_key(session), event, true);
     /* A whole fleet may have the same will, so a request for it waits for the timer. */
-    if (session->terms->has_will)
+    if (will_state_of(session) != WILL_NONE)
         record_key(returning, name_index_grace_key(session), event, false);
 }
 

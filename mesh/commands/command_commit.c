@@ -6,6 +6,7 @@
 #include "mesh/failover/session_replicas.h"
 #include "mesh/failover/session_replicator.h"
 #include "mesh/sessions/session_terms.h"
+#include "mesh/sessions/will_state.h"
 
 enum {
     WILLS_WAIT_MS = 1000,   /* a will needs a few round trips, unless a node has failed */
@@ -52,7 +53,8 @@ void command_commit_note(struct commands *commands, struct commit_needs *needs,
     if (!command_commit_may_wait(commands, session))
         return;
     if (session->terms != NULL) {
-        if (session->terms->has_will && (effect->verb == COMMAND_CLOSE || effect->fire_will))
+        if (will_state_of(session) != WILL_NONE &&
+            (effect->verb == COMMAND_CLOSE || effect->fire_will))
             note_will(needs, session->slot);
         needs->needs_ticket |= named_control_changed(commands->durable, session) ||
                                commands->env.context->config->syncs_always;

@@ -6,6 +6,7 @@
 #include "mesh/sessions/rate_limits.h"
 #include "mesh/sessions/session_table.h"
 #include "mesh/sessions/session_terms.h"
+#include "mesh/sessions/will_state.h"
 #include "proto/selector.h"
 
 enum { GRANTS_BYTES_MAX = 16 * 1024 }; /* GRANTS lists a larger record completely */
@@ -146,7 +147,7 @@ void session_details_add_terms(struct commands *commands, const struct session *
     const struct grant_source *source = &commands->env.sessions->grant_source;
     struct span principal = session_table_principal(session);
     row->keepalive_s = session->stats.keepalive_s;
-    if (session->terms != NULL && session->terms->has_will)
+    if (will_state_of(session) != WILL_NONE)
         add_will(session->terms, row);
     uint8_t *memory = arena_new(&commands->env.context->scratch, GRANTS_BYTES_MAX);
     struct grant_list list = {.total = 0};

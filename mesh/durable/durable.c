@@ -593,11 +593,15 @@ static bool has_passed_settlement(const struct durable *durable)
     return settlement != NULL && barrier_has_passed(durable->emitter, settlement->barrier);
 }
 
+static bool is_settlement_due(const struct durable *durable)
+{
+    return !chain_is_empty(&durable->passing) && durable->iteration.settlements < STEPS_MIN &&
+           has_passed_settlement(durable);
+}
+
 bool durable_has_work(const struct durable *durable)
 {
-    return durable->has_work ||
-           (!chain_is_empty(&durable->passing) && durable->iteration.settlements < STEPS_MIN &&
-            has_passed_settlement(durable)) ||
+    return durable->has_work || is_settlement_due(durable) ||
            durable->sync.lacks_members != lacks_members(durable) || routing_lease_is_due(durable);
 }
 
@@ -864,34 +868,8 @@ bool durable_is_flushed(const struct durable *durable)
 {
     if (durable->quorum.replicas > 0 && durable->sync.lacks_members)
         return true; /* nothing more can commit, and all that has is on enough nodes */
-    return !durable_is_placing(durable) && chain_is_empty(&durable->committing) &&
-           durable->emitter->window.left_behind == 0 && hint_queues_are_flushed(durable) &&
+    bool has_pending = durable_is_placing(durable) || !chain_is_empty(&durable->committing) ||
+                       durable->emitter->window.left_behind > 0;
+    return !has_pending && hint_queues_are_flushed(durable) &&
            (durable->by_key.count == 0 || peer_stream_committed(durable) >= durable->stop_ticket);
-}
-
-void durable_check(const struct durable *durable)
-{
-    const struct named *named;
-    uint32_t hosted = 0, unreplicated = 0, offline = 0, unhosted = 0, overdue = 0;
-    for (uint32_t slot = 0; (named = slots_next(&durable->named, &slot)) != NULL;) {
-        if (named->session == NULL) {
-            inbox_check(&named->replica.inbox);
-            unhosted += list_has(&durable->orphans, &named->replica.in_orphans) &&
-                        named->replica.seen_at == 0;
-            continue;
-        }
-        const struct hosted_part *host = &named->host;
-        host_state_check(durable, named);
-        require(durable->by_slot[named->session->slot] == named);
-        for (uint32_t i = 0; i < host->holder_count && !durable->hosted_scan.is_running; i++)
-            require(host->holders[i].peer->is_member && !host->holders[i].peer->out.has_failed);
-        hosted++;
-        offline += host->life != HOST_CONNECTED;
-        unreplicated += host->is_unreplicated;
-        overdue += host->overdue.since_ns != 0;
-    }
-    require(hosted == durable->by_key.count && durable->named.count == durable->by_handle.count);
-    require(unreplicated == durable->unreplicated && unhosted == durable->unhosted);
-    require(offline == durable->env.context->counters[COUNTER_sessions_offline]);
-    require(overdue == durable->env.context->counters[COUNTER_sessions_overdue]);
 }

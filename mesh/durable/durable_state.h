@@ -50,7 +50,9 @@ struct named_scan {
     uint64_t round; /* see durable_admit_slice */
 };
 
-/* The members that should hold replicas, best first. */
+/* The members that should hold the replicas of a bucket, best first. A *bucket* is one of the
+ * RECORD_BUCKETS classes into which a host's sessions fall by their ID. Placing buckets instead of
+ * sessions keeps a change of membership cheap, and lets one word describe what a member holds. */
 struct replica_targets {
     uint32_t count;
     struct durable_peer *peers[TARGETS_OF_BUCKET_MAX];
@@ -140,7 +142,6 @@ struct hosted_part {
     bool is_substitute;       /* as in struct durable_record */
     bool must_release;        /* likewise */
     bool is_stored;           /* it is replicated and persisted */
-    bool is_will_out;         /* the will is in the window */
     bool has_will_key;        /* the directory has `will_key` */
     bool must_place;          /* it needs replicas before anything commits */
     bool is_unreplicated;
@@ -187,6 +188,13 @@ struct hosted_part {
     struct list_node in_dirty, in_placing, in_blocking, in_awake;
 };
 
+/* replica_state.h has the diagram. */
+enum replica_life {
+    REPLICA_FOLLOWING,  /* a stream or the file is writing it */
+    REPLICA_ORPHANED,   /* no live node is known to host the session */
+    REPLICA_SUPERSEDED, /* a live node has continued it, but may not have replicated it yet */
+};
+
 /* The part of a session that another node hosts, or that was read from the file. */
 struct replica_part {
     struct durable_peer *source; /* NULL: the file */
@@ -202,6 +210,7 @@ struct replica_part {
     uint64_t superseded_bytes;   /* its part of that sum in struct emitter */
     uint32_t file_holes;         /* file.holes when it was last read whole */
     uint8_t rank;
+    uint8_t state;     /* enum replica_life */
     bool is_overflow;  /* it is an orphan that was due, but did not fit */
     bool is_continued; /* a host has adopted or merged this very state, or a later one */
     struct list_node in_orphans;
@@ -233,7 +242,9 @@ struct named {
     };
 };
 
-/* A session of a peer for which this node has acted; see DURABLE_OUSTED. */
+/* An *oust* notifies a node that was considered dead that this one has acted for one of its
+ * sessions, by serving the client or emitting the will. It waits here until that node returns,
+ * which must then not do the same; see DURABLE_OUSTED. */
 struct oust {
     struct name_key key;
     uint64_t number, version;
@@ -308,13 +319,25 @@ struct durable_peer {
     } sync;
 };
 
+/* login_state.h has the diagram. */
+enum login_wait {
+    LOGIN_AWAITS_NODE,      /* it is new, or this node may be cut off or was stalled */
+    LOGIN_AWAITS_RELEASE,   /* of the session on this node: its connection, its will or its end */
+    LOGIN_AWAITS_HANDOVER,  /* or the end of the session, after a TAKE to its host */
+    LOGIN_AWAITS_ADOPTION,  /* of a lost node's session */
+    LOGIN_AWAITS_DIRECTORY, /* a barrier, which proves that no member has the name */
+    LOGIN_AWAITS_BALLOT,    /* which proves that no majority has a later copy */
+    LOGIN_OVER_LIMIT,       /* its session has come, but did not fit */
+    LOGIN_ENDED,            /* it was welcomed or refused, and has been freed */
+};
+
 /* An authenticated HELLO that waits for its name. */
 struct named_login {
     uint32_t slot;
     struct session *session; /* it has ended if the slot's id or phase has changed */
     struct session_id id;
     struct name_key key;
-    bool is_over_limit; /* its session has come, but did not fit */
+    enum login_wait state;
     uint64_t began_ns;
     uint64_t doubt_ns;                          /* of its first barrier */
     uint64_t taken_from, taken_number, take_ns; /* the last TAKE */
@@ -328,7 +351,9 @@ struct named_login {
     struct list_node in_awake;
 };
 
-/* What happens after a ticket has committed, and then after a barrier has passed. */
+/* A *settlement* is the deferred answer to a login or a transfer: a WELCOME or a RELEASE. It waits
+ * until the replicas have the session (its ticket commits), and then until all members know the
+ * session's host (its barrier passes). */
 struct settlement {
     uint64_t ticket, barrier; /* barrier 0: it only confirms replicas */
     uint64_t handle;

@@ -6,6 +6,7 @@
 #include "mesh/emit/recovery/session_names.h"
 #include "mesh/sessions/session_table.h"
 #include "mesh/sessions/session_terms.h"
+#include "mesh/sessions/will_state.h"
 
 enum { LETTER_WILL = 'w', LETTER_GRACE = 'g' };
 
@@ -192,7 +193,7 @@ void name_index_update_will(struct durable *durable, struct named *named)
     if (host->has_will_key)
         directory_delete(durable->env.directory, &entry);
     host->has_will_key = false;
-    if (host->life != HOST_CONNECTED || !named->session->terms->has_will)
+    if (host->life != HOST_CONNECTED || will_state_of(named->session) == WILL_NONE)
         return;
     host->will_key = name_index_will_key(named->session);
     host->has_will_key = directory_put(durable->env.directory, &entry) == ERROR_OK;

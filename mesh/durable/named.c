@@ -4,6 +4,7 @@
 
 #include "mesh/durable/name_index.h"
 #include "mesh/durable/replicas/inbox_stage.h"
+#include "mesh/durable/replicas/replica_state.h"
 #include "mesh/durable/storage/unhosted.h"
 #include "mesh/emit/delivery/recipient.h"
 #include "mesh/emit/publish/window.h"
@@ -139,7 +140,7 @@ static void clear_replica(struct durable *durable, struct named *named)
 {
     struct replica_part *replica = &named->replica;
     unhosted_withdraw(durable, named);
-    named_set_orphan(durable, named, false, 0);
+    named_set_replica_state(durable, named, REPLICA_FOLLOWING, 0);
     unlink_replica(durable, named);
     if (replica->offered_ns != 0)
         hashmap_remove(&durable->offered, own_key(durable, named->handle));
@@ -301,7 +302,7 @@ struct named *named_first_replica(const struct durable *durable, const struct na
 struct named *named_find_orphan(const struct durable *durable, const struct name_key *key)
 {
     struct named *named = named_first_replica(durable, key);
-    while (named != NULL && !list_has(&durable->orphans, &named->replica.in_orphans))
+    while (named != NULL && !replica_state_is_orphan(&named->replica))
         named = named->replica.next;
     return named;
 }
@@ -458,15 +459,16 @@ void named_set_overflow(struct durable *durable, struct named *named, bool is_ov
     named->replica.is_overflow = is_overflow;
 }
 
-void named_set_orphan(struct durable *durable, struct named *named, bool is_orphan,
-                      uint64_t seen_at)
+void named_set_replica_state(struct durable *durable, struct named *named, enum replica_life state,
+                             uint64_t seen_at)
 {
     struct replica_part *replica = &named->replica;
+    bool is_orphan = state != REPLICA_FOLLOWING, was_orphan = replica_state_is_orphan(replica);
     if (is_orphan && name_index_is_queue(&named->key))
         return;
-    bool was_orphan = list_has(&durable->orphans, &replica->in_orphans);
-    durable->unhosted -= was_orphan && replica->seen_at == 0;
-    if (!is_orphan || seen_at != 0)
+    require(state != REPLICA_SUPERSEDED || was_orphan);
+    durable->unhosted -= replica->state == REPLICA_ORPHANED;
+    if (state != REPLICA_ORPHANED)
         named_set_overflow(durable, named, false);
     if (is_orphan && !was_orphan) {
         list_append(&durable->orphans, &replica->in_orphans);
@@ -477,16 +479,17 @@ void named_set_orphan(struct durable *durable, struct named *named, bool is_orph
     /* An orphan that another node has continued leaves the file. After a restart nothing would show
      * that the session has since ended there, and the file would bring it back. As part of a
      * quorum, it must stay until the session has committed there. */
-    if (seen_at != 0 && durable->quorum.replicas == 0)
+    if (state == REPLICA_SUPERSEDED && durable->quorum.replicas == 0)
         named_drop_from_file(durable, named);
-    else if (seen_at == 0 && replica->seen_at != 0)
+    else if (state != REPLICA_SUPERSEDED && replica->state == REPLICA_SUPERSEDED)
         named_mark_unsaved(durable, named);
     /* Its successor's replica may be here too, and holding both must not cost any messages. */
     durable->emitter->superseded_bytes -= replica->superseded_bytes;
-    replica->superseded_bytes = is_orphan && seen_at != 0 ? inbox_cost(&replica->inbox) : 0;
+    replica->superseded_bytes = state == REPLICA_SUPERSEDED ? inbox_cost(&replica->inbox) : 0;
     durable->emitter->superseded_bytes += replica->superseded_bytes;
     replica->seen_at = seen_at;
-    durable->unhosted += is_orphan && seen_at == 0;
+    replica->state = (uint8_t)state;
+    durable->unhosted += state == REPLICA_ORPHANED;
     publish_gauge(durable);
 }
 

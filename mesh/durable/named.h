@@ -58,9 +58,10 @@ static inline uint32_t named_bucket(const struct named *named)
  * or because replicas are missing. */
 static inline bool named_commit_is_blocked(const struct durable *durable)
 {
-    return durable->sync.phase == SYNC_PROBING || durable->sync.lacks_members ||
-           durable->sync.lacks_answers || durable->wake_scan.is_running ||
-           durable->quorum.is_repairing || durable->stage == DURABLE_LEFT;
+    bool may_be_cut_off = durable->sync.phase == SYNC_PROBING || durable->sync.lacks_members ||
+                          durable->sync.lacks_answers;
+    return may_be_cut_off || durable->wake_scan.is_running || durable->quorum.is_repairing ||
+           durable->stage == DURABLE_LEFT;
 }
 
 /* Returns whether a replica's source has restarted its stream, and may have changed it since. */
@@ -122,9 +123,10 @@ void named_drop_from_file(struct durable *durable, struct named *named);
 /* Records whether an unhosted orphan waits only because it does not fit. */
 void named_set_overflow(struct durable *durable, struct named *named, bool is_overflow);
 
-/* Adds a replica to the orphans or removes it, and records the node that was seen to host it. */
-void named_set_orphan(struct durable *durable, struct named *named, bool is_orphan,
-                      uint64_t seen_at);
+/* Moves a replica to a state of replica_state.h, except that a hint queue never becomes an orphan.
+ *   seen_at  the node that has superseded it; 0 in the other states */
+void named_set_replica_state(struct durable *durable, struct named *named, enum replica_life state,
+                             uint64_t seen_at);
 
 /* Updates sessions_unreplicated after a change of a hosted session's holders. */
 void named_update_gauge(struct durable *durable, struct named *named);

@@ -8,6 +8,7 @@
 #include "mesh/emit/recovery/lost_hosts.h"
 #include "mesh/service_base/lost_nodes.h"
 #include "mesh/sessions/session_terms.h"
+#include "mesh/sessions/will_state.h"
 
 bool named_control_is_moving(const struct durable *durable, const struct session *session)
 {
@@ -144,7 +145,8 @@ void named_control_end_grace(struct durable *durable, const struct session *sess
 bool named_control_has_due_will(const struct durable *durable, uint32_t slot, uint64_t by_ns)
 {
     const struct named *named = durable->by_slot[slot];
-    if (named == NULL || named->host.life == HOST_CONNECTED || !named->session->terms->has_will)
+    if (named == NULL || named->host.life == HOST_CONNECTED ||
+        will_state_of(named->session) == WILL_NONE)
         return false;
     return named->host.grace_ns <= by_ns &&
            (named->host.life == HOST_ENDING || named->host.will_ns <= by_ns);

@@ -1,6 +1,7 @@
 #include "mesh/sessions/session_terms.h"
 
 #include "mesh/sessions/session_table.h"
+#include "mesh/sessions/will_state.h"
 
 static uint32_t grant_expiry(const struct sessions *sessions, uint32_t requested_s)
 {
@@ -26,7 +27,7 @@ bool session_terms_set(struct sessions *sessions, struct session *session,
     terms->mqtt_version = hello->mqtt_version & 0x7f;
     terms->is_old_bridge = hello->mqtt_version > 0x7f && terms->mqtt_version < 5;
     terms->is_fresh = hello->is_fresh;
-    terms->has_will = hello->will.bytes > 0;
+    terms->will_state = hello->will.bytes > 0 ? WILL_REGISTERED : WILL_NONE;
     terms->will = span_of(terms->bytes, hello->will.bytes);
     terms->will_value = span_of(terms->bytes + hello->will.bytes, hello->will_value.bytes);
     session->terms = terms;
@@ -40,7 +41,8 @@ void session_terms_goodbye(const struct sessions *sessions, struct session *sess
 {
     struct session_terms *terms = session->terms;
     terms->detaches = goodbye->detach;
-    terms->has_will = terms->has_will && goodbye->fire_will;
+    if (!goodbye->fire_will)
+        will_state_set(session, WILL_NONE);
     if (goodbye->detach && goodbye->expiry_s > 0 && terms->expiry_s > 0)
         terms->expiry_s = grant_expiry(sessions, goodbye->expiry_s);
 }

@@ -5,6 +5,9 @@
 
 #include "mesh/sessions/sessions.h"
 
+/* will_state.h has the diagram. */
+enum will_state { WILL_NONE, WILL_REGISTERED, WILL_EMITTING };
+
 /* What the last HELLO of a named session requested, and its GOODBYE. */
 struct session_terms {
     struct session_id previous;
@@ -21,7 +24,7 @@ struct session_terms {
     bool has_password;            /* the step `users` has allowed the login */
     bool has_logged_prefix;       /* see foreign_prefix.h */
     bool was_login_slow;          /* so its client may have given up before it received WELCOME */
-    bool has_will;                /* until it is emitted or discarded */
+    uint8_t will_state;           /* enum will_state */
     bool detaches;                /* GOODBYE ends only the connection */
     struct span will, will_value; /* in `bytes` */
     uint8_t bytes[];

@@ -17,6 +17,7 @@
 #include "tests/sim/disks.h"
 #include "tests/sim/durability.h"
 #include "tests/sim/loop.h"
+#include "tests/sim/planted.h"
 
 static const uint64_t MS = 1000000;
 static const uint64_t QUICK_NS = 1000; /* for each input of a node that is no longer slow */
@@ -267,6 +268,8 @@ static void configure(struct world *world, struct world_node *n)
     if (world->copies > 0 || world->has_splits)
         n->config.copies_number = world->copies;
     lower_thresholds(world, n);
+    /* Forged frames may break the audit, and a planted bug must reach its checker. */
+    n->config.audits_recovery = world->detects_flips && planted_bug == 0;
     if (world->inbox_messages > 0)
         n->config.inbox_messages = world->inbox_messages;
     if (world->outlasts_hints)

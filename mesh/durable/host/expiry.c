@@ -125,9 +125,10 @@ void expiry_merge(struct durable *durable, struct named *named, const struct dur
     expiry_reset(named);
     named_wake(durable, named);
     /* An adopter only guesses when a connection has ended, so for the same login the host wins. */
-    if (host->life != HOST_OFFLINE || left_ms == 0 || expires_ns <= host->expires_ns ||
-        record->number < host->name.number ||
-        (record->number == host->name.number && host->adopted_from == 0))
+    bool is_outranked = record->number < host->name.number ||
+                        (record->number == host->name.number && host->adopted_from == 0);
+    bool lasts_longer = left_ms > 0 && expires_ns > host->expires_ns;
+    if (host->life != HOST_OFFLINE || is_outranked || !lasts_longer)
         return;
     host->expires_ns = expires_ns;
     named_clear_overdue(durable, named);

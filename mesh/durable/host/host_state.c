@@ -1,6 +1,7 @@
 /* host_state.c - a closed session is freed only after its event has been dispatched. Until then, a
  * second RELEASE in the same frame can close or release it again, so those states may repeat. */
 #include "mesh/durable/host/host_state.h"
+#include "mesh/sessions/will_state.h"
 
 #define BIT(state) (1U << (state))
 
@@ -43,6 +44,7 @@ void host_state_check(const struct durable *durable, const struct named *named)
     require(host->life != HOST_OVER && named->session->phase == SESSION_PHASE_OPEN);
     require(is_connected == !named->session->is_connection_lost);
     require(!is_connected || (!host_state_is_frozen(durable, named) && host->adopted_from == 0));
+    require(!is_connected || will_state_of(named->session) != WILL_EMITTING); /* (W2) */
     require(is_connected || !durable->emitter->recipients[named->session->slot]->holds_welcome);
     require(!host_state_is_released(durable, named) || /* (S3) */
             (!host->is_stored && host->holder_count == 0 && named->session->is_retired));

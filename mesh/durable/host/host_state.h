@@ -36,6 +36,7 @@
 #define WEFT_MESH_DURABLE_HOST_HOST_STATE_H
 
 #include "mesh/durable/durable_state.h"
+#include "mesh/sessions/will_state.h"
 
 /* The only setters. Each stops the process on a transition that the diagrams lack. */
 void host_state_set_life(struct durable *durable, struct named *named, enum host_life life);
@@ -59,6 +60,21 @@ static inline bool host_state_is_frozen(const struct durable *durable, const str
 static inline bool host_state_is_released(const struct durable *durable, const struct named *named)
 {
     return host_state_handover(durable, named) == HANDOVER_RELEASED;
+}
+
+/* Returns whether the session is offline, and is neither moving, ending nor closing. */
+static inline bool host_state_is_at_rest(const struct durable *durable, const struct named *named)
+{
+    return named->host.life == HOST_OFFLINE && !host_state_is_frozen(durable, named) &&
+           named->session->phase == SESSION_PHASE_OPEN;
+}
+
+/* Returns whether a will, a settlement or a group's message of the session awaits its answer. */
+static inline bool host_state_awaits_answers(const struct durable *durable,
+                                             const struct named *named)
+{
+    return will_state_of(named->session) == WILL_EMITTING || named->host.settling > 0 ||
+           durable->emitter->recipients[named->session->slot]->reassigning > 0;
 }
 
 /* Returns the member to which a frozen session was sent, or 0 if it is not frozen. */

@@ -25,6 +25,7 @@
 #include "mesh/sessions/session_table.h"
 #include "mesh/sessions/session_terms.h"
 #include "mesh/sessions/user_changes.h"
+#include "mesh/sessions/will_state.h"
 
 /* A login or an end writes several directory entries. An idle log pushes the first at once, and
  * would send the others after its pause, in another frame to each member. */
@@ -40,14 +41,13 @@ void hosting_connected(struct durable *durable, struct named *named, uint64_t ba
     struct session *session = named->session;
     host_state_set_life(durable, named, HOST_CONNECTED);
     host->connected_ns = durable_now_ns(durable);
-    host->is_will_out = false;
     merge_note_login(durable, named);
     named_clear_overdue(durable, named);
     host->adopted_from = host->expires_ns = host->will_ns = host->grace_ns = 0;
     session->terms->will_limit_ns = 0;
     host->taker.instance = 0;
     name_index_update_will(durable, named);
-    if (host->is_stored || session->is_durable || session->terms->has_will)
+    if (host->is_stored || session->is_durable || will_state_of(session) != WILL_NONE)
         named_store(durable, named);
     named_changed(durable, named, RECIPIENT_CHANGED_RECORD);
     send_queue_block(&session->outbound);
@@ -58,7 +58,7 @@ void hosting_connected(struct durable *durable, struct named *named, uint64_t ba
     /* A device that picks a new name for each connection may have a will that fell due just now.
      * Nothing orders sessions of different names, but the log's pause gives that will a lead.
      * After a handover, the login's barrier follows that of the transfer in frames of its own. */
-    if (!session->terms->has_will && host->arriving == 0)
+    if (will_state_of(session) == WILL_NONE && host->arriving == 0)
         complete_push(durable);
     handover_settle(durable, named,
                     (struct settlement){.barrier = barrier, .number = host->name.number});
@@ -94,12 +94,14 @@ void hosting_end(struct durable *durable, struct named *named, enum close_reason
      * side of a partition, as it does in handover.c. They were not acknowledged. After an eviction,
      * the other copy may still expect their retries, which would then look like duplicates. */
     bool has_timed_out = host->overdue.since_ns != 0 && !host->overdue.is_evicted;
-    if (durable->quorum.replicas > 0 && (host->is_discarded || has_timed_out) &&
-        recipient->emitting > 0 &&
-        (named_commit_is_blocked(durable) || reason == CLOSE_REASON_REPLACED))
+    bool ends_everywhere = host->is_discarded || has_timed_out;
+    bool may_have_retried = named_commit_is_blocked(durable) || reason == CLOSE_REASON_REPLACED;
+    if (durable->quorum.replicas > 0 && recipient->emitting > 0 && ends_everywhere &&
+        may_have_retried)
         window_cancel_unrouted(durable->emitter, recipient, 0);
     /* Nor would anything show that the client has stored newer values through the majority. */
-    if (durable->sync.lacks_members && recipient->emitting > 0 && !host->is_will_out)
+    if (durable->sync.lacks_members && recipient->emitting > 0 &&
+        will_state_of(named->session) != WILL_EMITTING)
         window_withdraw(durable->emitter, named->id);
     /* Its user was deleted or banned. By the time that an absent node returns with a copy, the name
      * may belong to somebody else, and only a tombstone would show that. */
@@ -121,10 +123,11 @@ void hosting_end(struct durable *durable, struct named *named, enum close_reason
 static bool has_finished(const struct durable *durable, const struct named *named)
 {
     uint64_t now_ns = durable_now_ns(durable), since_ns = named->host.expires_ns;
-    return !named->session->terms->has_will && now_ns >= since_ns &&
-           (now_ns >= named->host.outlast_ns || named->host.taker.instance != 0) &&
-           (named_recipient(durable, named)->reassigning == 0 ||
-            now_ns >= since_ns + ENDING_GROUPS_MS * MS_NS);
+    bool has_outlasted = now_ns >= named->host.outlast_ns || named->host.taker.instance != 0;
+    bool awaits_groups = named_recipient(durable, named)->reassigning > 0 &&
+                         now_ns < since_ns + ENDING_GROUPS_MS * MS_NS;
+    return will_state_of(named->session) == WILL_NONE && now_ns >= since_ns && has_outlasted &&
+           !awaits_groups;
 }
 
 /* Replaces a WELCOME that no quorum has confirmed by a refusal, because other nodes may not have
@@ -251,7 +254,7 @@ static void destroy(struct durable *durable, struct named *named)
 {
     const struct hosted_part *host = &named->host;
     named->session->reason = host->reason;
-    if (host->is_will_out) /* a login has stopped waiting for it */
+    if (will_state_of(named->session) == WILL_EMITTING) /* a login has stopped waiting for it */
         window_withdraw(durable->emitter, named->id);
     report_overrides(durable, named);
     if (host_state_ends_here(durable, named))
@@ -380,7 +383,8 @@ static void advance_connected(struct durable *durable, struct named *named)
         named->host.taker.instance != 0 &&
         durable_now_ns(durable) - named->host.taker.since_ns >= TAKEOVER_INPUT_MS / 2 * MS_NS;
     /* Input that waits for the link to a failed node continues when that is declared dead. */
-    bool may_hold_goodbye = named->session->terms->has_will && durable->emitter->is_congested;
+    bool may_hold_goodbye =
+        will_state_of(named->session) != WILL_NONE && durable->emitter->is_congested;
     if (named->host.taker.instance == 0 || named_recipient(durable, named)->holds_welcome ||
         (durable->hooks.has_input(durable->hooks.owner, named->session) &&
          !has_waited(durable, named, may_hold_goodbye ? DETECTION_TYPICAL_MS : TAKEOVER_INPUT_MS)))
@@ -399,7 +403,7 @@ static void advance_ending(struct durable *durable, struct named *named)
         window_report_left_behind(durable->emitter, named->id,
                                   named_recipient(durable, named)->reassigning);
         handover_close(durable, named, host->reason);
-    } else if (!named->session->terms->has_will) {
+    } else if (will_state_of(named->session) == WILL_NONE) {
         durable_arm(durable, &named->timer,
                     host->expires_ns > durable_now_ns(durable)
                         ? host->expires_ns
@@ -470,7 +474,8 @@ static void advance_offline(struct durable *durable, struct named *named)
         recipient_reassign_stranded(durable->emitter, recipient);
         durable_arm(durable, &named->timer, durable_now_ns(durable) + STRANDED_MS * MS_NS);
     }
-    bool awaits_will = host->is_will_out || will_awaits_members(durable, named);
+    bool awaits_will =
+        will_state_of(named->session) == WILL_EMITTING || will_awaits_members(durable, named);
     if (host->taker.instance == 0 || (awaits_will && !has_waited(durable, named, TAKEOVER_WILL_MS)))
         return;
     if (host->taker.instance == durable->env.context->instance) {
@@ -478,7 +483,7 @@ static void advance_offline(struct durable *durable, struct named *named)
     } else if (host->settling == 0 && has_drained(durable, named)) {
         if (!replicator_prepare_transfer(durable, named, host->taker.instance, DURABLE_HANDOVER))
             return; /* the end of the copy wakes it, and so does the next TAKE */
-        if (host->is_will_out)
+        if (will_state_of(named->session) == WILL_EMITTING)
             will_finished(durable, named); /* it stays in the window, and must not be repeated */
         will_supersede_former_host(durable, named);
         handover_send(durable, named, host->taker.instance, DURABLE_HANDOVER);

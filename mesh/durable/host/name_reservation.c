@@ -6,6 +6,7 @@
 #include "mesh/service_base/lost_nodes.h"
 #include "mesh/sessions/session_table.h"
 #include "mesh/sessions/session_terms.h"
+#include "mesh/sessions/will_state.h"
 
 enum { ROUNDING_MS = 2 }; /* a login's number is the difference of two rounded times */
 
@@ -31,7 +32,7 @@ void name_reservation_make(struct durable *durable, struct named_login *login, u
     /* Concurrent logins share their barriers, so that more entries would cost more than they save.
      * A will needs the second barrier in any case. Its entry cancels identical wills on other
      * nodes, which must happen before WELCOME, and not for a login that may still fail. */
-    if (durable->logins.count > 1 || !session->is_durable || session->terms->has_will ||
+    if (durable->logins.count > 1 || !session->is_durable || will_state_of(session) != WILL_NONE ||
         !is_honored_by_all(durable) || directory_session_opened(directory, login->id) != ERROR_OK)
         return;
     const struct durable_name name = {.number = number,
@@ -48,16 +49,21 @@ void name_reservation_make(struct durable *durable, struct named_login *login, u
         durable_push_with_flush(durable);
 }
 
+static bool has_reached_all(const struct durable *durable, uint64_t barrier)
+{
+    return barrier_has_passed(durable->emitter, barrier) &&
+           barrier > durable->emitter->barrier.incomplete;
+}
+
 bool name_reservation_holds(const struct durable *durable, const struct named_login *login,
                             uint64_t number)
 {
     /* The barrier may have brought a tombstone or a later clock, which the name must outrank. After
      * a stall here, fresh logins on other nodes may have stopped waiting for this one. */
-    return login->reserved_number > login->gone_number &&
-           number <= login->reserved_number + ROUNDING_MS &&
-           durable_now_ns(durable) - login->doubt_ns < LOGIN_SILENT_MS * MS_NS &&
-           barrier_has_passed(durable->emitter, login->barrier) &&
-           login->barrier > durable->emitter->barrier.incomplete && is_honored_by_all(durable);
+    bool is_current = login->reserved_number > login->gone_number &&
+                      number <= login->reserved_number + ROUNDING_MS &&
+                      durable_now_ns(durable) - login->doubt_ns < LOGIN_SILENT_MS * MS_NS;
+    return is_current && has_reached_all(durable, login->barrier) && is_honored_by_all(durable);
 }
 
 void name_reservation_fulfill(struct durable *durable, struct named_login *login)

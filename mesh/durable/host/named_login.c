@@ -4,6 +4,7 @@
 
 #include "mesh/durable/host/host_state.h"
 #include "mesh/durable/host/hosting.h"
+#include "mesh/durable/host/login_state.h"
 #include "mesh/durable/host/name_reservation.h"
 #include "mesh/durable/host/will.h"
 #include "mesh/durable/majority/ballot.h"
@@ -29,6 +30,7 @@
 #include "mesh/sessions/session_named.h"
 #include "mesh/sessions/session_table.h"
 #include "mesh/sessions/user_changes.h"
+#include "mesh/sessions/will_state.h"
 
 enum { SUBSCRIPTIONS_BYTES = 256 * 1024 }; /* per message; the smallest queue holds all of them */
 
@@ -303,9 +305,10 @@ static bool may_resume(const struct durable *durable, const struct named_login *
                        const struct named *named)
 {
     const struct hosted_part *host = &named->host;
-    return !login->session->terms->is_fresh && host->taker.may_resume &&
-           host->taker.instance == durable->env.context->instance && host->life == HOST_OFFLINE &&
-           !host_state_is_frozen(durable, named) && named->session->phase == SESSION_PHASE_OPEN;
+    bool is_released_here =
+        host->taker.may_resume && host->taker.instance == durable->env.context->instance;
+    return !login->session->terms->is_fresh && is_released_here &&
+           host_state_is_at_rest(durable, named);
 }
 
 /* Returns whether another step has allowed a login under the name of a missing user, and then makes
@@ -390,7 +393,8 @@ static bool has_unlisted_orphan(const struct durable *durable, const struct name
     if (holders->number != 0 || login->session->terms->is_fresh)
         return false;
     const struct named *orphan = named_find_orphan(durable, &login->key);
-    return orphan != NULL && orphan->replica.seen_at == 0 && !orphan->replica.is_overflow;
+    return orphan != NULL && orphan->replica.state == REPLICA_ORPHANED &&
+           !orphan->replica.is_overflow;
 }
 
 /* Returns whether the client's session may be an orphan for which its holder has no room. A new
@@ -460,8 +464,8 @@ static bool check_capacity(struct durable *durable, struct named_login *login,
     return false;
 }
 
-/* Returns whether the login has ended. */
-static bool try_login(struct durable *durable, struct named_login *login)
+/* Ends the login, or requests what it has to wait for. Returns its next state. */
+static enum login_wait try_login(struct durable *durable, struct named_login *login)
 {
     struct named *named = named_find_key(durable, &login->key);
     uint64_t discarded = name_tombstones_find(durable, &login->key);
@@ -479,42 +483,43 @@ static bool try_login(struct durable *durable, struct named_login *login)
         if (!ballot_admits_login(durable, login, named)) {
             named->host.taker.until_ns = durable_now_ns(durable) + TAKEOVER_LEASE_MS * MS_NS;
             will_postpone(durable, named->id, 0);
-            return false;
+            return LOGIN_AWAITS_BALLOT;
         }
         resume(durable, login, named);
-        return true;
+        return LOGIN_ENDED;
     }
     if (named != NULL && !host_state_is_released(durable, named)) {
         hosting_request(durable, named, durable->env.context->instance,
                         discards(login, named->host.name.number));
-        return false;
+        return LOGIN_AWAITS_RELEASE;
     }
     if (!check_capacity(durable, login, &holders))
-        return true;
+        return LOGIN_ENDED;
     if (has_unlisted_orphan(durable, login, &holders))
-        return false;
+        return LOGIN_AWAITS_ADOPTION;
     if (!is_held(login, &holders) && awaits_adoption(durable, login, &holders.lost)) {
         request_adoption(durable, login, &holders.lost);
-        return false;
+        return LOGIN_AWAITS_ADOPTION;
     }
     /* A silent holder's entry may be outdated: it can show a session that is not durable, although
      * the client has since opened a durable one there. So even a login that need not wait for the
      * holder waits while the directory is in doubt. */
-    if ((is_held(login, &holders) && request_from(durable, login, &holders.live)) ||
-        is_in_doubt(durable, login, &holders))
-        return false;
+    if (is_held(login, &holders) && request_from(durable, login, &holders.live))
+        return LOGIN_AWAITS_HANDOVER;
+    if (is_in_doubt(durable, login, &holders))
+        return LOGIN_AWAITS_DIRECTORY;
     if (!is_held(login, &holders) && may_be_overflow(durable, login, &holders.lost)) {
         refuse(durable, login, ERROR_LIMIT_REACHED,
                "no node has room to host the session (sessions.max); it is kept, so try again");
-        return true;
+        return LOGIN_ENDED;
     }
     if (!login->session->terms->is_fresh && !ballot_admits_login(durable, login, NULL))
-        return false;
+        return LOGIN_AWAITS_BALLOT;
     if (named != NULL)
         handover_close(durable, named, CLOSE_REASON_MOVED);
     else
         open_new(durable, login, &holders);
-    return named == NULL;
+    return named == NULL ? LOGIN_ENDED : LOGIN_AWAITS_RELEASE;
 }
 
 /* Returns whether a token claims the session of a device with a certificate. Users may choose the
@@ -556,13 +561,36 @@ static bool may_be_abandoned(const struct durable *durable, const struct named_l
         return false;
     uint64_t from_ns =
         login->began_ns < durable->sync.resumed_ns ? login->began_ns : durable->sync.resumed_ns;
-    if (login->session->terms->has_will && durable->peers.count > 0 &&
+    if (will_state_of(login->session) != WILL_NONE && durable->peers.count > 0 &&
         durable_now_ns(durable) < from_ns + STALL_BACKLOG_MS / 2 * MS_NS)
         return true;
     uint64_t since_ms = (durable_now_ns(durable) - durable->sync.stalled_ns) / MS_NS;
     const struct name_entry live = name_reservation_find_holders(durable, login).live;
     return live.instance != 0 && live.name.is_served &&
            live.name.number + since_ms > shared_clock_ms(durable->env.context) + DURABLE_TICK_MS;
+}
+
+static bool is_node_in_doubt(struct durable *durable, const struct named_login *login)
+{
+    return durable->sync.phase != SYNC_DONE || isolation_holds_login(durable, login);
+}
+
+static void poll_login(struct durable *durable, struct named_login *login)
+{
+    bool awaits_node = is_node_in_doubt(durable, login) || may_be_abandoned(durable, login);
+    enum login_wait state = awaits_node ? LOGIN_AWAITS_NODE : try_login(durable, login);
+    if (state == LOGIN_ENDED)
+        return;
+    login_state_set(login, state);
+    if (durable_now_ns(durable) - login->began_ns >= LOGIN_TIMEOUT_MS * MS_NS) {
+        count(durable->env.context, COUNTER_takeovers_refused);
+        refuse(durable, login, ERROR_CLUSTER_ROUTING,
+               "the node that hosts the session can't be reached from here; try another node");
+        return;
+    }
+    if (is_node_in_doubt(durable, login))
+        durable->sync.login_held_ns = durable_now_ns(durable);
+    durable_arm(durable, &login->timer, durable_poll_ns(durable, login->began_ns));
 }
 
 void named_login_advance(struct durable *durable, struct named_login *login)
@@ -579,7 +607,7 @@ void named_login_advance(struct durable *durable, struct named_login *login)
     } else if (durable->stage >= DURABLE_LEAVING) {
         refuse(durable, login, ERROR_NOT_READY,
                "this node is leaving the cluster; try another one");
-    } else if (login->is_over_limit) {
+    } else if (login->state == LOGIN_OVER_LIMIT) {
         count(durable->env.context, COUNTER_takeovers_refused);
         refuse(durable, login, ERROR_LIMIT_REACHED,
                "the session does not fit on this node (sessions.max or memory.inboxes); try "
@@ -596,17 +624,8 @@ void named_login_advance(struct durable *durable, struct named_login *login)
     } else if (durable_is_disk_stalled(durable)) {
         /* The session would move here, and hold up everyone who publishes to it. */
         refuse(durable, login, ERROR_NOT_READY, "this node's disk is stalled; try another node");
-    } else if (durable->sync.phase == SYNC_DONE && !isolation_holds_login(durable, login) &&
-               !may_be_abandoned(durable, login) && try_login(durable, login)) {
-        return;
-    } else if (durable_now_ns(durable) - login->began_ns >= LOGIN_TIMEOUT_MS * MS_NS) {
-        count(durable->env.context, COUNTER_takeovers_refused);
-        refuse(durable, login, ERROR_CLUSTER_ROUTING,
-               "the node that hosts the session can't be reached from here; try another node");
     } else {
-        if (durable->sync.phase != SYNC_DONE || isolation_holds_login(durable, login))
-            durable->sync.login_held_ns = durable_now_ns(durable);
-        durable_arm(durable, &login->timer, durable_poll_ns(durable, login->began_ns));
+        poll_login(durable, login);
     }
 }
 

@@ -11,6 +11,7 @@
 #include "mesh/sessions/session_capacity.h"
 #include "mesh/sessions/session_table.h"
 #include "mesh/sessions/session_terms.h"
+#include "mesh/sessions/will_state.h"
 
 enum { POSTPONED_MS = 250 };
 
@@ -24,7 +25,7 @@ static bool decode(const struct session *session, struct emit *emit)
 const char *will_validate(const struct session *session, enum error *code)
 {
     struct emit emit;
-    if (!session->terms->has_will)
+    if (will_state_of(session) == WILL_NONE)
         return NULL;
     *code = ERROR_INVALID_MESSAGE;
     if (!decode(session, &emit))
@@ -34,7 +35,7 @@ const char *will_validate(const struct session *session, enum error *code)
 
 static void clear_will(struct durable *durable, struct named *named)
 {
-    named->session->terms->has_will = false;
+    will_state_set(named->session, WILL_NONE);
     if (named->host.life != HOST_CONNECTED)
         name_index_update_will(durable, named);
     named_changed(durable, named, RECIPIENT_CHANGED_RECORD);
@@ -42,7 +43,7 @@ static void clear_will(struct durable *durable, struct named *named)
 
 void will_drop(struct durable *durable, struct named *named)
 {
-    if (named->session->terms->has_will && !named->host.is_will_out)
+    if (will_state_of(named->session) == WILL_REGISTERED)
         clear_will(durable, named);
 }
 
@@ -110,10 +111,9 @@ void will_reported(struct durable *durable, struct span key)
 
 void will_finished(struct durable *durable, struct named *named)
 {
-    if (!named->host.is_will_out)
+    if (will_state_of(named->session) != WILL_EMITTING)
         return;
     report_to_absent(durable, named);
-    named->host.is_will_out = false;
     named->session->terms->will_number = named->host.name.number;
     clear_will(durable, named);
     named_wake(durable, named);
@@ -182,7 +182,7 @@ static void emit_will(struct durable *durable, struct named *named)
     } else if (decode(named->session, &emit) &&
                publish_internal(durable->emitter, named->session, &emit,
                                 named->session->terms->will_value, named->handle) == ERROR_OK) {
-        named->host.is_will_out = true;
+        will_state_set(named->session, WILL_EMITTING);
         count(context, COUNTER_wills_emitted);
         will_oust_former_host(durable, named);
     } else {
@@ -218,10 +218,12 @@ static void probe_replicas(struct durable *durable, struct named *named, uint64_
 bool will_awaits_members(const struct durable *durable, const struct named *named)
 {
     const struct hosted_part *host = &named->host;
-    return (durable->sync.lacks_answers ||
-            recipient_is_paused(durable->emitter, named_recipient(durable, named))) &&
-           named->session->terms->has_will && host->adopted_from == 0 &&
-           host->will_ns <= durable_now_ns(durable) && host->grace_ns <= durable_now_ns(durable);
+    uint64_t now_ns = durable_now_ns(durable);
+    bool is_due = will_state_of(named->session) != WILL_NONE && host->will_ns <= now_ns &&
+                  host->grace_ns <= now_ns;
+    bool needs_members = durable->sync.lacks_answers ||
+                         recipient_is_paused(durable->emitter, named_recipient(durable, named));
+    return is_due && needs_members && host->adopted_from == 0;
 }
 
 bool will_awaits_logins(const struct durable *durable)
@@ -247,8 +249,8 @@ void will_request_postponement(struct durable *durable, const struct name_key *k
 
 struct named *will_find_predecessor(const struct durable *durable, const struct session *login)
 {
-    if (!login->terms->has_will || (durable->env.context->config->quotas_count == 0 &&
-                                    session_capacity_has_room(durable->env.sessions)))
+    if (will_state_of(login) == WILL_NONE || (durable->env.context->config->quotas_count == 0 &&
+                                              session_capacity_has_room(durable->env.sessions)))
         return NULL;
     const struct name_key key = name_index_grace_key(login);
     for (const struct handler *at =
@@ -256,8 +258,8 @@ struct named *will_find_predecessor(const struct durable *durable, const struct 
          at != NULL; at = handler_index_next_name(at)) {
         const struct session *session = sessions_find(durable->env.sessions, at->session);
         struct named *named = session == NULL ? NULL : durable->by_slot[session->slot];
-        if (named != NULL && named->host.life == HOST_ENDING && session->terms->has_will &&
-            !named->host.is_will_out)
+        if (named != NULL && named->host.life == HOST_ENDING &&
+            will_state_of(session) == WILL_REGISTERED)
             return named;
     }
     return NULL;
@@ -266,7 +268,7 @@ struct named *will_find_predecessor(const struct durable *durable, const struct 
 void will_postpone(struct durable *durable, struct session_id id, uint64_t age_ms)
 {
     struct session *session = sessions_find(durable->env.sessions, id);
-    if (session == NULL || session->terms == NULL || !session->terms->has_will)
+    if (session == NULL || will_state_of(session) == WILL_NONE)
         return;
     struct hosted_part *host = &durable->by_slot[session->slot]->host;
     uint64_t now_ns = durable_now_ns(durable), until_ns = now_ns + WILL_POSTPONE_MS * MS_NS;
@@ -355,7 +357,7 @@ void will_update(struct durable *durable, struct named *named)
 {
     struct hosted_part *host = &named->host;
     uint64_t now_ns = durable_now_ns(durable);
-    if (!named->session->terms->has_will || host->is_will_out)
+    if (will_state_of(named->session) != WILL_REGISTERED)
         return;
     allow_for_connect_timeout(durable, named);
     /* While this node lacked writes.min_members it refused logins, so the client may have had no

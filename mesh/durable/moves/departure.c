@@ -8,6 +8,7 @@
 #include "mesh/node/disk_sync.h"
 #include "mesh/service_base/lost_nodes.h"
 #include "mesh/sessions/session_terms.h"
+#include "mesh/sessions/will_state.h"
 #include "mesh/topics/retained_values.h"
 #include "proto/log.h"
 
@@ -101,7 +102,8 @@ static bool has_staying_receiver(const struct durable *durable, const struct nam
 /* Returns whether a hosted session or its will would be lost if this node stopped now. */
 static bool is_at_risk(const struct durable *durable, const struct named *named)
 {
-    bool has_will = named->session->terms->has_will && durable_replicas_wanted(durable) > 0;
+    bool has_will =
+        will_state_of(named->session) != WILL_NONE && durable_replicas_wanted(durable) > 0;
     return named->host.is_stored && (is_resumable(durable, named) || has_will) &&
            !has_staying_copy(durable, named, is_resumable(durable, named)) &&
            !has_staying_receiver(durable, named);
@@ -112,10 +114,10 @@ static bool is_at_risk(const struct durable *durable, const struct named *named)
 static bool is_unsettled(const struct durable *durable, const struct named *named)
 {
     bool can_commit = durable->quorum.replicas == 0 || !durable->sync.lacks_members;
-    return (can_commit && (named->host.is_will_out || named->host.settling > 0 ||
-                           named_recipient(durable, named)->reassigning > 0)) ||
-           (durable->departure.is_retired && host_state_is_frozen(durable, named) &&
-            is_at_risk(durable, named));
+    if (can_commit && host_state_awaits_answers(durable, named))
+        return true;
+    return durable->departure.is_retired && host_state_is_frozen(durable, named) &&
+           is_at_risk(durable, named);
 }
 
 bool departure_audit(struct durable *durable, bool may_wait)

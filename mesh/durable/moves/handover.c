@@ -25,6 +25,7 @@
 #include "mesh/emit/subscriptions/replay.h"
 #include "mesh/service_base/lost_nodes.h"
 #include "mesh/sessions/session_terms.h"
+#include "mesh/sessions/will_state.h"
 #include "mesh/topics/read/pushed_subscriptions.h"
 
 void handover_replace(struct durable *durable, struct named *named)
@@ -209,6 +210,39 @@ static bool awaits_oust(struct durable *durable, struct named *named)
     return false;
 }
 
+/* Returns whether an ending copy must stay until the winner has dealt with the will, and has sent
+ * DURABLE_OUSTED. A winner that has adopted the session from here would otherwise take this copy's
+ * end for proof that the will was emitted. One that got the session from an earlier copy on this
+ * node would never send that. A login here cannot wait for the winner's grace period, within which
+ * it cancels the will anyway. */
+static bool awaits_adopters_will(const struct durable *durable, const struct named *named,
+                                 const struct durable_name *winner)
+{
+    const struct hosted_part *host = &named->host;
+    bool was_adopted_from_here = winner->number == host->name.number &&
+                                 winner->base_host == durable->env.context->instance &&
+                                 winner->base_epoch >= host->name.base_epoch;
+    bool ends_with_will = host->life == HOST_ENDING && !host_state_is_frozen(durable, named) &&
+                          will_state_of(named->session) == WILL_REGISTERED;
+    return was_adopted_from_here && ends_with_will && host->taker.instance == 0;
+}
+
+/* Returns whether the winner may lack keys that have not committed here, and has then routed the
+ * client's retries as new messages. Its own notice of that (DURABLE_OUSTED) does not outlast a
+ * crash. If it still expects retries of this node's messages, the originals must go out: later ones
+ * would raise the receivers' marks, and the retries would look like duplicates. */
+static bool may_have_routed_retries(const struct durable *durable, const struct named *named,
+                                    const struct durable_name *winner)
+{
+    if (durable->quorum.replicas == 0 || winner->number <= named->host.name.number)
+        return false;
+    bool expects_retries =
+        (winner->retry_origins & durable_origin_bit(durable->env.context->instance)) != 0;
+    bool has_all_keys = host_state_is_frozen(durable, named) &&
+                        named_recipient(durable, named)->ticket <= durable->emitter->committed;
+    return !expects_retries && !has_all_keys;
+}
+
 /* Gives way to a session that ranks higher for the same name. This one's inbox is sent there to be
  * merged, unless it is ending anyway or a fresh login has discarded it. */
 static enum handover_verdict lose(struct durable *durable, struct named *named,
@@ -216,15 +250,7 @@ static enum handover_verdict lose(struct durable *durable, struct named *named,
 {
     struct hosted_part *host = &named->host;
     bool is_same = session_id_equal(winner->session, named->id);
-    /* A winner that has adopted the session from here takes this copy's end for proof that the will
-     * was dealt with. This copy therefore stays until the winner has done that (DURABLE_OUSTED).
-     * One that got the session from an earlier copy on this node would never do it. A login here
-     * cannot wait for the winner's grace period, within which it cancels the will anyway. */
-    if (is_same && host->life == HOST_ENDING && host->taker.instance == 0 &&
-        winner->name.number == host->name.number &&
-        winner->name.base_host == durable->env.context->instance &&
-        winner->name.base_epoch >= host->name.base_epoch && named->session->terms->has_will &&
-        !host->is_will_out && !host_state_is_frozen(durable, named))
+    if (is_same && awaits_adopters_will(durable, named, &winner->name))
         return VERDICT_WAITS;
     /* The client is connected to the winner, so this copy's will would overwrite what it has
      * published there. So would the retries of this copy's retained writes. If the winner was only
@@ -232,18 +258,12 @@ static enum handover_verdict lose(struct durable *durable, struct named *named,
     if (!durable->quorum.is_majority || !is_same || host->life != HOST_OFFLINE ||
         winner->name.is_served || winner->name.number != host->name.number)
         will_drop(durable, named);
-    if ((host->is_will_out || named_recipient(durable, named)->emitting > 0) &&
+    if ((will_state_of(named->session) == WILL_EMITTING ||
+         named_recipient(durable, named)->emitting > 0) &&
         winner->name.number > host->name.number)
         window_withdraw(durable->emitter, named->id);
-    /* The winner may lack the keys that have not committed here, and has then routed the client's
-     * retries as new messages. Its own notice of that (DURABLE_OUSTED) does not outlast a crash.
-     * If it still expects retries of this node's messages, the originals must go out: later ones
-     * would raise the receivers' marks, and the retries would look like duplicates. */
     struct recipient *recipient = named_recipient(durable, named);
-    if (durable->quorum.replicas > 0 && winner->name.number > host->name.number &&
-        recipient->emitting > 0 &&
-        (winner->name.retry_origins & durable_origin_bit(durable->env.context->instance)) == 0 &&
-        (!host_state_is_frozen(durable, named) || recipient->ticket > durable->emitter->committed))
+    if (recipient->emitting > 0 && may_have_routed_retries(durable, named, &winner->name))
         window_cancel_unrouted(durable->emitter, recipient, 0);
     if (winner->name.number > host->name.number)
         will_oust_former_host(durable, named);
@@ -325,23 +345,29 @@ static void stop_refusing(struct durable *durable, struct named *named)
     recipient->is_refusing = recipient->has_refused = false;
 }
 
-/* Closes a released session once no member can depend on its listing any more (H2). */
-static void review_released(struct durable *durable, struct named *named)
+/* Returns whether a member may still depend on the listing of a released session (H2). */
+static bool is_listing_needed(const struct durable *durable, const struct named *named)
 {
     const struct durable_peer *peer = durable_peer_of(durable, host_state_receiver(durable, named));
     uint64_t now_ns = durable_now_ns(durable);
-    bool has_ended =
-        directory_locate(durable->env.directory, named->id).epoch == named->session->epoch;
     /* If the receiver is lost, members that never got its entries know only this listing, and would
      * take the session for ended without it. It stays until a replica of any rank has adopted the
      * session, or else until those members have pulled the receiver's entries (lost_hosts.h). */
     if (peer == NULL ||
-        (!peer->is_member && now_ns - peer->lost_ns >= HANDOVER_ORPHANED_MS * MS_NS) ||
-        (has_ended && peer_sync_is_current(durable, peer)) ||
-        now_ns - named->host.transfer.sent_ns >= (peer->in.stream == named->host.transfer.stream
-                                                      ? HANDOVER_LISTED_MS
-                                                      : HANDOVER_BROKEN_MS) *
-                                                     MS_NS)
+        (!peer->is_member && now_ns - peer->lost_ns >= HANDOVER_ORPHANED_MS * MS_NS))
+        return false;
+    bool has_ended =
+        directory_locate(durable->env.directory, named->id).epoch == named->session->epoch &&
+        peer_sync_is_current(durable, peer);
+    uint64_t limit_ms =
+        peer->in.stream == named->host.transfer.stream ? HANDOVER_LISTED_MS : HANDOVER_BROKEN_MS;
+    return !has_ended && now_ns - named->host.transfer.sent_ns < limit_ms * MS_NS;
+}
+
+static void review_released(struct durable *durable, struct named *named)
+{
+    uint64_t now_ns = durable_now_ns(durable);
+    if (!is_listing_needed(durable, named))
         handover_close(durable, named, CLOSE_REASON_MOVED);
     else
         durable_arm(durable, &named->timer, now_ns + 100 * MS_NS);
@@ -480,8 +506,10 @@ static bool awaits_replica(const struct durable *durable, const struct settlemen
 {
     const struct named *named = named_find_handle(durable, settlement->release.copy);
     const struct durable_peer *sender = durable_peer_of(durable, settlement->release.instance);
-    return named != NULL && named->host.is_unreplicated && sender != NULL &&
-           sender->out.full_until_ns == 0 && durable_replicas_wanted(durable) > 0 &&
+    bool lacks_replica =
+        named != NULL && named->host.is_unreplicated && durable_replicas_wanted(durable) > 0;
+    bool has_sender_room = sender != NULL && sender->out.full_until_ns == 0;
+    return lacks_replica && has_sender_room &&
            durable_now_ns(durable) < settlement->release.replica_ns;
 }
 

@@ -149,11 +149,12 @@ static bool is_idle(const struct durable *durable, const struct named *named)
 {
     const struct session *session = named->session;
     const struct hosted_part *host = &named->host;
-    return session != NULL && host->life == HOST_OFFLINE && !host_state_is_frozen(durable, named) &&
-           host->taker.instance == 0 && host->settling == 0 && host->contested_ns == 0 &&
-           !host->is_will_out && session->is_durable && session->phase == SESSION_PHASE_OPEN &&
-           !session->is_retired && !list_has(&durable->awake, &host->in_awake) &&
-           named_recipient(durable, named)->reassigning == 0;
+    if (session == NULL || !session->is_durable || session->is_retired)
+        return false;
+    bool is_claimed = host->taker.instance != 0 || host->contested_ns != 0;
+    bool is_busy =
+        host_state_awaits_answers(durable, named) || list_has(&durable->awake, &host->in_awake);
+    return host_state_is_at_rest(durable, named) && !is_claimed && !is_busy;
 }
 
 /* Returns whether shedding the session is worthwhile. Where only memory is scarce, a nearly empty
@@ -180,7 +181,7 @@ static bool may_push(const struct durable *durable, const struct named *named,
         return false;
     /* While a will is withheld, its client is expected back. */
     return is_urgent(reason) || (named_recipient(durable, named)->emitting == 0 &&
-                                 !(terms->has_will && host->grace_ns != 0));
+                                 !(terms->will_state != WILL_NONE && host->grace_ns != 0));
 }
 
 /* Returns false while the inbox is being copied ahead of the session. */

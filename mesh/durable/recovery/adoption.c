@@ -4,6 +4,7 @@
 
 #include "mesh/durable/host/host_state.h"
 #include "mesh/durable/host/hosting.h"
+#include "mesh/durable/host/login_state.h"
 #include "mesh/durable/host/will.h"
 #include "mesh/durable/moves/handover.h"
 #include "mesh/durable/name_index.h"
@@ -11,9 +12,11 @@
 #include "mesh/durable/recovery/merge.h"
 #include "mesh/durable/recovery/name_tombstones.h"
 #include "mesh/durable/recovery/orphan_review.h"
+#include "mesh/durable/recovery/recovery_audit.h"
 #include "mesh/durable/recovery/revision.h"
 #include "mesh/durable/replicas/inbox_copy.h"
 #include "mesh/durable/replicas/peer_stream.h"
+#include "mesh/durable/replicas/replica_state.h"
 #include "mesh/durable/replicas/replicator.h"
 #include "mesh/durable/replicas/state_codec.h"
 #include "mesh/durable/storage/session_backup.h"
@@ -28,6 +31,7 @@
 #include "mesh/sessions/restoration.h"
 #include "mesh/sessions/session_capacity.h"
 #include "mesh/sessions/session_named.h"
+#include "mesh/sessions/will_state.h"
 #include "mesh/topics/read/pushed_subscriptions.h"
 
 enum {
@@ -115,18 +119,24 @@ static bool has_other_origin(const struct durable *durable, const struct named *
            listed.base_host != durable->env.context->instance;
 }
 
+static bool was_handed_to(const struct durable *durable, const struct named *hosted,
+                          uint64_t instance)
+{
+    return host_state_receiver(durable, hosted) == instance &&
+           hosted->host.transfer.kind == DURABLE_HANDOVER && !has_other_origin(durable, hosted);
+}
+
 /* Returns whether the replica continues a session that this node has handed over. */
 static bool continues(const struct durable *durable, const struct named *named,
                       const struct named *hosted)
 {
-    const struct hosted_part *host = &hosted->host;
     const struct durable_peer *source = named->replica.source;
-    return source != NULL && session_id_equal(hosted->id, named->id) &&
-           hosted->session->phase == SESSION_PHASE_OPEN &&
-           (host_state_is_released(durable, hosted) ||
-            (host_state_receiver(durable, hosted) == source->instance &&
-             host->transfer.kind == DURABLE_HANDOVER && !has_other_origin(durable, hosted))) &&
-           state_codec_record(durable, named).epoch > hosted->session->epoch;
+    if (source == NULL || !session_id_equal(hosted->id, named->id) ||
+        hosted->session->phase != SESSION_PHASE_OPEN)
+        return false;
+    bool has_left =
+        host_state_is_released(durable, hosted) || was_handed_to(durable, hosted, source->instance);
+    return has_left && state_codec_record(durable, named).epoch > hosted->session->epoch;
 }
 
 static bool has_group(struct span subscriptions)
@@ -243,9 +253,31 @@ static void restore_will(const struct durable *durable, struct session *session,
                          const struct durable_record *record, bool is_from_file)
 {
     if (is_from_file && is_will_outdated(durable, session))
-        session->terms->has_will = false;
+        will_state_set(session, WILL_NONE);
     if (record->will_limit_ms != 0)
         session->terms->will_limit_ns = durable_now_ns(durable) + record->will_limit_ms * MS_NS;
+}
+
+/* Ends an adopted session that is not durable, and passes on the messages of its groups. */
+static void continue_offline(struct durable *durable, struct named *named, bool is_member,
+                             bool is_handover)
+{
+    struct hosted_part *host = &named->host;
+    struct recipient *recipient = named_recipient(durable, named);
+    if (!named->session->is_durable) {
+        host->is_member = true; /* its replicas must learn which messages it passes on */
+        merge_settle_passed_on(durable, named); /* it ends without a merge */
+        hosting_end(durable, named, CLOSE_REASON_CONNECTION_LOST);
+        /* Publishers' nodes now repeat what they had sent to this member of a group. Only its marks
+         * show which of that it had received, so if it ended sooner, other members would get those
+         * again. */
+        host->expires_ns += is_member ? ENDING_MEMBER_MS * MS_NS : 0;
+    } else if (!is_handover) {
+        handover_defer_review(durable, named); /* another replica may have passed them on already */
+        recipient_reassign(durable->emitter, recipient, 0, REASSIGN_IF_CONNECTED);
+    } else if (is_member && named_find_login(durable, &named->key) == NULL) {
+        recipient->has_stranded = true;
+    }
 }
 
 /* Hosts a replica as an offline session, in place of one that it continues. Returns false, and
@@ -272,6 +304,7 @@ static bool adopt(struct durable *durable, struct named *named, bool is_handover
     bool is_member = has_group(record.subscriptions);
     const struct durable_name name = adopted_name(durable, named, &record, is_handover);
     const struct revision revision = revision_of_replica(named, &record);
+    uint64_t digest = recovery_audit_begin_adoption(durable, named, session);
     if (!named_promote(durable, named, session)) { /* the record's spans are invalid after it */
         sessions_close(durable->env.sessions, session, CLOSE_REASON_MOVED, (struct span){0});
         return false;
@@ -300,20 +333,8 @@ static bool adopt(struct durable *durable, struct named *named, bool is_handover
     replicator_place_later(durable, named);
     durable->hooks.opened(durable->hooks.owner, session);
     recipient_drop_expired(durable->emitter, recipient, known_sent + 1);
-    if (!session->is_durable) {
-        host->is_member = true; /* its replicas must learn which messages it passes on */
-        merge_settle_passed_on(durable, named); /* it ends without a merge */
-        hosting_end(durable, named, CLOSE_REASON_CONNECTION_LOST);
-        /* Publishers' nodes now repeat what they had sent to this member of a group. Only its marks
-         * show which of that it had received, so if it ended sooner, other members would get those
-         * again. */
-        host->expires_ns += is_member ? ENDING_MEMBER_MS * MS_NS : 0;
-    } else if (!is_handover) {
-        handover_defer_review(durable, named); /* another replica may have passed them on already */
-        recipient_reassign(durable->emitter, recipient, 0, REASSIGN_IF_CONNECTED);
-    } else if (is_member && named_find_login(durable, &named->key) == NULL) {
-        recipient->has_stranded = true;
-    }
+    recovery_audit_end_adoption(durable, named, digest);
+    continue_offline(durable, named, is_member, is_handover);
     if (!session_capacity_has_room(durable->env.sessions))
         durable_review_in(durable, 0); /* the excess is pushed on */
     named_wake(durable, named);
@@ -368,7 +389,7 @@ void adoption_fail_login(struct durable *durable, const struct named *named)
 {
     struct named_login *login = named_find_login(durable, &named->key);
     if (login != NULL)
-        login->is_over_limit = true;
+        login_state_set(login, LOGIN_OVER_LIMIT);
     named_wake_login(durable, &named->key);
 }
 
@@ -494,8 +515,9 @@ static void review_source(struct durable *durable, struct named *named)
         return;
     if (named_is_stale(&named->replica) && !source->in.has_stale)
         named_destroy(durable, named);
-    else if (source->is_member == list_has(&durable->orphans, &named->replica.in_orphans))
-        named_set_orphan(durable, named, !source->is_member, 0);
+    else if (source->is_member == replica_state_is_orphan(&named->replica))
+        named_set_replica_state(durable, named,
+                                source->is_member ? REPLICA_FOLLOWING : REPLICA_ORPHANED, 0);
 }
 
 void adoption_continue_scan(struct durable *durable)
@@ -580,20 +602,31 @@ static bool adopt_orphan(struct durable *durable, struct named *named)
     return true;
 }
 
+static bool takes_offers(const struct durable_peer *host)
+{
+    return host != NULL && host->is_member && !host->out.has_failed &&
+           host->out.ops.bytes < OFFERS_BYTES_MAX;
+}
+
+/* Returns whether the last offer is recent, or its slices may still be queued for the host. */
+static bool is_offer_pending(const struct durable *durable, const struct named *named,
+                             const struct durable_peer *host)
+{
+    uint64_t offered_ns = named->replica.offered_ns;
+    if (offered_ns == 0)
+        return false;
+    return durable_now_ns(durable) - offered_ns < OFFER_REPEAT_MS * MS_NS ||
+           (host->out.ops.bulk_bytes > 0 && !inbox_copy_exists(named, host));
+}
+
 /* Sends an orphan to the session's host for a merge, and keeps it until the host has answered.
  * Adopting it would have the same result, but the session would refuse messages meanwhile, and
  * could move here without its will. Returns whether it was sent. */
 static bool offer_orphan(struct durable *durable, struct named *named, enum durable_offer offer)
 {
-    struct replica_part *replica = &named->replica;
     struct durable_peer *host =
         durable_peer_of(durable, name_index_find(durable, &named->key, named->id).live.instance);
-    uint64_t now_ns = durable_now_ns(durable);
-    if (host == NULL || !host->is_member || host->out.has_failed ||
-        host->out.ops.bytes >= OFFERS_BYTES_MAX ||
-        (replica->offered_ns != 0 && now_ns - replica->offered_ns < OFFER_REPEAT_MS * MS_NS) ||
-        (replica->offered_ns != 0 && host->out.ops.bulk_bytes > 0 &&
-         !inbox_copy_exists(named, host)) ||
+    if (!takes_offers(host) || is_offer_pending(durable, named, host) ||
         !inbox_copy_prepare(durable, named, host) || !named_note_offer(durable, named))
         return false;
     outbox_charge(durable->env.context->outbox, MOVE_WORK);

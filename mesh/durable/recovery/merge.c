@@ -8,6 +8,7 @@
 #include "mesh/durable/moves/handover.h"
 #include "mesh/durable/name_index.h"
 #include "mesh/durable/named.h"
+#include "mesh/durable/recovery/recovery_audit.h"
 #include "mesh/durable/recovery/revision.h"
 #include "mesh/durable/replicas/state_codec.h"
 #include "mesh/emit/delivery/inbox_limits.h"
@@ -260,6 +261,13 @@ static bool is_other_message(const struct inbox *inbox, const struct inbox_entry
            marks_lack_of(&from->marks, &inbox->marks, origin, seq, own->group);
 }
 
+/* Returns whether the client may hold this entry (NULL: none) as a level 2 message. */
+static bool is_sent_level_2(const struct inbox_entry *entry)
+{
+    return entry != NULL && entry->message != NULL && entry->was_sent && !entry->is_reassigned &&
+           entry->level == EMIT_EXACTLY_ONCE;
+}
+
 /* If the sides of a partition have sent different level 2 messages at one position, the client may
  * hold it for the other side's, and would discard the redelivery of this side's. That message moves
  * to a new position, at the risk of a repeat. Returns whether there was one.
@@ -271,8 +279,7 @@ static bool move_contested(struct emitter *emitter, struct recipient *recipient,
     const uint64_t end = inbox->next;
     for (uint64_t at = inbox->first; at < end && at <= sent; at++) {
         const struct inbox_entry *own = inbox_at(inbox, at), *other = inbox_at(from, at);
-        if (own == NULL || own->message == NULL || !own->was_sent || own->is_reassigned ||
-            other == NULL || own->level != EMIT_EXACTLY_ONCE || other->level != own->level ||
+        if (!is_sent_level_2(own) || other == NULL || other->level != own->level ||
             !is_other_message(inbox, own, from, other))
             continue;
         struct inbox_entry moved = *own;
@@ -544,6 +551,8 @@ void merge_replica(struct durable *durable, struct named *into, struct named *re
         expiry_merge(durable, into, &record);
         take_revision(durable, into, replica, &record);
     }
+    struct merge_audit audit;
+    recovery_audit_begin_merge(&audit, durable, into, from);
     bool must_release = !session_id_equal(into->id, replica->id) ||
                         inherit_positions(emitter, recipient, from) || record.must_release;
     /* A crash alone must repeat nothing. With a majority, only one side has sent messages. */
@@ -594,5 +603,6 @@ void merge_replica(struct durable *durable, struct named *into, struct named *re
     expiry_merge(durable, into, &record);
     into->host.adopted_from = 0;
     count(durable->env.context, COUNTER_sessions_merged);
+    recovery_audit_end_merge(&audit, durable, into, from);
     named_destroy(durable, replica);
 }

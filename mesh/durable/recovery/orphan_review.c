@@ -15,6 +15,7 @@
 #include "mesh/durable/named.h"
 #include "mesh/durable/recovery/merge.h"
 #include "mesh/durable/recovery/peer_sync.h"
+#include "mesh/durable/replicas/replica_state.h"
 #include "mesh/durable/replicas/state_codec.h"
 #include "mesh/durable/storage/survivors.h"
 #include "mesh/emit/recovery/lost_hosts.h"
@@ -63,13 +64,12 @@ void orphan_review_name_seen(struct durable *durable, const struct name_key *key
     for (struct named *named = named_find_orphan(durable, key); named != NULL;
          named = named->replica.next) {
         const struct durable_record record = state_codec_record(durable, named);
-        if (!list_has(&durable->orphans, &named->replica.in_orphans) ||
-            !supersedes(entry, named, &record))
+        if (!replica_state_is_orphan(&named->replica) || !supersedes(entry, named, &record))
             continue;
         if (durable->quorum.replicas == 0)
             note_successor(entry, named, &record);
         named->replica.successor = entry->instance;
-        named_set_orphan(durable, named, true, entry->instance);
+        named_set_replica_state(durable, named, REPLICA_SUPERSEDED, entry->instance);
     }
 }
 
@@ -94,7 +94,7 @@ static bool has_waited(const struct durable *durable, uint64_t since_ns, uint64_
 
 static enum orphan_verdict adopt_now(struct durable *durable, const struct review *review)
 {
-    named_set_orphan(durable, review->orphan, true, 0);
+    named_set_replica_state(durable, review->orphan, REPLICA_ORPHANED, 0);
     return ORPHAN_IS_DUE;
 }
 
@@ -104,7 +104,9 @@ static enum orphan_verdict linger(struct durable *durable, const struct review *
 {
     struct replica_part *replica = &review->orphan->replica;
     replica->successor = review->holders.live.instance;
-    named_set_orphan(durable, review->orphan, true, replica->successor);
+    named_set_replica_state(durable, review->orphan,
+                            replica->successor != 0 ? REPLICA_SUPERSEDED : REPLICA_ORPHANED,
+                            replica->successor);
     /* While this node lists the orphan, members that lack the new host's entries keep hints. */
     uint64_t since_ns = replica->listed_ns != 0 ? replica->listed_ns : review->since_ns;
     return has_waited(durable, since_ns, ORPHAN_LINGER_MS) ? ORPHAN_IS_USELESS : ORPHAN_WAITS;
@@ -127,8 +129,9 @@ static bool is_unreachable(const struct durable *durable, const struct review *r
  * now, so it has ended there, and adopting the orphan would bring it back. */
 static bool has_ended_at_successor(const struct durable *durable, const struct review *review)
 {
-    uint64_t seen_at = review->orphan->replica.seen_at;
-    return seen_at != 0 && peers_find(durable->env.peers, seen_at) != NULL &&
+    const struct replica_part *replica = &review->orphan->replica;
+    return replica->state == REPLICA_SUPERSEDED &&
+           peers_find(durable->env.peers, replica->seen_at) != NULL &&
            !is_unreachable(durable, review);
 }
 
@@ -147,7 +150,7 @@ static enum orphan_verdict await_rank(struct durable *durable, const struct revi
         since_ns = successor->lost_ns;
         rank += durable_replicas_wanted(durable);
     }
-    named_set_orphan(durable, review->orphan, true, 0);
+    named_set_replica_state(durable, review->orphan, REPLICA_ORPHANED, 0);
     /* A member that is still adopting thousands of sessions may not have reached this one yet. */
     if (rank > 0 && member_status_next_adopter(durable, &slot) != NULL)
         return ORPHAN_WAITS;

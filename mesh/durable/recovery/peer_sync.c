@@ -124,9 +124,10 @@ void peer_sync_count_answers(struct durable *durable)
 static bool awaits_file_of(const struct durable *durable, const struct durable_peer *peer)
 {
     const struct mesh_config *config = durable->env.context->config;
-    return config->persists_topics && durable->status.own.state == STATUS_STARTING &&
-           peer->is_member && member_status_is_supported(durable, peer) &&
-           peer->status.state == STATUS_STARTING &&
+    bool starts_from_file = config->persists_topics && durable->status.own.state == STATUS_STARTING;
+    bool is_peer_starting = peer->is_member && member_status_is_supported(durable, peer) &&
+                            peer->status.state == STATUS_STARTING;
+    return starts_from_file && is_peer_starting &&
            durable_now_ns(durable) - durable->restored_ns < config->topics_wait_ms * MS_NS;
 }
 
@@ -150,8 +151,9 @@ static bool waits_for(const struct durable *durable, struct durable_peer *peer, 
     if (!peer->sync.is_awaited)
         return false;
     bool is_current = peer_sync_is_current(durable, peer);
+    bool may_answer = !is_current && !is_absent && !is_overdue;
     if (awaits_file_of(durable, peer) && (!is_current || peer->sync.is_busy))
-        return !is_probing || (!is_current && !is_absent && !is_overdue);
+        return !is_probing || may_answer;
     if (is_absent || (is_current ? !peer->sync.is_busy : is_overdue))
         peer->sync.is_awaited = false;
     return peer->sync.is_awaited && (!is_current || !is_probing);

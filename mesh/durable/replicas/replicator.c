@@ -57,16 +57,25 @@ static bool is_full_for(const struct durable *durable, const struct durable_peer
     return peer->out.full_until_ns != 0 && (peer->out.refuses_small || !is_small(durable, named));
 }
 
+/* Returns whether the peer holds the session (NULL: any) already, or has room for it. */
+static bool can_hold(const struct durable *durable, const struct durable_peer *peer,
+                     const struct named *named)
+{
+    return named == NULL || !is_full_for(durable, peer, named) ||
+           find_holder(named, peer) < named->host.holder_count;
+}
+
 static bool is_eligible(const void *self, uint64_t instance)
 {
     const struct eligibility *rule = self;
     const struct durable_peer *peer = durable_peer_of(rule->durable, instance);
-    return peer != NULL && is_usable(peer) &&
-           (!rule->is_for_hints || takes_hints(rule->durable, peer)) &&
-           context_peer_takes(rule->durable->env.context, instance, rule->message_bytes) &&
-           rule->is_leaving != member_status_is_staying(peer) &&
-           (rule->named == NULL || !is_full_for(rule->durable, peer, rule->named) ||
-            find_holder(rule->named, peer) < rule->named->host.holder_count);
+    if (peer == NULL || !is_usable(peer))
+        return false;
+    bool takes_contents =
+        (!rule->is_for_hints || takes_hints(rule->durable, peer)) &&
+        context_peer_takes(rule->durable->env.context, instance, rule->message_bytes);
+    return takes_contents && rule->is_leaving != member_status_is_staying(peer) &&
+           can_hold(rule->durable, peer, rule->named);
 }
 
 /* Ranks the staying members. A leaving one is still better than none, or than no quorum. */

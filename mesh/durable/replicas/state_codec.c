@@ -80,8 +80,8 @@ static struct durable_record describe(const struct durable *durable, const struc
         .expiry_s = terms->expiry_s,
         .will_delay_s = terms->will_delay_s,
         .window = named->session->window,
-        .will = terms->has_will ? terms->will : (struct span){0},
-        .will_value = terms->has_will ? terms->will_value : (struct span){0},
+        .will = terms->will_state != WILL_NONE ? terms->will : (struct span){0},
+        .will_value = terms->will_state != WILL_NONE ? terms->will_value : (struct span){0},
         .expires_in_ms = left_ms(durable, host->expires_ns),
         .will_in_ms = left_ms(durable, host->will_ns),
         .grace_ms = left_ms(durable, host->grace_ns),
@@ -390,10 +390,11 @@ static bool parse_key(struct span bytes, struct name_key *key)
 static bool decode_record(struct span group, struct durable_record *record, struct name_key *key)
 {
     enum error error;
-    return schema_group_next(&durable_record_schema, &group, record, &error) && group.bytes == 0 &&
-           parse_key(record->key, key) && !session_id_is_none(record->session) &&
-           record->epoch < UINT32_MAX && record->number < POSITION_MAX &&
-           record->nodes.bytes % sizeof(uint64_t) == 0;
+    if (!schema_group_next(&durable_record_schema, &group, record, &error) || group.bytes > 0)
+        return false;
+    bool has_identity = parse_key(record->key, key) && !session_id_is_none(record->session);
+    bool is_in_range = record->epoch < UINT32_MAX && record->number < POSITION_MAX;
+    return has_identity && is_in_range && record->nodes.bytes % sizeof(uint64_t) == 0;
 }
 
 static bool are_ranges_valid(const struct durable_op *op)
@@ -411,15 +412,21 @@ static bool are_ranges_valid(const struct durable_op *op)
     return !reader.is_bad;
 }
 
+static bool has_whole_rows(const struct durable_op *op)
+{
+    return op->entries.bytes % DURABLE_ENTRY_BYTES == 0 &&
+           op->marks.bytes % DURABLE_MARK_BYTES == 0 &&
+           op->retries.bytes % DURABLE_MARK_BYTES == 0 && op->gaps.bytes % DURABLE_GAP_BYTES == 0 &&
+           op->intents.bytes % DURABLE_INTENT_BYTES == 0;
+}
+
 bool state_codec_is_valid(const struct durable_op *op)
 {
     struct durable_record record;
     struct name_key key;
-    return op->last < POSITION_MAX && op->age_ms < POSITION_MAX && op->version < POSITION_MAX &&
-           op->entries.bytes % DURABLE_ENTRY_BYTES == 0 &&
-           op->marks.bytes % DURABLE_MARK_BYTES == 0 &&
-           op->retries.bytes % DURABLE_MARK_BYTES == 0 && op->gaps.bytes % DURABLE_GAP_BYTES == 0 &&
-           op->intents.bytes % DURABLE_INTENT_BYTES == 0 && are_ranges_valid(op) &&
+    bool is_in_range =
+        op->last < POSITION_MAX && op->age_ms < POSITION_MAX && op->version < POSITION_MAX;
+    return is_in_range && has_whole_rows(op) && are_ranges_valid(op) &&
            (op->record.bytes == 0 ? !op->is_whole : decode_record(op->record, &record, &key));
 }
 
@@ -536,11 +543,13 @@ static uint32_t apply_entries(struct durable *durable, struct inbox *inbox,
         entry.was_sent = entry.message == NULL;
         if (position < inbox->next)
             continue;
-        if (position > op->last || entry.level == 0 || entry.level >= EMIT_LEVELS ||
-            (entry.message == NULL && !session_id_is_none(id)) ||
-            (inbox->count > 0 && position - inbox->first >= SPAN_MAX) ||
-            (!is_required &&
-             !has_space(durable, inbox, entry.message == NULL ? 0 : entry.message->bytes)))
+        bool is_malformed = position > op->last || entry.level == 0 || entry.level >= EMIT_LEVELS;
+        bool lacks_message = entry.message == NULL && !session_id_is_none(id);
+        bool is_in_span = inbox->count == 0 || position - inbox->first < SPAN_MAX;
+        bool fits = is_in_span &&
+                    (is_required ||
+                     has_space(durable, inbox, entry.message == NULL ? 0 : entry.message->bytes));
+        if (is_malformed || lacks_message || !fits)
             omitted++;
         else
             (void)inbox_put(&durable->emitter->store, inbox, position, &entry);

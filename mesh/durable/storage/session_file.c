@@ -30,8 +30,9 @@ _Static_assert(DURABLE_BLOCK_HEAD_BYTES + MESH_PERSIST_PART_BYTES + DURABLE_OP_B
 
 static bool is_stored(const struct durable *durable, const struct named *named)
 {
-    return named->session == NULL ? named->replica.seen_at == 0 || durable->quorum.replicas > 0
-                                  : named->host.is_stored;
+    return named->session == NULL
+               ? named->replica.state != REPLICA_SUPERSEDED || durable->quorum.replicas > 0
+               : named->host.is_stored;
 }
 
 /* The host of a session goes first after a restart, and then its replicas in their order. */
@@ -302,7 +303,7 @@ void session_file_restored(struct durable *durable)
     for (uint32_t slot = 0; (named = slots_next(&durable->named, &slot)) != NULL;) {
         durable->file.has_sessions = named->is_in_file = true;
         named->saved = state_codec_cursor(durable, named);
-        named_set_orphan(durable, named, true, 0);
+        named_set_replica_state(durable, named, REPLICA_ORPHANED, 0);
         mark_expiry_request_sweep(durable); /* any change in the file may have added a mark */
     }
 }

@@ -146,9 +146,9 @@ void shard_file_read(struct durable *durable, enum durable_channel channel,
     }
     struct stored_shard *shard =
         op->offset == 0 ? add_shard(durable, shards, &kept) : find_shard(shards, kept.instance);
-    if (shard == NULL || shard->is_complete || shard->kept.head != kept.head ||
-        shard->bytes != op->offset || op->bytes.bytes == 0 ||
-        op->bytes.bytes > UINT32_MAX - shard->bytes)
+    bool is_next_part = shard != NULL && !shard->is_complete && shard->kept.head == kept.head &&
+                        shard->bytes == op->offset;
+    if (!is_next_part || op->bytes.bytes == 0 || op->bytes.bytes > UINT32_MAX - shard->bytes)
         return;
     shard->entries = memory_resize(&durable->env.context->memory, MEMORY_TABLES, shard->entries,
                                    shard->bytes, shard->bytes + op->bytes.bytes);

@@ -6,6 +6,7 @@
 
 #include "mesh/sessions/client_events.h"
 #include "mesh/sessions/session_terms.h"
+#include "mesh/sessions/will_state.h"
 #include "mesh/topics/topics.h"
 
 void window_init(struct emitter *emitter)
@@ -414,8 +415,7 @@ static bool may_have_entries(const struct emitter *emitter, struct session_id se
 {
     const struct session *session = sessions_find(emitter->env.sessions, sender);
     const struct recipient *recipient = session == NULL ? NULL : emitter->recipients[session->slot];
-    return recipient == NULL || recipient->emitting > 0 ||
-           (session->terms != NULL && session->terms->has_will);
+    return recipient == NULL || recipient->emitting > 0 || will_state_of(session) != WILL_NONE;
 }
 
 void window_withdraw(struct emitter *emitter, struct session_id sender)

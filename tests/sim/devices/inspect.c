@@ -49,8 +49,8 @@ static struct inspect_session describe_session(const struct durable *durable, st
                                       .key = name_key_span(&named->key),
                                       .is_hosted = named->session != NULL,
                                       .named = named};
-    session.is_released =
-        session.is_hosted ? host_state_is_released(durable, named) : named->replica.seen_at != 0;
+    session.is_released = session.is_hosted ? host_state_is_released(durable, named)
+                                            : named->replica.state == REPLICA_SUPERSEDED;
     session.is_from_file = !session.is_hosted && named->replica.source == NULL;
     return session;
 }
@@ -123,7 +123,7 @@ struct span inspect_will(const struct mesh *mesh, const struct inspect_session *
     if (!session->is_hosted)
         return state_codec_record(mesh->services->durable, session->named).will_value;
     const struct session_terms *terms = session->named->session->terms;
-    return terms->has_will ? terms->will_value : span_text("");
+    return terms->will_state != WILL_NONE ? terms->will_value : span_text("");
 }
 
 struct span inspect_overrides(const struct mesh *mesh, const struct inspect_session *session)

@@ -67,8 +67,8 @@ static void describe_replica(const struct durable *durable, const struct named *
     append(line, " [%04x %s of @%04x e%u #%u%s%s%s%s]", short_id(named->id.serial),
            replica->source == NULL ? "file" : "replica", short_id(state_codec_host(&record)),
            record.epoch, short_number(record.number), named_is_stale(replica) ? " stale" : "",
-           replica->seen_at != 0 ? " superseded" : "", replica->offered_ns != 0 ? " offered" : "",
-           replica->is_continued ? " continued" : "");
+           replica->state == REPLICA_SUPERSEDED ? " superseded" : "",
+           replica->offered_ns != 0 ? " offered" : "", replica->is_continued ? " continued" : "");
 }
 
 static struct line describe_copies(const struct durable *durable, const struct name_key *key)

@@ -142,6 +142,7 @@ void cluster_begin(void)
         config->random_seed[0] = (uint8_t)(i + 1);
         config->seeds = i == 0 ? 0 : 1;
         config->sessions_max = 8;
+        config->audits_recovery = true;
         config->requests_in_flight_max = 8;
         config->gossip.members_max = 16;
     }
