@@ -20,7 +20,7 @@ from collections.abc import Iterator
 from _arena import ROOT, enter, new_parser
 
 sys.path.insert(0, os.path.join(ROOT, "tests", "live", "scale"))
-from _large import Cluster, Figures, Kind, Unsettled, host, weftd  # noqa: E402
+from _large import Figures, Kind, Swarm, Unsettled, host, weftd  # noqa: E402
 
 PHASES = ("All start at once", "A tenth is killed", "A tenth freezes", "Five restart in turn")
 STRAGGLERS_S = 20
@@ -37,7 +37,7 @@ SERF = Kind(serf_command, "agent running",
             signal.SIGINT)
 
 
-def start_serf(cluster: Cluster, count: int) -> Figures:
+def start_serf(cluster: Swarm, count: int) -> Figures:
     try:
         return cluster.start(count, STRAGGLERS_S)
     except Unsettled as why:
@@ -49,7 +49,7 @@ def start_serf(cluster: Cluster, count: int) -> Figures:
 
 
 def run_phases(kind: Kind, count: int) -> Iterator[Figures]:
-    cluster = Cluster(kind)
+    cluster = Swarm(kind)
     try:
         with cluster:
             yield start_serf(cluster, count) if kind is SERF else cluster.start(count)

@@ -10,6 +10,7 @@ import sys
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "live", "helpers"))
+from _cluster import Cluster  # noqa: E402
 from _mesh import BIN, check, in_own_network, run_tests  # noqa: E402
 from _proxy import Proxy  # noqa: E402
 from _python import LIMIT_S, until, weft  # noqa: E402
@@ -63,27 +64,25 @@ class Service:
               not self.events("closed"), f"one session throughout: {self.process.out()[-500:]}")
 
 
-class Cluster:
+class Testbed:
     """The nodes, services and Python clients of a scenario."""
 
     def __init__(self, mesh):
-        self.mesh, self.nodes, self.clients, self.sockets, self.services = mesh, {}, [], [], []
+        self.mesh, self.nodes = mesh, Cluster(mesh, self.start_node)
+        self.clients, self.sockets, self.services = [], [], []
 
-    def live(self):
-        return [node for node in self.nodes.values() if node.process.poll() is None]
+    def start_node(self, index, *words, **options):
+        node = self.mesh.start(f"n{index}", "--web", "--set", "web.port=0", "--set",
+                               "drain.limit=25s", *words, seeds=self.nodes.live(), **options)
+        node.web = node.wait_log(r" listening .*web=(\S+)").group(1)
+        node.address = node.web if LANGUAGE == "javascript" else node.clients
+        return node
 
     async def start(self, *words, **options):
         """Adds a node. Its `address` is the one that the language under test dials."""
-        def start():
-            node = self.mesh.start(f"n{len(self.nodes)}", "--web", "--set", "web.port=0", "--set",
-                                   "drain.limit=25s", *words, seeds=self.live(), **options)
-            node.web = node.wait_log(r" listening .*web=(\S+)").group(1)
-            node.address = node.web if LANGUAGE == "javascript" else node.clients
-            self.nodes[node.node_name] = node
-            self.mesh.wait_agreed(*self.live())
-            return node
-
-        return await asyncio.to_thread(start)
+        node = await asyncio.to_thread(self.nodes.add, *words, **options)
+        await asyncio.to_thread(self.mesh.wait_agreed, *self.nodes.live())
+        return node
 
     async def service(self, *addresses, **settings):
         scheme = "ws://" if LANGUAGE == "javascript" and "://" not in addresses[0] else ""
@@ -119,14 +118,14 @@ class Cluster:
 
 
 def scenario(function):
-    """Turns a coroutine function that takes a Cluster into a test."""
+    """Turns a coroutine function that takes a Testbed into a test."""
     async def run(cluster):
         try:
             await function(cluster)
         finally:
             await cluster.close()
 
-    return functools.wraps(function)(lambda mesh: asyncio.run(run(Cluster(mesh))))
+    return functools.wraps(function)(lambda mesh: asyncio.run(run(Testbed(mesh))))
 
 
 async def outcomes(calls):

@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import Iterable
 from typing import Any
 
-from _services import LANGUAGE, Cluster, Proxy, Service, check, run_tests, scenario, until
+from _services import LANGUAGE, Proxy, Service, Testbed, check, run_tests, scenario, until
 
 WINDOW = 1024 if LANGUAGE == "c" else 896
 OPTION = "maxAttempts" if LANGUAGE == "javascript" else "max_attempts"
@@ -13,7 +13,7 @@ OPTION = "maxAttempts" if LANGUAGE == "javascript" else "max_attempts"
 class Consumer:
     """A service that holds the messages of one path, whose values are numbers."""
 
-    def __init__(self, cluster: Cluster, service: Service, path: str, level: int = 1) -> None:
+    def __init__(self, cluster: Testbed, service: Service, path: str, level: int = 1) -> None:
         self.cluster, self.service, self.path, self.level = cluster, service, path, level
 
     async def subscribe(self, group: str = "-", attempts: int = 0) -> "Consumer":
@@ -39,14 +39,14 @@ class Consumer:
 
     async def wait_inbox(self, count: int) -> None:
         def read() -> int:
-            node = self.cluster.nodes[self.service.node()]
+            node = self.cluster.nodes.named(self.service.node())
             shown = self.cluster.mesh.json(node, "session", "get", self.service.session())
             return int(shown.get("inbox_messages", 0))
 
         await until(lambda: read() == count, f"{count} messages in the inbox of {self.path}")
 
 
-async def hold_through(cluster: Cluster, event: str) -> None:
+async def hold_through(cluster: Testbed, event: str) -> None:
     """Durable sessions acknowledge before, during and after an absence. Their successors receive
     exactly the rest."""
     other, old = await cluster.start(), await cluster.start()
@@ -90,27 +90,28 @@ async def hold_through(cluster: Cluster, event: str) -> None:
             await each.expect([2, 5, 8])
             each.service.process.kill()
     await publisher.close()
-    for node in cluster.live():  # a drain would wait for a node that takes the durable sessions
+    # A drain would wait for a node that takes the durable sessions.
+    for node in cluster.nodes.live():
         node.kill()
 
 
 @scenario
-async def messages_are_held_through_a_reconnection(cluster: Cluster) -> None:
+async def messages_are_held_through_a_reconnection(cluster: Testbed) -> None:
     await hold_through(cluster, "cut")
 
 
 @scenario
-async def messages_are_held_through_a_drain(cluster: Cluster) -> None:
+async def messages_are_held_through_a_drain(cluster: Testbed) -> None:
     await hold_through(cluster, "drain")
 
 
 @scenario
-async def messages_are_held_through_a_crash(cluster: Cluster) -> None:
+async def messages_are_held_through_a_crash(cluster: Testbed) -> None:
     await hold_through(cluster, "kill")
 
 
 @scenario
-async def an_old_acknowledgement_does_not_apply_to_a_new_inbox(cluster: Cluster) -> None:
+async def an_old_acknowledgement_does_not_apply_to_a_new_inbox(cluster: Testbed) -> None:
     """A session without a name gets the same positions again at its next node."""
     new = await cluster.start()
     publisher = await cluster.client(new, retry=True)
@@ -139,7 +140,7 @@ async def an_old_acknowledgement_does_not_apply_to_a_new_inbox(cluster: Cluster)
 
 
 @scenario
-async def a_group_takes_back_held_messages_after_an_unsubscribe(cluster: Cluster) -> None:
+async def a_group_takes_back_held_messages_after_an_unsubscribe(cluster: Testbed) -> None:
     node = await cluster.start()
     first, second = [Consumer(cluster, await cluster.service(node.address), "jobs") for _ in "12"]
     await first.subscribe("workers")
@@ -155,7 +156,7 @@ async def a_group_takes_back_held_messages_after_an_unsubscribe(cluster: Cluster
 
 
 @scenario
-async def the_last_attempt_leads_to_a_dead_letter(cluster: Cluster) -> None:
+async def the_last_attempt_leads_to_a_dead_letter(cluster: Testbed) -> None:
     """The service's first dead letter callback fails."""
     node = await cluster.start()
     service = await cluster.service(node.address)
@@ -173,7 +174,7 @@ async def the_last_attempt_leads_to_a_dead_letter(cluster: Cluster) -> None:
 
 
 @scenario
-async def failed_messages_block_others_only_without_a_limit(cluster: Cluster) -> None:
+async def failed_messages_block_others_only_without_a_limit(cluster: Testbed) -> None:
     node = await cluster.start()
     publisher, services = await cluster.client(node), []
     for attempts in (0, 1):

@@ -91,7 +91,7 @@ async def a_hung_node_is_left_for_another_of_its_name(cluster):
     for _ in range(2):
         await name.start()
     service = await cluster.service("ws://weft.test:8310")
-    hung = cluster.nodes[service.node()]
+    hung = cluster.nodes.named(service.node())
     hung.signal(signal.SIGSTOP)
     await service.wait("open", 2)
     hung.kill()
@@ -113,9 +113,9 @@ async def two_drains_overlap(cluster):
     nodes = [await cluster.start() for _ in range(4)]
     service = await cluster.service(*(f"ws://{node.web}" for node in nodes[:3]))
     async with without_a_gap(cluster, service, nodes[3]):
-        first = asyncio.create_task(cluster.stop(cluster.nodes[service.node()]))
+        first = asyncio.create_task(cluster.stop(cluster.nodes.named(service.node())))
         await service.wait("open", 2)
-        await asyncio.gather(first, cluster.stop(cluster.nodes[service.node()]))
+        await asyncio.gather(first, cluster.stop(cluster.nodes.named(service.node())))
 
 
 @scenario
@@ -149,7 +149,7 @@ async def one_name_has_several_addresses_with_tls(cluster):
     nodes = [await name.start(*words) for _, words in (wrong, right, right)]
     service = await cluster.service("wss://weft.test:8310", NODE_EXTRA_CA_CERTS=str(trusted))
     async with without_a_gap(cluster, service, nodes[0]):
-        await cluster.stop(cluster.nodes[service.node()])
+        await cluster.stop(cluster.nodes.named(service.node()))
     check({event.split()[0] for event in service.events("open")} == {"n1", "n2"},
           "only the nodes with the name's certificate were used")
 

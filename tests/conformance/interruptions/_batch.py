@@ -9,7 +9,7 @@ from typing import Any
 
 import weft
 from _scenarios import Point, Step
-from _trial import LIMIT_S, Cluster, Trial
+from _trial import LIMIT_S, Batch, Trial
 
 # So many trials run toward their fault at a time, so that a busy machine starts them more slowly.
 STARTING_MAX = 6
@@ -58,7 +58,7 @@ async def serve(peer: weft.Client, trials: dict[str, Trial]) -> None:
                            if any(each["do"] == "request" for each in trial.steps)))
 
 
-async def run_trials(trials: list[Trial], cluster: Cluster, first_node: Any) -> None:
+async def run_trials(trials: list[Trial], batch: Batch, first_node: Any) -> None:
     """Runs the trials. If they have a drain, it begins once all are holding their frame."""
     async def start_each() -> None:
         for trial in waiting:
@@ -70,23 +70,23 @@ async def run_trials(trials: list[Trial], cluster: Cluster, first_node: Any) -> 
         await asyncio.gather(*(start_each() for _ in range(STARTING_MAX)))
         if trials[0].point.has_drain():
             first_node.process.terminate()
-            cluster.is_draining.set()
+            batch.is_draining.set()
 
 
 async def run_batch(points: list[Point], nodes: list[Any], command: list[str]) -> list[Trial]:
     """Returns the finished trials. A failure of the runner is a violation of the first."""
     peer = weft.Client(f"ws://{nodes[1].web}", retry=True, timeout=LIMIT_S, silence=LIMIT_S)
-    cluster = Cluster({"zmq": [node.clients for node in nodes], "ws": [node.web for node in nodes]},
-                      peer, asyncio.Event())
+    batch = Batch({"zmq": [node.clients for node in nodes], "ws": [node.web for node in nodes]},
+                  peer, asyncio.Event())
     trials: dict[str, Trial] = {}
     runner = Runner(await asyncio.create_subprocess_exec(*command, stdin=PIPE, stdout=PIPE), trials)
     for number, point in enumerate(points):
-        trials[f"p{number}"] = Trial(point, f"p{number}", cluster, runner.send)
+        trials[f"p{number}"] = Trial(point, f"p{number}", batch, runner.send)
     async with peer:
         await serve(peer, trials)
         if any("retry" in trial.steps[0] for trial in trials.values()):
             await asyncio.sleep(1.5)  # a new cluster refuses retries that might predate it
-        await run_trials(list(trials.values()), cluster, nodes[0])
+        await run_trials(list(trials.values()), batch, nodes[0])
         if code := await runner.finish():
             trials["p0"].violations.append(f"the runner of this batch has ended with {code}")
         await asyncio.gather(*(trial.finish() for trial in trials.values()))

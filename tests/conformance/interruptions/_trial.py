@@ -27,7 +27,7 @@ PEER_WRITES = ("peer_set", "peer_publish", "peer_emit")
 
 
 @dataclass
-class Cluster:
+class Batch:
     """What the trials of a batch share."""
 
     nodes: dict[str, list[str]]  # by transport: the client's first node, and the other one
@@ -42,10 +42,10 @@ async def pause_until(condition: Callable[[], object], limit_s: float) -> None:
 
 
 class Trial:
-    def __init__(self, point: Point, name: str, cluster: Cluster,
+    def __init__(self, point: Point, name: str, batch: Batch,
                  send: Callable[[Step], None]) -> None:
-        self.point, self.name, self.cluster, self.send = point, name, cluster, send
-        self.peer, self.nodes = cluster.peer, cluster.nodes[point.client.split("-")[1]]
+        self.point, self.name, self.batch, self.send = point, name, batch, send
+        self.peer, self.nodes = batch.peer, batch.nodes[point.client.split("-")[1]]
         self.proxy = Proxy(point.client.endswith("zmq"), self.nodes[0], self._admit, self._trace)
         self.history = History()
         self.steps, self.faults = list(SCENARIOS[point.scenario]), list(point.faults)
@@ -64,7 +64,7 @@ class Trial:
     async def run(self) -> None:
         self._addresses = await self.proxy.listen()
         if any(each["do"] in ("set_properties", "listen_sessions") for each in self.steps):
-            self._target = weft.Client(f"ws://{self.cluster.nodes['ws'][1]}",
+            self._target = weft.Client(f"ws://{self.batch.nodes['ws'][1]}",
                                        timeout=LIMIT_S, connect_timeout=LIMIT_S)
             await self._target.open()
         running = asyncio.create_task(self._run_steps())
@@ -242,7 +242,7 @@ class Trial:
             proxy.target = self.nodes[1]
             proxy.is_reachable.clear()
             self._awaits_batch = True
-            await self.cluster.is_draining.wait()
+            await self.batch.is_draining.wait()
             self._awaits_batch = False
             await pause_until(lambda: old.is_draining, 1)
             old.up.is_held = is_slow

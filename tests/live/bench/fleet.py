@@ -6,7 +6,7 @@ import signal
 
 import _partitions
 from _mesh import BIN, check, outlast_cold_start, run_tests, wait_until
-from _mqtt_nodes import PORT, Nodes
+from _mqtt_nodes import PORT, mqtt_cluster
 
 LOSSES = ("sessions_lost", "commands_lost", "broadcasts_lost", "telemetry_lost", "statuses_lost")
 
@@ -31,7 +31,7 @@ def finish(bench, code=0):
 
 
 def a_fleet_survives_a_crash_and_removes_itself(mesh):
-    nodes = Nodes(mesh, 3)
+    nodes = mqtt_cluster(mesh, 3)
     outlast_cold_start()
     bench = start(mesh, nodes, "-c", "301", "--connected", "41", "--procs", "2", "--broadcast")
     broadcast(bench, 1)
@@ -45,7 +45,7 @@ def a_fleet_survives_a_crash_and_removes_itself(mesh):
 
 
 def lost_sessions_messages_and_statuses_are_counted(mesh):
-    nodes = Nodes(mesh, 1)
+    nodes = mqtt_cluster(mesh, 1)
     bench = start(mesh, nodes, "-c", "90", "--connected", "5", "-r", "1", "--broadcast", "--keep",
                   "--mqtt-version", "3.1.1", "--timeout", "5s")
     broadcast(bench, 1)
@@ -57,7 +57,7 @@ def lost_sessions_messages_and_statuses_are_counted(mesh):
 
 
 def a_refused_login_is_reported_while_it_is_retried(mesh):
-    nodes = Nodes(mesh, 1, "sessions.max=10")
+    nodes = mqtt_cluster(mesh, 1, "sessions.max=10")
     bench = mesh.run("weftbench", [os.path.join(BIN, "weftbench"), "fleet", "-c", "30",
                                    "-s", f"{nodes[0].host}:{PORT}", "--timeout", "120s"])
     bench.wait_log("could not log in to .*CONNACK")

@@ -8,11 +8,11 @@ from _releases import for_releases, releases, run_with_releases
 @for_releases(since="0.6.0", before="0.7.0")
 def older_nodes_are_named_and_relay_conditions(mesh: Mesh, release: releases.Release) -> None:
     cluster = Configured(mesh, 0, {}, *STRANDING)
-    cluster.add("old", programs=release.programs)
+    cluster.add(name="old", programs=release.programs)
     wait_until(lambda: run_check(cluster, "--strict", wait_s=1, code=None)[0] ==
                "WARNING: 1 nodes ready, hashes equal; no node reports conditions\n", "it fails")
-    cluster.add("new")
-    cluster.add("leaving", programs=release.programs)
+    cluster.add(name="new")
+    cluster.add(name="leaving", programs=release.programs)
     _, notes = run_check(cluster, "--strict")
     check("report no conditions: leaving, old\n" in notes, notes)
     strand_sessions(cluster)

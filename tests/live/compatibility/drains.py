@@ -1,16 +1,16 @@
 """Nodes of 0.4.0 receive the sessions of draining nodes, and refuse the new commands."""
 
-from _cluster import Cluster
+from _elastic import Elastic
 from _mesh import check
 from _releases import for_releases, run_with_releases
 
 
 @for_releases(since="0.4.0", before="0.5.0")
 def all_new_nodes_stop(mesh, release):
-    cluster = Cluster(mesh, 0, has_files=True)
-    old = [cluster.add(f"old{index}", programs=release.programs) for index in range(2)]
-    new = [cluster.add(f"new{index}") for index in range(3)]
-    cluster.agree()
+    cluster = Elastic(mesh, 0, has_files=True)
+    old = [cluster.add(name=f"old{index}", programs=release.programs) for index in range(2)]
+    new = [cluster.add(name=f"new{index}") for index in range(3)]
+    cluster.wait_agreed()
     names = cluster.create(60, new)
     cluster.broadcast(b"before")
     for words in (("node", "rebalance"), ("session", "disconnect", "-f", "has $Name", "--yes")):

@@ -5,7 +5,7 @@ way stay as they were confirmed."""
 import concurrent.futures
 
 import _mqtt
-from _cluster import Cluster
+from _elastic import Elastic
 from _mesh import BIN, check
 from _releases import for_releases, run_with_releases
 
@@ -15,7 +15,7 @@ MESSAGES_MAX = 150  # per restart, so that all fit into a default inbox
 def restart_oldest(cluster, programs):
     old = cluster[0]
     cluster.stop(old)
-    cluster.add(old.node_name, programs=programs)
+    cluster.add(name=old.node_name, programs=programs)
     cluster.mesh.ctl(cluster[0], "-t", "50s", "check", "cluster", "--nodes", "3")
 
 
@@ -59,12 +59,12 @@ def verify_subscriptions(cluster, steps):
 
 @for_releases(since="0.4.0")
 def nothing_is_lost(mesh, release):
-    cluster, sent = Cluster(mesh, 0, "expect=3", has_files=True), []
+    cluster, sent = Elastic(mesh, 0, "expect=3", has_files=True), []
 
     def start_release():
         for index in range(3):
-            cluster.add(f"n{index}", programs=release.programs)
-        cluster.agree()
+            cluster.add(name=f"n{index}", programs=release.programs)
+        cluster.wait_agreed()
 
     start_release()
     names = cluster.create(30)

@@ -12,7 +12,7 @@ import _mqtt
 import _partitions
 from _controlled import OPEN, eventually, is_done
 from _mesh import check
-from _mqtt_nodes import Nodes
+from _mqtt_nodes import mqtt_cluster
 from _python import weft
 from weft import wire
 from weft.numbers import Kind
@@ -82,8 +82,8 @@ class Device:
 
 class Soak:
     def __init__(self, mesh, sessions):
-        self.nodes = Nodes(mesh, 5, OPEN, "auth.chain=anonymous,allow", "drain.limit=2s",
-                           "sessions.reconnect=1h", "sessions.max=100000")
+        self.nodes = mqtt_cluster(mesh, 5, OPEN, "auth.chain=anonymous,allow", "drain.limit=2s",
+                                  "sessions.reconnect=1h", "sessions.max=100000")
         self.devices = collections.deque(
             Device(KINDS[i // GROUP % 4], f"d{i}", f"g{i // GROUP}") for i in range(sessions))
         self.groups = [f"g{i}" for i in range(sessions // GROUP)]
@@ -155,8 +155,7 @@ class Soak:
         else:
             self.nodes.drain(node) if fault == "drain" else node.kill()
             self.nodes.wait_replicated(*self.nodes.others(node))
-            index = self.nodes.index(node)
-            node = self.nodes[index] = self.nodes.start(index)
+            node = self.nodes.respawn(node)
             self.nodes.mesh.wait_ready(node)
         for each in self.nodes:
             self.nodes.mesh.wait_members(each, {other.node_name: "alive" for other in self.nodes})

@@ -7,7 +7,7 @@ import _mqtt
 import _partitions
 from _controlled import OPEN, WRITERS, eventually, is_done, listing, wait_count, with_clients
 from _mesh import check, run_tests
-from _mqtt_nodes import Nodes, return_to
+from _mqtt_nodes import mqtt_cluster, return_to
 from _python import until, weft
 from _command_soak import Device
 
@@ -27,8 +27,8 @@ async def check_quarantined(controller, session, when):
 
 @with_clients
 async def through_a_drain_and_a_crash(mesh, connect):
-    nodes = a, b, c = Nodes(mesh, 3, *WRITERS, "drain.limit=10s",
-                            "auth.client_properties=tier,state")
+    nodes = a, b, c = mqtt_cluster(mesh, 3, *WRITERS, "drain.limit=10s",
+                                   "auth.client_properties=tier,state")
     users = [await connect(a, properties={"tier": "gold", "state": "free"}, **kind)
              for kind in ({}, {"name": "app", "expiry": 600})]
     sessions = [user.session for user in users]
@@ -52,7 +52,7 @@ async def through_a_drain_and_a_crash(mesh, connect):
 
 @with_clients
 async def through_the_sessions_file_and_a_login_with_fewer_roles(mesh, connect):
-    nodes = Nodes(mesh, 1, OPEN, "auth.anonymous_roles=writer,reader,guest", has_files=True)
+    nodes = mqtt_cluster(mesh, 1, OPEN, "auth.anonymous_roles=writer,reader,guest", has_files=True)
     controller = await connect(nodes[0])
     _mqtt.connect(nodes[0], "pump", persistent=True).disconnect()
     session = (await listing(controller)).rows[0].id
@@ -62,15 +62,14 @@ async def through_the_sessions_file_and_a_login_with_fewer_roles(mesh, connect):
     await controller.close()
     nodes[0].signal(signal.SIGTERM)
     nodes[0].wait_exit()
-    nodes.settings = WRITERS
-    nodes.restart(nodes[0])
+    nodes.restart(nodes[0], settings=WRITERS)
     return_to(nodes[0], "pump")
     await check_quarantined(await connect(nodes[0]), session, "a restart")
 
 
 @with_clients
 async def a_reconnecting_client_learns_of_its_close(mesh, connect):
-    a, b = Nodes(mesh, 2)
+    a, b = mqtt_cluster(mesh, 2)
     controller = await connect(b)
     for kind, node in (("resumable", a), ("resumable", b), ("durable", a), ("durable", b)):
         device, stranger = Device(kind, f"app-{node.node_name}"), Device(kind, "stranger")

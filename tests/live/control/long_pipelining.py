@@ -6,7 +6,7 @@ import time
 import _partitions
 from _controlled import leave_offline, listing, with_clients
 from _mesh import check, run_tests
-from _mqtt_nodes import Nodes
+from _mqtt_nodes import mqtt_cluster
 from _python import LIMIT_S
 
 SESSIONS = 100000
@@ -14,7 +14,7 @@ SESSIONS = 100000
 
 @with_clients
 async def all_sessions_get_their_tag(mesh, connect):
-    a, b = Nodes(mesh, 2, f"sessions.max={2 * SESSIONS}")
+    a, b = mqtt_cluster(mesh, 2, f"sessions.max={2 * SESSIONS}")
     leave_offline(b, SESSIONS)
     backend = await connect(a)
     ids = [row.id for digit in "0123456789abcdef" for row in (await listing(

@@ -9,13 +9,13 @@ import _partitions
 from _controlled import (NAMED, begin_login, eventually, is_done, leave_offline, listing,
                          wait_count, with_clients)
 from _mesh import check, run_tests
-from _mqtt_nodes import Nodes
+from _mqtt_nodes import mqtt_cluster
 from _python import until, weft
 
 
 @with_clients
 async def commands_follow_a_resuming_session(mesh, connect):
-    a, b, c = Nodes(mesh, 3)
+    a, b, c = mqtt_cluster(mesh, 3)
     controllers = [await connect(node) for node in (a, b, c)]
     leave_offline(b, 240)
     closed, tagged, devices = set(), set(), []
@@ -36,7 +36,7 @@ async def commands_follow_a_resuming_session(mesh, connect):
 
 @with_clients
 async def a_complete_close_covers_sessions_in_adoption(mesh, connect):
-    nodes = a, b, c = Nodes(mesh, 3)
+    nodes = a, b, c = mqtt_cluster(mesh, 3)
     controller = await connect(a)
     leave_offline(b, 4000)
     nodes.wait_replicated()
@@ -54,7 +54,7 @@ async def a_complete_close_covers_sessions_in_adoption(mesh, connect):
 
 @with_clients
 async def a_paused_node_undoes_nothing(mesh, connect):
-    nodes = a, b, c = Nodes(mesh, 3, "sessions.reconnect=10m")
+    nodes = a, b, c = mqtt_cluster(mesh, 3, "sessions.reconnect=10m")
     controller = await connect(a)
     devices = [_mqtt.connect(b, f"{kind}-{i}", persistent=True)
                for kind in ("pump", "fan") for i in range(10)]
@@ -86,7 +86,7 @@ async def a_paused_node_undoes_nothing(mesh, connect):
 
 @with_clients
 async def a_crashed_node_leaves_no_doubt(mesh, connect):
-    nodes = victim, *others = Nodes(mesh, 5, "sessions.reconnect=10m")
+    nodes = victim, *others = mqtt_cluster(mesh, 5, "sessions.reconnect=10m")
     device = _mqtt.connect(victim, "without-replica")
     victim.kill()
     device.sock.close()
@@ -99,7 +99,7 @@ async def a_crashed_node_leaves_no_doubt(mesh, connect):
 
 @with_clients
 async def listeners_follow_a_drain(mesh, connect):
-    nodes = a, b, c = Nodes(mesh, 3, "drain.limit=25s", "sessions.reconnect=3s")
+    nodes = a, b, c = mqtt_cluster(mesh, 3, "drain.limit=25s", "sessions.reconnect=3s")
     users, views = [], []
 
     async def listen():

@@ -5,7 +5,7 @@ import asyncio
 import _partitions
 from _controlled import leave_offline, listing, with_clients
 from _mesh import check, run_tests
-from _mqtt_nodes import Nodes
+from _mqtt_nodes import mqtt_cluster
 from _python import LIMIT_S, weft
 
 SESSIONS, ROUNDS = 50, 360  # more commands than a node remembers
@@ -13,7 +13,7 @@ SESSIONS, ROUNDS = 50, 360  # more commands than a node remembers
 
 @with_clients
 async def pipelined_commands_succeed_in_order(mesh, connect):
-    a, b, c = Nodes(mesh, 3)
+    a, b, c = mqtt_cluster(mesh, 3)
     backend, operator = await connect(a), await connect(c)
     leave_offline(b, SESSIONS)
     await connect(b, properties={"abuser": "yes"})

@@ -8,7 +8,7 @@ import signal
 import time
 
 from _mesh import BIN, outlast_cold_start, resident_bytes, wait_until
-from _mqtt_nodes import PORT, Nodes
+from _mqtt_nodes import PORT, mqtt_cluster
 
 
 def cpu_s(node):
@@ -22,12 +22,12 @@ class Growth:
         self.mesh, self.devices, self.connected, self.procs = mesh, devices, connected, procs
         self.limit_s = 120 + devices / 100
         self.us_per_device, self.longest_ms = {}, 0
-        self.nodes = Nodes(mesh, 3, f"sessions.max={devices}", "topics.max=2000000",
-                           "memory.inboxes=4GiB", "emit.timeout=2m", *settings)
+        self.nodes = mqtt_cluster(mesh, 3, f"sessions.max={devices}", "topics.max=2000000",
+                                  "memory.inboxes=4GiB", "emit.timeout=2m", *settings)
         print(f"{devices} devices, {connected} of them connected")
 
     def values(self, name):
-        return [self.mesh.counters(node)[name] for node in self.nodes]
+        return self.nodes.gauges(name)
 
     def wait(self, condition, claim):
         wait_until(condition, claim, self.limit_s)
@@ -65,7 +65,7 @@ class Growth:
             bench = self.start_bench()
             bench.wait_log("running", self.limit_s)
         with self.phase("joining"):
-            nodes.append(nodes.start(3))
+            nodes.add()
             nodes[3].wait_log(r" info ready\b", self.limit_s)
             self.wait(lambda: self.mesh.counters(nodes[3])["emit_interests"] >= 2 * self.devices,
                       "the new node has the directory")

@@ -4,14 +4,14 @@ import os
 
 import _partitions
 from _mesh import BIN, check, outlast_cold_start, resident_bytes, run_tests, wait_until
-from _mqtt_nodes import PORT, Nodes
+from _mqtt_nodes import PORT, mqtt_cluster
 
 # Linux connects slowly once half of its 28,000 ephemeral ports lead to one address.
 DEVICES, CONNECTED = 40000, 10000
 
 
 def a_device_is_small_on_other_nodes(mesh):
-    nodes = Nodes(mesh, 2, "copies.number=0")
+    nodes = mqtt_cluster(mesh, 2, "copies.number=0")
     empty = resident_bytes(nodes[1].pid)
     nodes.drain(nodes[1])
     outlast_cold_start()

@@ -7,7 +7,7 @@ import signal
 import _partitions
 from _mesh import BIN, check, outlast_cold_start, run_tests, wait_until
 from _mqtt import connect
-from _mqtt_nodes import PORT, Nodes
+from _mqtt_nodes import PORT, mqtt_cluster
 
 DEVICES, CONNECTED, BROADCASTS = 100000, 12000, 20
 EVERYONE = "weftbench/00000001/all"
@@ -35,7 +35,7 @@ def broadcast(mesh, node):
 
 
 def visiting_all_sessions_stalls_no_node(mesh):
-    nodes = Nodes(mesh, 1, f"sessions.max={2 * DEVICES}")
+    nodes = mqtt_cluster(mesh, 1, f"sessions.max={2 * DEVICES}")
     node = nodes[0]
     outlast_cold_start()
     bench = mesh.run("weftbench", [

@@ -11,7 +11,7 @@ import signal
 from typing import Any
 
 import _mqtt
-from _cluster import Cluster
+from _elastic import Elastic
 from _mesh import BIN, Mesh, Node, check, wait_until
 from _python import until, weft
 
@@ -24,10 +24,10 @@ class Operator:
     def __init__(self, mesh: Mesh, count: int, min_members: int, *settings: str,
                  programs: str = BIN) -> None:
         self.mesh, self.programs, self.numbers = mesh, programs, itertools.count()
-        self.nodes = Cluster(mesh, 0, *settings, has_files=True)
+        self.nodes = Elastic(mesh, 0, *settings, has_files=True)
         self.file = pathlib.Path(mesh.folder, "weft.json")
         self.start({"count": count, "min_members": min_members, "expect": count})
-        self.nodes.agree()
+        self.nodes.wait_agreed()
 
     def write(self, step: dict[str, Any]) -> None:
         self.file.write_text(json.dumps({"expect": step["expect"],
@@ -43,7 +43,7 @@ class Operator:
     def start(self, step: dict[str, Any]) -> None:
         self.write(step)
         for _ in range(step["count"]):
-            self.nodes.add(f"n{next(self.numbers)}", words=("-c", str(self.file)),
+            self.nodes.add(name=f"n{next(self.numbers)}", words=("-c", str(self.file)),
                            programs=self.programs)
         self.mesh.wait_ready(*self.nodes)
 
@@ -79,7 +79,7 @@ class Operator:
 class Load:
     """Writes topics and emits messages, which go to connected and to offline durable sessions."""
 
-    def __init__(self, nodes: Cluster, stack: contextlib.AsyncExitStack) -> None:
+    def __init__(self, nodes: Elastic, stack: contextlib.AsyncExitStack) -> None:
         self.nodes, self.stack, self.is_running, self.failures = nodes, stack, True, 0
         self.written: set[str] = set()
         self.emitted: set[str] = set()
@@ -113,7 +113,7 @@ class Load:
         wait_until(lambda: len(self.emitted) >= wanted, "messages are acknowledged")
 
     def verify_stored(self, offline: list[str]) -> None:
-        self.nodes.agree()
+        self.nodes.wait_agreed()
         for node in self.nodes:
             out = self.nodes.mesh.ctl(node, "-o", "jsonl", "topic", "ls", "w/**")[0]
             lost = self.written - {json.loads(line)["path"] for line in out.splitlines()}

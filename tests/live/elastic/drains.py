@@ -1,7 +1,7 @@
 """Any number of nodes can stop at once without losing a durable session."""
 
 import _mqtt
-from _cluster import Cluster, stop_several
+from _elastic import Elastic, stop_several
 from _mesh import check, run_tests
 
 
@@ -10,58 +10,58 @@ def two_of_five_stop(mesh):
 
 
 def all_nodes_stop_and_return(mesh):
-    cluster = Cluster(mesh, 3, "expect=3", has_files=True)
+    cluster = Elastic(mesh, 3, "expect=3", has_files=True)
     names = cluster.create(30)
     cluster.broadcast(b"kept")
     cluster.stop(*cluster)
-    Cluster(mesh, 3, "expect=3", has_files=True).verify(names, [b"kept"])
+    Elastic(mesh, 3, "expect=3", has_files=True).verify(names, [b"kept"])
 
 
 def a_drained_volume_revives_nothing(mesh):
-    cluster = Cluster(mesh, 2, has_files=True)
+    cluster = Elastic(mesh, 2, has_files=True)
     names = cluster.create(10)
     cluster.broadcast(b"kept")
     cluster.stop(cluster[1])
     cluster.kill(cluster[0])
-    mesh.wait_ready(drained := cluster.add("n1"))
+    mesh.wait_ready(drained := cluster.add(name="n1"))
     check(not any(_mqtt.connect(drained, name, persistent=True).connack.is_present
                   for name in names), "its sessions file is empty")
     cluster.kill(drained)
-    mesh.wait_ready(cluster.add("n0"))
+    mesh.wait_ready(cluster.add(name="n0"))
     cluster.verify(names, [b"kept"])
 
 
 def an_incomplete_drain_fails_and_keeps_its_file(mesh):
-    cluster = Cluster(mesh, 2, "sessions.max=30", "copies.number=0", "drain.limit=4s",
+    cluster = Elastic(mesh, 2, "sessions.max=30", "copies.number=0", "drain.limit=4s",
                       has_files=True)
     names, leaving = cluster.create(44), cluster[1]
     cluster.broadcast(b"kept")
     cluster.stop(leaving, code=1)
     leaving.wait_log(r" drain-incomplete sessions=[1-9]")
-    cluster.add("n1")
-    cluster.agree()
+    cluster.add(name="n1")
+    cluster.wait_agreed()
     cluster.verify(names, [b"kept"])
 
 
 def a_drain_without_reachable_members_fails(mesh):
-    cluster = Cluster(mesh, 2, has_files=True)
+    cluster = Elastic(mesh, 2, has_files=True)
     last = cluster[0]
     cluster.kill(cluster[1])
-    cluster.agree()
+    cluster.wait_agreed()
     cluster.create(10)
     cluster.stop(last, code=1)
     last.wait_log(" drain-incomplete sessions=10")
 
 
 def a_zone_fails(mesh):
-    cluster = Cluster(mesh, 0)
+    cluster = Elastic(mesh, 0)
     for index in range(6):
-        cluster.add(f"n{index}", f"zone=z{index % 3}")
-    cluster.agree()
+        cluster.add(f"zone=z{index % 3}", name=f"n{index}")
+    cluster.wait_agreed()
     names = cluster.create(60, cluster[::3])
     cluster.broadcast(b"kept")
     cluster.kill(*cluster[::3])
-    cluster.agree()
+    cluster.wait_agreed()
     cluster.verify(names, [b"kept"])
 
 

@@ -7,7 +7,7 @@ import time
 import urllib.request
 
 import _mqtt
-from _cluster import Cluster
+from _elastic import Elastic
 from _mesh import BIN, check, outlast_cold_start, run_tests, wait_until
 
 SESSIONS = 100000
@@ -33,7 +33,7 @@ def measure(writer, reader, goes_on):
 
 
 def a_large_node_drains(mesh):
-    leaving, b, c = cluster = Cluster(mesh, 3, f"sessions.max={2 * SESSIONS}", "drain.limit=5m")
+    leaving, b, c = cluster = Elastic(mesh, 3, f"sessions.max={2 * SESSIONS}", "drain.limit=5m")
     outlast_cold_start()
     bench = mesh.run("weftbench", [
         os.path.join(BIN, "weftbench"), "fleet", "--hold", "--keep", "--broadcast", "-r", "1",
@@ -62,7 +62,7 @@ def a_large_node_drains(mesh):
     busy_ms = measure(writer, reader, lambda _: leaving.process.poll() is None)
     took_s = time.monotonic() - began
     cluster.stop(leaving)
-    cluster.agree()
+    cluster.wait_agreed()
     check(sum(cluster.gauges("sessions_offline")) >= SESSIONS, "the others host all sessions")
     for number in range(1000, SESSIONS - 1000, 500):
         _mqtt.resume(b, f"wb00000001d{number}").message()

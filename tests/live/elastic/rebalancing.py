@@ -3,7 +3,7 @@
 import os
 
 import _mqtt
-from _cluster import (ADMINISTRATIVE_ACTION, Cluster, spread_to_a_fourth_node,
+from _elastic import (ADMINISTRATIVE_ACTION, Elastic, spread_to_a_fourth_node,
                       stall_with_fixed_addresses)
 from _mesh import BIN, check, run_tests, wait_until
 
@@ -17,7 +17,7 @@ def fixed_addresses_stall_the_round(mesh):
 
 
 def native_clients_move_and_others_stay(mesh):
-    cluster = Cluster(mesh, 1, "rebalance.exclude=$Name is 'pinned'")
+    cluster = Elastic(mesh, 1, "rebalance.exclude=$Name is 'pinned'")
     pinned, clean = _mqtt.connect(cluster[0], "pinned", persistent=True), _mqtt.connect(cluster[0])
     clean.subscribe("all", 1)
     mesh.ctl_stream(cluster[0], "reply", "hello", "hi")
@@ -26,8 +26,8 @@ def native_clients_move_and_others_stay(mesh):
     def ids():
         return {row["id"] for row in mesh.json(cluster[0], "session", "ls")["sessions"]}
     before = ids() & ids()
-    cluster.add("n1")
-    cluster.agree()
+    cluster.add(name="n1")
+    cluster.wait_agreed()
     result = mesh.json(cluster[0], "node", "rebalance")
     check(result["nodes"][1]["clients"] >= 15 and before <= ids(), f"sessions moved: {result}")
     pinned.ping()
@@ -37,10 +37,10 @@ def native_clients_move_and_others_stay(mesh):
 
 
 def a_round_can_be_stopped(mesh):
-    cluster = Cluster(mesh, 1)
+    cluster = Elastic(mesh, 1)
     mesh.ctl_stream(cluster[0], "session", "open", "--number", "100")
-    cluster.add("n1")
-    cluster.agree()
+    cluster.add(name="n1")
+    cluster.wait_agreed()
     waiting = mesh.run("weftctl", [os.path.join(BIN, "weftctl"), "-s", cluster[1].clients, "node",
                                    "rebalance", "--rate", "1"])
     wait_until(lambda: cluster.gauges("rebalance_active") == [1, 1], "the round runs")
@@ -52,7 +52,7 @@ def a_round_can_be_stopped(mesh):
 
 
 def a_disconnect_keeps_the_session(mesh):
-    a, b = Cluster(mesh, 2)
+    a, b = Elastic(mesh, 2)
     watcher, writer = _mqtt.connect(a), _mqtt.connect(a)
     watcher.subscribe("wills", 1)
     device = _mqtt.connect(b, "pump", persistent=True, will=_mqtt.Will("wills", b"first"))

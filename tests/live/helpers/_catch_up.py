@@ -19,6 +19,7 @@ from collections.abc import AsyncIterator, Callable, Coroutine, Iterable
 from typing import Any
 
 import _partitions
+from _cluster import Cluster
 from _loads import Load, connect
 from _machines import http, metrics
 from _mesh import BIN, IS_LONG, Failed, Mesh, check, outlast_cold_start, wait_until
@@ -92,34 +93,34 @@ class Transfer:
             raise Failed(f"{claim}: {self}")
 
 
-class Cluster:
+class Testbed:
+    """A cluster on a shaped network, with its load."""
+
     def __init__(self, mesh: Mesh, setup: Setup) -> None:
         self.mesh, self.setup, self.load = mesh, setup, setup.load
         self.network = Network(mesh, setup.round_trip_s)
-        self.nodes: list[Any] = []
+        self.nodes = Cluster(mesh, self.spawn)
         self.excused: dict[str, int] = {}  # how much of each log precedes the end of a fault
         for _ in range(setup.members):
-            self.add_node(setup.member_programs).wait_listening()
+            self.nodes.add(setup.member_programs).wait_listening()
         for node in self.nodes:
             node.clients = f"{node.host}:{_partitions.CLIENT_PORT}"  # not the proxy's address
-        mesh.wait_agreed(*self.nodes)
+        self.nodes.wait_agreed()
         outlast_cold_start()
 
-    def add_node(self, programs: str) -> Any:
+    def spawn(self, index: int, programs: str) -> Any:
         settings = ["memory.topics=4GiB", *["writes.min_members=2"] * self.setup.is_majority]
-        self.nodes.append(self.network.spawn(len(self.nodes), *settings, programs=programs))
-        return self.nodes[-1]
+        return self.network.spawn(index, *settings, programs=programs)
 
     def limit(self, index: int) -> Transfer:
         return Transfer(self.setup, self.network.limit(index, self.setup.mbit))
 
     async def wait_agreed(self) -> None:
-        await asyncio.to_thread(self.mesh.wait_agreed, *self.nodes)
+        await asyncio.to_thread(self.nodes.wait_agreed)
 
     async def wait_dead(self, victim: Any) -> None:
-        for node in self.nodes:
-            if node is not victim:
-                await asyncio.to_thread(node.wait_log, f"name={victim.node_name} state=dead")
+        for node in self.nodes.others(victim):
+            await asyncio.to_thread(node.wait_log, f"name={victim.node_name} state=dead")
 
     def excuse_deaths(self) -> None:
         self.excused = {node.name: len(node.log()) for node in self.nodes}
@@ -175,25 +176,25 @@ class Cluster:
               *(f"{name}={counts.get(f'weft_{name}_total', 0):.0f}" for name in COUNTERS))
 
 
-async def join(cluster: Cluster) -> None:
+async def join(testbed: Testbed) -> None:
     """A new node becomes ready while the load goes on."""
-    async with cluster.timing_requests():
-        transfer = cluster.limit(len(cluster.nodes))
-        joiner = cluster.add_node(cluster.setup.joiner_programs)
+    async with testbed.timing_requests():
+        transfer = testbed.limit(len(testbed.nodes))
+        joiner = testbed.nodes.add(testbed.setup.joiner_programs)
         while not is_ready(joiner):
             await transfer.pause("the new node becomes ready")
-        report("ready", transfer.elapsed_s(), cluster.setup.goal_s(), "s")
+        report("ready", transfer.elapsed_s(), testbed.setup.goal_s(), "s")
         print(f"  {transfer}")
         synced = re.search(r" synced handlers=(\d+) .* topics=(\d+)", joiner.log())
-        check(synced and sum(map(int, synced.groups())) >= cluster.load.count - cluster.load.batch,
+        check(synced and sum(map(int, synced.groups())) >= testbed.load.count - testbed.load.batch,
               "the node has the data when it becomes ready")
         await asyncio.sleep(5 if IS_LONG else 1)  # writes now depend on the new node
 
 
-async def join_behind(cluster: Cluster) -> None:
+async def join_behind(testbed: Testbed) -> None:
     """A new node whose link is slower than the writes reports that, and waits for fewer writes."""
-    transfer = cluster.limit(len(cluster.nodes))
-    joiner = cluster.add_node(cluster.setup.joiner_programs)
+    transfer = testbed.limit(len(testbed.nodes))
+    joiner = testbed.nodes.add(testbed.setup.joiner_programs)
     pattern = r"warn sync-behind receive_rate=[1-9]\d* write_rate=[1-9]\d*"
     while not (warning := re.search(pattern, joiner.log())):
         check(not is_ready(joiner), "a node that cannot keep up does not serve")
@@ -205,67 +206,67 @@ async def join_behind(cluster: Cluster) -> None:
           0 < status["received_bytes"] <= transfer.link.carried_bytes(), f"plausible: {status}")
     await asyncio.sleep(30 if IS_LONG else 0)
     check(not is_ready(joiner), "a node that cannot keep up does not serve")
-    cluster.load.rate = cluster.setup.mbit * MB / 8 / 10
-    transfer = Transfer(cluster.setup, transfer.link)
+    testbed.load.rate = testbed.setup.mbit * MB / 8 / 10
+    transfer = Transfer(testbed.setup, transfer.link)
     while not is_ready(joiner):  # what is already under way has no bound in this transfer's bytes
         check(transfer.elapsed_s() < transfer.limit_s, "the node is ready once writes slow down")
         await asyncio.sleep(0.1)
-    report("ready after the writes slowed", transfer.elapsed_s(), cluster.setup.goal_s(), "s")
+    report("ready after the writes slowed", transfer.elapsed_s(), testbed.setup.goal_s(), "s")
     joiner.wait_log(r"info syncing received_bytes=[1-9]\d* receive_rate=[1-9]\d* write_rate=\d+")
     await asyncio.to_thread(wait_until, lambda: sync_status(joiner) is None, "the status ends")
 
 
-async def return_from_partition(cluster: Cluster) -> None:
+async def return_from_partition(testbed: Testbed) -> None:
     """The last member is cut off until it has missed more than the others' rings hold."""
-    *others, absent = cluster.nodes
-    link = cluster.limit(len(others)).link
-    written_before = cluster.load.written_bytes
+    *others, absent = testbed.nodes
+    link = testbed.limit(len(others)).link
+    written_before = testbed.load.written_bytes
     _partitions.cut(others, [absent])
-    await cluster.wait_dead(absent)
+    await testbed.wait_dead(absent)
     for node in others:
         await asyncio.to_thread(absent.wait_log, f"name={node.node_name} state=dead", LIMIT_S)
-    enough = cluster.load.written_bytes + 10 * MB * len(others)
-    while cluster.load.written_bytes < enough:
+    enough = testbed.load.written_bytes + 10 * MB * len(others)
+    while testbed.load.written_bytes < enough:
         await asyncio.sleep(0.1)
-    async with cluster.timing_requests():
-        cluster.excuse_deaths()
+    async with testbed.timing_requests():
+        testbed.excuse_deaths()
         _partitions.heal()
-        transfer = Transfer(cluster.setup, link)
-        await cluster.wait_current(absent, transfer)
+        transfer = Transfer(testbed.setup, link)
+        await testbed.wait_current(absent, transfer)
         print(f"  has what it missed: {transfer}")
-        await cluster.wait_current(absent, transfer)
+        await testbed.wait_current(absent, transfer)
         print(f"  has what was written meanwhile: {transfer}")
-        needed = cluster.load.written_bytes - written_before + RING_BYTES * len(cluster.nodes)
+        needed = testbed.load.written_bytes - written_before + RING_BYTES * len(testbed.nodes)
         check(transfer.count_bytes()[0] < OVERHEAD * needed, "adopted values are not sent back")
 
 
-async def crash(cluster: Cluster) -> None:
+async def crash(testbed: Testbed) -> None:
     """All links are limited, and the survivors take over the topics of a member that is killed."""
-    victim = cluster.nodes.pop()
-    *_, transfer = map(cluster.limit, range(len(cluster.nodes)))
-    async with cluster.timing_requests():
+    victim = testbed.nodes.pop()
+    *_, transfer = map(testbed.limit, range(len(testbed.nodes)))
+    async with testbed.timing_requests():
         victim.kill()
-        await cluster.wait_dead(victim)
-        cluster.excuse_deaths()
-        await asyncio.sleep(cluster.setup.goal_s() / 3)  # enough to copy the victim's share
-        await cluster.wait_current(cluster.nodes[-1], transfer)
+        await testbed.wait_dead(victim)
+        testbed.excuse_deaths()
+        await asyncio.sleep(testbed.setup.goal_s() / 3)  # enough to copy the victim's share
+        await testbed.wait_current(testbed.nodes[-1], transfer)
         await transfer.pause("the survivors take over")
         print(f"  {transfer}")
 
 
-def case(name: str, scenario: Callable[[Cluster], Coroutine[Any, Any, None]], setup: Setup
+def case(name: str, scenario: Callable[[Testbed], Coroutine[Any, Any, None]], setup: Setup
          ) -> Callable[[Mesh], None]:
     """Returns a function for run_tests()."""
-    async def play(cluster: Cluster) -> None:
-        async with setup.load.stored(cluster.nodes[0].clients):
-            await cluster.wait_agreed()
+    async def play(testbed: Testbed) -> None:
+        async with setup.load.stored(testbed.nodes[0].clients):
+            await testbed.wait_agreed()
             async with setup.load.changing():
-                await scenario(cluster)
-            await cluster.verify()
+                await scenario(testbed)
+            await testbed.verify()
 
     def test(mesh: Mesh) -> None:
         try:
-            asyncio.run(play(Cluster(mesh, setup)))
+            asyncio.run(play(Testbed(mesh, setup)))
         except weft.Error as why:
             raise Failed(f"a call failed: {why}") from why
         finally:

@@ -8,10 +8,10 @@ from typing import Any
 
 from _mesh import LIMIT_S, Mesh, Node, check, wait_until
 from _web import ask
-from _cluster import Cluster
+from _elastic import Elastic
 
 
-class Configured(Cluster):
+class Configured(Elastic):
     """Nodes with files, and with one configuration file that a test can change."""
 
     def __init__(self, mesh: Mesh, count: int, config: dict[str, object], *settings: str) -> None:
@@ -19,8 +19,8 @@ class Configured(Cluster):
         self.path.write_text(json.dumps(config))
         super().__init__(mesh, count, *settings, has_files=True)
 
-    def add(self, name: str, *settings: str, **options: Any) -> Node:
-        return super().add(name, *settings, words=("-c", str(self.path)), **options)
+    def start_node(self, index: int, *settings: str, **options: Any) -> Node:
+        return super().start_node(index, *settings, words=("-c", str(self.path)), **options)
 
     def reload(self, config: dict[str, object]) -> None:
         self.path.write_text(json.dumps(config))
@@ -34,13 +34,13 @@ def raised(node: Node) -> list[str]:
     return re.findall(r'^weft_condition{name="(.*)"} 1$', ask(node, "/metrics")[1], re.MULTILINE)
 
 
-def run_check(cluster: Cluster, *words: str, wait_s: float = LIMIT_S,
+def run_check(cluster: Elastic, *words: str, wait_s: float = LIMIT_S,
               code: int | None = 0) -> tuple[str, str]:
     return cluster.mesh.ctl(cluster[0], "-t", f"{wait_s}s", "check", "cluster", "--nodes",
                             str(len(cluster)), *words, code=code)
 
 
-def expect_strict_failure(cluster: Cluster, name: str) -> None:
+def expect_strict_failure(cluster: Elastic, name: str) -> None:
     """A strict check always uses up its timeout, and a short one may end before it is answered."""
     def has_failed() -> bool:
         verdict, _ = run_check(cluster, "--strict", wait_s=1, code=None)
@@ -49,7 +49,7 @@ def expect_strict_failure(cluster: Cluster, name: str) -> None:
     wait_until(has_failed, f"--strict names {name}")
 
 
-def expect_raised(cluster: Cluster, name: str, detail: str, is_logged: bool = True) -> None:
+def expect_raised(cluster: Elastic, name: str, detail: str, is_logged: bool = True) -> None:
     wait_until(lambda: raised(cluster[0]) == [name], f"only the gauge of {name} is 1")
     expect_strict_failure(cluster, name)
     wait_until(lambda: re.search(f"note: {name} .*{re.escape(detail)}", run_check(cluster)[1]),
@@ -58,7 +58,7 @@ def expect_raised(cluster: Cluster, name: str, detail: str, is_logged: bool = Tr
         cluster[0].wait_log(f" warn condition-raised name={name} why=.+ remedy=.+")
 
 
-def expect_healthy(cluster: Cluster) -> None:
+def expect_healthy(cluster: Elastic) -> None:
     run_check(cluster, "--strict")
     for node in cluster:
         wait_until(lambda: not raised(node), f"the gauges of {node.name} are 0")
@@ -66,11 +66,11 @@ def expect_healthy(cluster: Cluster) -> None:
                    node.log().count(" condition-cleared "), f"{node.name} logs the end")
 
 
-def strand_sessions(cluster: Cluster) -> list[str]:
+def strand_sessions(cluster: Elastic) -> list[str]:
     """Stops the last node without a drain. The cluster must have no replicas."""
     names = cluster.create(5, cluster[-1:])
     cluster.broadcast(b"kept")
-    cluster.agree()
+    cluster.wait_agreed()
     cluster.stop(cluster[-1])
     expect_strict_failure(cluster, "sessions-stranded")  # also while it is pending
     return names

@@ -12,28 +12,31 @@ import random
 import signal
 
 import _partitions
+from _cluster import Cluster
 from _disks import DiskMachines, cut_power
 from _mesh import outlast_cold_start
-from _soak import Cluster, keep_stepping, workload_classes
+from _soak import Soak, keep_stepping, workload_classes
 
 WORKLOADS = ["faults.appends", "faults.inboxes"]
 PAUSE_S, RUSH_S = 0.4, 0.3
 LONGEST_S = 14  # beyond failure detection, the timeouts of writes, and the start of hints
 
 
-class FaultyCluster(Cluster):
+class FaultSoak(Soak):
     def __init__(self, mesh, size, settings, seed):
         super().__init__(mesh, [f"writes.min_members={size // 2 + 1}", *settings])
         self.machines, self.size, self.random = DiskMachines(mesh), size, random.Random(seed)
-        self.nodes = [self.machines.boot(index, size, *self.settings) for index in range(size)]
+        self.nodes = Cluster(mesh, lambda index: self.machines.boot(index, size, *self.settings))
+        for _ in range(size):
+            self.nodes.add()
         self.pause_s = PAUSE_S  # between two calls of a client
         self.is_over, self.discarded = False, 0
 
     async def recover(self):
         """Restarts the killed nodes, and waits until all agree."""
-        for index, node in enumerate(self.nodes):
+        for node in self.nodes:
             if node.process.poll() == -signal.SIGKILL:
-                self.nodes[index] = self.machines.boot(index, self.size, *self.settings)
+                self.nodes.respawn(node)
         await asyncio.to_thread(self.mesh.wait_ready, *self.nodes)
         await self.agree()
 
@@ -124,5 +127,5 @@ def soak(mesh, size, faults, settings=()):
     print(f"  {size} nodes, WEFT_SOAK_SEED={seed}", flush=True)
     classes = workload_classes(WORKLOADS)
     settings = [*(each for kind in classes for each in kind.settings), *settings]
-    cluster = FaultyCluster(mesh, size, settings, seed)
+    cluster = FaultSoak(mesh, size, settings, seed)
     asyncio.run(run(cluster, cluster.random.sample(faults, len(faults)), classes))

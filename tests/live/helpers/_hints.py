@@ -5,7 +5,7 @@ import time
 import _partitions
 from _mesh import check, wait_until
 from _mqtt import connect, remaining_messages
-from _mqtt_nodes import Nodes, return_to
+from _mqtt_nodes import mqtt_cluster, return_to
 
 
 def park_devices(node, count):
@@ -35,7 +35,7 @@ def expect(device, payloads):
 
 
 def split_of_five(mesh, seconds, expiry_s):
-    nodes = Nodes(mesh, 5, "writes.min_members=3")
+    nodes = mqtt_cluster(mesh, 5, "writes.min_members=3")
     far = nodes[3:]
     names = park_devices(far[0], 40) + park_devices(far[1], 40)
     brief = [connect(far[0], f"brief{index}", clean=False, session_expiry=expiry_s)
@@ -54,7 +54,7 @@ def split_of_five(mesh, seconds, expiry_s):
     check("hints for unreachable sessions" in verdict, f"the check warns: {verdict}")
 
     nodes[0].kill()
-    nodes[0] = nodes.start(0)
+    nodes.respawn(nodes[0])
     mesh.wait_ready(nodes[0])
     wait_until(lambda: count(mesh, nodes[1:3]) > 0, "a replica adopts the hints")
     connect(nodes[0]).publish("command", b"joiner")

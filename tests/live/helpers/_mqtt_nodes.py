@@ -1,10 +1,10 @@
 """_mqtt_nodes.py - an MQTT cluster whose nodes can be killed, frozen, cut off and restarted. It
 needs _partitions.enter_own_network()."""
 
-import signal
 from typing import Any
 
 import _partitions
+from _cluster import Cluster
 from _mesh import Mesh, Node, check, wait_until
 from _mqtt import HOUR_S, Client
 
@@ -12,40 +12,15 @@ PORT = 1883
 UNAVAILABLE = 0x88
 
 
-class Nodes(list[Node]):
-    def __init__(self, mesh: Mesh, count: int, *settings: str, has_files: bool = False) -> None:
-        self.mesh, self.size, self.settings, self.has_files = mesh, count, settings, has_files
-        super().__init__(self.start(index) for index in range(count))
-        mesh.wait_agreed(*self)
-
-    def start(self, index: int) -> Node:
-        node = _partitions.start(self.mesh, index, self.size, self.has_files, [
-            "mqtt.on=true", f"mqtt.host={_partitions.host_of(index)}", *self.settings])
+def mqtt_cluster(mesh: Mesh, count: int, *settings: str, has_files: bool = False) -> Cluster:
+    """Returns nodes that agree. restart(node, settings=...) replaces a node's settings."""
+    def start(index: int, settings: tuple[str, ...] = settings) -> Node:
+        node = _partitions.start(mesh, index, count, has_files, [
+            "mqtt.on=true", f"mqtt.host={_partitions.host_of(index)}", *settings])
         node.mqtt = node.host, PORT
         return node
 
-    def others(self, node: Node) -> list[Node]:
-        return [other for other in self if other is not node]
-
-    def restart(self, *ended: Node) -> None:
-        for node in ended:
-            index = self.index(node)
-            self[index] = self.start(index)
-        self.mesh.wait_agreed(*self)
-
-    def drain(self, node: Node) -> None:
-        node.signal(signal.SIGTERM)
-        check(node.wait_exit() == 0, f"{node.name} stops cleanly")
-
-    def wait_dead(self, node: Node) -> None:
-        for other in self.others(node):
-            wait_until(lambda: self.mesh.members(other)[node.node_name] == "dead",
-                       f"{other.name} declares {node.name} dead")
-
-    def wait_replicated(self, *nodes: Node) -> None:
-        for node in nodes or self:
-            wait_until(lambda: self.mesh.counters(node)["sessions_unreplicated"] == 0,
-                       f"the sessions of {node.name} have replicas")
+    return Cluster(mesh, start, count)
 
 
 def return_to(node: Node, name: str, acknowledges: bool = True, **options: Any) -> Client:

@@ -33,9 +33,10 @@ from typing import Any, Callable
 
 import _partitions
 from _balancers import HAPROXY
+from _cluster import Cluster
 from _mesh import Mesh, Node, check, wait_until
 from _mqtt_checker import Finding, History, Life, Message, find
-from _mqtt_nodes import PORT, Nodes
+from _mqtt_nodes import PORT, mqtt_cluster
 
 NODE_FAULTS = ("kill", "drain", "freeze", "stall", "isolate")
 BALANCER = types.SimpleNamespace(host="127.0.0.9")
@@ -237,7 +238,7 @@ class Clients:
             agent.wait()
 
 
-def start_balancer(mesh: Mesh, nodes: Nodes) -> None:
+def start_balancer(mesh: Mesh, nodes: Cluster) -> None:
     path = os.path.join(mesh.folder, "haproxy.cfg")
     with open(path, "w") as file:
         file.write(f"""
@@ -258,7 +259,7 @@ listen mqtt
     mesh.run("haproxy", [HAPROXY, "-db", "-f", path])
 
 
-def inflict(fault: str, node: Node, nodes: Nodes, clients: Clients) -> None:
+def inflict(fault: str, node: Node, nodes: Cluster, clients: Clients) -> None:
     """Causes a fault, and returns when the cluster is whole again."""
     def outlast_detection() -> None:
         begun = time.monotonic()
@@ -282,7 +283,7 @@ def inflict(fault: str, node: Node, nodes: Nodes, clients: Clients) -> None:
         _partitions.cut([node], nodes.others(node) + [BALANCER] * (fault == "isolate"))
         outlast_detection()
         _partitions.heal()
-    nodes.mesh.wait_agreed(*nodes)
+    nodes.wait_agreed()
     clients.wait_connected()
     time.sleep(3)  # the nodes resolve conflicts, and may disconnect clients
     clients.wait_connected()
@@ -296,8 +297,8 @@ def summarize(findings: list[Finding]) -> str:
 
 def soak(mesh: Mesh, count: int, seconds: float, faults: list[str], mqttjs: str) -> None:
     chance = random.Random()
-    nodes = Nodes(mesh, count, "stop.delay=3s", "drain.limit=5s",
-                  f"writes.min_members={count // 2 + 1 if count > 2 else 1}")
+    nodes = mqtt_cluster(mesh, count, "stop.delay=3s", "drain.limit=5s",
+                         f"writes.min_members={count // 2 + 1 if count > 2 else 1}")
     start_balancer(mesh, nodes)
     clients, done = Clients(mqttjs, chance), collections.Counter[str]()
     history, plan = clients.history, list[str]()

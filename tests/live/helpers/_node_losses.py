@@ -104,16 +104,16 @@ def programs(mesh, nodes):
         "http": (python, ",".join(f"http://{node.host}:{_partitions.WEB_PORT}" for node in nodes))}
 
 
-class Cluster:
+class Losses:
     """Nodes and their clients. timeout: of the libraries' calls, in seconds; None: the default."""
 
     def __init__(self, mesh, count, has_files, timeout):
-        self.mesh, self.has_files = mesh, has_files
+        self.mesh = mesh
         # Idempotency keys hold across the cluster only for callers with a principal.
         os.environ["API_KEY"], users = api_key(mesh, "backend")
-        self.settings = ["auth.chain=users,anonymous", f"auth.users_file={users}",
-                         'permissions={"*": ["*"]}']
-        self.nodes = _partitions.cluster(mesh, count, has_files, self.settings)
+        settings = ["auth.chain=users,anonymous", f"auth.users_file={users}",
+                    'permissions={"*": ["*"]}']
+        self.nodes = _partitions.cluster(mesh, count, has_files, settings)
         outlast_cold_start()
         self.publishers = {}
         mesh.ctl(self.nodes[0], "topic", "keep", "loss/**", "--last", "10000")
@@ -163,16 +163,15 @@ class Cluster:
             node.signal(signal.SIGSTOP)
             self.wait_acknowledged()
         elif kind == "silence":
-            _partitions.cut([node], [other for other in self.nodes if other is not node])
+            _partitions.cut([node], self.nodes.others(node))
             end = time.monotonic() + random.uniform(*SILENCE_S)
             self.wait(lambda: time.monotonic() > end, "the silence ends")
         node.kill()
         if kind != "kill" or random.random() < 0.5:  # else it is back before its loss is detected
             self.wait_progress()
         _partitions.heal()
-        self.nodes[index] = _partitions.start(self.mesh, index, len(self.nodes), self.has_files,
-                                              self.settings)
-        self.wait(lambda: " ready" in self.nodes[index].log(), "the restarted node is ready")
+        restarted = self.nodes.respawn(node)
+        self.wait(lambda: " ready" in restarted.log(), "the restarted node is ready")
         self.wait_whole()
         self.wait_progress()
         return {name: each.pause for name, each in self.publishers.items()}
@@ -209,18 +208,18 @@ def run_cluster(count, has_files, losses, timeout):
     """Runs one cluster, and prints a line of JSON for each loss and one for the end."""
     _partitions.enter_own_network()
     with Mesh() as mesh:
-        cluster = Cluster(mesh, count, has_files, timeout)
+        run = Losses(mesh, count, has_files, timeout)
         # Clients leave a lost node and stay away, so the next victim is another one.
         index = random.randrange(count)
         for number, kind in enumerate(losses, 1):
             index = (index + random.randrange(1, count)) % count
             try:
-                pauses = cluster.lose(index, kind)
+                pauses = run.lose(index, kind)
             except Failed as why:
-                raise Failed(f"loss {number}, {kind} of {cluster.nodes[index].node_name}: {why}"
+                raise Failed(f"loss {number}, {kind} of {run.nodes[index].node_name}: {why}"
                              ) from None
             print(json.dumps({"kind": kind, "pauses": pauses}), flush=True)
-        print(json.dumps({"messages": cluster.finish()}), flush=True)
+        print(json.dumps({"messages": run.finish()}), flush=True)
 
 
 def print_report(rows):

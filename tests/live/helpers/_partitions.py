@@ -11,6 +11,7 @@ import os
 import subprocess
 import sys
 
+from _cluster import Cluster
 from _mesh import check
 
 CLIENT_PORT, WEB_PORT = 7310, 8310
@@ -67,6 +68,4 @@ def start(mesh, index, count, has_file=False, more=()):
 
 
 def cluster(mesh, count, has_files=False, more=()):
-    nodes = [start(mesh, index, count, has_files, more) for index in range(count)]
-    mesh.wait_agreed(*nodes)
-    return nodes
+    return Cluster(mesh, lambda index: start(mesh, index, count, has_files, more), count)

@@ -12,6 +12,7 @@ import re
 import signal
 import time
 
+from _cluster import Cluster
 from _machines import NAME, Machines, host_of
 from _mesh import Failed, check, outlast_cold_start
 from _partitions import WEB_PORT
@@ -56,7 +57,7 @@ async def eventually(condition, claim):
     return result
 
 
-class Cluster:
+class Soak:
     """`nodes` are those that the DNS name lists, oldest first. The veteran is a further member. It
     is replaced last, so that it shows what accumulates in a process."""
 
@@ -65,7 +66,8 @@ class Cluster:
     def __init__(self, mesh, settings):
         self.mesh, self.machines, self.settings = mesh, Machines(mesh), settings
         self.nodes, self.veteran, self.clients, self.workloads = [], None, [], []
-        self.started = self.replacements = 0
+        self.started = Cluster(mesh, self.spawn)  # including the nodes that are gone
+        self.replacements = 0
         self.recovered_at = 0.0  # from the last crash
 
     def has_crashed_since(self, moment):
@@ -82,11 +84,13 @@ class Cluster:
     async def each(self, hook, *arguments):
         return await asyncio.gather(*(getattr(each, hook)(*arguments) for each in self.workloads))
 
-    async def add(self):
-        index, self.started = self.started, self.started + 1
-        began = time.monotonic()
-        node = self.machines.spawn(index, *self.settings, f"mqtt.host={host_of(index)}",
+    def spawn(self, index):
+        return self.machines.spawn(index, *self.settings, f"mqtt.host={host_of(index)}",
                                    seeds=[NAME] if index else [], has_files=True)
+
+    async def add(self):
+        began = time.monotonic()
+        node = self.started.add()
         await asyncio.to_thread(self.mesh.wait_ready, node)
         node.join_s = time.monotonic() - began
         async with weft.Client(node.url) as client:
@@ -152,7 +156,7 @@ async def keep_stepping(workload, replacing):
 
 
 async def run(mesh, count, plan, classes):
-    cluster = Cluster(mesh, SETTINGS + [each for kind in classes for each in kind.settings])
+    cluster = Soak(mesh, SETTINGS + [each for kind in classes for each in kind.settings])
     for _ in range(1 + ROTATING):
         await cluster.add()
     cluster.veteran = cluster.nodes[0]

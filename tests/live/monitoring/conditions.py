@@ -34,7 +34,7 @@ def settings_must_follow_the_size(mesh: Mesh) -> None:
 
 def a_majority_needs_the_settings_of_all_nodes(mesh: Mesh) -> None:
     cluster = Configured(mesh, 2, {})
-    cluster.add("safe", "writes.min_members=2", "sessions.safety=majority")
+    cluster.add("writes.min_members=2", "sessions.safety=majority", name="safe")
     for setting in "writes.min_members", "sessions.safety":
         run_check(cluster)
         verdict, _ = run_check(cluster, "--strict", code=1)
@@ -47,7 +47,7 @@ def a_majority_needs_the_settings_of_all_nodes(mesh: Mesh) -> None:
 def a_strict_check_fails_until_stranded_sessions_return(mesh: Mesh) -> None:
     cluster = Configured(mesh, 2, {}, *STRANDING)
     names = strand_sessions(cluster)
-    cluster.add("n1")
+    cluster.add(name="n1")
     expect_healthy(cluster)
     cluster.verify(names, [b"kept"])
 

@@ -18,7 +18,7 @@ def a_removal_gives_stranded_sessions_up(mesh: Mesh) -> None:
     expect_raised(cluster, "sessions-stranded", "n1 (5)")
     mesh.ctl(cluster[0], "node", "remove", "n1")
     expect_healthy(cluster)
-    empty = cluster.add("n1", f"topics.file={mesh.folder}/empty")
+    empty = cluster.add(f"topics.file={mesh.folder}/empty", name="n1")
     expect_healthy(cluster)
     cluster.stop(empty)
     expect_healthy(cluster)
@@ -29,7 +29,7 @@ def stranded_sessions_outlast_a_rolling_restart(mesh: Mesh) -> None:
     strand_sessions(cluster)
     for node in list(cluster):
         cluster.stop(node)
-        cluster.add(node.node_name)
+        cluster.add(name=node.node_name)
         run_check(cluster)
     expect_raised(cluster, "sessions-stranded", "n2 (5)")
     mesh.ctl(cluster[0], "node", "remove", "n2")
@@ -43,11 +43,11 @@ def expect_note(cluster: Configured, text: str) -> None:
 def a_later_node_names_the_lost_ones(mesh: Mesh) -> None:
     cluster = Configured(mesh, 3, {}, *STRANDING)
     names = cluster.create(5, cluster[1:])
-    cluster.agree()
+    cluster.wait_agreed()
     cluster.kill(*cluster[1:])
     expect_note(cluster, "n1 (3)")
     line = r" condition-raised name=sessions-stranded (?=.*n1 \(3\))(?=.*n2 \(2\))"
-    cluster.add("later").wait_log(line)
+    cluster.add(name="later").wait_log(line)
     cluster.broadcast(b"hinted")
     mesh.ctl(cluster[0], "node", "remove", "n1")
     expect_note(cluster, "n2 (replicas of up to 3)")
@@ -67,7 +67,7 @@ def the_end_of_the_hint_window_names_the_node(mesh: Mesh) -> None:
 def replicas_wait_for_a_quorum(mesh: Mesh) -> None:
     cluster = Configured(mesh, 3, {}, "writes.min_members=3", "sessions.safety=majority")
     cluster.create(5, cluster[-1:])
-    cluster.agree()
+    cluster.wait_agreed()
     cluster.reload({"expect": 5})
     cluster.kill(cluster[-1])
     expect_note(cluster, "no replica can continue the durable sessions of n2 (5)")
@@ -76,7 +76,7 @@ def replicas_wait_for_a_quorum(mesh: Mesh) -> None:
 
 def notes_cover_each_node(mesh: Mesh) -> None:
     cluster = Configured(mesh, 2, {}, "sessions.inbox_messages=20")
-    volatile = cluster.add("volatile", "topics.file=")
+    volatile = cluster.add("topics.file=", name="volatile")
     run_check(cluster)
     _, notes = run_check(cluster, "--strict", code=1)
     check("topics.file is not set on volatile," in notes, notes)
@@ -96,7 +96,7 @@ def new_sessions_do_not_hide_stranded_ones(mesh: Mesh) -> None:
     for name in names:
         _mqtt.connect(cluster[0], name, persistent=True).disconnect()
     expect_raised(cluster, "sessions-stranded", "gone: n1 (5 whose clients have new sessions)")
-    cluster.add("n1")
+    cluster.add(name="n1")
     expect_healthy(cluster)
     cluster.verify(names, [b"kept"])
 
@@ -104,10 +104,10 @@ def new_sessions_do_not_hide_stranded_ones(mesh: Mesh) -> None:
 def a_node_returns_with_the_wrong_volume(mesh: Mesh) -> None:
     cluster = Configured(mesh, 2, {}, *STRANDING)
     names = strand_sessions(cluster)
-    empty = cluster.add("n1", f"topics.file={mesh.folder}/empty")
+    empty = cluster.add(f"topics.file={mesh.folder}/empty", name="n1")
     expect_raised(cluster, "sessions-lost", "n1 (5)")
     cluster.stop(empty)
-    cluster.add("n1")
+    cluster.add(name="n1")
     expect_healthy(cluster)
     cluster.verify(names, [b"kept"])
 
@@ -132,7 +132,7 @@ def rolling_restarts_raise_nothing(mesh: Mesh) -> None:
     cluster.broadcast(b"kept")
     for stop in [cluster.stop] * 3 + [cluster.kill] * 3:
         stop(node := cluster[0])
-        cluster.add(node.node_name)
+        cluster.add(name=node.node_name)
         expect_healthy(cluster)
     check(not any(" condition-raised " in each.log() for each in mesh.processes), "nothing warns")
     cluster.verify(names, [b"kept"])

@@ -12,7 +12,7 @@ from _mesh import Mesh, Node, check, run_tests, wait_until
 from _mqtt import (PUBACK, PUBREC, PUBREL, SHUTTING_DOWN, TAKEN_OVER, V5, Client, Will, connect,
                    connect_packet, expect_messages, publish_packet, remaining_messages)
 from _mqtt_checker import History, Life, Message, find
-from _mqtt_nodes import UNAVAILABLE, Nodes, return_to
+from _mqtt_nodes import UNAVAILABLE, mqtt_cluster, return_to
 from _python import until, weft
 
 GRACE_S = 10  # enough to reconnect on a busy machine
@@ -39,7 +39,7 @@ def subscriber(node: Node, name: str, text: str = "data", **options: Any) -> Cli
 
 
 def the_last_of_two_nodes_continues_every_exchange(mesh: Mesh) -> None:
-    a, b = nodes = Nodes(mesh, 2)
+    a, b = nodes = mqtt_cluster(mesh, 2)
     writer, clean = connect(b), subscriber(b, "clean", "orders", persistent=False)
     subscriber(a, "offline").disconnect()
     slow = subscriber(a, "slow", acknowledges=False)
@@ -78,7 +78,7 @@ def the_last_of_two_nodes_continues_every_exchange(mesh: Mesh) -> None:
 
 
 def only_devices_that_stay_away_cause_a_will(mesh: Mesh) -> None:
-    a, b, c = nodes = Nodes(mesh, 3, GRACE)
+    a, b, c = nodes = mqtt_cluster(mesh, 3, GRACE)
     watcher, writer = subscriber(b, "watcher", "status/#"), connect(c)
     wills = {name: Will(f"status/{name}", name.encode(), 2, retain=True)
              for name in ("lost", "lost-durable", "back", "back-durable", "renamed")}
@@ -98,7 +98,7 @@ def only_devices_that_stay_away_cause_a_will(mesh: Mesh) -> None:
 
 
 def a_group_continues_without_a_member(mesh: Mesh) -> None:
-    a, b, c = nodes = Nodes(mesh, 3)
+    a, b, c = nodes = mqtt_cluster(mesh, 3)
     lost = subscriber(a, "lost", "$share/g/jobs", persistent=False, acknowledges=False)
     writer = connect(c)
     nodes.wait_replicated()
@@ -114,7 +114,7 @@ def a_group_continues_without_a_member(mesh: Mesh) -> None:
 
 def a_frozen_node_is_replaced_and_returns_without_effect(mesh: Mesh) -> None:
     """When it continues, its sockets still hold a message and the end of a connection."""
-    a, b, c = nodes = Nodes(mesh, 3)
+    a, b, c = nodes = mqtt_cluster(mesh, 3)
     writer, will = connect(b, "writer", persistent=True), Will("data", qos=2)
     subscriber(a, "moving").disconnect()
     staying = subscriber(c, "staying")
@@ -139,7 +139,7 @@ def a_frozen_node_is_replaced_and_returns_without_effect(mesh: Mesh) -> None:
 
 def a_connect_that_waited_at_a_frozen_node_takes_nothing_over(mesh: Mesh) -> None:
     """The kernel accepts connections for a frozen node, and the clients give up and move on."""
-    a, b = nodes = Nodes(mesh, 2)
+    a, b = nodes = mqtt_cluster(mesh, 2)
     watcher, will = subscriber(b, "watcher"), Will("data")
     nodes.wait_replicated()
     a.signal(signal.SIGSTOP)
@@ -157,7 +157,7 @@ def a_connect_that_waited_at_a_frozen_node_takes_nothing_over(mesh: Mesh) -> Non
 
 
 def a_rolling_restart_loses_nothing_and_sends_no_wills(mesh: Mesh) -> None:
-    nodes = Nodes(mesh, 3, "drain.limit=2s")
+    nodes = mqtt_cluster(mesh, 3, "drain.limit=2s")
     will = Will("data")
     subscriber(nodes[0], "offline").disconnect()
     device = subscriber(nodes[0], "device", will=will)
@@ -177,7 +177,7 @@ def a_rolling_restart_loses_nothing_and_sends_no_wills(mesh: Mesh) -> None:
 
 
 def a_queue_survives_the_loss_of_every_node_in_turn(mesh: Mesh) -> None:
-    nodes = Nodes(mesh, 3)
+    nodes = mqtt_cluster(mesh, 3)
     subscriber(nodes[0], "offline").disconnect()
     for at in range(3):
         nodes.wait_replicated()
@@ -192,7 +192,7 @@ def a_queue_survives_the_loss_of_every_node_in_turn(mesh: Mesh) -> None:
 
 
 def a_session_moves_under_load_and_has_one_connection(mesh: Mesh) -> None:
-    nodes = Nodes(mesh, 3)
+    nodes = mqtt_cluster(mesh, 3)
     reader, writer = subscriber(nodes[0], "reader", acknowledges=False), connect(nodes[2])
     for move in range(6):
         writer.send(b"".join(publish_packet(V5, "data", payload, 1, id)
@@ -220,7 +220,7 @@ def a_session_moves_under_load_and_has_one_connection(mesh: Mesh) -> None:
 
 
 def a_cluster_restarts_from_its_files(mesh: Mesh) -> None:
-    a, b = nodes = Nodes(mesh, 2, "expect=2", has_files=True)
+    a, b = nodes = mqtt_cluster(mesh, 2, "expect=2", has_files=True)
     for node, name in ((a, "first"), (b, "second"), (a, "closed")):
         subscriber(node, name).disconnect()
     publish_numbers(connect(b), 0, 5)
@@ -248,7 +248,7 @@ def a_cluster_restarts_from_its_files(mesh: Mesh) -> None:
 
 
 def both_sides_of_a_partition_serve_and_then_merge(mesh: Mesh) -> None:
-    a, b = nodes = Nodes(mesh, 2, "sessions.will_grace=1s")
+    a, b = nodes = mqtt_cluster(mesh, 2, "sessions.will_grace=1s")
     will = Will("status", retain=True)
     reader, device = subscriber(a, "reader"), connect(a, "device", will=will)
     subscriber(a, "offline").disconnect()
@@ -273,7 +273,7 @@ def both_sides_of_a_partition_serve_and_then_merge(mesh: Mesh) -> None:
 
 
 def a_minority_acknowledges_nothing(mesh: Mesh) -> None:
-    a, b, c = nodes = Nodes(mesh, 3, "writes.min_members=2")
+    a, b, c = nodes = mqtt_cluster(mesh, 3, "writes.min_members=2")
     local = subscriber(a, "local", persistent=False)
     writer, device = connect(a), connect(a, "device", will=Will("data"))
     _partitions.cut([a], [b, c])
@@ -292,7 +292,7 @@ def a_minority_acknowledges_nothing(mesh: Mesh) -> None:
 
 
 def a_native_durable_session_survives_likewise(mesh: Mesh) -> None:
-    a, b = nodes = Nodes(mesh, 2)
+    a, b = nodes = mqtt_cluster(mesh, 2)
     values: list[Any] = []
 
     async def receive(node: Node, count: int) -> None:

@@ -10,10 +10,10 @@ import _partitions
 from _devices import now
 from _disks import cut_power, disk_is
 from _mesh import LIMIT_S, SMALL, check
-from _faults import FaultyCluster
+from _faults import FaultSoak
 
 LONGEST_S = 24  # beyond failure detection and the grace period of wills
-# Those of `weftctl init --safety majority`, besides what FaultyCluster sets, with a shorter wait.
+# Those of `weftctl init --safety majority`, besides what FaultSoak sets, with a shorter wait.
 SETTINGS = ["sessions.safety=majority", "drain.limit=25s", "mqtt.silent_close=true",
             "topics.wait=4s", "log.connections=true", *SMALL[1::2]]
 
@@ -22,7 +22,7 @@ def names(nodes):
     return ",".join(node.node_name for node in nodes)
 
 
-class MajorityCluster(FaultyCluster):
+class MajoritySoak(FaultSoak):
     def __init__(self, mesh, size, seed, fleet):
         super().__init__(mesh, size, SETTINGS, seed)
         self.fleet, self.down = fleet, []
@@ -64,9 +64,8 @@ class MajorityCluster(FaultyCluster):
         for node in self.random.sample(self.down, count):
             await asyncio.sleep(self.random.choice([0, 0, 1.5]))
             self.down.remove(node)
-            index = self.nodes.index(node)
-            self.nodes[index] = self.machines.boot(index, self.size, *self.settings)
-            self.note(f"starts {node.node_name} as {self.nodes[index].name}")
+            restarted = self.nodes.respawn(node)
+            self.note(f"starts {node.node_name} as {restarted.name}")
         await asyncio.to_thread(self.mesh.wait_ready, *set(self.nodes).difference(self.down))
 
     def note_majority(self):

@@ -17,6 +17,7 @@ import subprocess
 import _mqtt
 import _partitions
 import _promises
+from _cluster import Cluster
 from _devices import LOGIN_S, POOL_TOPIC, SHORT_EXPIRY_S, TOPICS, Device, Lost, Publisher, now
 from _mesh import BIN, LIMIT_S, SMALL, Failed, Mesh, check
 from _mqtt import HOUR_S, V3, V5
@@ -88,7 +89,8 @@ class Run:
 
     # ---- the cluster ----
 
-    def start_node(self, index, programs):
+    def start_node(self, index, programs=None):
+        programs = programs or self.plan.programs[index % len(self.plan.programs)]
         name, host = "abcde"[index], self.hosts[index]
         settings = [f"host={host}", "mqtt.on=true", f"mqtt.host={host}"]
         if self.plan.kind == "upgrade":
@@ -99,17 +101,12 @@ class Run:
         return node
 
     def start_nodes(self):
-        programs = self.plan.programs
-        self.nodes = [self.start_node(index, programs[index % len(programs)])
-                      for index in range(self.plan.nodes)]
-        self.mesh.wait_agreed(*self.nodes)
+        self.nodes = Cluster(self.mesh, self.start_node, self.plan.nodes)
 
     def restart_node(self, index, programs):
         self.note(f"{self.nodes[index].node_name} restarts from {programs}")
-        self.nodes[index].signal(signal.SIGTERM)
-        check(self.nodes[index].wait_exit(2 * LIMIT_S) == 0, "the node stops cleanly")
-        self.nodes[index] = self.start_node(index, programs)
-        self.mesh.wait_agreed(*self.nodes)
+        self.nodes.drain(self.nodes[index], 2 * LIMIT_S)
+        self.nodes.restart(self.nodes[index], programs=programs)
 
     async def upgrade(self):
         for programs in (BIN, self.plan.programs[0]):
@@ -166,7 +163,7 @@ class Run:
         failed = None
         while not device.is_connected():
             check(now() < self.fault.settled + LIMIT_S, f"{device.name} can log in")
-            node = draw.choice([each for each in self.nodes if each is not failed])
+            node = draw.choice(self.nodes.others(failed))
             try:
                 await device.login(node, FROZEN_PATIENCE_S if node is self.fault.frozen and
                                    now() < self.fault.settled else LOGIN_S, **options)

@@ -12,12 +12,12 @@ import _partitions
 from _mesh import BIN, check, run_tests, wait_until
 from _mqtt import (DISCONNECT, PUBREC, V3, connect, expect_messages, publish_packet,
                    settings, start, subscribe_packet)
-from _mqtt_nodes import Nodes, return_to
+from _mqtt_nodes import mqtt_cluster, return_to
 from _python import LIMIT_S, until, weft
 
 
 def a_packet_identifier_from_a_file_swallows_nothing(mesh):
-    nodes = Nodes(mesh, 1, "topics.fsync=always", has_files=True)
+    nodes = mqtt_cluster(mesh, 1, "topics.fsync=always", has_files=True)
     meter = connect(nodes[0], "meter", persistent=True)
     for id in (1, 2, 3):  # the file will lack their releases
         meter.send(publish_packet(meter.version, "meter", b"%d" % id, 2, id))
@@ -33,7 +33,7 @@ def a_packet_identifier_from_a_file_swallows_nothing(mesh):
 
 
 def an_unconfirmed_subscription_closes_the_connection(mesh):
-    a, b, _ = Nodes(mesh, 3, "emit.timeout=2s")
+    a, b, _ = mqtt_cluster(mesh, 3, "emit.timeout=2s")
     device = connect(a)
     _partitions.cut([a], [b])
     device.subscribe("telemetry", 0)
@@ -100,9 +100,9 @@ def a_websocket_client_leaves_a_minority_with_its_subscription(mesh):
                          "update:ch/*{grant.channel}/seen"]}
     users = pathlib.Path(mesh.folder, "users")
     key = create_key(users)
-    nodes = Nodes(mesh, 3, "writes.min_members=2", "auth.chain=users,anonymous",
-                  f"auth.users_file={users}", "auth.anonymous_roles=backend",
-                  f"permissions={json.dumps(permissions)}")
+    nodes = mqtt_cluster(mesh, 3, "writes.min_members=2", "auth.chain=users,anonymous",
+                         f"auth.users_file={users}", "auth.anonymous_roles=backend",
+                         f"permissions={json.dumps(permissions)}")
     mesh.ctl(nodes[0], "grant", "set", "ben", "channel=7")
     mesh.ctl(nodes[0], "topic", "set", "ch/7", "1")
     asyncio.run(follow_through_a_cut(mesh, nodes, key))

@@ -23,7 +23,7 @@ import _partitions
 from _devices import Lost
 from _fleet import Fleet, Violated
 from _mesh import SEED, Failed, Mesh
-from _outages import FAULTS, MajorityCluster
+from _outages import FAULTS, MajoritySoak
 
 CLUSTER_FAULTS = 10
 TIMELINE_LINES = 60
@@ -81,7 +81,7 @@ def run_cluster(options):
     kinds = random.Random(options.seed).sample(options.kinds, len(options.kinds)) * options.faults
     fleet, found = Fleet(options.seed), []
     with Mesh() as mesh:
-        cluster = MajorityCluster(mesh, 5 if options.seed % 2 else 3, options.seed, fleet)
+        cluster = MajoritySoak(mesh, 5 if options.seed % 2 else 3, options.seed, fleet)
         try:
             asyncio.run(strike(cluster, fleet, kinds[:options.faults]))
         except Violated as violated:

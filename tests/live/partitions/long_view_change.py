@@ -7,7 +7,7 @@ import struct
 import _partitions
 from _mesh import check, run_tests, wait_until
 from _mqtt import V3, connect, expect_messages, publish_packet
-from _mqtt_nodes import Nodes
+from _mqtt_nodes import mqtt_cluster
 
 TOPICS, BATCH = int(os.environ.get("WEFT_VIEW_TOPICS", 2000000)), 500
 
@@ -24,7 +24,8 @@ def write_all(node, value):
 
 
 def every_write_succeeds(mesh):
-    a, b, c = Nodes(mesh, 3, "writes.min_members=2", "topics.max=4000000", "memory.topics=1GiB")
+    a, b, c = mqtt_cluster(mesh, 3, "writes.min_members=2", "topics.max=4000000",
+                           "memory.topics=1GiB")
 
     def count_views():
         return mesh.counters(a)["views_installed"]

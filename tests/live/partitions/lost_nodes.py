@@ -5,23 +5,23 @@ import re
 import _partitions
 from _mesh import check, run_tests, wait_until
 from _mqtt import connect, expect_messages
-from _mqtt_nodes import Nodes, return_to
+from _mqtt_nodes import mqtt_cluster, return_to
 from _hints import count, expect, park_devices, wait_delivered
 
 
 def two_crashes_and_one_early_return(mesh):
-    nodes = Nodes(mesh, 4, "topics.fsync=always", "copies.number=0", has_files=True)
+    nodes = mqtt_cluster(mesh, 4, "topics.fsync=always", "copies.number=0", has_files=True)
     names = park_devices(nodes[2], 10) + park_devices(nodes[3], 10)
     nodes[2].kill()
     nodes[3].kill()
-    nodes[2] = nodes.start(2)
+    nodes.respawn(nodes[2])
     mesh.wait_ready(nodes[2])
     connect(nodes[2]).publish("command", b"early")
     connect(nodes[0]).publish("command", b"saved")
     hints = [count(mesh, [node]) for node in (nodes[0], nodes[2])]
     check(hints == [10, 10], f"both have hints for the stopped node: {hints}")
     nodes[0].kill()
-    nodes[0] = nodes.start(0)
+    nodes.respawn(nodes[0])
     wait_until(lambda: "ready" in nodes[0].log() and count(mesh, nodes[:1]) == 10,
                "hints return from the file")
     nodes.restart(nodes[3])
@@ -31,7 +31,7 @@ def two_crashes_and_one_early_return(mesh):
 
 
 def a_node_is_removed_during_broadcasts(mesh):
-    nodes = Nodes(mesh, 3, "copies.number=0", "memory.hints=256KiB", "drain.limit=20s")
+    nodes = mqtt_cluster(mesh, 3, "copies.number=0", "memory.hints=256KiB", "drain.limit=20s")
     names = park_devices(nodes[2], 10)
     nodes[2].kill()
     nodes.wait_dead(nodes[2])

@@ -6,7 +6,7 @@ import signal
 import _partitions
 from _mesh import check, run_tests, wait_until
 from _mqtt import connect
-from _mqtt_nodes import Nodes, return_to
+from _mqtt_nodes import mqtt_cluster, return_to
 from _hints import count, expect, park_devices, wait_delivered
 
 
@@ -16,14 +16,12 @@ def kill_near_side(nodes):
 
 
 def start_near_side(mesh, nodes):
-    nodes[:2] = nodes.start(0), nodes.start(1)
-    for node in nodes[:2]:
-        mesh.wait_ready(node)
+    mesh.wait_ready(*map(nodes.respawn, nodes[:2]))
 
 
 def start_cluster(mesh):
-    return Nodes(mesh, 3, "topics.fsync=always", "copies.number=0", "expect=2", "topics.wait=2s",
-                 has_files=True)
+    return mqtt_cluster(mesh, 3, "topics.fsync=always", "copies.number=0", "expect=2",
+                        "topics.wait=2s", has_files=True)
 
 
 def the_files_have_the_subscriptions_of_the_other_side(mesh):
@@ -43,7 +41,7 @@ def the_files_have_the_subscriptions_of_the_other_side(mesh):
 
 
 def a_drain_at_the_start_of_a_partition_stores_them_too(mesh):
-    nodes = Nodes(mesh, 4, "drain.limit=1m", "expect=2", "topics.wait=2s", has_files=True)
+    nodes = mqtt_cluster(mesh, 4, "drain.limit=1m", "expect=2", "topics.wait=2s", has_files=True)
     names = park_devices(nodes[2], 20) + park_devices(nodes[3], 20)
     nodes.wait_replicated()
     _partitions.cut(nodes[:2], nodes[2:])
@@ -62,7 +60,7 @@ def a_drain_at_the_start_of_a_partition_stores_them_too(mesh):
 
 
 def the_newer_files_merge_when_the_other_side_starts_first(mesh):
-    nodes = Nodes(mesh, 3, "topics.fsync=always", "topics.wait=2s", has_files=True)
+    nodes = mqtt_cluster(mesh, 3, "topics.fsync=always", "topics.wait=2s", has_files=True)
     names = park_devices(nodes[0], 20)
     nodes.wait_replicated()
     _partitions.cut(nodes[:2], nodes[2:])
@@ -72,7 +70,7 @@ def the_newer_files_merge_when_the_other_side_starts_first(mesh):
     for node in nodes:
         node.kill()
     _partitions.heal()
-    nodes[2] = nodes.start(2)
+    nodes.respawn(nodes[2])
     mesh.wait_ready(nodes[2])
     start_near_side(mesh, nodes)
     mesh.wait_agreed(*nodes)

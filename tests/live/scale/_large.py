@@ -90,8 +90,9 @@ class Node:
         return ended.si_status if ended else None
 
 
-class Cluster:
-    """A context that ends all its nodes, and keeps their logs after a failure."""
+class Swarm:
+    """A context that ends all its nodes, and keeps their logs after a failure. Unlike a Cluster, it
+    owns its processes: they start at the same moment, stay unreaped, and need not be weftd."""
 
     def __init__(self, kind: Kind, limit_s: float = 60, hold_s: float = 5) -> None:
         _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
@@ -102,7 +103,7 @@ class Cluster:
         self.started: list[Node] = []
         self.begin_phase()
 
-    def __enter__(self) -> "Cluster":
+    def __enter__(self) -> "Swarm":
         return self
 
     def __exit__(self, failure: object, *_: object) -> None:

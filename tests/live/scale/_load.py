@@ -13,7 +13,7 @@ import sys
 import time
 from collections.abc import Callable, Iterable
 
-from _large import WITH_PARENT, Cluster, Figures, address, weftd
+from _large import WITH_PARENT, Figures, Swarm, address, weftd
 from _mesh import BIN, Failed, Mesh, check, outlast_cold_start, wait_until
 from _python import weft
 
@@ -32,12 +32,12 @@ def report(phase: str, figures: Figures, is_judged: bool = True) -> None:
           f"{phase}: no live node is declared dead, and none begins alone")
 
 
-def wait_replicated(mesh: Mesh, cluster: Cluster) -> None:
+def wait_replicated(mesh: Mesh, cluster: Swarm) -> None:
     mesh.ctl(address(min(cluster.live)), "-t", "55s", "check", "cluster", "--nodes",
              str(len(cluster.live)))
 
 
-def check_topics(cluster: Cluster, paths: Iterable[str] = (), timeout_s: float = 10) -> None:
+def check_topics(cluster: Swarm, paths: Iterable[str] = (), timeout_s: float = 10) -> None:
     """Writes through each node. Each must then have all those topics, and `paths`."""
     wanted = {*paths, *(f"written/through/{number}" for number in cluster.live)}
 
@@ -74,7 +74,7 @@ def check_topics(cluster: Cluster, paths: Iterable[str] = (), timeout_s: float =
 class Load:
     """A context in which the load runs. timeout_s applies to each write and message."""
 
-    def __init__(self, mesh: Mesh, cluster: Cluster, sessions: int, timeout_s: float) -> None:
+    def __init__(self, mesh: Mesh, cluster: Swarm, sessions: int, timeout_s: float) -> None:
         self.mesh, self.cluster, self.timeout_s = mesh, cluster, timeout_s
         outlast_cold_start()
         servers, count = [*map(address, cluster.live)], -(-sessions // PER_PROCESS)
@@ -127,7 +127,7 @@ def lose_zone(mesh: Mesh, nodes: int, zones: int, sessions: int, is_timed: bool)
     other sessions, nor the last writes through the victims. Unless `is_timed`, calls may be slow
     and false deaths are only printed."""
     victims = range(1, nodes, zones)
-    with Cluster(weftd(BIN, zones), hold_s=5 if is_timed else 2) as cluster:
+    with Swarm(weftd(BIN, zones), hold_s=5 if is_timed else 2) as cluster:
         report(f"{nodes} nodes start", cluster.start(nodes), is_timed)
         cluster.begin_phase()
         with Load(mesh, cluster, sessions, size("TIMEOUT", 10 if is_timed else 60)) as load:

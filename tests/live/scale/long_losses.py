@@ -7,7 +7,7 @@ import random
 import subprocess
 import time
 
-from _large import WITH_PARENT, Cluster, weftd
+from _large import WITH_PARENT, Swarm, weftd
 from _load import check_topics, lose_zone, report, size
 from _mesh import BIN, Mesh, run_tests
 from _partitions import enter_own_network
@@ -20,7 +20,7 @@ def a_tenth_is_killed(mesh: Mesh) -> None:
 
 
 def a_third_is_killed(_: Mesh) -> None:
-    with Cluster(weftd(BIN)) as cluster:
+    with Swarm(weftd(BIN)) as cluster:
         report(f"{NODES} nodes start", cluster.start(NODES))
         report(f"{NODES // 3} are killed", cluster.lose(random.sample(range(NODES), NODES // 3)))
         check_topics(cluster)
@@ -28,7 +28,7 @@ def a_third_is_killed(_: Mesh) -> None:
 
 def all_are_starved(_: Mesh) -> None:
     """The nodes have the lowest priority, and compete with busy loops."""
-    with Cluster(weftd(BIN, nice=19)) as cluster:
+    with Swarm(weftd(BIN, nice=19)) as cluster:
         report(f"{NODES} nodes start", cluster.start(NODES))
         cluster.begin_phase()
         idle = cluster.settle().cpu_s / cluster.hold_s
@@ -53,7 +53,7 @@ def all_are_starved(_: Mesh) -> None:
 
 def grows_in_batches(_: Mesh) -> None:
     most, batch = size("LARGEST", 200), size("BATCH", 20)
-    with Cluster(weftd(BIN), hold_s=1) as cluster:
+    with Swarm(weftd(BIN), hold_s=1) as cluster:
         report(f"{batch} nodes start", cluster.start(batch))
         for first in range(batch, most, batch):
             cluster.launch(range(most)[first:first + batch])

@@ -5,7 +5,7 @@ which is otherwise built from the git history."""
 
 import os
 
-from _large import Cluster, weftd
+from _large import Swarm, weftd
 from _load import Load, report, size, wait_replicated
 from _mesh import BIN, Mesh, run_tests
 from _partitions import enter_own_network
@@ -15,7 +15,7 @@ from _releases import releases
 def rolling_upgrade(mesh: Mesh) -> None:
     old = os.environ.get("SCALE_OLD_BIN") or str(releases.built()[-1].programs)
     nodes, sessions = size("NODES", 30), size("SESSIONS", 1500)
-    with Cluster(weftd(old), hold_s=2) as cluster:
+    with Swarm(weftd(old), hold_s=2) as cluster:
         for number in range(nodes):  # in turn, as many joins at once can overload old nodes
             cluster.launch([number])
             cluster.settle(holds=False)

@@ -3,7 +3,7 @@
 import asyncio
 import os
 
-from _catch_up import MB, Cluster, Setup, case
+from _catch_up import MB, Setup, Testbed, case
 from _loads import Values
 from _mesh import BIN, Skipped, check, run_tests
 from _partitions import WEB_PORT, enter_own_network
@@ -11,16 +11,16 @@ from _partitions import WEB_PORT, enter_own_network
 LIMIT_S = 120
 
 
-async def watch_join(cluster: Cluster) -> None:
+async def watch_join(testbed: Testbed) -> None:
     if not os.path.exists("/usr/bin/chromium"):
         raise Skipped("chromium is not installed")
-    cluster.limit(len(cluster.nodes))
-    joiner = cluster.add_node(BIN)
-    pages = [f"http://{node.host}:{WEB_PORT}/" for node in (cluster.nodes[0], joiner)]
+    testbed.limit(len(testbed.nodes))
+    joiner = testbed.nodes.add(BIN)
+    pages = [f"http://{node.host}:{WEB_PORT}/" for node in (testbed.nodes[0], joiner)]
     script = os.path.join(os.path.dirname(__file__), "_dashboard.mjs")
-    browser = cluster.mesh.run("browser", ["node", script, *pages])
+    browser = testbed.mesh.run("browser", ["node", script, *pages])
     await asyncio.to_thread(browser.wait_log, r"(?m)^seen$", LIMIT_S)
-    cluster.load.rate = 0
+    testbed.load.rate = 0
     check(await asyncio.to_thread(browser.wait_exit, LIMIT_S) == 0,
           "the page of the new node connects once that is ready")
 

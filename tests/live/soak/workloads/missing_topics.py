@@ -15,7 +15,7 @@ class MissingTopics(Workload):
 
     async def joined(self, node, client):
         # The paths repeat, so that their tombstones do not look like growth.
-        path, values = f"lazy/{self.cluster.started % 16}", []
+        path, values = f"lazy/{len(self.cluster.started) % 16}", []
         await client.subscribe(path, lambda update: values.append(update.value))
         await until(lambda: "created" in values, f"the handler creates {path}")
         await client.remove(path)
