@@ -2,11 +2,9 @@
 
 import json
 import os
-import select
-import socket
-import threading
 
 from _mesh import BIN, check, run_tests, wait_until
+from _proxy import Forwarder
 
 
 def events(stream):
@@ -59,39 +57,34 @@ def messages_are_amended(mesh, a, b, c):
           [(2, "json", True), (5, "string", False)] and rows[0]["version"] == two, f"{rows}")
 
 
-def cut_after(node, marker):
-    """Starts a proxy for one connection, which drops the node's replies once the client has sent
-    the marker. Returns its address, and an event that makes it close the connection."""
-    listener, is_cut = socket.create_server(("127.0.0.1", 0)), threading.Event()
+class Stall(Forwarder):
+    """Forwards nothing more in either direction once the client has sent the marker."""
 
-    def forward():
-        with listener:
-            client = listener.accept()[0]
-        with client, socket.create_connection(("127.0.0.1", node.port("clients"))) as server:
-            sent = b""
-            while marker not in sent:
-                if select.select([client, server], [], [])[0][0] is server:
-                    client.sendall(server.recv(65536))
-                elif data := client.recv(65536):
-                    sent += data
-                    server.sendall(data)
-                else:
-                    return
-            is_cut.wait()
+    def __init__(self, node, marker):
+        self.marker, self.sent = marker, b""
+        super().__init__(node.clients)
 
-    address = f"127.0.0.1:{listener.getsockname()[1]}"
-    threading.Thread(target=forward, daemon=True).start()
-    return address, is_cut
+    def prepare(self, connection):
+        self.stop_listening()
+
+    def to_node(self, chunks):
+        for chunk in chunks:
+            if self.marker not in self.sent:
+                self.sent += chunk
+                yield chunk
+
+    def to_client(self, chunks):
+        return (chunk for chunk in chunks if self.marker not in self.sent)
 
 
 def a_retried_erasure_gets_its_original_result(mesh, a, b, c):
     """A second execution would find the message erased, and fail."""
     version = mesh.json(c, "topic", "publish", "chat/retried", "secret")["version"]
-    proxy, is_cut = cut_after(a, b"chat/retried")
-    eraser = mesh.run("eraser", [os.path.join(BIN, "weftctl"), "-s", f"{proxy},{b.clients}", "-t",
-                                 "2m", "topic", "erase", "chat/retried", version, "--retry"])
-    wait_until(lambda: not history(mesh, c, "chat/retried"), "the first attempt is executed")
-    is_cut.set()
+    with Stall(a, b"chat/retried") as proxy:
+        eraser = mesh.run("eraser", [
+            os.path.join(BIN, "weftctl"), "-s", f"{proxy.address},{b.clients}", "-t", "2m",
+            "topic", "erase", "chat/retried", version, "--retry"])
+        wait_until(lambda: not history(mesh, c, "chat/retried"), "the first attempt is executed")
     check(eraser.wait_exit() == 0, f"the retry succeeds: {eraser.log()}")
 
 

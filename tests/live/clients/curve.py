@@ -13,9 +13,9 @@ from _python import LIMIT_S, weft
 class Distant(Proxy):
     """Delays each handshake until the client has dialled its next address."""
 
-    def serve(self, client):
+    def route(self, host):
         time.sleep(0.4)
-        super().serve(client)
+        return super().route(host)
 
 
 async def node_of_python(servers, **options):

@@ -1,43 +1,25 @@
 """libweft's retries at real nodes: writes whose replies were lost are executed once, in order."""
 
 import os
-import select
 import signal
-import socket
 import subprocess
-import threading
 
 from _mesh import SOURCE, check, run_tests, wait_until
+from _proxy import Forwarder
 
 LIBRARY = os.path.join(os.environ["WEFT_BUILD"], "lib")
 
 
-class ReplyDropper:
+class ReplyDropper(Forwarder):
     """A proxy for one client connection. Drops what the node sends once `drops` is set."""
 
-    def __init__(self, node):
-        self.drops = False
-        self.node = socket.create_connection(("127.0.0.1", node.port("clients")))
-        self.listener = socket.create_server(("127.0.0.1", 0))
-        self.address = f"127.0.0.1:{self.listener.getsockname()[1]}"
-        threading.Thread(target=self.forward, daemon=True).start()
+    drops = False
 
-    def forward(self):
-        with self.listener:
-            client, _ = self.listener.accept()
-        with client, self.node:
-            try:
-                while True:
-                    source = select.select([client, self.node], [], [])[0][0]
-                    data = source.recv(65536)
-                    if not data:
-                        return
-                    if source is client:
-                        self.node.sendall(data)
-                    elif not self.drops:
-                        client.sendall(data)
-            except OSError:
-                pass
+    def prepare(self, connection):
+        self.stop_listening()
+
+    def to_client(self, chunks):
+        return (chunk for chunk in chunks if not self.drops)
 
 
 def history(mesh, node, path):
@@ -58,7 +40,7 @@ def pipelined_publishes_survive_lost_replies_and_their_node(mesh):
         wait_until(lambda: mesh.json(node, "topic", "rules")["rules"], f"{node.name} has the rule")
     publishers = {}
     for path in (f"orders/{number}" for number in range(6)):  # at several sequencers
-        proxy = ReplyDropper(a)
+        proxy = ReplyDropper(a.clients)
         process = mesh.run("publisher", [program, "publish", f"{proxy.address},{b.clients}", path,
                                          "m"], env=dict(os.environ, LD_LIBRARY_PATH=LIBRARY))
         publishers[path] = process, proxy

@@ -5,11 +5,11 @@ import os
 import signal
 import socket
 import subprocess
-import threading
 import time
 
 from _keys import Keys
 from _mesh import SOURCE, check, run_tests, wait_until
+from _proxy import Forwarder
 
 LIBRARY = os.path.join(os.environ["WEFT_BUILD"], "lib")
 SANITIZE = ["-fsanitize=thread"] if os.environ.get("WEFT_PROFILE") == "tsan" else []
@@ -49,35 +49,19 @@ def a_subscriber_learns_when_all_values_have_come(mesh):
     run_program(mesh, "_snapshots.c")
 
 
-class SlowLink:
+class SlowLink(Forwarder):
     """Passes on 2 MB/s to a node, with a small window, as over a distance."""
 
+    CHUNK_BYTES, SHUTDOWN = 8192, socket.SHUT_WR
+
     def __init__(self, node):
-        host, port = node.clients.rsplit(":", 1)
-        self.node = (host, int(port))
-        self.listener = socket.socket()
+        super().__init__(node.clients)
         self.listener.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 8192)
-        self.listener.bind(("127.0.0.1", 0))
-        self.listener.listen()
-        self.address = "%s:%d" % self.listener.getsockname()
-        threading.Thread(target=self.accept, daemon=True).start()
 
-    def accept(self):
-        while True:
-            client, node = self.listener.accept()[0], socket.create_connection(self.node)
-            for reads, writes, pause_s in ((client, node, 0.004), (node, client, 0)):
-                threading.Thread(target=self.pass_on, args=(reads, writes, pause_s),
-                                 daemon=True).start()
-
-    @staticmethod
-    def pass_on(reads, writes, pause_s):
-        try:
-            while data := reads.recv(8192):
-                writes.sendall(data)
-                time.sleep(pause_s)
-            writes.shutdown(socket.SHUT_WR)
-        except OSError:
-            pass  # one side is gone
+    def to_node(self, chunks):
+        for chunk in chunks:
+            yield chunk
+            time.sleep(0.004)
 
 
 def end_early(mesh, node, *keys):

@@ -6,8 +6,10 @@ import json
 import os
 import resource
 import signal
+import time
 
 from _mesh import check, run_tests
+from _proxy import Forwarder
 from _python import LIMIT_S, until, weft
 from python_client import fails
 
@@ -36,35 +38,31 @@ def a_client_leaves_a_node_that_hangs(mesh):
     asyncio.run(run())
 
 
-async def throttled(address):
-    """A server that passes on to the address, and lets 2 KB back each 50 ms."""
-    async def pass_on(reader, writer, pause_s):
-        while data := await reader.read(2000):
-            writer.write(data)
-            await asyncio.sleep(pause_s)
-        writer.close()
+class Throttle(Forwarder):
+    """Forwards 2 KB to the client every 50 ms."""
 
-    async def serve(reader, writer):
-        node_reader, node_writer = await asyncio.open_connection(*address.rsplit(":", 1))
-        await asyncio.gather(pass_on(reader, node_writer, 0), pass_on(node_reader, writer, 0.05))
+    CHUNK_BYTES = 2000
 
-    return await asyncio.start_server(serve, "127.0.0.1", 0)
+    def to_client(self, chunks):
+        for chunk in chunks:
+            yield chunk
+            time.sleep(0.05)
 
 
 def a_frame_that_takes_long_is_no_silence(mesh):
     a = mesh.start("a")
     mesh.wait_ready(a)
 
-    async def run():
+    async def run(slow):
         lost = []
-        async with weft.Client(a.clients) as publisher, await throttled(a.clients) as server:
+        async with weft.Client(a.clients) as publisher:
             await publisher.set("t", bytes(70000))
-            slow = "%s:%d" % server.sockets[0].getsockname()
             async with weft.Client(slow, silence=0.8, lost=lost.append) as client:
                 row, = await client.fetch("t")
                 check((row.value_bytes, lost) == (70000, []), f"it comes in one go: {lost}")
 
-    asyncio.run(run())
+    with Throttle(a.clients) as proxy:
+        asyncio.run(run(proxy.address))
 
 
 def what_was_cancelled_leaves_nothing_at_the_node(mesh):

@@ -34,12 +34,13 @@ def clients_stay_behind_their_load_balancer(mesh):
                                       f"path/{i}", "hi"]) for i in range(6)]
         for stream in streams:
             stream.wait_log(r"weftctl: ready")
-        check(len(balancer.live) == 6, "all came through it")
+        check(len(balancer.connections) == 6, "all came through it")
         balancer.use(a, c)
         b.signal(signal.SIGTERM)
         b.wait_exit()
         for event in ("their node has stopped", "they were cut"):
-            wait_until(lambda: len(balancer.live) == 6, f"all are back behind it after {event}")
+            wait_until(lambda: len(balancer.connections) == 6,
+                       f"all are back behind it after {event}")
             for i in range(6):
                 mesh.ctl(a, "req", "--wait", "20s", f"path/{i}")
             check(balancer.cut_all() == 6, f"nobody has left it after {event}")

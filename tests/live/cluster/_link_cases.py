@@ -71,7 +71,7 @@ async def connection_dies_behind_a_proxy(lane):
     nodes = await lane.start(3, has_proxies=True)
     load = await Load(lane).start()
     began = now()
-    lane.proxies[2].swallow(nodes[0])
+    lane.proxies[2, FORWARD].swallow(nodes[0])
     await eventually(lambda: " link-stalled name=n2 " in nodes[0].log(), "it is replaced")
     recovered_s = await load.wait_recovered(nodes, began)
     check(sum(lane.count_logged("stepped-out")) == 0, "nobody steps out")
@@ -84,15 +84,15 @@ async def reply_is_lost_with_its_connection(lane):
 
     def work(_):
         if not connections:
-            connections.append(lane.proxies[0].swallow(b))
+            connections.append(lane.proxies[0, FORWARD].swallow(b))
         return "the-result"
     await (await lane.connect(b.url)).handle("work", work)
     caller = await lane.connect(a.url)
     call = lane.spawn(caller.request("work", is_idempotent=True, timeout=60))
-    await eventually(lambda: connections and b"the-result" in connections[0]["swallowed"],
+    await eventually(lambda: connections and b"the-result" in connections[0].swallowed,
                      "the reply is on its way")
     began = now()
-    connections[0]["writer"].transport.abort()
+    connections[0].cut()
     await call
     return f"answered in {now() - began:.1f} s, {await load.verify()}"
 

@@ -4,6 +4,7 @@ import asyncio
 
 from _mesh import check
 from _mqtt import settings
+from _proxy import Forwarder
 from _python import LIMIT_S, until, weft
 from _releases import for_releases, run_with_releases, start_mesh
 from _traffic import running
@@ -16,17 +17,9 @@ def a_worker_passes_through_an_older_node(mesh, release):
     # Over WebSocket a client learns no addresses, so the test decides where it goes.
     backends = [a, b, c]
 
-    async def copy(reader, writer):
-        try:
-            while data := await reader.read(1 << 16):
-                writer.write(data)
-        finally:
-            writer.close()
-
-    async def forward(reader, writer):
-        port = backends[0].wait_log(r" listening .* web=\S+:(\d+)").group(1)
-        far = await asyncio.open_connection("127.0.0.1", port)
-        await asyncio.gather(copy(reader, far[1]), copy(far[0], writer), return_exceptions=True)
+    class Balancer(Forwarder):
+        def route(self, host):
+            return "127.0.0.1", backends[0].wait_log(r" listening .* web=\S+:(\d+)").group(1)
 
     async def drain_next():
         node = backends.pop(0)
@@ -34,8 +27,8 @@ def a_worker_passes_through_an_older_node(mesh, release):
         await asyncio.to_thread(node.wait_exit)
 
     async def run():
-        proxy, served = await asyncio.start_server(forward, "127.0.0.1", 0), []
-        async with weft.Client(f"ws://127.0.0.1:{proxy.sockets[0].getsockname()[1]}", name="w",
+        proxy, served = Balancer(), []
+        async with weft.Client(f"ws://{proxy.address}", name="w",
                                expiry=600, timeout=LIMIT_S) as worker, \
                 weft.Client(c.clients, timeout=LIMIT_S) as office:
             await office.handle("office", lambda request: served.append(request.value))

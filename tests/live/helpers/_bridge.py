@@ -3,19 +3,18 @@
 The ctest fixture bridge_packages installs its packages, because the tests have no network.
 """
 
-import asyncio
 import contextlib
 import json
 import pathlib
 import shutil
 import signal
-import threading
 import time
 from typing import Any
 
 from _mesh import BIN, SOURCE, Mesh, Process, check, wait_until
 from _mqtt import Client, cluster, connect
 from _brokers import start_mosquitto, write
+from _proxy import Delay
 
 PACKAGES = pathlib.Path(BIN).parent / "bridge"
 EXAMPLE = pathlib.Path(SOURCE, "examples/bridge")
@@ -38,25 +37,6 @@ def start_bridge(mesh: Mesh, nodes: list[Any], label: str = "bridge", **changes:
               "remote": {"urls": ["mqtt://127.0.0.1:1883"]}, **changes}
     return mesh.run(label, ["node", str(folder / "bridge.mjs"),
                             write(mesh, f"{label}.json", json.dumps(config))])
-
-
-def start_delay(port: int, delay_s: float) -> None:
-    """Forwards a port to mosquitto, and delays both directions."""
-    async def relay(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        later = asyncio.get_running_loop().call_later
-        with contextlib.suppress(OSError):
-            while data := await reader.read(1 << 20):
-                later(delay_s, lambda piece: writer.is_closing() or writer.write(piece), data)
-        later(delay_s, writer.close)
-
-    async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        with contextlib.closing(writer), contextlib.suppress(OSError):
-            source, target = await asyncio.open_connection("127.0.0.1", 1883)
-            await asyncio.gather(relay(reader, target), relay(source, writer))
-
-    loop = asyncio.new_event_loop()
-    loop.run_until_complete(asyncio.start_server(serve, "127.0.0.1", port))
-    threading.Thread(target=loop.run_forever, daemon=True).start()
 
 
 class Stream:
@@ -88,7 +68,7 @@ class Site:
                              "--set", "sessions.inbox_bytes=64MiB")
         self.up, self.down = Stream("devices/1"), Stream("site7/commands/1")
         self.start_cloud()
-        start_delay(1884, 0.025)
+        Delay("127.0.0.1:1883", 0.025, listen=("127.0.0.1", 1884))
         self.device = connect(self.nodes[2], "device", persistent=True)
         self.device.subscribe("commands/#")
         self.bridge = self.start_copy("first")

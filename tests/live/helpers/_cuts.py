@@ -10,6 +10,39 @@ import socket
 import threading
 
 from _mesh import wait_until
+from _proxy import Forwarder
+
+
+class Port(Forwarder):
+    """One port of a Way."""
+
+    SHUTDOWN = socket.SHUT_WR
+
+    def __init__(self, way, host, port):
+        self.way = way
+        super().__init__(f"127.0.0.1:{port}", listen=(host, port))
+
+    def route(self, host):
+        self.way.is_open.wait()
+        return self.target
+
+    def receive(self, connection, source):
+        way, cuts = self.way, self.way.cuts
+        while True:
+            if way.cuts > cuts:
+                cuts = way.cuts
+                way.waiting.add(threading.current_thread())
+                way.has_let_out.wait()
+            if not select.select([source], [], [], 0.02)[0]:
+                way.waiting.discard(threading.current_thread())
+            elif way.cuts == cuts:
+                if not (chunk := source.recv(self.CHUNK_BYTES)):
+                    return
+                yield chunk
+
+    def pump(self, chunks, sink):
+        super().pump(chunks, sink)
+        self.way.waiting.discard(threading.current_thread())
 
 
 class Way:
@@ -22,48 +55,7 @@ class Way:
         self.has_let_out.set()
         self.cuts = 0
         self.waiting = set()  # directions of old connections that may still hold something
-        self.listeners = [socket.create_server((host, port), backlog=64) for port in ports]
-        for listener in self.listeners:
-            threading.Thread(target=self.accept, args=(listener,), daemon=True).start()
-
-    def accept(self, listener):
-        port = listener.getsockname()[1]
-        while True:
-            dialler, _ = listener.accept()
-            self.is_open.wait()
-            try:
-                node = socket.create_connection(("127.0.0.1", port), timeout=10)
-            except OSError:
-                dialler.close()
-                continue
-            for pair in ((dialler, node), (node, dialler)):
-                for sock in pair:
-                    sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-                    sock.settimeout(None)
-                threading.Thread(target=self.pass_on, args=pair, daemon=True).start()
-
-    def pass_on(self, source, target):
-        """One direction. Its end is passed on too, and ends the other one only through the peer."""
-        me, cuts = threading.get_ident(), self.cuts
-        try:
-            while True:
-                if self.cuts > cuts:
-                    cuts = self.cuts
-                    self.waiting.add(me)
-                    self.has_let_out.wait()
-                if not select.select([source], [], [], 0.02)[0]:
-                    self.waiting.discard(me)
-                    continue
-                if self.cuts > cuts:
-                    continue
-                data = source.recv(65536)
-                if not data:
-                    break
-                target.sendall(data)
-            target.shutdown(socket.SHUT_WR)
-        except OSError:
-            pass
-        self.waiting.discard(me)
+        self.ports = [Port(self, host, port) for port in ports]
 
     def cut(self):
         self.is_open.clear()

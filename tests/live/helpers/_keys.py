@@ -102,21 +102,15 @@ class Recorder(Proxy):
         self.flip_at = flip_at
         super().__init__(target)
 
-    def pass_on(self, client, node, left):
-        import select
-        while not self.is_over:
-            ready, _, _ = select.select([client, node], [], [], 1)
-            for sock in ready:
-                data = sock.recv(65536)
-                if not data:
-                    return
-                if sock is client:
-                    data = self.damage(data)
-                    self.sent += data
-                    node.sendall(data)
-                else:
-                    self.answered += data
-                    client.sendall(data)
+    def to_node(self, chunks):
+        for chunk in map(self.damage, chunks):
+            self.sent += chunk
+            yield chunk
+
+    def to_client(self, chunks):
+        for chunk in chunks:
+            self.answered += chunk
+            yield chunk
 
     def damage(self, data):
         at = None if self.flip_at is None else self.flip_at - len(self.sent)

@@ -13,6 +13,7 @@ import urllib.error
 from _machines import http
 from _mesh import BIN, SMALL, Mesh, check
 from _partitions import CLIENT_PORT, WEB_PORT, change_rules
+from _proxy import Forwarder
 from _python import weft
 
 GOSSIP, FORWARD = CLIENT_PORT + 1, CLIENT_PORT + 2
@@ -34,51 +35,31 @@ def readiness(node):
         return f"{error.code} {error.read().decode().strip()}"
 
 
-class Proxy:
-    """A TCP proxy in front of a node. It closes connections while the node is down."""
+class Swallower(Forwarder):
+    """A proxy in front of one port of a node."""
 
-    def __init__(self, host, backend):
-        self.host, self.backend, self.connections = host, backend, []
+    def prepare(self, connection):
+        connection.is_dead, connection.swallowed = False, b""
 
-    async def start(self):
-        self.servers = [await asyncio.start_server(self.serve, self.host, port)
-                        for port in (CLIENT_PORT, GOSSIP, FORWARD)]
-
-    async def serve(self, reader, writer):
-        port = writer.get_extra_info("sockname")[1]
-        try:
-            far_reader, far_writer = await asyncio.open_connection(self.backend, port)
-        except OSError:
-            return writer.close()
-        connection = {"from": writer.get_extra_info("peername")[0], "port": port, "is_dead": False,
-                      "writer": writer, "swallowed": b""}
-        self.connections.append(connection)
-        await asyncio.gather(self.pump(connection, reader, far_writer),
-                             self.pump(connection, far_reader, writer))
-
-    async def pump(self, connection, reader, writer):
-        try:
-            while data := await reader.read(1 << 16):
-                if connection["is_dead"]:
-                    connection["swallowed"] += data
-                else:
-                    writer.write(data)
-        except OSError:
-            pass
-        writer.close()
+    def receive(self, connection, source):
+        for chunk in super().receive(connection, source):
+            if connection.is_dead:
+                connection.swallowed += chunk
+            else:
+                yield chunk
 
     def swallow(self, sender):
-        """Goes on acknowledging the sender's forward connection, but delivers nothing more."""
-        connection = [each for each in self.connections
-                      if (each["from"], each["port"]) == (sender.host, FORWARD)][-1]
-        connection["is_dead"] = True
+        """Goes on acknowledging the sender's connection, but delivers nothing more."""
+        with self.lock:
+            connection = [each for each in self.connections if each.host == sender.host][-1]
+        connection.is_dead = True
         return connection
 
 
 class Lane:
     def __init__(self, number, mesh, is_majority):
         self.number, self.mesh, self.is_majority = number, mesh, is_majority
-        self.clients, self.tasks, self.proxies = [], [], []
+        self.clients, self.tasks, self.proxies = [], [], {}
 
     def host(self, index, is_proxy=False):
         return f"127.0.{1 + self.number}.{(111 if is_proxy else 11) + index}"
@@ -100,8 +81,9 @@ class Lane:
             self.settings += [f"expect={count}", f"writes.min_members={count // 2 + 1}"]
             self.settings += ["sessions.safety=majority"] * (count <= 7)  # its limit
         for index in range(count * has_proxies):
-            self.proxies.append(Proxy(self.host(index, True), self.host(index)))
-            await self.proxies[-1].start()
+            for port in (CLIENT_PORT, GOSSIP, FORWARD):
+                self.proxies[index, port] = Swallower(f"{self.host(index)}:{port}",
+                                                      listen=(self.host(index, True), port))
         self.nodes = [await self.start_node(index, BIN if index else first_programs)
                       for index in range(count)]
         await self.wait_ready()
@@ -149,6 +131,8 @@ class Lane:
         await asyncio.gather(*(each.close() for each in self.clients), return_exceptions=True)
         for process in self.mesh.processes:
             process.kill()
+        for proxy in self.proxies.values():
+            proxy.close()
 
 
 async def play_case(number, case, is_majority, slots):

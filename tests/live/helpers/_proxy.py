@@ -1,8 +1,10 @@
-"""_proxy.py - a TCP proxy that breaks connections, at any byte and in several ways; a load
-balancer; and the links of a mesh, each of which can be cut by itself. Seeded: the same seed cuts
-after the same numbers of bytes."""
+"""_proxy.py - the tests' TCP proxy. Forwarder copies bytes, and its subclasses add faults: Delay
+adds latency, Proxy breaks connections, and Balancer spreads them over nodes. Links puts a Proxy on
+each link of a mesh."""
 
+import contextlib
 import itertools
+import queue
 import random
 import select
 import socket
@@ -15,37 +17,46 @@ from _mesh import check
 ABRUPT = struct.pack("ii", 1, 0)  # SO_LINGER: RST instead of FIN
 
 
-def peer_host(sock):
-    try:
-        return sock.getpeername()[0]
-    except OSError:  # it has just ended
-        return None
+def start_thread(function, *args):
+    thread = threading.Thread(target=function, args=args, daemon=True)
+    thread.start()
+    return thread
 
 
-class Proxy:
-    """Listens on a free loopback port and passes on to `target` ("host:port").
+def shut_down(sock, how=socket.SHUT_RDWR):
+    with contextlib.suppress(OSError):  # it has already ended
+        sock.shutdown(how)
 
-    bytes_range: each connection lives for so many bytes, both ways together, drawn anew for each;
-    None: until cut_all. How it then ends is drawn too: FIN or RST towards both sides, or only
-    towards the client while the node goes on believing in it (half open), until close().
-    listen: where to listen, if not at a free port.
-    stalled, refused: hosts that are cut off as long as they are in the set. What a stalled one
-    sends waits, and arrives later; a refused one's connections are closed as soon as they come."""
 
-    def __init__(self, target, bytes_range=None, seed=1, listen=("127.0.0.1", 0)):
-        host, port = target.rsplit(":", 1)
-        self.target = (host, int(port))
-        self.bytes_range = bytes_range
-        self.dice = random.Random(seed)
-        self.lock = threading.Lock()
-        self.live = []       # pairs of sockets
-        self.half_open = []  # sockets to the node that are kept though their client is gone
-        self.cuts = self.halves = 0
-        self.is_over = False
-        self.stalled, self.refused = set(), set()
+class Connection:
+    def __init__(self, host, client, node):
+        self.host, self.client, self.node = host, client, node  # `host` is the client's
+        self.sockets = client, node
+
+    def cut(self):
+        for sock in self.sockets:
+            shut_down(sock)
+
+
+class Forwarder:
+    """Forwards connections to `target` ("host:port"), or closes them if it is unreachable.
+
+    Most subclasses override to_node() or to_client() with a generator, which takes the chunks that
+    arrive and yields those to send. Each direction has a thread, so a generator may block, which
+    causes backpressure. The constructor starts accepting, so a subclass calls it last."""
+
+    CHUNK_BYTES = 65536
+    SHUTDOWN = socket.SHUT_RDWR  # of one side when the other ends; SHUT_WR is a half-close
+
+    def __init__(self, target=None, listen=("127.0.0.1", 0)):
+        if target:
+            host, port = target.rsplit(":", 1)
+            self.target = host, int(port)
+        self.lock, self.connections = threading.Lock(), []
         self.listener = socket.create_server(listen, backlog=1024)
         self.address = "%s:%d" % self.listener.getsockname()
-        threading.Thread(target=self.accept, daemon=True).start()
+        self.clients = self.address  # so that it can stand in for a node
+        start_thread(self.accept)
 
     def __enter__(self):
         return self
@@ -54,100 +65,175 @@ class Proxy:
         self.close()
 
     def accept(self):
-        while not self.is_over:
-            try:
-                client, _ = self.listener.accept()
-            except OSError:
+        with self.listener, contextlib.suppress(OSError):
+            while True:
+                client, (host, _) = self.listener.accept()
+                start_thread(self.serve, client, host)
+
+    def serve(self, client, host):
+        try:
+            node = socket.create_connection(self.route(host), timeout=10)
+        except OSError:
+            return client.close()
+        node.settimeout(None)
+        connection = Connection(host, client, node)
+        for sock in connection.sockets:
+            sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        with self.lock:
+            self.prepare(connection)
+            self.connections.append(connection)
+        replies = start_thread(self.pump, self.to_client(self.receive(connection, node)), client)
+        self.pump(self.to_node(self.receive(connection, client)), node)
+        replies.join()
+        with self.lock:
+            if connection in self.connections:
+                self.connections.remove(connection)
+            self.finish(connection)
+
+    def pump(self, chunks, sink):
+        try:
+            for chunk in chunks:
+                sink.sendall(chunk)
+        except OSError:
+            if self.SHUTDOWN == socket.SHUT_WR:
+                return  # a reset must not look like an orderly half-close
+        shut_down(sink, self.SHUTDOWN)
+
+    def route(self, host):
+        """Returns the target for a new connection from `host`, or raises OSError to close it."""
+        return self.target
+
+    def prepare(self, connection):
+        """Sets up a subclass's state for a new connection."""
+
+    def receive(self, connection, source):
+        """Yields the chunks of either direction."""
+        while chunk := source.recv(self.CHUNK_BYTES):
+            yield chunk
+
+    def to_node(self, chunks):
+        return chunks
+
+    def to_client(self, chunks):
+        return chunks
+
+    def finish(self, connection):
+        for sock in connection.sockets:
+            sock.close()
+
+    def cut(self, where=lambda connection: True):
+        """Ends the current connections that match, and returns their number."""
+        with self.lock:
+            chosen = list(filter(where, self.connections))
+            for connection in chosen:
+                self.connections.remove(connection)
+                connection.cut()
+        return len(chosen)
+
+    def stop_listening(self):
+        shut_down(self.listener)
+
+    def close(self):
+        self.stop_listening()
+        self.cut()
+
+
+class Delay(Forwarder):
+    """Delays the data and the end of both directions. It buffers without limit."""
+
+    def __init__(self, target, delay_s, listen):
+        self.delay_s = delay_s
+        super().__init__(target, listen)
+
+    def receive(self, connection, source):
+        pending = queue.SimpleQueue()
+
+        def read_ahead(chunks):
+            with contextlib.suppress(OSError):
+                for chunk in chunks:
+                    pending.put((time.monotonic(), chunk))
+            pending.put((time.monotonic(), b""))
+
+        start_thread(read_ahead, super().receive(connection, source))
+        while True:
+            arrived, chunk = pending.get()
+            time.sleep(max(0, arrived + self.delay_s - time.monotonic()))
+            if not chunk:
                 return
-            threading.Thread(target=self.serve, args=(client,), daemon=True).start()
+            yield chunk
+
+
+class Proxy(Forwarder):
+    """Breaks connections. Each ends with FIN or RST, at random. The same seed draws the same ends
+    and the same numbers of bytes.
+
+    bytes_range: each connection is cut after a number of bytes in this range, counting both
+    directions. It may then also stay half open at the node, until close().
+    stalled, refused: sets of hosts that are cut off. The data of a stalled host arrives once it is
+    removed from the set. The connections of a refused host are closed."""
+
+    SHUTDOWN = socket.SHUT_RD  # wakes the other direction, and leaves FIN or RST to finish()
+
+    def __init__(self, target=None, bytes_range=None, seed=1, listen=("127.0.0.1", 0)):
+        self.bytes_range, self.dice = bytes_range, random.Random(seed)
+        self.half_open = []  # sockets to the node that are kept though their client is gone
+        self.cuts = self.halves = 0
+        self.stalled, self.refused, self.is_over = set(), set(), False
+        super().__init__(target, listen)
 
     def wait_passable(self, host):
-        """Until nothing stalls the host; false: it is refused, or all is over."""
         while host in self.stalled and not self.is_over:
             time.sleep(0.02)
-        return host not in self.refused and not self.is_over
+        if host in self.refused or self.is_over:
+            raise ConnectionRefusedError
 
-    def serve(self, client):
-        if not self.wait_passable(client.getpeername()[0]):
-            client.close()
-            return
-        try:
-            node = socket.create_connection(self.target, timeout=10)
-        except OSError:
-            client.close()
-            return
-        with self.lock:
-            left = self.dice.randint(*self.bytes_range) if self.bytes_range else None
-            pair = (client, node)
-            self.live.append(pair)
-        for sock in pair:
-            sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+    def route(self, host):
+        self.wait_passable(host)
+        return self.target
+
+    def prepare(self, connection):
+        connection.bytes_left = self.dice.randint(*self.bytes_range) if self.bytes_range else None
+        for sock in connection.sockets:
             sock.settimeout(10)
-        try:
-            self.pass_on(client, node, left)
-        except OSError:
-            pass
-        with self.lock:
-            if pair in self.live:
-                self.live.remove(pair)
-        self.end(client, node)
 
-    def pass_on(self, client, node, left):
-        """Until one side ends, or the bytes are used up: the last piece is cut in the middle."""
-        other = {client: node, node: client}
-        host = client.getpeername()[0]
-        while True:
-            ready, _, _ = select.select([client, node], [], [], 1)
-            if not self.wait_passable(host):
-                return
-            for sock in ready:
-                data = sock.recv(65536)
-                if not data:
+    def receive(self, connection, source):
+        while connection.bytes_left != 0:
+            is_readable = select.select([source], [], [], 1)[0]
+            self.wait_passable(connection.host)
+            if is_readable:
+                if not (chunk := source.recv(self.CHUNK_BYTES)):
                     return
-                if left is not None and len(data) >= left:
-                    other[sock].sendall(data[:left])
-                    with self.lock:
-                        self.cuts += 1
-                    return
-                if left is not None:
-                    left -= len(data)
-                other[sock].sendall(data)
+                yield self.truncate(connection, chunk) if self.bytes_range else chunk
 
-    def end(self, client, node):
+    def truncate(self, connection, chunk):
         with self.lock:
-            way = self.dice.randrange(3)
-            if way == 2 and self.bytes_range and not self.is_over:
-                self.half_open.append(node)
-                self.halves += 1
-        for sock in (client, node):
-            if sock in self.half_open:
-                continue
-            try:
-                if way == 1:
-                    sock.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, ABRUPT)
-                sock.close()
-            except OSError:
-                pass
+            chunk = chunk[:connection.bytes_left]
+            connection.bytes_left -= len(chunk)
+            if chunk and connection.bytes_left == 0:
+                self.cuts += 1
+        return chunk
+
+    def finish(self, connection):
+        ending = self.dice.choice(("close", "reset", "half open"))
+        if ending == "half open" and self.bytes_range and not self.is_over:
+            self.half_open.append(connection.node)
+            self.halves += 1
+            return connection.client.close()
+        if ending == "reset":
+            for sock in connection.sockets:
+                sock.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, ABRUPT)
+        super().finish(connection)
 
     def cut_all(self, host=None, share=1):
-        """Ends all connections that are there now, or those of one host; returns how many. share:
-        of them, drawn at random."""
+        """Cuts a random share of all connections, or of one host's, and returns their number."""
+        count = self.cut(lambda each: host in (None, each.host) and self.dice.random() < share)
         with self.lock:
-            pairs = [pair for pair in self.live if host in (None, peer_host(pair[0])) and
-                     self.dice.random() < share]
-            self.live = [pair for pair in self.live if pair not in pairs]
-            self.cuts += len(pairs)
-        for pair in pairs:
-            for sock in pair:
-                try:
-                    sock.shutdown(socket.SHUT_RDWR)
-                except OSError:
-                    pass
-        return len(pairs)
+            self.cuts += count
+        return count
 
     def close(self):
         self.is_over = True
-        self.listener.close()
+        self.stop_listening()
         self.cut_all()
         for sock in self.half_open:
             sock.close()
@@ -160,8 +246,7 @@ class Balancer(Proxy):
     def __init__(self, *nodes, is_random=False):
         self.is_random = is_random
         self.use(*nodes)
-        super().__init__(nodes[0].clients)
-        self.clients = self.address  # as a node has it
+        super().__init__()
 
     def use(self, *nodes):
         addresses = [("127.0.0.1", node.port("clients")) for node in nodes]
@@ -171,10 +256,6 @@ class Balancer(Proxy):
     @property
     def target(self):
         return next(self.targets)
-
-    @target.setter
-    def target(self, _):
-        pass
 
 
 class Links:

@@ -2,7 +2,6 @@
 most once, also to servers that answer late, wrongly, half or not at all."""
 
 import asyncio
-import contextlib
 import json
 import os
 import re
@@ -17,6 +16,7 @@ import urllib.request
 
 from _hooks import HOOKS, OPEN, Shop, free_port, name_addresses, need_hooks, open_shop, serve, write
 from _mesh import BIN, SOURCE, check, in_own_network, need, run_tests, wait_until
+from _proxy import Forwarder
 from _python import until, weft
 from _tls import ECDSA, Pair
 from _web import start
@@ -91,7 +91,7 @@ def a_request_is_posted_at_most_once(mesh):
         check(count == (2 if path == "/cut" else 1), f"{path} was posted {count} times")
 
 
-class Relay:
+class Relay(Forwarder):
     """Forwards one client to a node and records what the client sends. After the node has sent
     MARK, its further bytes are held back until `released` is set."""
 
@@ -99,25 +99,21 @@ class Relay:
 
     def __init__(self, node):
         self.sent, self.released = b"", threading.Event()
-        self.listener = socket.create_server(("127.0.0.1", 0))
-        self.clients = "%s:%d" % self.listener.getsockname()
-        threading.Thread(target=self.forward_to_node, args=(node,), daemon=True).start()
+        super().__init__(node.clients)
 
-    def forward_to_node(self, node):
-        client = self.listener.accept()[0]
-        server = socket.create_connection(("127.0.0.1", int(node.clients.rsplit(":", 1)[1])))
-        threading.Thread(target=self.forward_to_client, args=(server, client), daemon=True).start()
-        with contextlib.suppress(ConnectionError):
-            while data := client.recv(65536):
-                self.sent += data
-                server.sendall(data)
+    def prepare(self, connection):
+        self.stop_listening()
 
-    def forward_to_client(self, server, client):
-        with contextlib.suppress(ConnectionError):
-            while data := server.recv(65536):
-                client.sendall(data)
-                if self.MARK.encode() in data:
-                    self.released.wait()
+    def to_node(self, chunks):
+        for chunk in chunks:
+            self.sent += chunk
+            yield chunk
+
+    def to_client(self, chunks):
+        for chunk in chunks:
+            yield chunk
+            if self.MARK.encode() in chunk:
+                self.released.wait()
 
 
 def a_deadline_is_left_to_the_node(mesh):

@@ -5,6 +5,7 @@ import asyncio
 import contextlib
 import dataclasses
 import inspect
+import itertools
 import json
 import os
 import pathlib
@@ -13,6 +14,7 @@ import time
 
 import _mqtt
 from _mesh import BIN, SMALL, Failed, check
+from _proxy import Forwarder
 from _python import LIMIT_S, weft
 from _users import hash_of
 
@@ -61,34 +63,18 @@ class Stream:
             await asyncio.sleep(PERIOD_S)
 
 
-class Balancer:
+class Balancer(Forwarder):
     """A TCP load balancer for one of the nodes' ports, which uses world.backends in turn."""
 
-    async def start(self, world, port):
-        self.world, self.port, self.writers, self.turn = world, port, set(), 0
-        self.server = await asyncio.start_server(self.serve, world.host(250), port)
-        return self
+    def __init__(self, world, port):
+        self.world, self.port, self.turns = world, port, itertools.count(1)
+        super().__init__(listen=(world.host(250), port))
 
-    async def serve(self, reader, writer):
-        self.turn += 1
-        nodes = self.world.backends
-        with contextlib.suppress(OSError, asyncio.CancelledError), contextlib.closing(writer):
-            if nodes:
-                far = await asyncio.open_connection(nodes[self.turn % len(nodes)].host, self.port)
-                with contextlib.closing(far[1]):
-                    await asyncio.gather(self.copy(reader, far[1]), self.copy(far[0], writer))
-
-    async def copy(self, reader, writer):
-        self.writers.add(writer)
-        with contextlib.suppress(OSError), contextlib.closing(writer):
-            while data := await reader.read(1 << 18):
-                writer.write(data)
-                await writer.drain()
-        self.writers.discard(writer)
-
-    def cut(self):
-        for writer in list(self.writers):
-            writer.transport.abort()
+    def route(self, host):
+        turn, nodes = next(self.turns), self.world.backends
+        if not nodes:
+            raise ConnectionRefusedError
+        return nodes[turn % len(nodes)].host, self.port
 
 
 class World:
@@ -150,7 +136,7 @@ class World:
             "".join(f"{name} {hash_of(name)} {roles}\n" for name, roles in self.users.items()))
         await self.start_nodes()
         self.backends = self.nodes[:1]
-        self.balancers = [await Balancer().start(self, port) for port in PORTS.values()]
+        self.balancers = [Balancer(self, port) for port in PORTS.values()]
         # Over WebSocket it learns no other address, so it returns to its node after a restart.
         self.controller = weft.Client(f"ws://{self.nodes[-1].host}:{PORTS['web']}",
                                       timeout=LIMIT_S)
@@ -168,8 +154,7 @@ class World:
         for node in self.live():
             node.kill()
         for balancer in self.balancers:
-            balancer.server.close()
-            balancer.cut()
+            balancer.close()
 
     async def wait_members(self):
         async def agree():

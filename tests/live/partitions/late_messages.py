@@ -5,6 +5,7 @@ import asyncio
 
 import _partitions
 from _mesh import check, run_tests
+from _proxy import Forwarder
 from _python import until, weft
 from _web import need_port
 
@@ -45,32 +46,6 @@ async def read(client, name, selector, late=False):
     reader = Reader(name)
     await client.subscribe(selector, reader.updates.append, last=0, late=late)
     return reader
-
-
-class Relay:
-    """Forwards connections to a node's web port, like a load balancer that can be switched."""
-
-    async def start(self, node):
-        self.node, self.writers = node, []
-        self.server = await asyncio.start_server(self.serve, "127.0.0.1", 0)
-        return f"ws://127.0.0.1:{self.server.sockets[0].getsockname()[1]}/weft"
-
-    async def serve(self, reader, writer):
-        node_reader, node_writer = await asyncio.open_connection(self.node.host,
-                                                                 _partitions.WEB_PORT)
-        self.writers += [writer, node_writer]
-        await asyncio.gather(self.copy(reader, node_writer), self.copy(node_reader, writer),
-                             return_exceptions=True)
-
-    async def copy(self, reader, writer):
-        while data := await reader.read(65536):
-            writer.write(data)
-        writer.close()
-
-    def switch(self, node):
-        self.node = node
-        while self.writers:
-            self.writers.pop().transport.abort()
 
 
 class Partition:
@@ -140,13 +115,14 @@ async def read_through_a_partition(mesh):
             late.append(await read(shared, f"{side}, late", PATH, late=True))
             plain.append(await read(shared, f"{side}, in that session", "chat/+"))
             plain.append(await read(alone, side, PATH))
-            relays.append(Relay())
-            client = await cluster.connect(await relays[-1].start(nodes[0]))
+            relays.append(Forwarder(f"{nodes[0].host}:{_partitions.WEB_PORT}"))
+            client = await cluster.connect(f"ws://{relays[-1].address}/weft")
             crossing.append(await read(client, f"{side}, crossing", PATH))
         await cluster.split()
         for side, other, relay, reader in zip(COUNTS, reversed(COUNTS), relays, crossing):
             await reader.wait_for(f"{side}{COUNTS[side]}")
-            relay.switch(cluster.sides[other][0])
+            relay.target = cluster.sides[other][0].host, _partitions.WEB_PORT
+            relay.cut()
         for reader in crossing:
             await until(reader.missed, f"{reader.name} is notified of the gap")
         await cluster.heal()
