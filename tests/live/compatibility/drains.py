@@ -17,7 +17,7 @@ def all_new_nodes_stop(mesh, release):
         for node in (old[0], new[0]):
             out, err = mesh.ctl(node, *words, code=None)
             check("VERSION_MISMATCH" in out + err, f"old nodes refuse {words}: {out}{err}")
-    cluster.stop(*new)
+    cluster.stop_and_remove(*new)
     cluster.broadcast(b"after")
     cluster.verify(names, [b"before", b"after"])
     check(cluster.gauges("peer_strikes") == [0, 0], "no message was invalid")

@@ -14,7 +14,7 @@ MESSAGES_MAX = 150  # per restart, so that all fit into a default inbox
 
 def restart_oldest(cluster, programs):
     old = cluster[0]
-    cluster.stop(old)
+    cluster.stop_and_remove(old)
     cluster.add(name=old.node_name, programs=programs)
     cluster.mesh.ctl(cluster[0], "-t", "50s", "check", "cluster", "--nodes", "3")
 
@@ -72,7 +72,7 @@ def nothing_is_lost(mesh, release):
     for step, programs in enumerate([BIN] * 3 + [release.programs] * 3, start=1):
         publish_during_restart(cluster, programs, sent)
         change_subscriptions(cluster, step)
-    cluster.stop(*cluster)
+    cluster.stop_and_remove(*cluster)
     start_release()  # from the files alone
     cluster.verify(names, sent)
     verify_subscriptions(cluster, step + 1)

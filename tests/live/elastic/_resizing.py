@@ -50,7 +50,7 @@ class Operator:
     def stop(self, step: dict[str, Any]) -> None:
         witness = self.nodes[-1]
         seen = len(witness.log())
-        self.nodes.stop(*self.nodes[:step["count"]])
+        self.nodes.stop_and_remove(*self.nodes[:step["count"]])
         if "view-installed" in step["text"]:
             wait_until(lambda: " view-installed" in witness.log()[seen:], "the view changes")
 

@@ -13,7 +13,7 @@ def all_nodes_stop_and_return(mesh):
     cluster = Elastic(mesh, 3, "expect=3", has_files=True)
     names = cluster.create(30)
     cluster.broadcast(b"kept")
-    cluster.stop(*cluster)
+    cluster.stop_and_remove(*cluster)
     Elastic(mesh, 3, "expect=3", has_files=True).verify(names, [b"kept"])
 
 
@@ -21,12 +21,12 @@ def a_drained_volume_revives_nothing(mesh):
     cluster = Elastic(mesh, 2, has_files=True)
     names = cluster.create(10)
     cluster.broadcast(b"kept")
-    cluster.stop(cluster[1])
-    cluster.kill(cluster[0])
+    cluster.stop_and_remove(cluster[1])
+    cluster.kill_and_remove(cluster[0])
     mesh.wait_ready(drained := cluster.add(name="n1"))
     check(not any(_mqtt.connect(drained, name, persistent=True).connack.is_present
                   for name in names), "its sessions file is empty")
-    cluster.kill(drained)
+    cluster.kill_and_remove(drained)
     mesh.wait_ready(cluster.add(name="n0"))
     cluster.verify(names, [b"kept"])
 
@@ -36,7 +36,7 @@ def an_incomplete_drain_fails_and_keeps_its_file(mesh):
                       has_files=True)
     names, leaving = cluster.create(44), cluster[1]
     cluster.broadcast(b"kept")
-    cluster.stop(leaving, code=1)
+    cluster.stop_and_remove(leaving, code=1)
     leaving.wait_log(r" drain-incomplete sessions=[1-9]")
     cluster.add(name="n1")
     cluster.wait_agreed()
@@ -46,10 +46,10 @@ def an_incomplete_drain_fails_and_keeps_its_file(mesh):
 def a_drain_without_reachable_members_fails(mesh):
     cluster = Elastic(mesh, 2, has_files=True)
     last = cluster[0]
-    cluster.kill(cluster[1])
+    cluster.kill_and_remove(cluster[1])
     cluster.wait_agreed()
     cluster.create(10)
-    cluster.stop(last, code=1)
+    cluster.stop_and_remove(last, code=1)
     last.wait_log(" drain-incomplete sessions=10")
 
 
@@ -60,7 +60,7 @@ def a_zone_fails(mesh):
     cluster.wait_agreed()
     names = cluster.create(60, cluster[::3])
     cluster.broadcast(b"kept")
-    cluster.kill(*cluster[::3])
+    cluster.kill_and_remove(*cluster[::3])
     cluster.wait_agreed()
     cluster.verify(names, [b"kept"])
 

@@ -16,7 +16,7 @@ def orphans_wait_for_a_new_node(mesh):
     cluster.wait_agreed()
     names = cluster.create(580)
     cluster.broadcast(b"kept")
-    cluster.kill(cluster[1])
+    cluster.kill_and_remove(cluster[1])
     cluster[0].wait_log(r" sessions-unhosted sessions=\d+ session=")
     wait_until(lambda: cluster.gauges("sessions_unhosted")[0] >= 580 - 300 - 256,
                "they are counted")
@@ -35,7 +35,7 @@ def a_full_holder_refuses_single_replicas(mesh):
     _mqtt.connect(cluster[0]).publish_many([(name, payload) for name in names])
     wait_until(lambda: mesh.counters(small)["copies_refused"] > 0, "replicas are refused")
     cluster.wait_agreed()
-    cluster.kill(cluster[0])
+    cluster.kill_and_remove(cluster[0])
     wait_until(lambda: sum(cluster.gauges("sessions_offline")) == 40, "each had a replica")
     for name in names:
         check(_mqtt.resume(cluster[0], name).message().payload == payload, f"{name} is intact")

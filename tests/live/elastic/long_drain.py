@@ -61,7 +61,7 @@ def a_large_node_drains(mesh):
     began = time.monotonic()
     busy_ms = measure(writer, reader, lambda _: leaving.process.poll() is None)
     took_s = time.monotonic() - began
-    cluster.stop(leaving)
+    cluster.stop_and_remove(leaving)
     cluster.wait_agreed()
     check(sum(cluster.gauges("sessions_offline")) >= SESSIONS, "the others host all sessions")
     for number in range(1000, SESSIONS - 1000, 500):
@@ -69,7 +69,7 @@ def a_large_node_drains(mesh):
     longest[1:] = map(longest_iteration_ms, cluster)
     print(f"  {leaving.wait_log('drained .*').group()}; p99 {busy_ms:.1f} ms; "
           f"longest iterations {longest} ms", flush=True)
-    cluster.kill(b, c)
+    cluster.kill_and_remove(b, c)
     check(max(longest) <= 50, "no iteration took over 50 ms of CPU time")
     check(took_s <= 25, f"the node has drained within 25 s: {took_s:.1f}")
 

@@ -45,7 +45,7 @@ def mistakes_and_missing_nodes(mesh: Mesh) -> None:
     operator.nodes[0].signal(signal.SIGSTOP)
     os.waitpid(operator.nodes[0].pid, os.WUNTRACED)
     operator.plan(3, code=4)
-    operator.nodes.kill(operator.nodes[0])
+    operator.nodes.kill_and_remove(operator.nodes[0])
     wait_until(lambda: all(mesh.members(each)["n0"] == "dead" for each in operator.nodes),
                "n0 is declared dead")
     plan = operator.plan(3, code=4)

@@ -59,16 +59,17 @@ class Cluster(list[Node]):
         node.signal(signal.SIGTERM)
         check(node.wait_exit(limit_s) == 0, f"{node.name} stops cleanly")
 
-    def stop(self, *nodes: Node, code: int = 0, how: int = signal.SIGTERM) -> None:
-        """Stops the nodes at once, and removes them from the list."""
+    def stop_and_remove(self, *nodes: Node, code: int = 0, how: int = signal.SIGTERM) -> None:
+        """Stops the nodes at once, and removes them from the list. That shifts the indexes, so
+        it suits only a start() that does not derive names or addresses from them."""
         for node in nodes:
             node.signal(how)
             self.remove(node)
         for node in nodes:
             check(node.wait_exit() == code, f"{node.name} exits with {code}")
 
-    def kill(self, *nodes: Node) -> None:
-        self.stop(*nodes, code=-signal.SIGKILL, how=signal.SIGKILL)
+    def kill_and_remove(self, *nodes: Node) -> None:
+        self.stop_and_remove(*nodes, code=-signal.SIGKILL, how=signal.SIGKILL)
 
     def wait_agreed(self) -> None:
         self.mesh.wait_agreed(*self)

@@ -71,7 +71,7 @@ def strand_sessions(cluster: Elastic) -> list[str]:
     names = cluster.create(5, cluster[-1:])
     cluster.broadcast(b"kept")
     cluster.wait_agreed()
-    cluster.stop(cluster[-1])
+    cluster.stop_and_remove(cluster[-1])
     expect_strict_failure(cluster, "sessions-stranded")  # also while it is pending
     return names
 

@@ -106,7 +106,7 @@ def stop_several(mesh, count, staying):
     leaving = cluster[staying:]
     for node in leaving:
         mesh.ctl(node, "topic", "set", f"last/{node.node_name}", "1", "--retry")
-    cluster.stop(*leaving)
+    cluster.stop_and_remove(*leaving)
     check(all(node.wait_log(r" drained .* migrated=[1-9]") for node in leaving), "all pushed")
     check(sum(cluster.gauges("sessions_offline")) == 60, "the survivors host every session")
     check(sum(cluster.gauges("sessions_adopted")) == 0, "none was left to adoption")
@@ -123,7 +123,7 @@ def restart_small_nodes(mesh, restarts):
     names, payloads = cluster.create(180), []
     for number in range(restarts + 1):
         node = cluster[0]
-        (cluster.stop if number < restarts else cluster.kill)(node)
+        (cluster.stop_and_remove if number < restarts else cluster.kill_and_remove)(node)
         cluster.add(name=node.node_name)
         cluster.wait_agreed()
         payloads.append(b"%d" % number)

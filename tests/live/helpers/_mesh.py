@@ -357,8 +357,8 @@ def run_tests(tests, loads=(), needs=()):
     have to meet. `needs` are those that all the functions have; see need()."""
     passed = failed = skipped = 0
     chosen = sys.argv[1:]
-    if chosen and not any(test.__name__ in chosen for test in [*tests, *loads]):
-        sys.exit(f"{sys.argv[0]} has no test named {' or '.join(chosen)}")
+    if unknown := sorted(set(chosen) - {test.__name__ for test in [*tests, *loads]}):
+        sys.exit(f"{sys.argv[0]} has no test named {' or '.join(unknown)}")
     is_slow = os.environ.get("WEFT_PROFILE") == "dev"
     if IS_LONG:
         print(f"WEFT_SEED={SEED}", flush=True)

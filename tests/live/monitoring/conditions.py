@@ -24,7 +24,7 @@ def settings_must_follow_the_size(mesh: Mesh) -> None:
     cluster.reload({"expect": 3, "writes.min_members": 3})
     expect_raised(cluster, "expect-too-low", "expect is 3 with 4 nodes", is_logged=False)
     cluster.reload({"expect": 4, "writes.min_members": 3})
-    cluster.stop(cluster[-1])
+    cluster.stop_and_remove(cluster[-1])
     expect_raised(cluster, "expect-too-high", "expect is 4 with 3 nodes", is_logged=False)
     cluster.reload({"expect": 3, "writes.min_members": 2})
     expect_healthy(cluster)

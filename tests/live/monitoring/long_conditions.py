@@ -20,7 +20,7 @@ def a_removal_gives_stranded_sessions_up(mesh: Mesh) -> None:
     expect_healthy(cluster)
     empty = cluster.add(f"topics.file={mesh.folder}/empty", name="n1")
     expect_healthy(cluster)
-    cluster.stop(empty)
+    cluster.stop_and_remove(empty)
     expect_healthy(cluster)
 
 
@@ -28,7 +28,7 @@ def stranded_sessions_outlast_a_rolling_restart(mesh: Mesh) -> None:
     cluster = Configured(mesh, 3, {}, *STRANDING)
     strand_sessions(cluster)
     for node in list(cluster):
-        cluster.stop(node)
+        cluster.stop_and_remove(node)
         cluster.add(name=node.node_name)
         run_check(cluster)
     expect_raised(cluster, "sessions-stranded", "n2 (5)")
@@ -44,7 +44,7 @@ def a_later_node_names_the_lost_ones(mesh: Mesh) -> None:
     cluster = Configured(mesh, 3, {}, *STRANDING)
     names = cluster.create(5, cluster[1:])
     cluster.wait_agreed()
-    cluster.kill(*cluster[1:])
+    cluster.kill_and_remove(*cluster[1:])
     expect_note(cluster, "n1 (3)")
     line = r" condition-raised name=sessions-stranded (?=.*n1 \(3\))(?=.*n2 \(2\))"
     cluster.add(name="later").wait_log(line)
@@ -69,7 +69,7 @@ def replicas_wait_for_a_quorum(mesh: Mesh) -> None:
     cluster.create(5, cluster[-1:])
     cluster.wait_agreed()
     cluster.reload({"expect": 5})
-    cluster.kill(cluster[-1])
+    cluster.kill_and_remove(cluster[-1])
     expect_note(cluster, "no replica can continue the durable sessions of n2 (5)")
     expect_note(cluster, "expect is 5 with 3 nodes (1 absent)")
 
@@ -80,7 +80,7 @@ def notes_cover_each_node(mesh: Mesh) -> None:
     run_check(cluster)
     _, notes = run_check(cluster, "--strict", code=1)
     check("topics.file is not set on volatile," in notes, notes)
-    cluster.stop(volatile)
+    cluster.stop_and_remove(volatile)
     cluster.create(2)
     for _ in range(16):
         cluster.broadcast(b"kept")
@@ -106,7 +106,7 @@ def a_node_returns_with_the_wrong_volume(mesh: Mesh) -> None:
     names = strand_sessions(cluster)
     empty = cluster.add(f"topics.file={mesh.folder}/empty", name="n1")
     expect_raised(cluster, "sessions-lost", "n1 (5)")
-    cluster.stop(empty)
+    cluster.stop_and_remove(empty)
     cluster.add(name="n1")
     expect_healthy(cluster)
     cluster.verify(names, [b"kept"])
@@ -130,7 +130,7 @@ def rolling_restarts_raise_nothing(mesh: Mesh) -> None:
                                    "sessions.safety": "majority", "topics.fsync": "always"})
     names = cluster.create(60)
     cluster.broadcast(b"kept")
-    for stop in [cluster.stop] * 3 + [cluster.kill] * 3:
+    for stop in [cluster.stop_and_remove] * 3 + [cluster.kill_and_remove] * 3:
         stop(node := cluster[0])
         cluster.add(name=node.node_name)
         expect_healthy(cluster)
