@@ -8,6 +8,7 @@ A subscription to one channel is delivered in a fan-out group. One with a wildca
 each subscriber unless a permission covers all of it, so it is compared with both kinds of fixed
 permission. Messages are published in bursts, each of which is acknowledged before the next."""
 
+import argparse
 import glob
 import json
 import os
@@ -90,6 +91,8 @@ def measure(selector, permission):
 
 
 def main():
+    argparse.ArgumentParser(description=__doc__,
+                            formatter_class=argparse.RawDescriptionHelpFormatter).parse_args()
     with_variables = {selector: measure(selector, VARIABLES) for selector in dict(CASES)}
     for selector, permission in CASES:
         fixed, granted = measure(selector, permission), with_variables[selector]

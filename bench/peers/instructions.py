@@ -8,6 +8,7 @@ Valgrind counts them, but other load on the machine can change how many messages
 Build with WEFT_LTO=ON, as releases are. Two runs differ only in the number of requests, as
 there is no warm-up. What starting and stopping costs is the same in both, and falls out."""
 
+import argparse
 import collections
 import functools
 import os
@@ -95,20 +96,24 @@ def run_mqtt(programs: str, messages: int, qos: int) -> collections.Counter:
 
 
 def main():
+    parser = argparse.ArgumentParser(description=__doc__,
+                                     formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("folders", nargs="*", default=[BIN], metavar="FOLDER")
+    folders = parser.parse_args().folders
     loads = {f"{n} outstanding": functools.partial(run, outstanding=n) for n in OUTSTANDING}
     loads.update({f"MQTT QoS {qos}": functools.partial(run_mqtt, qos=qos) for qos in (0, 1)})
-    for programs in sys.argv[1:] or [BIN]:
+    for programs in folders:
         for name, load in loads.items():
             few, many = (load(programs, requests) for requests in REQUESTS)
             added = REQUESTS[1] - REQUESTS[0]
             cost = {file: (many[file] - few[file]) / added for file in many}
             own = sorted((file for file in cost if cost[file] >= 0.5 and re.search(
-                r"/(daemon|mesh|proto)/[^/]+(/[^/]+)?\.[ch]$", file or "")),
+                r"/(daemon|mesh|proto)/[^/]+(/[^/]+){0,2}\.[ch]$", file or "")),
                 key=cost.get, reverse=True)
             print(f"{programs}: {name}: {sum(cost.values()):.0f} instructions "
                   f"each, {sum(cost[file] for file in own):.0f} of them in {len(own)} files of "
                   f"weft", flush=True)
-            if len(sys.argv) < 3:
+            if len(folders) == 1:
                 for file in own:
                     short = re.sub(r".*/(?=(daemon|mesh|proto)/)", "", file)
                     print(f"  {cost[file]:8.1f}  {short}")
