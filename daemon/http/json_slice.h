@@ -1,5 +1,5 @@
 /* json_slice.h - splits JSON into its parts without converting them, so that 64-bit numbers stay
- * exact. The input must be valid: see value_fault.
+ * exact. The input must be valid: see value_validate.
  * Memory: parts point into the input. */
 #ifndef WEFT_DAEMON_HTTP_JSON_SLICE_H
 #define WEFT_DAEMON_HTTP_JSON_SLICE_H

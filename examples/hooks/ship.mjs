@@ -1,6 +1,6 @@
 // ship.mjs - tells a customer that the order has left:  WEFT_KEY=.. node ship.mjs ada 7
-// The key is that of a user who may publish: see daemon/API.md. The page of ada, and her phone,
-// subscribe to orders/ada.
+// The key is that of a user who may publish: see docs/guides/http-api.md. The page of ada,
+// and her phone, subscribe to orders/ada.
 const [customer, order] = process.argv.slice(2);
 const answer = await fetch(`${process.env.WEFT ?? 'http://127.0.0.1:8310'}/api/publish`, {
     method: 'POST',

@@ -1,6 +1,6 @@
 <?php // ship.php - tells a customer that the order has left:  WEFT_KEY=.. php ship.php ada 7
-// The key is that of a user who may publish: see daemon/API.md. The page of ada, and her phone,
-// subscribe to orders/ada.
+// The key is that of a user who may publish: see docs/guides/http-api.md. The page of ada,
+// and her phone, subscribe to orders/ada.
 $context = stream_context_create(['http' => [
     'method' => 'POST',
     'header' => ['Content-Type: application/json', 'Authorization: Bearer ' . getenv('WEFT_KEY'),

@@ -322,7 +322,7 @@ struct durable_peer {
 /* login_state.h has the diagram. */
 enum login_wait {
     LOGIN_AWAITS_NODE,      /* it is new, or this node may be cut off or was stalled */
-    LOGIN_AWAITS_RELEASE,   /* of the session on this node: its connection, its will or its end */
+    LOGIN_AWAITS_LOCAL,     /* the session on this node: its connection, its will or its end */
     LOGIN_AWAITS_HANDOVER,  /* or the end of the session, after a TAKE to its host */
     LOGIN_AWAITS_ADOPTION,  /* of a lost node's session */
     LOGIN_AWAITS_DIRECTORY, /* a barrier, which proves that no member has the name */

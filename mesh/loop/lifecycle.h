@@ -46,7 +46,7 @@ void lifecycle_stop_update(struct mesh *mesh);
  *
  *     MESH_DRAIN -> [stop.delay] -> HELLO is refused; sessions receive MOVE in batches
  *                -> sessions resume elsewhere; what they began here completes here
- *                -> offline sessions and replicas go to staying members (durable/departure.h)
+ *                -> offline sessions and replicas go to staying members (departure.h)
  *                -> [nothing is left, or drain.limit] -> MESH_STOP
  *
  * A moved session stays here for its old connection, hidden from commands, filters and listeners.

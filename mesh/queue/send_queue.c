@@ -21,7 +21,7 @@
  * positions, so there is one order and one limit.
  *
  * (Q1) bytes = heads and bodies of all waiting messages = what is written for them
- * (Q2) the first kept_messages no longer refer to the input; `unkept` follows them
+ * (Q2) the first copied_messages no longer refer to the input; `uncopied` follows them
  * (Q3) every byte of a body counts once as MEMORY_QUEUES, referenced or copied
  * (Q4) queued_total - sent_total = messages
  * (Q5) credit counts what left in a frame, never what was dropped

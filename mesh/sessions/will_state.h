@@ -4,9 +4,11 @@
  *     adoption                   delay and grace period have passed
  *     ------------> REGISTERED ------------------------------------> EMITTING
  *                       |                                               |  it is answered, or a
- *                       |  a goodbye, a rival session, or no permission v  takeover stops waiting
+ *                       |  it is discarded                              v  takeover stops waiting
  *                       +--------------------------------------------> NONE
  *
+ * A will is discarded after a goodbye, without permission, if its client has continued in another
+ * copy of the session, or if it comes from an outdated file.
  * A login or an adoption replaces the session's terms, and begins with REGISTERED or NONE.
  *
  * (W1) A will is emitted at most once from these terms, because no transition leads back.

@@ -1,4 +1,4 @@
-/* probes.c - does a program built with TSan start on this machine? */
+/* probe.c - does a program built with TSan start on this machine? */
 int main(void)
 {
     return 0;

@@ -1,6 +1,6 @@
 /* login_state.h - what an authenticated HELLO with a session name is waiting for.
  *
- *     AWAITS_NODE --+-- this node has the name --> AWAITS_RELEASE ----------+
+ *     AWAITS_NODE --+-- this node has the name --> AWAITS_LOCAL ------------+
  *                   |                                  ^                    |
  *                   +-- a member has it -------> AWAITS_HANDOVER            v
  *                   +-- a lost node had it ----> AWAITS_ADOPTION      AWAITS_BALLOT --> ENDED
@@ -31,11 +31,10 @@ static inline void login_state_set(struct named_login *login, enum login_wait st
 /* Asserts the combinations that can occur between two inputs. */
 static inline void login_state_check(const struct named_login *login)
 {
-    bool awaits_host =
-        login->state == LOGIN_AWAITS_RELEASE || login->state == LOGIN_AWAITS_HANDOVER;
+    bool awaits_host = login->state == LOGIN_AWAITS_LOCAL || login->state == LOGIN_AWAITS_HANDOVER;
     require(login->reserved_number == 0 || (login->barrier != 0 && !awaits_host)); /* (L2) */
     require(login->state != LOGIN_AWAITS_DIRECTORY || login->barrier != 0);
-    require(login->state != LOGIN_AWAITS_RELEASE || login->has_slot);
+    require(login->state != LOGIN_AWAITS_LOCAL || login->has_slot);
 }
 
 #endif

@@ -491,7 +491,7 @@ static enum login_wait try_login(struct durable *durable, struct named_login *lo
     if (named != NULL && !host_state_is_released(durable, named)) {
         hosting_request(durable, named, durable->env.context->instance,
                         discards(login, named->host.name.number));
-        return LOGIN_AWAITS_RELEASE;
+        return LOGIN_AWAITS_LOCAL;
     }
     if (!check_capacity(durable, login, &holders))
         return LOGIN_ENDED;
@@ -519,7 +519,7 @@ static enum login_wait try_login(struct durable *durable, struct named_login *lo
         handover_close(durable, named, CLOSE_REASON_MOVED);
     else
         open_new(durable, login, &holders);
-    return named == NULL ? LOGIN_ENDED : LOGIN_AWAITS_RELEASE;
+    return named == NULL ? LOGIN_ENDED : LOGIN_AWAITS_LOCAL;
 }
 
 /* Returns whether a token claims the session of a device with a certificate. Users may choose the

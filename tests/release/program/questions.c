@@ -1,4 +1,4 @@
-/* auth_handlers.c - what the mesh tells of itself: sessions, members, handlers, status, counters.
+/* questions.c - what the mesh tells of itself: sessions, members, handlers, status, counters.
  * */
 #include "tests/release/program/program.h"
 

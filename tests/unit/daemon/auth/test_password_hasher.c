@@ -1,4 +1,4 @@
-/* test_users_hasher.c - passwords are checked in a thread, and each result comes once. */
+/* test_password_hasher.c - passwords are checked in a thread, and each result comes once. */
 #include "daemon/auth/password_hasher.h"
 #include "daemon/auth/users.h"
 

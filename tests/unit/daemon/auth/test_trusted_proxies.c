@@ -1,4 +1,4 @@
-/* test_access_proxies.c - proxies that are believed say who a client is, and nobody else does. */
+/* test_trusted_proxies.c - proxies that are believed say who a client is, and nobody else does. */
 #include "daemon/auth/trusted_proxies.h"
 
 #include <criterion/criterion.h>

@@ -1,4 +1,4 @@
-/* test_pages_health.c - what load balancers are told at each stage of a node's life. */
+/* test_health.c - what load balancers are told at each stage of a node's life. */
 #include "daemon/http/health.h"
 
 #include <criterion/criterion.h>

@@ -1,4 +1,4 @@
-/* test_pages_metrics.c - the page for Prometheus has all that the core counts. */
+/* test_metrics.c - the page for Prometheus has all that the core counts. */
 #include "daemon/http/metrics.h"
 
 #include <criterion/criterion.h>

@@ -1,4 +1,4 @@
-/* test_pages_files.c - which file a browser gets for a path. */
+/* test_static_files.c - which file a browser gets for a path. */
 #include "daemon/http/static_files.h"
 
 #include <criterion/criterion.h>

@@ -1,4 +1,4 @@
-/* test_shared_file_shared_writer.c - a thread writes the newest documents, and tries again what
+/* test_shared_file_writer.c - a thread writes the newest documents, and tries again what
  * failed. */
 #include "daemon/storage/shared_file.h"
 #include "tests/unit/daemon/world.h"

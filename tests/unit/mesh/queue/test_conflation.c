@@ -1,5 +1,5 @@
 /* test_conflation.c - how updates of topics wait and merge in a queue, one case a test.
- * test_updates_model.c tests any sequence of calls. */
+ * test_conflation_model.c tests any sequence of calls. */
 #include <criterion/criterion.h>
 
 #include "mesh/base/random.h"

@@ -1,4 +1,4 @@
-/* arguments.c - see arguments.h. */
+/* paths.c - see arguments.h. */
 #include "tests/unit/mesh/topics/paths.h"
 
 static const char *const words[] = {"a", "b", "a-", "a0", "abc", "z"};

@@ -1,4 +1,4 @@
-/* arguments.h - makes random paths and selectors from a small alphabet, so that they often match.
+/* paths.h - makes random paths and selectors from a small alphabet, so that they often match.
  * Memory: the caller's text. */
 #ifndef WEFT_TESTS_UNIT_MESH_PATHS_H
 #define WEFT_TESTS_UNIT_MESH_PATHS_H
