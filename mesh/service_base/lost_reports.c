@@ -130,28 +130,47 @@ static uint64_t age_at_last_join_ms(const struct service_env *env, const struct 
     return (lost->age_ns + (join_ns > lost->lost_ns ? join_ns - lost->lost_ns : 0)) / MS_NS;
 }
 
-static bool must_list(const struct service_env *env, const struct lost_node *lost, bool has_absent)
+/* What the other members list about one lost node. */
+struct tally {
+    uint32_t listers; /* lower instances whose report makes this node's unnecessary */
+    bool needs_correction;
+};
+
+/* Fills in one tally for each record of the table. The shards of crashed nodes can hold thousands
+ * of reports, so a pass over them for each record would stall the node. */
+static void tally_reports(const struct service_env *env, struct tally tallies[LOST_NODES_MAX])
 {
     struct lost_report report;
-    uint32_t listers = 0;
     bool is_shared, has_evidence = features_of_all(&env->context->features, FEATURE_LINK_CHECKS);
+    for (const struct handler *at = first_entry(env); at != NULL;
+         at = handler_index_next_name(at)) {
+        if (!read_entry(env, at, &report, &is_shared))
+            continue;
+        const struct lost_node *lost = lost_nodes_find(env, at->session.serial);
+        if (lost == NULL)
+            continue;
+        struct tally *tally = &tallies[lost - env->lost_nodes->all];
+        tally->needs_correction |=
+            report.state == LOST_EXPECTED &&
+            (lost->state == LOST_ENDED ||
+             (lost_node_is_presumed_crashed(lost) && report.evidence == LOST_SILENT));
+        tally->listers += at->shard->writer < env->context->instance &&
+                          report.state == lost->state && report.incarnation >= lost->incarnation &&
+                          (!has_evidence || report.evidence >= lost->evidence);
+    }
+}
+
+static bool must_list(const struct service_env *env, const struct lost_node *lost,
+                      struct tally tally, bool has_absent)
+{
+    bool has_evidence = features_of_all(&env->context->features, FEATURE_LINK_CHECKS);
     bool is_needed =
         lost->state == LOST_REMOVED || lost->has_stranded ||
         (has_evidence && lost_nodes_is_silent(env, lost) && last_join_ns(env) >= lost->lost_ns) ||
         (env->lost_nodes->is_shared &&
          (lost_nodes_is_expected(env, lost) || (lost->state == LOST_ENDED && has_absent)));
-    for (const struct handler *at = first_entry(env); at != NULL;
-         at = handler_index_next_name(at)) {
-        if (at->session.serial != lost->node.instance || !read_entry(env, at, &report, &is_shared))
-            continue;
-        is_needed = is_needed || (lost->state == LOST_ENDED && report.state == LOST_EXPECTED) ||
-                    (lost_node_is_presumed_crashed(lost) && report.state == LOST_EXPECTED &&
-                     report.evidence == LOST_SILENT);
-        listers += at->shard->writer < env->context->instance && report.state == lost->state &&
-                   report.incarnation >= lost->incarnation &&
-                   (!has_evidence || report.evidence >= lost->evidence);
-    }
-    return is_needed && listers < LISTERS && lost->source <= LOST_LEARNED;
+    return (is_needed || tally.needs_correction) && tally.listers < LISTERS &&
+           lost->source <= LOST_LEARNED;
 }
 
 static uint64_t turn_ns(const struct service_env *env)
@@ -214,10 +233,12 @@ void lost_reports_review(const struct service_env *env)
     lost_nodes_expire(env);
     timer_wheel_cancel(env->context->deadlines, &table->review);
     bool has_absent = lost_nodes_any_may_return(env, 0);
+    struct tally tallies[LOST_NODES_MAX] = {0};
+    tally_reports(env, tallies);
     for (uint32_t i = 0; i < table->count; i++) {
         struct lost_node *lost = &table->all[i];
         expected += lost_nodes_is_expected(env, lost);
-        if (must_list(env, lost, has_absent))
+        if (must_list(env, lost, tallies[i], has_absent))
             list_record(env, lost);
         else
             lost->list_ns = 0;
