@@ -1,5 +1,9 @@
 /* test_large_lost_nodes.c - a joiner judges a loss as its witnesses do. */
+#include <time.h>
+
+#include "mesh/directory/directory.c"
 #include "mesh/loop/core.h"
+#include "mesh/service_base/lost_reports.h"
 #include "tests/unit/mesh/durable/devices.h"
 
 TestSuite(lost_nodes, .init = devices_begin, .fini = cluster_end);
@@ -78,4 +82,49 @@ Test(lost_nodes, a_later_refusal_reaches_the_joiner)
         lost_nodes_refused(env_at(node), mesh_instance(cluster_nodes[LOST].mesh));
     cluster_wait_ms(3000);
     cr_assert(is_close_complete(JOINER));
+}
+
+/* Returns the lowest CPU time of several reviews, with this many records in the table. */
+static clock_t review_cost(const struct service_env *env, uint32_t records)
+{
+    clock_t lowest = 0;
+    for (uint32_t i = env->lost_nodes->count; i < records; i++) {
+        const struct lost_report report = {.instance = i,
+                                           .lost_ms = shared_clock_ms(env->context),
+                                           .state = LOST_ENDED,
+                                           .name = span_text("old")};
+        lost_nodes_merge(env, &report, LOST_LEARNED);
+    }
+    for (int round = 0; round < 5; round++) {
+        clock_t began = clock();
+        lost_reports_review(env);
+        clock_t cost = clock() - began;
+        lowest = round == 0 || cost < lowest ? cost : lowest;
+    }
+    cr_assert_eq(env->lost_nodes->count, records);
+    return lowest;
+}
+
+Test(lost_nodes, a_review_does_not_read_the_reports_of_crashed_nodes_for_each_record)
+{
+    static const uint8_t path[9] = {'x'};
+    devices_start(3);
+    cluster_cut_off(LOST);
+    cluster_wait_ms(10000);
+    const struct service_env *env = env_at(0);
+    struct directory_shard crashed = {.visibility = SHARD_LOST};
+    struct handler_index *index = &env->directory->index.handlers;
+    enum { REPORTS = 40000 };
+    static struct handler *reports[REPORTS];
+    for (uint32_t i = 0; i < REPORTS; i++) {
+        const struct directory_entry entry = {.session = {1, i},
+                                              .handler_kind = OWNERSHIP_KIND_NAME,
+                                              .path = span_of(path, sizeof path)};
+        reports[i] = handler_index_add(index, &crashed, &entry);
+    }
+    clock_t one = review_cost(env, 1), many = review_cost(env, 300);
+    for (uint32_t i = REPORTS; i > 0; i--)
+        handler_index_remove(index, reports[i - 1]);
+    /* A pass for each record would make the ratio about 100. */
+    cr_assert_lt(many, 20 * one, "%ld and %ld", (long)one, (long)many);
 }
