@@ -133,7 +133,7 @@ class Online:
 
     def __init__(self):
         self.users, self.order, self.heard, self.lists = {}, 0, [], 0
-        self.dropped = set()
+        self.dropped, self.count = set(), 0
 
     def __call__(self, _, post):
         if post["order"] > self.order:
@@ -146,6 +146,7 @@ class Online:
                 else:
                     users[user["principal"]] = user["sessions"]
             self.dropped |= set(self.users) - set(users)
+            self.count = post["count"]
             self.users = users  # only now: the test's thread waits for it
             self.lists += bool(post.get("first"))
         return 204, None, ""
