@@ -13,11 +13,34 @@ void hashset_init(struct hashset *set, struct memory *memory, enum memory_kind k
     *set = (struct hashset){.memory = memory, .kind = kind, .salt = salt, .hash = hash};
 }
 
+void hashset_init_doubly_linked(struct hashset *set, struct memory *memory, enum memory_kind kind,
+                                uint64_t salt, hashset_hash_fn *hash)
+{
+    hashset_init(set, memory, kind, salt, hash);
+    set->is_doubly_linked = true;
+}
+
 void hashset_clear(struct hashset *set)
 {
-    for (int i = 0; i < HASHSET_SEGMENTS; i++)
+    for (int i = 0; i < HASHSET_SEGMENTS; i++) {
         memory_free(set->memory, set->kind, (void *)set->segments[i], segment_bytes(i));
-    hashset_init(set, set->memory, set->kind, set->salt, set->hash);
+        set->segments[i] = NULL;
+    }
+    set->count = set->buckets = set->mask = 0;
+}
+
+static struct hashset_double_link *double_link_of(struct hashset_link *link)
+{
+    return (struct hashset_double_link *)link;
+}
+
+/* Makes a bucket or a `next` pointer lead to the link, which may be NULL. */
+static void attach_link(const struct hashset *set, struct hashset_link **at,
+                        struct hashset_link *link)
+{
+    *at = link;
+    if (set->is_doubly_linked && link != NULL)
+        double_link_of(link)->previous = at;
 }
 
 static bool reserve_bucket(struct hashset *set)
@@ -47,8 +70,8 @@ static void split_bucket(struct hashset *set)
             from = &link->next;
             continue;
         }
-        *from = link->next;
-        *to = link;
+        attach_link(set, from, link->next);
+        attach_link(set, to, link);
         to = &link->next;
     }
     *to = NULL;
@@ -62,18 +85,19 @@ bool hashset_add(struct hashset *set, struct hashset_link *link)
         split_bucket(set);
     }
     struct hashset_link **bucket = hashset_bucket(set, set->hash(set, link));
-    link->next = *bucket;
-    *bucket = link;
+    attach_link(set, &link->next, *bucket);
+    attach_link(set, bucket, link);
     set->count++;
     return true;
 }
 
 void hashset_remove(struct hashset *set, struct hashset_link *link)
 {
-    struct hashset_link **at = hashset_bucket(set, set->hash(set, link));
+    struct hashset_link **at = set->is_doubly_linked ? double_link_of(link)->previous
+                                                     : hashset_bucket(set, set->hash(set, link));
     while (*at != link)
         at = &(*at)->next;
-    *at = link->next;
+    attach_link(set, at, link->next);
     set->count--;
 }
 

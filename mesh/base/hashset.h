@@ -17,6 +17,12 @@ struct hashset_link {
     struct hashset_link *next; /* in the same bucket, whatever its key */
 };
 
+/* The link of a set in which thousands of records can have the same key. */
+struct hashset_double_link {
+    struct hashset_link link;
+    struct hashset_link **previous; /* the pointer that leads to this link */
+};
+
 struct hashset;
 
 /* Returns the hash of a record. It must not change while the record is in the set. */
@@ -29,11 +35,15 @@ struct hashset {
     enum memory_kind kind;
     uint32_t count, buckets;
     uint32_t mask; /* the least 2^n - 1 that covers all buckets */
+    bool is_doubly_linked;
     struct hashset_link **segments[HASHSET_SEGMENTS];
 };
 
 void hashset_init(struct hashset *set, struct memory *memory, enum memory_kind kind, uint64_t salt,
                   hashset_hash_fn *hash);
+/* Initializes a set whose links are all part of a struct hashset_double_link. */
+void hashset_init_doubly_linked(struct hashset *set, struct memory *memory, enum memory_kind kind,
+                                uint64_t salt, hashset_hash_fn *hash);
 void hashset_clear(struct hashset *set); /* forgets all records; the set stays usable */
 
 static inline struct hashset_link **hashset_bucket(const struct hashset *set, uint32_t hash)
@@ -55,7 +65,7 @@ static inline struct hashset_link *hashset_chain(const struct hashset *set, uint
 /* Adds a record. Returns false without memory. O(1). */
 bool hashset_add(struct hashset *set, struct hashset_link *link);
 
-/* Removes a record that is in the set. O(newer records with its key). */
+/* Removes a record that is in the set. O(1) if doubly linked, else O(newer ones with its key). */
 void hashset_remove(struct hashset *set, struct hashset_link *link);
 
 struct hashset_cursor {

@@ -117,7 +117,7 @@ static uint32_t hash_by_session(const struct hashset *set, struct hashset_link *
 
 static uint32_t hash_by_name(const struct hashset *set, struct hashset_link *link)
 {
-    return hash_name(set, handler_index_path(CONTAINER_OF(link, struct handler, of_name)));
+    return hash_name(set, handler_index_path(CONTAINER_OF(link, struct handler, of_name.link)));
 }
 
 void handler_index_init(struct handler_index *handlers, struct memory *memory, uint64_t salt)
@@ -126,7 +126,7 @@ void handler_index_init(struct handler_index *handlers, struct memory *memory, u
     slots_init(&handlers->paths, memory);
     hashmap_init_trusted(&handlers->by_path, memory, MEMORY_DIRECTORY, salt);
     hashset_init(&handlers->by_session, memory, MEMORY_DIRECTORY, ~salt, hash_by_session);
-    hashset_init(&handlers->by_name, memory, MEMORY_DIRECTORY, salt, hash_by_name);
+    hashset_init_doubly_linked(&handlers->by_name, memory, MEMORY_DIRECTORY, salt, hash_by_name);
 }
 
 void handler_index_clear(struct handler_index *handlers)
@@ -335,7 +335,7 @@ struct handler *handler_index_of_session(const struct handler_index *handlers,
 static const struct handler *find_name(struct hashset_link *link, struct span path)
 {
     for (; link != NULL; link = link->next) {
-        const struct handler *handler = CONTAINER_OF(link, struct handler, of_name);
+        const struct handler *handler = CONTAINER_OF(link, struct handler, of_name.link);
         if (span_equal(handler_index_path(handler), path))
             return handler;
     }
@@ -350,7 +350,7 @@ const struct handler *handler_index_first_name(const struct handler_index *handl
 
 const struct handler *handler_index_next_name(const struct handler *handler)
 {
-    return find_name(handler->of_name.next, handler_index_path(handler));
+    return find_name(handler->of_name.link.next, handler_index_path(handler));
 }
 
 /* Compares in the order of snapshots. */
@@ -416,7 +416,7 @@ struct handler *handler_index_next_of_shard(const struct handler *handler)
 static bool link_at_path(struct handler_index *handlers, struct handler *handler)
 {
     if (handler->kind == OWNERSHIP_KIND_NAME)
-        return hashset_add(&handlers->by_name, &handler->of_name);
+        return hashset_add(&handlers->by_name, &handler->of_name.link);
     if (!has_path_record(handler->kind))
         return true;
     struct handler_path *path = path_find(handlers, handler->kind, handler_index_path(handler));
@@ -438,7 +438,7 @@ static bool link_at_path(struct handler_index *handlers, struct handler *handler
 static void unlink_from_path(struct handler_index *handlers, struct handler *handler)
 {
     if (handler->kind == OWNERSHIP_KIND_NAME)
-        hashset_remove(&handlers->by_name, &handler->of_name);
+        hashset_remove(&handlers->by_name, &handler->of_name.link);
     if (!has_path_record(handler->kind))
         return;
     struct handler_path *path = path_find(handlers, handler->kind, handler_index_path(handler));

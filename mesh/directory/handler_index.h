@@ -53,9 +53,9 @@ struct handler_path {
 struct handler {
     struct hashset_link of_session;
     union {
-        struct hashset_link of_name;
-        struct presence_entry *presence; /* of a room; see presence_index.c */
-        struct interest *interest;       /* the observer's; NULL: none */
+        struct hashset_double_link of_name; /* all reports of lost nodes have one name */
+        struct presence_entry *presence;    /* of a room; see presence_index.c */
+        struct interest *interest;          /* the observer's; NULL: none */
         uint64_t number; /* of a handler: tells it from an earlier one with the same key */
     };
     struct directory_shard *shard; /* of the node that hosts the session */

@@ -45,3 +45,28 @@ Test(hashset, refuses_a_record_without_memory)
     cr_assert_not(hashset_add(&set, records));
     cr_assert_null(hashset_chain(&set, hash_record(&set, records)));
 }
+
+static struct hashset_double_link doubles[RECORDS];
+
+static uint32_t hash_double(const struct hashset *set, struct hashset_link *link)
+{
+    return hash_record(set, &records[(struct hashset_double_link *)link - doubles]);
+}
+
+Test(hashset, double_links_survive_growth_and_need_no_search_for_removal)
+{
+    struct hashset set;
+    hashset_init_doubly_linked(&set, &memory, MEMORY_TABLES, 7, hash_double);
+    hashset_clear(&set);
+    for (uint32_t i = 0; i < RECORDS; i++)
+        require(hashset_add(&set, &doubles[i].link));
+    hashes = 0;
+    for (uint32_t i = 0; i < RECORDS; i++) {
+        struct hashset_double_link *record = &doubles[i * 7 % RECORDS];
+        require(*record->previous == &record->link);
+        hashset_remove(&set, &record->link);
+    }
+    cr_assert_eq(hashes, 0);
+    cr_assert_null(hashset_next(&set, &(struct hashset_cursor){0}));
+    hashset_clear(&set);
+}

@@ -105,7 +105,7 @@ static clock_t review_cost(const struct service_env *env, uint32_t records)
     return lowest;
 }
 
-Test(lost_nodes, a_review_does_not_read_the_reports_of_crashed_nodes_for_each_record)
+Test(lost_nodes, reviewing_and_freeing_the_reports_of_crashed_nodes_take_linear_time)
 {
     static const uint8_t path[9] = {'x'};
     devices_start(3);
@@ -116,15 +116,21 @@ Test(lost_nodes, a_review_does_not_read_the_reports_of_crashed_nodes_for_each_re
     struct handler_index *index = &env->directory->index.handlers;
     enum { REPORTS = 40000 };
     static struct handler *reports[REPORTS];
+    clock_t began = clock();
     for (uint32_t i = 0; i < REPORTS; i++) {
         const struct directory_entry entry = {.session = {1, i},
                                               .handler_kind = OWNERSHIP_KIND_NAME,
                                               .path = span_of(path, sizeof path)};
         reports[i] = handler_index_add(index, &crashed, &entry);
     }
+    clock_t adding = clock() - began;
     clock_t one = review_cost(env, 1), many = review_cost(env, 300);
-    for (uint32_t i = REPORTS; i > 0; i--)
-        handler_index_remove(index, reports[i - 1]);
+    began = clock();
+    for (uint32_t i = 0; i < REPORTS; i++)
+        handler_index_remove(index, reports[i]);
+    clock_t freeing = clock() - began;
+    /* A search through the newer reports would make this ratio over 100. */
+    cr_assert_lt(freeing, 20 * adding, "%ld and %ld", (long)adding, (long)freeing);
     /* A pass for each record would make the ratio about 100. */
     cr_assert_lt(many, 20 * one, "%ld and %ld", (long)one, (long)many);
 }
