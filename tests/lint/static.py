@@ -67,8 +67,21 @@ def run_tidy(batches, build, *more):
         return list(pool.map(lambda paths: run([*TIDY, *more, "-p", str(build), *paths]), batches))
 
 
+def analyze_entry(entry: dict[str, str]) -> tuple[int, str]:
+    with tempfile.TemporaryDirectory() as folder:
+        database = pathlib.Path(folder, "compile_commands.json")
+        database.write_text(json.dumps([entry]), encoding="utf-8")
+        return run([*TIDY, "-p", folder, entry["file"]])
+
+
 def check_analyzer(paths, build):
-    return run_tidy([[path] for path in paths], build)
+    """Starts a process for each compilation. From the second one in a process on, the analyzer
+    overlooks va_start, and reports every va_list as uninitialized."""
+    entries = json.loads((build / "compile_commands.json").read_text(encoding="utf-8"))
+    files = [str(ROOT / path) for path in paths]
+    with concurrent.futures.ThreadPoolExecutor(max_workers=2) as pool:
+        return list(pool.map(analyze_entry, (entry for file in files for entry in entries
+                                             if entry["file"] == file)))
 
 
 def check_tidy(paths, build):
