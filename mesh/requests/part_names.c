@@ -69,9 +69,9 @@ struct span part_names_find(const struct part_names *names, struct session_id se
 {
     const struct session *local = sessions_find(names->env->sessions, session);
     if (local != NULL)
-        return local->terms == NULL ? (struct span){0} : session_terms_name(local);
+        return local->terms == NULL ? ((struct span){0}) : session_terms_name(local);
     uint32_t at = hashmap_get(&names->by_session, hashmap_key_of_id(session));
-    return at == HASHMAP_NONE ? (struct span){0}
+    return at == HASHMAP_NONE ? ((struct span){0})
                               : span_of(names->all[at].text, names->all[at].bytes);
 }
 

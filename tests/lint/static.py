@@ -93,7 +93,7 @@ def check_cppcheck(paths, build):
     cache = build / "cppcheck"
     cache.mkdir(exist_ok=True)
     return [run([*CPPCHECK, CPPCHECK_TEMPLATE, f"--cppcheck-build-dir={cache}", "-I", str(ROOT),
-                 "-D__linux__", "-DWEFT_VERSION=\"0\"", *paths])]
+                 "-D__linux__", "-DWEFT_VERSION=\"0\"", "-DOPENSSL_MSTR(x)=\"0\"", *paths])]
 
 
 CHECKS = {"format": check_format, "tidy": check_tidy, "analyzer": check_analyzer,
