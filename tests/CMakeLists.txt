@@ -60,7 +60,7 @@ endif()
 
 # Live tests that download packages. All others get a network namespace of their own.
 set(WEFT_ONLINE_TESTS live_logins_oidc live_clients_react live_logins_libraries_of_others
-  live_mqtt_javascript live_mqtt_long_failover)
+  live_mqtt_javascript live_mqtt_long_failover live_soak_long_scaling)
 
 # weft_test(name LABEL labels COMMAND command... [TIMEOUT seconds] [NEEDS need])
 # Exit code 77 means skipped. The test is also skipped if the system lacks its need (needs.sh).
