@@ -156,7 +156,10 @@ class Caller(wire.Client):
     def judge_silence(self):
         now = time.monotonic()
         for number in self.open.values():
-            check(now < self.asks[number].deadline + GRACE_S, f"request {number} has no outcome")
+            if now >= self.asks[number].deadline + GRACE_S:
+                read_all([self] * len(self.open))  # tells a starved test from a silent node
+                raise Failed(f"request {number} has no outcome; among the unread frames: "
+                             f"{self.asks[number].outcome}")
 
 
 def read_all(clients):
