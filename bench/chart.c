@@ -100,7 +100,8 @@ char *chart_draw(const char *title, const struct chart_point *points, uint32_t c
         return NULL;
     double highest = 1;
     for (uint32_t i = 0; i < count; i++) {
-        highest = fmax(highest, points[i].capacity);
+        if (points[i].capacity > highest) /* GCC 12 for arm64 crashes as it vectorizes fmax() */
+            highest = points[i].capacity;
         chart.nodes_max = points[i].nodes;
     }
     chart.step = choose_step(highest);
