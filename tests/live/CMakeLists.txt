@@ -80,6 +80,12 @@ else()
     HEAVY ${heavy})
 endif()
 
+# Its filters occupy all five nodes for a third of a CPU second each, without interruption. Other
+# tests' processes stretch that to seconds, after which a node is rightly declared dead.
+if(TEST live_sessions_directory)
+  set_tests_properties(live_sessions_directory PROPERTIES RUN_SERIAL TRUE COST 1000)
+endif()
+
 # The tests that run the bridge example have no network, so its packages are installed first.
 get_directory_property(bridged TESTS)
 list(FILTER bridged INCLUDE REGEX "^live_(migration_guide|integrations_(long_)?bridge)$")
