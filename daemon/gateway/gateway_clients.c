@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "daemon/auth/address_limits.h"
+#include "daemon/base/clock.h"
 #include "daemon/zmq/router.h"
 
 enum { FULL_FRAMES = 4, FULL_BYTES = 256 * 1024, FIRST_CAPACITY = 256 };
@@ -239,7 +240,6 @@ static void on_frame(struct gateway_clients *clients, struct core_input *core,
     if (excess == MESH_LIMIT_NONE &&
         address_limits_is_login_blocked(clients->address_limits, link->source, core->now_ns))
         excess = MESH_LIMIT_FAILURES;
-    core_input_read_clock(core);
     struct span proof = take_cookie(clients, link), none = {0};
     core_input_web_frame(core, link->transport, link->number, span_text(link->address_text),
                          link_frame_bytes(frame), excess, link->is_certified ? none : proof,
@@ -289,6 +289,7 @@ static struct mailbox_item *take_messages(struct gateway_clients *clients)
 bool gateway_clients_drain(struct gateway_clients *clients, struct core_input *core)
 {
     size_t bytes = 0;
+    uint64_t end_ns = UINT64_MAX;
     for (unsigned budget = ROUTER_BUDGET; budget > 0 && bytes < ROUTER_BUDGET_BYTES; budget--) {
         if (clients->waiting == NULL)
             clients->waiting = take_messages(clients);
@@ -304,11 +305,14 @@ bool gateway_clients_drain(struct gateway_clients *clients, struct core_input *c
         /* With thousands of clients, its link is in no cache. */
         if (next != NULL && ((struct thread_message *)next)->kind == MESSAGE_FRAME)
             __builtin_prefetch(&((struct link_message *)next)->link->number, 1);
-        bool is_frame = message->kind == MESSAGE_FRAME;
-        if (is_frame && mesh_is_full(core->mesh, CHANNEL_CLIENT))
-            break;
+        if (message->kind == MESSAGE_FRAME) {
+            core_input_read_clock(core);
+            if (core->now_ns >= end_ns || mesh_is_full(core->mesh, CHANNEL_CLIENT))
+                break;
+            end_ns = clock_earlier(end_ns, core->now_ns + ROUTER_BUDGET_NS);
+            bytes += ((struct link_frame *)message)->bytes;
+        }
         clients->waiting = next;
-        bytes += is_frame ? ((struct link_frame *)message)->bytes : 0;
         handle_message(clients, core, message);
     }
     return true;

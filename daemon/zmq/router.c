@@ -238,6 +238,7 @@ void router_drain(struct router *router, struct guard *guard, struct core_input 
     zmq_msg_init(&id);
     router->is_ready = true;
     size_t bytes = 0;
+    uint64_t end_ns = UINT64_MAX;
     for (unsigned budget = ROUTER_BUDGET; budget > 0 && bytes < ROUTER_BUDGET_BYTES; budget--) {
         if (batch->count == BATCH_FRAMES || mesh_is_full(core->mesh, router->channel))
             break;
@@ -251,7 +252,10 @@ void router_drain(struct router *router, struct guard *guard, struct core_input 
             continue;
         bytes += zmq_msg_size(frame);
         core_input_read_clock(core);
+        end_ns = clock_earlier(end_ns, core->now_ns + ROUTER_BUDGET_NS);
         receive_frame(router, guard, &id, frame, core);
+        if (clock_now_ns() >= end_ns)
+            break;
     }
     zmq_msg_close(&id);
 }

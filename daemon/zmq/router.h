@@ -14,8 +14,13 @@
 #include "daemon/zmq/guard.h"
 
 /* What one iteration reads from a router. 256 large frames can hold a million small requests, so
- * the byte limit (about 10 ms of work) keeps probes from waiting for seconds. */
-enum { ROUTER_BUDGET = 256, ROUTER_BUDGET_BYTES = 2 * 1024 * 1024 };
+ * the byte limit (about 10 ms of work) keeps probes from waiting for seconds. The time
+ * limit does the same for frames that are small but expensive, such as commands by filter. */
+enum {
+    ROUTER_BUDGET = 256,
+    ROUTER_BUDGET_BYTES = 2 * 1024 * 1024,
+    ROUTER_BUDGET_NS = 100 * 1000 * 1000,
+};
 
 struct router {
     void *socket;

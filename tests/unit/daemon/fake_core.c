@@ -1,11 +1,13 @@
 #include "tests/unit/daemon/fake_core.h"
 
 #include <stdio.h>
+#include <time.h>
 
 #include "mesh/loop/conditions.h"
 
 struct fake_input fake_core_inputs[FAKE_CORE_INPUTS_MAX];
 unsigned fake_core_count;
+long fake_core_frame_ns;
 uint64_t fake_core_updates;
 bool fake_core_holds_updates;
 
@@ -15,6 +17,7 @@ static size_t frame_bytes;
 void fake_core_reset(void)
 {
     fake_core_count = 0;
+    fake_core_frame_ns = 0;
     frame_text = "";
     frame_bytes = 0;
 }
@@ -58,6 +61,8 @@ const struct fake_input *fake_core_last(enum mesh_input_type fact)
 void mesh_receive(struct mesh *mesh, const struct mesh_input *input)
 {
     (void)mesh;
+    if (input->type == MESH_FRAME && fake_core_frame_ns > 0)
+        nanosleep(&(struct timespec){.tv_nsec = fake_core_frame_ns}, NULL);
     if (fake_core_count == FAKE_CORE_INPUTS_MAX)
         return;
     struct fake_input *fact = &fake_core_inputs[fake_core_count++];

@@ -21,6 +21,9 @@ extern unsigned fake_core_count;
 extern uint64_t fake_core_updates;
 extern bool fake_core_holds_updates;
 
+/* How long mesh_receive takes for a frame. It must be less than a second. */
+extern long fake_core_frame_ns;
+
 void fake_core_reset(void);
 
 /* Return how often an input came; the sum of a counter's amounts. */

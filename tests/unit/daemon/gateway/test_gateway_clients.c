@@ -2,6 +2,7 @@
  * own, full or writable, and lost once. */
 #include "daemon/auth/address_limits.h"
 #include "daemon/gateway/gateway_clients.h"
+#include "daemon/zmq/router.h"
 
 #include "tests/unit/daemon/fake_core.h"
 
@@ -174,6 +175,18 @@ Test(gateway_clients, a_frame_comes_with_number_and_address_and_a_loss_comes_las
     reply(&peers[0]);
     cr_expect_eq(taken(MESSAGE_FORGOTTEN), 1, "then the thread may free it");
     cr_expect_eq(fake_core_counted(COUNTER_sends_refused), 1, "and nothing more is sent there");
+}
+
+Test(gateway_clients, a_slow_frame_ends_the_iteration)
+{
+    open_peer(&peers[0]);
+    fake_core_frame_ns = ROUTER_BUDGET_NS;
+    say(&peers[0], "first");
+    say(&peers[0], "second");
+    cr_expect(gateway_clients_drain(&clients, &core), "the second frame is waiting");
+    cr_expect_eq(fake_core_told(MESH_FRAME), 1);
+    cr_expect_not(gateway_clients_drain(&clients, &core));
+    cr_expect_eq(fake_core_told(MESH_FRAME), 2);
 }
 
 Test(gateway_clients, a_cookie_comes_with_the_first_frame_alone)

@@ -312,6 +312,21 @@ Test(router, large_frames_take_turns_by_their_bytes)
     world_hang_up(&client);
 }
 
+Test(router, a_slow_frame_ends_the_iteration)
+{
+    enum { FRAMES = 4 };
+    void *client = world_dial(CHANNEL_CLIENT, NULL);
+    fake_core_frame_ns = ROUTER_BUDGET_NS;
+    for (int i = 0; i < FRAMES; i++)
+        world_send(client, "slow", 0);
+    for (unsigned before = 0; before < FRAMES; before = fake_core_told(MESH_FRAME)) {
+        world_turn();
+        cr_assert_leq(fake_core_told(MESH_FRAME) - before, 1);
+    }
+    cr_assert(world.routers[CHANNEL_CLIENT].is_ready, "the loop must check for more frames");
+    world_hang_up(&client);
+}
+
 Test(router, a_reply_to_nobody_is_counted)
 {
     reply(12345, CHANNEL_CLIENT, "x", 1);
