@@ -24,17 +24,17 @@ BIN = os.environ.get("WEFT_BIN") or sys.exit("WEFT_BIN must name the folder of t
 SOURCE = os.environ.get("WEFT_SOURCE") or os.path.join(os.path.dirname(__file__), "../../..")
 LIMIT_S = 30  # for a condition; far beyond what is normal, as a sanitizer's build is slow
 EXIT_SKIPPED = 77
+IS_LONG = os.path.basename(sys.argv[0]).startswith("long_")
 
-# Sanitizers keep a shadow of every table, and write all of it: with small ones a node's start takes
-# them a third of the time.
+# Sanitizers initialize shadow memory for every table, so small tables cut a node's startup time to a
+# third. Long tests keep the defaults, because they need more sessions.
 SMALL = ["--set", "sessions.max=12000", "--set", "requests.in_flight=10000",
          "--set", "gossip.members_max=64"]
-TABLES = SMALL if os.environ.get("WEFT_PROFILE") in ("dev", "tsan") else []
+TABLES = SMALL if os.environ.get("WEFT_PROFILE") in ("dev", "tsan") and not IS_LONG else []
 
 # Tests draw their faults and payloads from the module `random`. In the gate its seed is fixed, so
 # that an unrelated change does not meet a new schedule. Long tests get a fresh seed, which
 # WEFT_SEED repeats.
-IS_LONG = os.path.basename(sys.argv[0]).startswith("long_")
 SEED = int(os.environ.get("WEFT_SEED") or (random.randrange(1 << 32) if IS_LONG else 1))
 random.seed(SEED)
 
