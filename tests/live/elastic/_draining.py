@@ -9,6 +9,7 @@ import subprocess
 from _mesh import BIN, SOURCE, check, wait_until
 
 LIBRARY = os.path.join(os.environ["WEFT_BUILD"], "lib")
+SANITIZE = ["-fsanitize=address"] if os.environ.get("WEFT_PROFILE") == "dev" else []
 LIMIT_S = 25
 DRAINS = ["--set", f"drain.limit={LIMIT_S}s"]
 
@@ -25,7 +26,7 @@ def guests(mesh, number, nodes):
     """Sessions with properties, handlers and subscriptions."""
     program = os.path.join(mesh.folder, "guests")
     if not os.path.exists(program):
-        subprocess.run(["cc", "-std=gnu17", "-Wall", "-Wextra", "-Werror", "-o", program,
+        subprocess.run(["cc", "-std=gnu17", "-Wall", "-Wextra", "-Werror", *SANITIZE, "-o", program,
                         "-I", os.path.join(SOURCE, "client"),
                         os.path.join(SOURCE, "tests", "live", "elastic", "_guests.c"),
                         os.path.join(LIBRARY, "libweft.so")], check=True)
