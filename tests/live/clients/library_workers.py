@@ -8,11 +8,10 @@ import subprocess
 import time
 
 from _keys import Keys
-from _mesh import SOURCE, check, run_tests, wait_until
+from _mesh import SANITIZE, SOURCE, check, run_tests, wait_until
 from _proxy import Forwarder
 
 LIBRARY = os.path.join(os.environ["WEFT_BUILD"], "lib")
-SANITIZE = ["-fsanitize=thread"] if os.environ.get("WEFT_PROFILE") == "tsan" else []
 
 
 def build_program(mesh, source):

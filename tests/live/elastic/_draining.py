@@ -6,10 +6,9 @@ import re
 import signal
 import subprocess
 
-from _mesh import BIN, SOURCE, check, wait_until
+from _mesh import BIN, SANITIZE, SOURCE, check, wait_until
 
 LIBRARY = os.path.join(os.environ["WEFT_BUILD"], "lib")
-SANITIZE = ["-fsanitize=address"] if os.environ.get("WEFT_PROFILE") == "dev" else []
 LIMIT_S = 25
 DRAINS = ["--set", f"drain.limit={LIMIT_S}s"]
 

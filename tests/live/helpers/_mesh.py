@@ -32,6 +32,10 @@ SMALL = ["--set", "sessions.max=12000", "--set", "requests.in_flight=10000",
          "--set", "gossip.members_max=64"]
 TABLES = SMALL if os.environ.get("WEFT_PROFILE") in ("dev", "tsan") and not IS_LONG else []
 
+# A program that loads a sanitized libweft must be linked with the same sanitizer.
+SANITIZE = {"dev": ["-fsanitize=address"],
+            "tsan": ["-fsanitize=thread"]}.get(os.environ.get("WEFT_PROFILE"), [])
+
 # Tests draw their faults and payloads from the module `random`. In the gate its seed is fixed, so
 # that an unrelated change does not meet a new schedule. Long tests get a fresh seed, which
 # WEFT_SEED repeats.

@@ -26,7 +26,7 @@ import time
 
 import _partitions
 from _http import api_key
-from _mesh import SOURCE, Failed, Mesh, check, outlast_cold_start, wait_until
+from _mesh import SANITIZE, SOURCE, Failed, Mesh, check, outlast_cold_start, wait_until
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 LIBRARY = os.path.join(os.environ["WEFT_BUILD"], "lib")
@@ -90,7 +90,7 @@ class Subscriber(Client):
 def programs(mesh, nodes):
     """Returns each client's command and servers, by name."""
     program = os.path.join(mesh.folder, "durable")
-    subprocess.run(["cc", "-std=gnu17", "-Wall", "-Wextra", "-Werror", "-o", program,
+    subprocess.run(["cc", "-std=gnu17", "-Wall", "-Wextra", "-Werror", *SANITIZE, "-o", program,
                     "-DINTERVAL_MS=50", "-I", os.path.join(SOURCE, "client"),
                     os.path.join(HERE, "_durable.c"),
                     os.path.join(LIBRARY, "libweft.so"), "-lpthread"], check=True)
