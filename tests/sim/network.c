@@ -28,6 +28,7 @@ enum {
     SYN_GIVEN_UP_MS = 2000, /* after the second: CONNECT_TIMEOUT 3 s in all */
     STALL_FIRST_MS = 200,   /* TCP's least retransmission time-out, doubling */
     STALL_END_MS = 15000,   /* TCP_MAXRT: the link breaks */
+    KEEPALIVE_MS = 615000,  /* until TCP keepalive closes a half-open incoming connection */
     WINDOW_FRAMES = 10,     /* sent into a one-way cut before the sender waits */
     PIPE_FRAMES = 128,      /* both high-water marks */
     TURN_MS = 4,            /* of one connection on a limited downlink */
@@ -143,14 +144,11 @@ void network_open(struct world *world, uint32_t node, uint32_t link, enum channe
     plan(world, 0, EVENT_DIAL, node, link, channel);
 }
 
-/* The other end of a link that was up hears that it is gone, after what is still on its way. */
-static void tell_peer(struct world *world, uint32_t node, const struct sim_link *l,
-                      enum channel channel)
+/* Notifies the peer that the connection has ended, after `in_ns` and the frames in flight. */
+static void plan_connection_lost(struct world *world, const struct sim_link *l,
+                                 enum channel channel, uint64_t in_ns)
 {
-    const struct world_node *peer = &world->nodes[l->peer];
-    if (peer->core == NULL || peer->life != l->peer_life)
-        return;
-    uint64_t at_ns = world->now_ns + latency_one_way_ns(world, node, l->peer);
+    uint64_t at_ns = world->now_ns + in_ns;
     event_queue_plan(
         &world->events,
         (struct event_queue_event){.at_ns = at_ns < l->last_arrival_ns ? l->last_arrival_ns : at_ns,
@@ -161,7 +159,16 @@ static void tell_peer(struct world *world, uint32_t node, const struct sim_link 
                                    .connection = l->connection});
 }
 
-/* The process closes it, or ends. What waits behind a cut is the kernel's from now on. */
+/* Sends the peer a FIN or a reset. */
+static void tell_peer(struct world *world, uint32_t node, const struct sim_link *l,
+                      enum channel channel)
+{
+    const struct world_node *peer = &world->nodes[l->peer];
+    if (peer->core != NULL && peer->life == l->peer_life)
+        plan_connection_lost(world, l, channel, latency_one_way_ns(world, node, l->peer));
+}
+
+/* Closes the connection. During a partition, the kernel keeps retransmitting its queued frames. */
 static void hang_up(struct world *world, uint32_t node, struct sim_link *l, enum channel channel)
 {
     bool is_cut = l->is_up && world_is_cut(world, node, l->peer);
@@ -169,6 +176,8 @@ static void hang_up(struct world *world, uint32_t node, struct sim_link *l, enum
         orphans_leave(world, node, l, channel, l->stalled_since_ns + STALL_END_MS * MS);
     else if (l->is_up && !is_cut)
         tell_peer(world, node, l, channel);
+    if (is_cut)
+        plan_connection_lost(world, l, channel, KEEPALIVE_MS * MS);
     drop_frames(l);
 }
 
@@ -194,6 +203,7 @@ static void break_link(struct world *world, uint32_t node, uint32_t link, uint32
     struct sim_link *l = link_at(world, node, link, channel);
     if (!l->is_up)
         return;
+    plan_connection_lost(world, l, (enum channel)channel, KEEPALIVE_MS * MS);
     drop_frames(l);
     l->is_up = false;
     l->dial++;
