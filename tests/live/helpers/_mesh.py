@@ -26,8 +26,8 @@ LIMIT_S = 30  # for a condition; far beyond what is normal, as a sanitizer's bui
 EXIT_SKIPPED = 77
 IS_LONG = os.path.basename(sys.argv[0]).startswith("long_")
 
-# Sanitizers initialize shadow memory for every table, so small tables cut a node's startup time to a
-# third. Long tests keep the defaults, because they need more sessions.
+# Sanitizers initialize shadow memory for every table, so small tables cut a node's startup time to
+# a third. Long tests keep the defaults, because they need more sessions.
 SMALL = ["--set", "sessions.max=12000", "--set", "requests.in_flight=10000",
          "--set", "gossip.members_max=64"]
 TABLES = SMALL if os.environ.get("WEFT_PROFILE") in ("dev", "tsan") and not IS_LONG else []
