@@ -16,7 +16,7 @@
 /* What a command's result waits for. */
 struct commit_needs {
     uint64_t since_ns, until_ns;
-    uint64_t buckets;              /* of the changed unnamed sessions; see RECORD_BUCKETS */
+    uint64_t buckets;              /* of the changed unnamed sessions, a bit for each */
     uint32_t wills_from, wills_to; /* a range of slots that covers the sessions with wills */
     bool needs_ticket;             /* replicas or the disk must confirm */
 };
