@@ -38,6 +38,8 @@ if(WEFT_PROFILE STREQUAL "dev")
   file(GLOB archive_sources "${PROJECT_SOURCE_DIR}/packaging/archive/*.c")
   add_library(archive_launcher OBJECT EXCLUDE_FROM_ALL ${archive_sources})
   target_compile_definitions(archive_launcher PRIVATE _GNU_SOURCE LOADER="ld.so")
+  # Live tests compile this file themselves, so it needs such a target too.
+  add_library(load_symbols OBJECT EXCLUDE_FROM_ALL ../live/helpers/_load_symbols.c)
   weft_test(static_shell LABEL static COMMAND "${CMAKE_COMMAND}" -E chdir "${PROJECT_SOURCE_DIR}"
     shellcheck -x -s bash examples/packages.sh examples/quickstart.sh packaging/archive/build.sh
     tests/install/archive.sh tests/install/first_run.sh tests/needs.sh tests/timed.sh)

@@ -34,7 +34,8 @@ TABLES = SMALL if os.environ.get("WEFT_PROFILE") in ("dev", "tsan") and not IS_L
 
 # A program that loads a sanitized libweft must be linked with the same sanitizer.
 SANITIZE = {"dev": ["-fsanitize=address"],
-            "tsan": ["-fsanitize=thread"]}.get(os.environ.get("WEFT_PROFILE"), [])
+            "tsan": ["-fsanitize=thread", f"{SOURCE}/tests/live/helpers/_load_symbols.c"],
+            }.get(os.environ.get("WEFT_PROFILE"), [])
 
 # Tests draw their faults and payloads from the module `random`. In the gate its seed is fixed, so
 # that an unrelated change does not meet a new schedule. Long tests get a fresh seed, which
