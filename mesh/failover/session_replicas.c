@@ -310,13 +310,22 @@ enum error session_replicas_from_node(struct failover *failover, const struct no
     return error;
 }
 
+/* Returns whether this node offers the replica for a failover. It withholds one that predates a
+ * lost node's claim, because commands skip it, and later joiners do not learn of that claim. */
+static bool is_usable(const struct failover *failover, const struct session_replica *replica,
+                      struct session_location location)
+{
+    bool is_outdated = location.is_host_down && location.epoch_highest > replica->epoch;
+    return location.instance != 0 && !is_outdated && is_valid(failover, replica);
+}
+
 struct span session_replicas_find(const struct failover *failover, struct session_id session,
                                   uint64_t *age_ms)
 {
     const struct session_replica *replica = find_replica(failover->replicas, session);
-    bool is_host_down;
-    bool is_there = replica != NULL && is_valid(failover, replica) &&
-                    directory_find_session(failover->env.directory, session, &is_host_down) != 0;
+    bool is_there =
+        replica != NULL &&
+        is_usable(failover, replica, directory_locate(failover->env.directory, session));
     *age_ms = is_there ? (failover->env.context->now_ns - replica->received_ns) / MS_NS + 1 : 0;
     return is_there ? span_of(replica->group, replica->bytes) : (struct span){0};
 }
@@ -371,8 +380,8 @@ void session_replicas_end(struct failover *failover, struct session_id session)
 static bool awaits_client(const struct failover *failover, const struct session_replica *replica)
 {
     struct session_location location = directory_locate(failover->env.directory, replica->session);
-    return location.is_host_down && location.epoch_highest <= replica->epoch &&
-           is_valid(failover, replica) && !tombstones_has_ended(&failover->env, replica->session);
+    return location.is_host_down && is_usable(failover, replica, location) &&
+           !tombstones_has_ended(&failover->env, replica->session);
 }
 
 static struct session_record read_replica(const struct session_replica *replica)

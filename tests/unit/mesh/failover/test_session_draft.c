@@ -2,6 +2,7 @@
  * hosts the session at first. */
 #include <criterion/criterion.h>
 
+#include "mesh/failover/session_replicas.h"
 #include "mesh/loop/core.h"
 #include "proto/topic.h"
 #include "tests/unit/mesh/returners.h"
@@ -285,4 +286,57 @@ Test(session_draft, a_dry_run_and_a_limited_command_change_no_replica)
     cr_assert_not(completes((struct command){.verb = COMMAND_SET_CONFLATED, .dry_run = true}));
     cr_assert_not(completes((struct command){.verb = COMMAND_SET_CONFLATED, .expect_max = 9}));
     cr_assert_eq(cluster_count(holder, COUNTER_copies_edited), 0);
+}
+
+static bool ranks_first(uint32_t node)
+{
+    const struct mesh *mesh = cluster_nodes[node].mesh;
+    uint64_t first;
+    uint8_t bucket = session_replicas_bucket(client.session);
+    cr_assert_eq(session_replicas_rank(&mesh->services->failover, bucket, 0, &first, 1), 1);
+    return first == mesh->context.instance;
+}
+
+/* The client moves to node 1, whose claim arrives, but whose replica does not. Node 2 keeps the
+ * replica from node 0, and commands skip it because node 0 is alive. */
+static void crash_between_claim_and_replica(void)
+{
+    cluster_end();
+    returners_cluster(3, 1);
+    do
+        client = returners_open(0, "fx");
+    while (!ranks_first(2));
+    controller = cluster_open(0, NULL, NULL);
+    returners_change_roles(controller, &client, "chat", "");
+    cluster_hold(1, 2, CHANNEL_FORWARD);
+    returners_move(&client, 1);
+    cluster_wait_ms(2500); /* node 2 gets the claim from node 0 */
+    cluster_crash(1);
+    cluster_drop_held();
+    cluster_refuse(1);
+    cluster_wait_ms(5000);
+    struct session_location seen =
+        directory_locate(cluster_nodes[2].mesh->directory, client.session);
+    cr_assert(seen.is_host_down && seen.epoch_highest == 1);
+}
+
+/* The restarted node 1 has never seen the claim, so it cannot tell that the replica is outdated. */
+Test(session_draft, no_node_resumes_a_session_from_an_outdated_replica_that_a_command_has_skipped)
+{
+    const struct command commands[] = {
+        removal_of_chat(), {.verb = COMMAND_CLOSE}, {.verb = COMMAND_SET_CONFLATED}};
+    for (size_t i = 0; i < sizeof commands / sizeof *commands; i++) {
+        for (uint32_t node = 0; node < CLUSTER_NODES; node++) {
+            crash_between_claim_and_replica();
+            cr_assert(completes(commands[i]));
+            cluster_nodes[1].config.random_seed[1]++; /* a new instance */
+            cluster_start(1);
+            cluster_wait_ms(3000);
+            returners_hello(&client, node);
+            cluster_wait_ms(1500);
+            enum error answer = returners_answer(&client);
+            cr_expect_eq(answer, ERROR_NO_SUCH_SESSION, "command %zu, node %u: %d", i, node,
+                         answer);
+        }
+    }
 }
