@@ -10,8 +10,9 @@
 #   weft-VERSION-py3-none-any.whl       for pip
 #   SHA256SUMS
 #
-# Takes about half an hour on two cores. As root and with debootstrap, it also installs the packages
-# on a fresh Debian. It publishes nothing and creates no tag.
+# Takes up to 45 minutes on two cores, which should be idle because the emulated ARM checks have
+# time limits. As root and with debootstrap, it also installs the packages on a fresh Debian. It
+# publishes nothing and creates no tag.
 # CONTRIBUTING.md says how to publish the files. Exit: 0 all work; 1 one does not; 2 nothing done.
 set -eu
 cd "$(dirname "$0")/.."

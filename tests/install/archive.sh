@@ -3,8 +3,8 @@
 #
 #     tests/install/archive.sh FOLDER [TEST..]      # FOLDER has both; TEST: a function's name
 #
-# It takes a few minutes, and needs user namespaces but not root. The checks have their own network,
-# mounts and process IDs, so fixed ports are free and nothing outlives them.
+# It takes up to 15 minutes, and needs user namespaces but not root. The checks have their own
+# network, mounts and process IDs, so fixed ports are free and nothing outlives them.
 set -eu
 source=$(cd "$(dirname "$0")/../.." && pwd)
 [ -d "${1:-}" ] || { echo "usage: tests/install/archive.sh FOLDER [TEST..]" >&2; exit 2; }
