@@ -198,10 +198,10 @@ void services_node_gone(struct services *services, uint64_t instance, uint64_t i
     struct node *node = peers_find(&services->peers, instance);
     bool keeps_file =
         event_type == EVENT_MEMBER_LEFT && node != NULL && departure_keeps_files(services->durable);
-    lost_nodes_gone(&services->env, instance, incarnation,
-                    event_type != EVENT_MEMBER_FAILED && !keeps_file);
+    bool has_stopped = event_type != EVENT_MEMBER_FAILED;
+    lost_nodes_gone(&services->env, instance, incarnation, has_stopped, keeps_file);
     event_subscriptions_node_gone(&services->events, instance);
-    durable_node_gone(services->durable, instance, event_type != EVENT_MEMBER_FAILED);
+    durable_node_gone(services->durable, instance, has_stopped);
     if (node == NULL || instance == services->env.context->instance)
         return;
     listeners_notify(&services->events, event_type, node);

@@ -137,8 +137,9 @@ void lost_nodes_clear(const struct service_env *env)
 /* ---- what this node sees ---- */
 
 void lost_nodes_gone(const struct service_env *env, uint64_t instance, uint64_t incarnation,
-                     bool is_permanent)
+                     bool has_stopped, bool keeps_file)
 {
+    bool is_permanent = has_stopped && !keeps_file;
     const struct node *node = peers_find(env->peers, instance);
     struct lost_node *lost = lost_nodes_find(env, instance);
     uint64_t now_ns = env->context->now_ns;
@@ -149,7 +150,7 @@ void lost_nodes_gone(const struct service_env *env, uint64_t instance, uint64_t 
     }
     if (node == NULL || instance == env->context->instance)
         return;
-    env->lost_nodes->is_unreplaced = env->lost_nodes->is_unreplaced || !is_permanent;
+    env->lost_nodes->is_unreplaced = env->lost_nodes->is_unreplaced || !has_stopped;
     bool is_refusing = node->refused_ns != 0 && now_ns - node->refused_ns < REFUSAL_NS;
     const struct lost_node record = {
         .node = *node,

@@ -74,7 +74,7 @@ struct lost_nodes {
     uint32_t count, capacity;
     uint64_t changes;       /* counts those of the table and of the members */
     uint64_t returned_ns;   /* when a lost node last became a member again; 0: never */
-    bool is_unreplaced;     /* a member was lost, and none has joined since */
+    bool is_unreplaced;     /* a member was declared dead, and none has joined since */
     bool is_shared;         /* the cluster has had named sessions, so absences matter to others */
     bool has_file_list;     /* the sessions file had a list of nodes */
     struct deadline review; /* of lost_reports.c; it follows every change */
@@ -94,9 +94,10 @@ static inline bool lost_node_is_presumed_crashed(const struct lost_node *lost)
 
 void lost_nodes_clear(const struct service_env *env);
 
-/* Record membership changes. Call both while peers.h has the node. */
+/* Record membership changes. Call both while peers.h has the node. One that has stopped is
+ * expected back only if it keeps its sessions file. */
 void lost_nodes_gone(const struct service_env *env, uint64_t instance, uint64_t incarnation,
-                     bool is_permanent);
+                     bool has_stopped, bool keeps_file);
 void lost_nodes_returned(const struct service_env *env, uint64_t instance);
 
 /* Records that a node's host has refused a connection. Commands then no longer wait for its unnamed

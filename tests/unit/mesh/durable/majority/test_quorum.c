@@ -802,6 +802,7 @@ Test(quorum, by_default_a_shutdown_in_order_leaves_two_files_with_each_session)
             cluster_tell(cluster_connect(node), MESH_DRAIN);
             run_disks(ALL_DISKS, 4000);
             cr_assert(cluster_nodes[node].is_stopped);
+            cr_assert_eq(cluster_nodes[node].stopped_with, NOTICE_LEFT, "turn %u", turn);
             cut_power(node);
         }
         restore_pair(first, second);
