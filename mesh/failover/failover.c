@@ -549,7 +549,8 @@ static void apply_hosted(struct failover *failover, struct arrival *arrival,
     bool applies = true;
     if (session->phase != SESSION_PHASE_OPEN)
         return;
-    if (record->epoch >= read_best(failover, arrival).epoch)
+    const struct session_record opened = read_best(failover, arrival);
+    if (record->epoch >= opened.epoch)
         session_import_update(failover->env.sessions, session, record);
     else
         applies = session_import_merge(failover->env.sessions, session, record);
@@ -557,7 +558,7 @@ static void apply_hosted(struct failover *failover, struct arrival *arrival,
         tombstones_add(&failover->env, session->id, session->token_hash,
                        sessions_extras(session)->goodbye);
     else if (applies)
-        session_snapshot_subscribe(failover, session, record);
+        session_snapshot_subscribe(failover, session, record, &opened);
 }
 
 bool failover_open(struct failover *failover, struct session *session)
@@ -582,7 +583,7 @@ bool failover_open(struct failover *failover, struct session *session)
         count(failover->env.context, COUNTER_sessions_failed_over);
     arrival->state = ARRIVAL_OPEN;
     context_set_timer(failover->env.context, &arrival->deadline, FOLLOW_NS);
-    session_snapshot_subscribe(failover, session, &record);
+    session_snapshot_subscribe(failover, session, &record, NULL);
     restoration_reserve(failover->env.sessions, session, RESTORATION_HOLDINGS_OF(record));
     if (arrival->offered_ms > 0)
         session_resume_wait(failover->env.sessions, session, arrival->offered_ms);

@@ -40,9 +40,12 @@ bool session_snapshot_matches(struct failover *failover, const struct session_re
                               const struct filter *filter, struct filter_budget *budget);
 
 /* Subscribes an open session to the record's selectors that it lacks. One beyond a limit is
- * skipped: its client subscribes again. */
+ * skipped, and its client subscribes again. `applied` is the record from which the session has
+ * opened, or NULL if that is this one. Its subscriptions are not restored a second time, because
+ * the client or a controller may have ended them since. */
 void session_snapshot_subscribe(struct failover *failover, struct session *session,
-                                const struct session_record *record);
+                                const struct session_record *record,
+                                const struct session_record *applied);
 
 /* Takes over what was stored on a replica of a local session while this node counted as lost. */
 void session_snapshot_merge_edits(struct failover *failover, const struct session_record *record);

@@ -3,6 +3,7 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
+#include "mesh/emit/subscriptions/emit_subscriptions.h"
 #include "mesh/loop/core.h"
 #include "mesh/topics/topics.h"
 #include "proto/topic.h"
@@ -232,6 +233,83 @@ Test(failover, keeps_its_own_changes_when_the_old_node_sends_another_record)
     returners_change_roles(near, &client, "old", "");
     hear_again();
     cr_assert_str_eq(returners_property(client.connection, &client, "$Roles"), "\"new\",\"old\"");
+}
+
+static void request_subscription(uint32_t connection, enum kind kind, const char *selector,
+                                 bool emitted)
+{
+    static uint64_t correlation = 500;
+    const struct subscription fields = {.selector = span_text(selector), .emitted = emitted};
+    cluster_say(connection, kind, ++correlation, &subscription_schema, &fields, (struct span){0});
+    cluster_wait_ms(50);
+    cr_assert_not_null(cluster_find(connection, KIND_DONE, correlation));
+}
+
+/* Does not await the result, which may need the link that stay_unheard holds. */
+static void command_subscription(uint32_t asker, uint8_t verb, const char *selector)
+{
+    static uint64_t correlation = 600;
+    struct command command = {
+        .verb = verb, .session = client.session, .selector = span_text(selector)};
+    cluster_say(asker, KIND_COMMAND, ++correlation, &command_schema, &command, (struct span){0});
+    cluster_wait_ms(5);
+}
+
+static bool is_subscribed_at_new_node(const char *selector)
+{
+    const struct mesh *mesh = cluster_nodes[1].mesh;
+    return topics_is_subscribed(mesh->topics, sessions_find(mesh->sessions, client.session),
+                                span_text(selector));
+}
+
+Test(failover, a_late_record_revives_no_subscription_that_a_controller_has_ended)
+{
+    uint32_t near = cluster_open(0, NULL, NULL);
+    request_subscription(client.connection, KIND_SUBSCRIBE, "own", false);
+    command_subscription(near, COMMAND_SUBSCRIBE, "pushed");
+    stay_unheard();
+    command_subscription(near, COMMAND_SUBSCRIBE, "brief");
+    cr_assert(is_subscribed_at_new_node("brief"));
+    command_subscription(client.connection, COMMAND_UNSUBSCRIBE, "own");
+    command_subscription(client.connection, COMMAND_UNSUBSCRIBE, "pushed");
+    command_subscription(client.connection, COMMAND_UNSUBSCRIBE, "brief");
+    command_subscription(near, COMMAND_SUBSCRIBE, "late");
+    hear_again();
+    cr_expect_not(is_subscribed_at_new_node("own"));
+    cr_expect_not(is_subscribed_at_new_node("pushed"));
+    cr_expect_not(is_subscribed_at_new_node("brief"));
+    cr_expect(is_subscribed_at_new_node("late"));
+}
+
+Test(failover, a_late_record_revives_no_subscription_that_the_client_has_ended)
+{
+    const struct mesh *mesh = cluster_nodes[1].mesh;
+    uint32_t former = client.connection;
+    request_subscription(former, KIND_SUBSCRIBE, "own", false);
+    request_subscription(former, KIND_SUBSCRIBE, "alerts", true);
+    stay_unheard();
+    request_subscription(client.connection, KIND_UNSUBSCRIBE, "own", false);
+    request_subscription(client.connection, KIND_UNSUBSCRIBE, "alerts", true);
+    request_subscription(former, KIND_SUBSCRIBE, "late", false);
+    hear_again();
+    const struct session *session = sessions_find(mesh->sessions, client.session);
+    cr_expect_not(is_subscribed_at_new_node("own"));
+    cr_expect_eq(emit_subscriptions_measure(mesh->services->failover.emitter, session), 0);
+    cr_expect(is_subscribed_at_new_node("late"));
+}
+
+Test(failover, a_late_record_renews_the_subscription_of_a_disconnected_session)
+{
+    uint32_t near = cluster_open(0, NULL, NULL);
+    command_subscription(near, COMMAND_SUBSCRIBE, "pushed");
+    stay_unheard();
+    uint32_t far = cluster_open(1, NULL, NULL);
+    cluster_disconnect(client.connection);
+    command_subscription(far, COMMAND_UNSUBSCRIBE, "pushed");
+    cr_assert_not(is_subscribed_at_new_node("pushed"));
+    command_subscription(near, COMMAND_SUBSCRIBE, "pushed");
+    hear_again();
+    cr_expect(is_subscribed_at_new_node("pushed"));
 }
 
 Test(failover, ends_a_session_that_the_old_node_closed_behind_the_claim)
