@@ -133,6 +133,19 @@ static enum error dispatch_log_message(struct mesh *mesh, uint64_t sender,
     return directory_receive(mesh->directory, sender, message);
 }
 
+/* A result without a correlation announces that its sender retires. It does that after it has
+ * closed its sessions, so the announcement also matters to session_lookup.h. */
+static enum error dispatch_topic_result(struct mesh *mesh, uint64_t sender,
+                                        const struct message *message)
+{
+    enum error error = topics_from_node(mesh->topics, sender, message);
+    struct node *node =
+        message->correlation == 0 ? peers_find(&mesh->services->peers, sender) : NULL;
+    if (node != NULL)
+        node->is_retired = topics_has_retired(mesh->topics, sender);
+    return error;
+}
+
 /* Handles a shared-configuration message, or the ERROR of a node that does not support a request.
  * If no module claims the ERROR, the request times out. */
 static enum error dispatch_shared_message(struct mesh *mesh, uint64_t sender,
@@ -169,8 +182,9 @@ static enum error dispatch_forward_message(struct mesh *mesh, uint64_t sender,
     case KIND_GRANTS_SUSPEND:
     case KIND_SET:
     case KIND_REMOVE:
-    case KIND_TOPIC:
         return topics_from_node(mesh->topics, sender, message);
+    case KIND_TOPIC:
+        return dispatch_topic_result(mesh, sender, message);
     case KIND_SHARED_HEADS:
     case KIND_SHARED_PULL:
     case KIND_SHARED_DOCUMENT:

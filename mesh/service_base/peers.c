@@ -68,6 +68,7 @@ bool peers_joined(struct peers *peers, uint64_t instance, struct span name, stru
         }
         node->instance = instance;
         node->joined_ns = peers->context->now_ns;
+        node->is_retired = false;
         node->copies = (struct copy_window){0};
         peers->count++;
     }

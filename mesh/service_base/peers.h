@@ -26,6 +26,7 @@ struct node {
     uint32_t next_free;
     bool is_in_zone; /* in this node's zone; a zone without a name does not count */
     bool is_suspected;
+    bool is_retired; /* it has announced that it has closed its sessions and is about to leave */
     uint8_t name_bytes, zone_bytes;
     char name[NAME_BYTES_MAX], zone[NAME_BYTES_MAX];
     struct copy_window copies;

@@ -36,10 +36,20 @@ static const struct node *find_witness(const struct service_env *env)
 {
     const struct node *at = peers_next(env->peers, NULL), *witness = NULL;
     while ((at = peers_next(env->peers, at)) != NULL) {
-        if (witness == NULL || at->joined_ns < witness->joined_ns)
+        if (!at->is_retired && (witness == NULL || at->joined_ns < witness->joined_ns))
             witness = at;
     }
     return witness != NULL && is_recent(env, witness->joined_ns) ? witness : NULL;
+}
+
+/* Returns the node in the id, to be asked for a session that is not listed. A retired one is not
+ * asked, because it may leave before it replies, and the call's outcome would then be unknown. */
+static const struct node *ask_origin(const struct node *origin, enum error *code)
+{
+    if (!origin->is_retired)
+        return origin;
+    *code = ERROR_CLUSTER_ROUTING;
+    return NULL;
 }
 
 const struct node *session_lookup_node(const struct service_env *env, struct session_id id,
@@ -56,11 +66,12 @@ const struct node *session_lookup_node(const struct service_env *env, struct ses
                                                                       : ERROR_CLUSTER_ROUTING;
         return NULL;
     }
-    if (owner == 0 && peers_find(env->peers, id.instance) == NULL)
+    if (owner != 0)
+        return peers_find(env->peers, owner);
+    const struct node *origin = peers_find(env->peers, id.instance);
+    if (origin == NULL)
         return find_witness(env);
-    if (owner == 0)
-        owner = id.instance;
-    return owner == self ? NULL : peers_find(env->peers, owner);
+    return id.instance == self ? NULL : ask_origin(origin, code);
 }
 
 const struct node *session_lookup_next(const struct service_env *env, struct session_id id,
@@ -74,7 +85,9 @@ const struct node *session_lookup_next(const struct service_env *env, struct ses
     const struct node *node = next == previous->instance ? NULL : peers_find(env->peers, next);
     bool is_nowhere = owner == 0 && node == NULL && !may_be_unlisted(env, id);
     *code = is_nowhere && !is_redirected ? ERROR_NO_SUCH_SESSION : ERROR_CLUSTER_ROUTING;
-    return is_redirected || next == env->context->instance ? NULL : node;
+    if (is_redirected || node == NULL || next == env->context->instance)
+        return NULL;
+    return next == owner ? node : ask_origin(node, code);
 }
 
 uint64_t session_lookup_owner(const struct service_env *env, struct session_id id)

@@ -52,6 +52,8 @@ void topics_member_lost(struct topics *topics, uint64_t instance, bool is_perman
 /* Stops sequencing before a graceful shutdown. Returns false if no peer had to be notified, in
  * which case the node may leave at once. */
 bool topics_retire(struct topics *topics);
+/* Returns whether that peer has announced its topics_retire. */
+bool topics_has_retired(struct topics *topics, uint64_t peer);
 /* Ends all writes just before the node leaves, so that its successors need no collection. */
 void topics_seal(struct topics *topics);
 /* Another member declared this node dead, and may have taken over its topics. */

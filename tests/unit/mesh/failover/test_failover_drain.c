@@ -54,6 +54,36 @@ static uint32_t answer_all(uint32_t connection)
     return count;
 }
 
+/* The calls would be in transit when node 0 leaves, and their outcome would then be unknown. */
+Test(failover_drain, sends_no_call_for_an_ended_session_to_a_node_that_is_about_to_leave)
+{
+    const struct request request = {
+        .path = span_text("work"), .type = VALUE_STRING, .to = client.session};
+    const struct command command = {.verb = COMMAND_SET_CONFLATED, .session = client.session};
+    cluster_say(client.connection, KIND_GOODBYE, 0, &client_goodbye_schema,
+                &(struct client_goodbye){.reason = CLOSE_REASON_CLOSED_BY_CLIENT},
+                (struct span){0});
+    cluster_wait_ms(500);
+    cluster_tell(cluster_connect(0), MESH_DRAIN);
+    for (int ms = 0; ms < LIMIT_MS && cluster_nodes[0].mesh->stage != MESH_STOPPING; ms += 10)
+        cluster_wait_ms(10);
+    cluster_wait_ms(100);
+    cr_assert_not(cluster_nodes[0].is_stopped);
+    cluster_hold(2, 0, CHANNEL_FORWARD);
+    cluster_say(caller, KIND_REQUEST, 7, &request_schema, &request, span_text("tea"));
+    cluster_say(caller, KIND_COMMAND, 8, &command_schema, &command, (struct span){0});
+    cluster_wait_ms(3000);
+    cr_assert(cluster_nodes[0].is_stopped);
+    const struct message *reply = cluster_find(caller, KIND_RESULT, 8);
+    struct result result;
+    cr_assert_not_null(reply);
+    cr_assert_eq(schema_decode(&result_schema, reply->fields, &result), ERROR_OK);
+    cr_expect_eq(result.code, ERROR_CLUSTER_ROUTING, "%d", result.code);
+    cr_expect_eq(cluster_outcome(caller, 7), ERROR_CLUSTER_ROUTING, "%d",
+                 cluster_outcome(caller, 7));
+    cr_expect_eq(cluster_command(caller, &command, 9).code, ERROR_NO_SUCH_SESSION);
+}
+
 Test(failover_drain, ends_what_began_here)
 {
     uint32_t former = client.connection;
