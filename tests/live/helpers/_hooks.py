@@ -31,17 +31,24 @@ def need_hooks():
 
 class Shop(http.server.ThreadingHTTPServer):
     """A web server. `answers` has, by path, what to do with a post: (status, type, text), or a
-    function of the handler and the post."""
+    function of the handler and the post. A server that `starts_late` refuses connections until
+    start(). Set its answers first, because a client that retries can post at once."""
 
     daemon_threads = True
     request_queue_size = 1024  # more clients at once are turned away by the kernel
 
-    def __init__(self, secret, port=0, host="127.0.0.1", tls=None):
+    def __init__(self, secret, port=0, host="127.0.0.1", tls=None, starts_late=False):
         self.secret, self.posts, self.answers = secret, [], {}
-        super().__init__((host, port), ShopHandler)
+        super().__init__((host, port), ShopHandler, bind_and_activate=False)
+        self.server_bind()
         if tls is not None:
             self.socket = tls.wrap_socket(self.socket, server_side=True)
         self.port = self.server_address[1]
+        if not starts_late:
+            self.start()
+
+    def start(self):
+        self.server_activate()
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
     def handle_error(self, request, client_address):
@@ -108,11 +115,11 @@ def free_port():
         return sock.getsockname()[1]
 
 
-def open_shop(mesh, program=HOOKS):
+def open_shop(mesh, program=HOOKS, starts_late=False):
     secret = subprocess.run([program, "--new-secret"], capture_output=True, text=True,
                             check=True).stdout
     write(mesh, "sign", "# ours\n" + secret)
-    return Shop(secret.strip())
+    return Shop(secret.strip(), starts_late=starts_late)
 
 
 def serve(mesh, shop, node, hooks, program=HOOKS, env=None, **keys):

@@ -152,21 +152,14 @@ def a_deadline_is_left_to_the_node(mesh):
 
 def a_shop_that_starts_late_is_reached(mesh):
     a = mesh.start("a")
-    shop = open_shop(mesh)
-    shop.server_close()
-    shop.shutdown()
+    shop = open_shop(mesh, starts_late=True)
+    shop.answers = {"/cart": (200, "application/json", "7")}
     serve(mesh, shop, a, {"request cart": "/cart"})
     problems = mesh.ctl(a, "-t", "1s", "req", "cart", code=1)[1]
     check("HANDLER_ERROR" in problems and "not sent" in problems, problems)
-    opened = []
-
-    def open_again():
-        opened.append(Shop(shop.secret, shop.port))
-        opened[0].answers = {"/cart": (200, "application/json", "7")}
-
-    threading.Timer(1, open_again).start()
+    threading.Timer(1, shop.start).start()
     check(mesh.ctl(a, "-t", "5s", "req", "cart")[0] == "7\n", "the request waited for the shop")
-    check(len(opened[0].posts) == 1, "it was posted once")
+    check(len(shop.posts) == 1, "it was posted once")
 
 
 def a_shop_gets_64_at_a_time_and_too_many_are_rejected(mesh):

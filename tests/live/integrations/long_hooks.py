@@ -216,14 +216,13 @@ def nobody_is_offline_because_a_node_with_1000_users_is_killed(mesh):
 
 def a_shop_that_was_down_for_ten_minutes_hears_what_is_true(mesh):
     a = mesh.start("a", *OPEN, *EVERYONE)
-    shop, online = open_shop(mesh), Online()
-    shop.shutdown()
-    shop.server_close()
+    shop, online = open_shop(mesh, starts_late=True), Online()
+    shop.answers = {"/online": online}
     serve(mesh, shop, a, {"room online": "/online"})
 
     async def run():
         users = await come_and_go([a], random.Random(), time.monotonic() + 5 * SECONDS)
-        Shop(shop.secret, shop.port).answers = {"/online": online}
+        shop.start()
         await asyncio.to_thread(wait_until, lambda: online.heard, "a post comes", 2 * NEWS_S)
         await until(lambda: set(online.users) == set(users), "the shop knows who is online")
         await asyncio.gather(*(user.close() for user in users.values()))
