@@ -97,12 +97,12 @@ def a_joiner_with_a_closed_forward_port_holds_up_no_other_node(mesh):
     a = mesh.start("a")
     mesh.wait_ready(a)
     b = _web.start(mesh, "b", "--advertise", "127.0.0.3", seeds=[a])
-    ways = [Way("127.0.0.3", [b.port("gossip")])]
+    Way(mesh, "127.0.0.3", [b.port("gossip")])
     b.wait_log(rf" warn refused by=.*127.0.0.3:{b.port('forward')} .* forward port")
     c = mesh.start("c", seeds=[a])
     mesh.wait_ready(c)
     expect_state(b, REFUSED)
-    ways.append(Way("127.0.0.3", [b.port("forward")]))
+    Way(mesh, "127.0.0.3", [b.port("forward")])
     mesh.wait_agreed(a, b, c)
     mesh.wait_ready(b)
 

@@ -48,14 +48,14 @@ class Port(Forwarder):
 class Way:
     """Passes on what comes to `host` at the node's three ports."""
 
-    def __init__(self, host, ports):
+    def __init__(self, mesh, host, ports):
         self.is_open = threading.Event()      # to new connections
         self.has_let_out = threading.Event()  # what the old ones hold
         self.is_open.set()
         self.has_let_out.set()
         self.cuts = 0
         self.waiting = set()  # directions of old connections that may still hold something
-        self.ports = [Port(self, host, port) for port in ports]
+        mesh.proxies += [Port(self, host, port) for port in ports]
 
     def cut(self):
         self.is_open.clear()
@@ -74,6 +74,6 @@ class Way:
 def start_behind_cut(mesh, name, host, *words, **options):
     """A node that its peers reach at that loopback address only; clients reach it directly."""
     node = mesh.start(name, *words, "--advertise", host, **options)
-    node.way = Way(host, [node.port(which) for which in ("clients", "gossip", "forward")])
+    node.way = Way(mesh, host, [node.port(which) for which in ("clients", "gossip", "forward")])
     node.clients = "127.0.0.1:%d" % node.port("clients")
     return node

@@ -176,6 +176,7 @@ class Mesh:
     def __init__(self):
         self.processes = []
         self.expected_exits = {}
+        self.proxies = []  # closed after the processes, so that the next test can use their ports
 
     def __enter__(self):
         self.folder = tempfile.mkdtemp(prefix="weft-live-")
@@ -197,6 +198,8 @@ class Mesh:
                 process.kill()
                 if error is None:
                     error = Failed(f"{process.name} did not end within 10 s of SIGTERM")
+        for proxy in self.proxies:
+            proxy.close()
         for process in self.processes:
             if "Sanitizer" in process.log() or "runtime error:" in process.log() or \
                     process.process.returncode in (99, -signal.SIGABRT, -signal.SIGSEGV):
