@@ -127,6 +127,22 @@ static bool is_held(struct presence_entries *entries, struct presence_entry *pre
     return hold_entry(entries, presence) && entries->context->now_ns < presence->until_ns;
 }
 
+/* Keeps an entry for rooms.grace while its moved session waits for the client. That takes several
+ * holds, because the queue stays sorted only if all are equally long. A client that returns gets a
+ * whole hold to reenter its rooms. */
+static void renew_hold(struct presence_entries *entries, struct presence_entry *presence,
+                       bool is_offline)
+{
+    if (!is_offline && presence->grace_ms > 0) {
+        presence->grace_ms = 0;
+        presence->until_ns = 0;
+    } else if (presence->grace_ms > ENTRIES_MOVE_MS &&
+               entries->context->now_ns >= presence->until_ns) {
+        presence->grace_ms -= ENTRIES_MOVE_MS;
+        presence->until_ns = 0;
+    }
+}
+
 static bool is_at_host(const struct presence_entry *presence, const struct directory_shard *host)
 {
     return presence->handler->shard == host && presence->state != ROOM_MOVED;
@@ -171,8 +187,13 @@ static bool evaluate_entry(struct presence_entries *entries, struct presence_ent
                                 directory_shard_session(shard, session).claim;
     if (!presence->counts || has_arrived(presence, first, host))
         return false;
-    /* An adoption says nothing about the client, which may take longer to notice a lost machine. */
-    if (presence->is_outdated && directory_shard_session(host, session).state != SESSION_ACTIVE) {
+    if (!presence->is_outdated)
+        return is_held(entries, presence);
+    bool is_offline = directory_shard_session(host, session).state != SESSION_ACTIVE;
+    if (shard == entries->moved) {
+        renew_hold(entries, presence, is_offline);
+    } else if (is_offline) {
+        /* It was adopted, and its client may take longer to notice the lost machine. */
         presence->until_ns = 0;
         return shard->is_present;
     }
@@ -231,8 +252,11 @@ bool presence_entries_ended(struct presence_entries *entries, struct handler *ha
     bool is_moving = reason == ENTRIES_CLOSED || presence->state == ROOM_MOVED;
     bool may_stay = reason == ENTRIES_FORGOTTEN || (is_moving && presence->until_ns > 0);
     if (presence->counts && may_stay && moved_make(entries) && hold_entry(entries, presence) &&
-        handler_index_move(&entries->directory->handlers, handler, entries->moved))
+        handler_index_move(&entries->directory->handlers, handler, entries->moved)) {
+        if (reason == ENTRIES_CLOSED)
+            presence->grace_ms = entries->context->config->rooms_grace_ms;
         return true;
+    }
     presence_index_entry_remove(&entries->directory->rooms, presence);
     return false;
 }

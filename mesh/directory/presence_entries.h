@@ -11,6 +11,7 @@
  *   the session's host reports HERE  counts while the host is alive or in its grace period
  *   another node has the session     counts for ENTRIES_MOVE_MS, or until that node has an entry
  *   now, or will soon                for the room too
+ *   it has moved without its client  counts for rooms.grace, in multiples of ENTRIES_MOVE_MS
  *   it was adopted without a client  counts during the lost host's grace period
  *   it was closed at another node    does not count again when its former host returns
  *   anything else                    does not count

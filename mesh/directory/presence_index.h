@@ -64,6 +64,7 @@ struct presence_entry {
     /* Used by presence_entries.c: */
     uint8_t state;     /* enum room_state or later */
     bool is_outdated;  /* its node was lost, and another one has had or replaced the session */
+    uint32_t grace_ms; /* what remains of rooms.grace after a move, including the current hold */
     uint64_t until_ns; /* it counts until then, though its session has moved; 0: it has not */
 };
 

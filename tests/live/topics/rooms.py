@@ -45,7 +45,8 @@ def a_node_that_drains_takes_nobody_away(mesh):
         node.signal(signal.SIGTERM)
         check(node.wait_exit() == 0, "the node stops in good order")
 
-    nodes = mesh.trio(*ALLOW, *DRAIN)
+    # Bob must leave because his grace period ends, and not because his moved session expires.
+    nodes = mesh.trio(*ALLOW, *DRAIN, "--set", "sessions.reconnect=10m")
     asyncio.run(ends_unheard(mesh, nodes, stop))
 
 

@@ -275,6 +275,56 @@ Test(presence_index, keeps_a_named_session_while_its_client_reconnects)
     }
 }
 
+/* Moves an offline session from node 0 to node 1, as a drain does. */
+static struct session_id move_without_client(void)
+{
+    struct session_id ada = network_open(network, 0);
+    enter(0, ada, "chat", "ada", "busy");
+    network_run(network, 50);
+    network_claim(network, 1, ada, 1);
+    directory_session_changed(acting(1), ada, SESSION_DISCONNECTED);
+    network_run(network, 50);
+    network_close(network, 0, 0);
+    return ada;
+}
+
+Test(presence_index, keeps_a_session_that_moves_without_its_client_for_the_grace_period)
+{
+    move_without_client();
+    network_run(network, network->nodes[0].config.rooms_grace_ms - 200);
+    all_see("chat", "ada 1 busy");
+    network_run(network, 400);
+    all_see("chat", "");
+}
+
+Test(presence_index, lets_the_late_client_of_a_moved_session_enter_again)
+{
+    struct session_id ada = move_without_client();
+    network_run(network, 2 * ENTRIES_MOVE_MS - 200);
+    directory_session_changed(acting(1), ada, SESSION_ACTIVE);
+    network_run(network, ENTRIES_MOVE_MS - 200);
+    all_see("chat", "ada 1 busy");
+    network_run(network, 400);
+    all_see("chat", "");
+}
+
+Test(presence_index, lets_a_named_session_leave_that_has_moved_before)
+{
+    struct session_id ada = network_open(network, 0);
+    network_claim(network, 1, ada, 1);
+    network_run(network, 50);
+    network_close(network, 0, 0);
+    enter(1, ada, "chat", "ada", "busy");
+    network_run(network, 50);
+    set_state(1, ada, ROOM_MOVED);
+    directory_room_left(acting(1), ada, span_text("chat"));
+    directory_session_changed(acting(1), ada, SESSION_DISCONNECTED);
+    network_run(network, ENTRIES_MOVE_MS - 200);
+    all_see("chat", "ada 1 busy");
+    network_run(network, 400);
+    all_see("chat", "");
+}
+
 /* ---- nodes that are lost, and come back ---- */
 
 /* Cuts a node off. It and the others hold each other dead. */
