@@ -54,6 +54,7 @@ rules() {
     needs "$lost" confirm_in_view losses=1
     needs "$lost" noop_entry noops=1
     needs "$lost" rewrite noops=1
+    needs "$lost" learn_era noops=1
     needs "$lost" chain restarts=1
     needs "$lost" chain expiries=1
     needs TWICE late_horizon retries=1 restarts=1
@@ -77,7 +78,7 @@ walks() {
         holds nodes=$nodes restarts=1 losses=3
         holds nodes=$nodes restarts=1 losses=1 resizes=4
         holds nodes=$nodes restarts=1 losses=1 legacy=2
-        holds nodes=$nodes restarts=1 losses=1 without=learn_era
+        holds nodes=$nodes restarts=1 losses=1
     done
 }
 
