@@ -1,11 +1,16 @@
 """Sessions keep their IDs and properties, and a command by filter changes each of them once."""
 
-from _mesh import check
+from _mesh import Failed, check
 from _python import weft
 from _soak import Workload, eventually
 
 TARGETS = 3
 FILTER = "soak is 'target'"
+
+
+def summary(listing):
+    rows = [(str(row.id), row.node, row.properties.get("round")) for row in listing.rows]
+    return f"{rows}, {'complete' if listing.is_complete else 'incomplete'}"
 
 
 class Commands(Workload):
@@ -20,9 +25,12 @@ class Commands(Workload):
         return {row.id for row in (await self.controller.list_sessions()).rows} >= set(self.ids)
 
     async def replaced(self):
-        rows = (await self.controller.list_sessions(f"{FILTER} and round is '{self.round}'")).rows
-        check(len(rows) == TARGETS and {row.id for row in rows} == set(self.ids),
-              f"each session is listed once, with round {self.round}: {rows}")
+        listing = await self.controller.list_sessions(f"{FILTER} and round is '{self.round}'")
+        if len(listing.rows) != TARGETS or {row.id for row in listing.rows} != set(self.ids):
+            # A second listing tells a session that the first one missed from a lost property.
+            again = await self.controller.list_sessions(FILTER)
+            raise Failed(f"each session is listed once, with round {self.round}: "
+                         f"{summary(listing)}; then, with any round: {summary(again)}")
         self.round += 1
         result = await self.controller.set_properties(weft.Matching(FILTER),
                                                       {"round": str(self.round)})
