@@ -16,7 +16,8 @@ def summary(listing):
 class Commands(Workload):
     async def start(self):
         self.controller, self.round = await self.cluster.connect(), 0
-        self.ids = [(await self.cluster.connect()).session for _ in range(TARGETS)]
+        self.targets = [await self.cluster.connect() for _ in range(TARGETS)]
+        self.ids = [target.session for target in self.targets]
         await eventually(self.are_listed, "the sessions are listed")
         for each in self.ids:
             await self.controller.set_properties(each, {"soak": "target", "round": "0"})
@@ -25,6 +26,10 @@ class Commands(Workload):
         return {row.id for row in (await self.controller.list_sessions()).rows} >= set(self.ids)
 
     async def replaced(self):
+        # A client names its new node at WELCOME, but that node takes the session over only with
+        # the client's first frame. A response shows that it has done so.
+        for target in self.targets:
+            await target.members()
         listing = await self.controller.list_sessions(f"{FILTER} and round is '{self.round}'")
         if len(listing.rows) != TARGETS or {row.id for row in listing.rows} != set(self.ids):
             # A second listing tells a session that the first one missed from a lost property.
