@@ -204,8 +204,9 @@ def nobody_is_offline_because_a_node_with_1000_users_is_killed(mesh):
         a.kill()
         await until(lambda: {user.node for user in users} == {"b"}, "all are back")
         await users.pop().close()
-        await until(lambda: "user999" not in online.users, "one who goes later is told")
-        await until(lambda: len(online.users) == online.count, "a list has arrived with all pages")
+        # Both must hold at once: the first pages of a list lack a user whom a later one can have.
+        await until(lambda: "user999" not in online.users and len(online.users) == online.count,
+                    "the shop hears of the user who left, and has all pages of any list")
         gone = [user["principal"] for post in shop.posted("/online") if post["event"] == "left"
                 for user in post["users"]]
         check(gone in ([], ["user999"]) and len(online.users) == 999, f"and no other: {gone}")
