@@ -45,8 +45,8 @@ static void dial_both_channels(struct membership *membership, uint32_t slot)
         return;
     const struct descriptor *descriptor = members_descriptor(&membership->members, slot);
     link->progress.is_enabled =
-        (features_of_version(descriptor->version) & ~membership->context->features.lacked_here &
-         FEATURE_LINK_CHECKS) != 0;
+        features_of_self(&membership->context->features, FEATURE_LINK_CHECKS) &&
+        features_of_version(descriptor->version, FEATURE_LINK_CHECKS);
     (void)links_open_forward(membership->context->links, link,
                              span_text(descriptor->forward_address));
 }

@@ -1,77 +1,71 @@
 #include "mesh/node/features.h"
 
-/* The features that each release 0.N introduced. */
-static const uint32_t introduced[] = {
-    [2] = FEATURE_TOPIC_LIMITS,
-    [3] = FEATURE_HISTORIES | FEATURE_PIECES | FEATURE_LENIENT_ACL,
-    [4] = FEATURE_RECEIPTS | FEATURE_GRANTS | FEATURE_EMIT,
-    [5] = FEATURE_EXACT_EXPIRY | FEATURE_ORIGIN_PINS | FEATURE_SHARED_MERGE | FEATURE_PAGES |
-          FEATURE_MIGRATION | FEATURE_RETURNED_NOTICES | FEATURE_RECORD_DELTAS | FEATURE_VIEWS |
-          FEATURE_HINTS | FEATURE_LARGE_MESSAGES | FEATURE_SYSTEM_EVENTS | FEATURE_UNCOUNTED_EDITS,
-    [6] = FEATURE_DIRECT_MOVES | FEATURE_TOMBSTONES | FEATURE_BALLOTS | FEATURE_OFFERS,
-    [7] = FEATURE_REPLICA_EDITS | FEATURE_COLLECTOR | FEATURE_INBOX_SLICES | FEATURE_REFERENCES |
-          FEATURE_COPY_WINDOW | FEATURE_FOLLOWED_PARTS | FEATURE_LINK_CHECKS | FEATURE_RESERVATIONS,
-};
-
-uint32_t features_of_version(const char *version)
+/* Returns the N of a version 0.N.x, or FEATURES_RELEASE if it is later or unreadable. */
+static uint32_t parse_release(const char *version)
 {
-    const size_t releases = sizeof introduced / sizeof introduced[0];
-    uint32_t features = UINT32_MAX;
-    size_t minor = 0, at = 2;
+    uint32_t minor = 0;
+    size_t at = 2;
     if (strncmp(version, "0.", 2) != 0)
-        return features;
-    for (; version[at] >= '0' && version[at] <= '9' && minor < releases; at++)
-        minor = minor * 10 + (size_t)(version[at] - '0');
-    while (at > 2 && version[at] == '.' && ++minor < releases)
-        features &= ~introduced[minor];
-    return features;
+        return FEATURES_RELEASE;
+    for (; version[at] >= '0' && version[at] <= '9' && minor < FEATURES_RELEASE; at++)
+        minor = minor * 10 + (uint32_t)(version[at] - '0');
+    return at > 2 && version[at] == '.' && minor < FEATURES_RELEASE ? minor : FEATURES_RELEASE;
 }
 
 void features_init(struct features *features, struct memory *memory, const char *version,
                    uint64_t salt)
 {
-    uint32_t lacked = ~features_of_version(version);
-    *features = (struct features){.lacked_here = lacked, .lacked_by_any = lacked};
-    hashmap_init_trusted(&features->lacked_by_peer, memory, MEMORY_TABLES, salt);
+    uint32_t release = parse_release(version);
+    *features = (struct features){.own_release = release, .oldest_release = release};
+    hashmap_init_trusted(&features->older_peers, memory, MEMORY_TABLES, salt);
 }
 
 void features_clear(struct features *features)
 {
-    hashmap_clear(&features->lacked_by_peer);
+    hashmap_clear(&features->older_peers);
 }
 
-static uint32_t find_lacked(const struct features *features, uint64_t instance)
+static uint32_t find_release(const struct features *features, uint64_t instance)
 {
-    uint32_t lacked = hashmap_get(&features->lacked_by_peer, (struct hashmap_key){.low = instance});
-    return lacked == HASHMAP_NONE ? 0 : lacked;
+    uint32_t release = hashmap_get(&features->older_peers, (struct hashmap_key){.low = instance});
+    return release == HASHMAP_NONE ? FEATURES_RELEASE : release;
 }
 
-static void store_lacked(struct features *features, uint64_t instance, uint32_t lacked)
+static void store_release(struct features *features, uint64_t instance, uint32_t release)
 {
     const struct hashmap_key key = {.low = instance};
-    uint32_t before = find_lacked(features, instance);
-    if (lacked == 0)
-        hashmap_remove(&features->lacked_by_peer, key);
-    else if (!hashmap_put(&features->lacked_by_peer, key, lacked))
-        features->lacked_here |= lacked; /* without memory, it is safe to treat all as that old */
-    features->lacked_by_any = features->lacked_here;
-    for (uint32_t bit = 0; bit < 32; bit++) {
-        features->lacking_peers[bit] += (lacked >> bit & 1) - (before >> bit & 1);
-        features->lacked_by_any |= (uint32_t)(features->lacking_peers[bit] > 0) << bit;
+    uint32_t before = find_release(features, instance);
+    if (before < FEATURES_RELEASE) {
+        features->older_counts[before]--;
+        hashmap_remove(&features->older_peers, key);
     }
+    if (release < FEATURES_RELEASE && hashmap_put(&features->older_peers, key, release))
+        features->older_counts[release]++;
+    else if (release < features->own_release)
+        features->own_release = release; /* without memory, it is safe to treat all as that old */
+    uint32_t oldest = 0;
+    while (oldest < features->own_release && features->older_counts[oldest] == 0)
+        oldest++;
+    features->oldest_release = oldest;
 }
 
 void features_member_joined(struct features *features, uint64_t instance, const char *version)
 {
-    store_lacked(features, instance, ~features_of_version(version));
+    store_release(features, instance, parse_release(version));
 }
 
 void features_member_gone(struct features *features, uint64_t instance)
 {
-    store_lacked(features, instance, 0);
+    store_release(features, instance, FEATURES_RELEASE);
+}
+
+bool features_of_version(const char *version, enum feature feature)
+{
+    return parse_release(version) >= (uint32_t)feature;
 }
 
 bool features_of_peer(const struct features *features, uint64_t instance, enum feature feature)
 {
-    return ((features->lacked_here | find_lacked(features, instance)) & feature) == 0;
+    return features_of_self(features, feature) &&
+           find_release(features, instance) >= (uint32_t)feature;
 }

@@ -251,7 +251,7 @@ static const struct member *find_strict_member(const struct shared_config *confi
     const struct member *member = NULL;
     while ((member = membership_next(config->membership, member)) != NULL) {
         bool is_live = member->state == MEMBER_ALIVE || member->state == MEMBER_SUSPECT;
-        if (is_live && (features_of_version(member->version) & FEATURE_LENIENT_ACL) == 0)
+        if (is_live && !features_of_version(member->version, FEATURE_LENIENT_ACL))
             return member;
     }
     return NULL;
