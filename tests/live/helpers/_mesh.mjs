@@ -22,6 +22,17 @@ export function skip(why) {
     process.exit(77);
 }
 
+/** Returns a long test's size or duration: see sized in _mesh.py. */
+export const sized = (gate, full) => process.env.WEFT_SIZE === 'full' ? full : gate;
+
+/** Prints a figure beside its goal, and fails no test: see goal in _mesh.py. */
+export function goal(what, result, unit, { atMost, atLeast }) {
+    const show = number => `${Number(number.toPrecision(3))} ${unit}`.trim();
+    const isMet = atLeast === undefined ? result <= atMost : result >= atLeast;
+    const bound = atLeast === undefined ? `at most ${show(atMost)}` : `at least ${show(atLeast)}`;
+    console.log(`goal ${isMet ? 'met' : 'MISSED'}: ${what}: ${show(result)} (${bound})`);
+}
+
 /** From Debian's package of `ws`: Node has a WebSocket of its own from version 22 on. */
 export const { WebSocket } = await import('/usr/share/nodejs/ws/wrapper.mjs')
     .catch(() => skip('node-ws is not installed'));

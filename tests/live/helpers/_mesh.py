@@ -24,13 +24,15 @@ BIN = os.environ.get("WEFT_BIN") or sys.exit("WEFT_BIN must name the folder of t
 SOURCE = os.environ.get("WEFT_SOURCE") or os.path.join(os.path.dirname(__file__), "../../..")
 LIMIT_S = 30  # for a condition; far beyond what is normal, as a sanitizer's build is slow
 EXIT_SKIPPED = 77
-IS_LONG = os.path.basename(sys.argv[0]).startswith("long_")
+IS_LONG = os.path.basename(sys.argv[0]).startswith(("long_", "soak_", "benchmark_"))
+IS_FULL_SIZE = os.environ.get("WEFT_SIZE") == "full"
+IS_SANITIZED = os.environ.get("WEFT_PROFILE") in ("dev", "tsan")
 
 # Sanitizers initialize shadow memory for every table, so small tables cut a node's startup time to
 # a third. Long tests keep the defaults, because they need more sessions.
 SMALL = ["--set", "sessions.max=12000", "--set", "requests.in_flight=10000",
          "--set", "gossip.members_max=64"]
-TABLES = SMALL if os.environ.get("WEFT_PROFILE") in ("dev", "tsan") and not IS_LONG else []
+TABLES = SMALL if IS_SANITIZED and not IS_LONG else []
 
 # A program that loads a sanitized libweft must be linked with the same sanitizer.
 SANITIZE = {"dev": ["-fsanitize=address"],
@@ -68,6 +70,24 @@ def need(what: str) -> None:
 def check(holds, claim):
     if not holds:
         raise Failed(claim)
+
+
+def sized(gate, full):
+    """Returns a long test's size or duration: the first in `--long`, and the second with
+    WEFT_SIZE=full, which `--soak` and `--benchmarks` set."""
+    return full if IS_FULL_SIZE else gate
+
+
+def goal(what, result, unit="", *, at_most=None, at_least=None):
+    """Prints a time, rate or amount of memory beside its goal, for tests/run.sh to list. Such
+    figures depend on the machine and its load, so a missed goal fails no test."""
+    def show(number):
+        return f"{number:,.0f} {unit}" if abs(number) >= 1000 else f"{number:.3g} {unit}"
+
+    is_met = result <= at_most if at_least is None else result >= at_least
+    bound = f"at most {show(at_most)}" if at_least is None else f"at least {show(at_least)}"
+    print(f"goal {'met' if is_met else 'MISSED'}: {what}: {show(result).strip()} "
+          f"({bound.strip()})", flush=True)
 
 
 def outlast_cold_start():
