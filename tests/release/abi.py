@@ -125,10 +125,11 @@ def check_planted():
 def check_releases():
     new = BUILD / "lib" / "libweft.so"
     failures = 0
-    for release in releases.built():
-        if not release.is_fully_tested:  # the latest release has passed this check against it
-            print(f"only with WEFT_RELEASES=all: {release.version}")
-            continue
+    built = {release.version: release for release in releases.built()}
+    # The latest release has passed this check against those in between.
+    default = [version for version, release in built.items() if release.is_first_or_latest]
+    for version in releases.select(default, [each for each in built if each not in default]):
+        release = built[version]
         report = compare(release.library, release.source / "client", new,
                          releases.SOURCE / "client")
         if report:

@@ -5,7 +5,8 @@ The files of a release are in the build folder, in `releases/VERSION/source`, an
 later run takes what is there.
 
 The first and the latest release are tested in full. Of those in between, only the stored files are
-tested, which needs a cheaper build. WEFT_RELEASES=all tests every release in full.
+tested, which needs a cheaper build. WEFT_RELEASES=all tests every release in full, and
+WEFT_RELEASES=rest runs exactly what the default leaves out of that.
 """
 
 import fcntl
@@ -41,7 +42,8 @@ class Release(NamedTuple):
     commit: str
     version: str
     folder: pathlib.Path
-    is_fully_tested: bool
+    is_first_or_latest: bool
+    is_fully_built: bool
 
     def is_at_least(self, version: str) -> bool:
         return [*map(int, self.version.split("."))] >= [*map(int, version.split("."))]
@@ -49,11 +51,16 @@ class Release(NamedTuple):
     @property
     def targets(self) -> list[str]:
         return [target for target, since in TARGETS.items()
-                if self.is_at_least(since) and (self.is_fully_tested or target in FILES_TARGETS)]
+                if self.is_at_least(since) and (self.is_fully_built or target in FILES_TARGETS)]
 
     @property
     def options(self) -> list[str]:
-        return [*OPTIONS, f"-DCMAKE_C_FLAGS={FULL_FLAGS if self.is_fully_tested else FILES_FLAGS}"]
+        return [*OPTIONS, f"-DCMAKE_C_FLAGS={FULL_FLAGS if self.is_fully_built else FILES_FLAGS}"]
+
+    @property
+    def stamp(self) -> str:
+        """Identifies a finished build."""
+        return " ".join((self.commit, *self.options, *self.targets))
 
     @property
     def source(self):
@@ -68,17 +75,35 @@ class Release(NamedTuple):
         return self.source / "build" / "release" / "lib" / "libweft.so"
 
 
+def scope() -> str:
+    value = os.environ.get("WEFT_RELEASES", "")
+    if value not in ("", "all", "rest"):
+        raise Missing(f"WEFT_RELEASES is {value!r}; set it to 'all' or 'rest', or leave it unset")
+    return value
+
+
+def select(default: list[str], rest: list[str]) -> list[str]:
+    """Returns what WEFT_RELEASES selects, given the names of the runs in the default scope and
+    of the others. Ends the program successfully if the default scope leaves nothing for `rest`."""
+    if not scope():
+        if rest:
+            print("only with WEFT_RELEASES=rest or all:", *rest, flush=True)
+        return default
+    if scope() == "rest" and not rest:
+        print("nothing is left for WEFT_RELEASES=rest: the default scope has every run")
+        sys.exit(0)
+    return rest if scope() == "rest" else default + rest
+
+
 def listed():
     """The releases in releases.txt, oldest first."""
     build = pathlib.Path(os.environ.get("WEFT_BUILD", SOURCE / "build" / "release"))
     lines = (HERE / "releases.txt").read_text(encoding="utf-8").splitlines()
     pairs = [line.split() for line in lines if not line.startswith("#")]
-    scope = os.environ.get("WEFT_RELEASES", "")
-    if scope not in ("", "all"):
-        raise Missing(f"WEFT_RELEASES is {scope!r}; set it to 'all', or leave it unset")
-    return [Release(commit, version, build / "releases" / version,
-                    scope == "all" or index in (0, len(pairs) - 1))
-            for index, (commit, version) in enumerate(pairs)]
+    ends = pairs[0][1], pairs[-1][1]
+    return [Release(commit, version, build / "releases" / version, version in ends,
+                    is_fully_built=bool(scope()) or version in ends)
+            for commit, version in pairs]
 
 
 def git(*words):
@@ -124,17 +149,18 @@ def compile_release(release):
 
 def build_release(release):
     """Builds what is not there yet. Two processes may ask for it at the same time."""
-    wanted = " ".join((release.commit, *release.options, *release.targets))
+    # A full build also has the programs that store files, so it is never replaced by a cheaper one.
+    sufficient = release.stamp, release._replace(is_fully_built=True).stamp
     done = release.folder / "done"
     release.folder.mkdir(parents=True, exist_ok=True)
     with open(release.folder / "lock", "w", encoding="utf-8") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        if done.exists() and done.read_text(encoding="utf-8") == wanted:
+        if done.exists() and done.read_text(encoding="utf-8") in sufficient:
             return
         done.unlink(missing_ok=True)
         unpack(release)
         compile_release(release)
-        done.write_text(wanted, encoding="utf-8")
+        done.write_text(release.stamp, encoding="utf-8")
 
 
 def built():

@@ -37,7 +37,7 @@ def run_with_releases(tests):
         built = releases.built()
     except releases.Missing as why:
         sys.exit(f"FAILED: {why}")
-    runs, deferred = [], []
+    runs, default, rest = {}, [], []
     for release in built:
         for test in tests:
             if hasattr(test, "applies_to") and not test.applies_to(release):
@@ -45,16 +45,15 @@ def run_with_releases(tests):
             run = functools.partial(test, release=release)
             run.__name__ = test.__name__ if release is built[-1] else \
                 f"{test.__name__}_{release.version}"
-            is_due = release.is_fully_tested or hasattr(test, "is_about_files")
-            (runs if is_due else deferred).append(run)
+            runs[run.__name__] = run
+            is_default = release.is_first_or_latest or hasattr(test, "is_about_files")
+            (default if is_default else rest).append(run.__name__)
     for test in tests:
-        if not any(run.func is test for run in runs + deferred):
+        if not any(run.func is test for run in runs.values()):
             sys.exit(f"FAILED: {test.__name__} applies to no release")
-    if not runs:  # a script about releases in between must not pass without checking anything
-        runs.append(deferred.pop())
-    if deferred:
-        print("only with WEFT_RELEASES=all:", *(run.__name__ for run in deferred), flush=True)
-    run_tests(runs)
+    if not default:  # a script about releases in between must not pass without checking anything
+        default.append(rest.pop())
+    run_tests([runs[name] for name in releases.select(default, rest)])
 
 
 def start(mesh, release, kind, name, *words, **options):
