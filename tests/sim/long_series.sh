@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# long_series.sh - all of smoke.sh and seeds.sh, of which CI runs only a part.
+# long_series.sh - the fixed seeds that CI leaves out: the rest of the series of seeds.sh, and with
+# sanitizers also all recorded seeds.
 here=$(dirname "${BASH_SOURCE[0]}") failed=0
-WEFT_STRIDE=1 bash "$here/smoke.sh" || failed=1
-WEFT_RUNS_MAX=2000 bash "$here/seeds.sh" || failed=1
+[ "${WEFT_PROFILE:-release}" = release ] || WEFT_STRIDE=1 bash "$here/recorded.sh" || failed=1
+bash "$here/seeds.sh" --rest || failed=1
 exit "$failed"

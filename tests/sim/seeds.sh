@@ -1,19 +1,43 @@
 #!/usr/bin/env bash
-# seeds.sh - fixed series of seeds for each workload. CI runs only the start of each series, and
-# long_series.sh all of it; then every fault and every rare branch must occur in the first. The
-# sanitizer build is ten times slower, so it runs fewer seeds, and only in long_series.sh.
+# seeds.sh - fixed series of seeds for each workload. CI runs only the start of most series.
+# With --rest, as in long_series.sh, it runs the seeds that follow; then every fault and every rare
+# branch must occur in the first series. The sanitizer build is ten times slower, so it has shorter
+# series. CI runs none of them, so there --rest includes their start.
+#
+# usage: seeds.sh [--rest]
 set -u
 
-here=$(dirname "${BASH_SOURCE[0]}")
-. "$here/_simulate.sh"
+# shellcheck source=tests/sim/_simulate.sh
+. "$(dirname "${BASH_SOURCE[0]}")/_simulate.sh"
+ci_runs=12 devices=50
+
 if [ "${WEFT_PROFILE:-release}" = dev ]; then
-    fixed=120 devices=3 sometimes=''
+    devices=3
+    simulate --seed 1 --runs 120 --minutes 0.5
+    [ "${1:-}" = --rest ] || runs_max=$ci_runs
+elif [ "${1:-}" = --rest ]; then
+    simulate --seed 101 --runs 1900 --minutes 0.5 --sometimes
+    runs_done=$ci_runs
 else
-    fixed=${WEFT_RUNS_MAX:-100} devices=50 sometimes=${WEFT_RUNS_MAX:+--sometimes}
+    simulate --seed 1 --runs 100 --minutes 0.5
+    simulate --seed 3001 --runs 150 --minutes 0.5
+    for workload in movers shared rooms texts limits bursts traces retries expiry; do
+        simulate --seed 3001 --runs 20 --minutes 0.5 "--$workload"
+    done
+    simulate --seed 3001 --runs 10 --minutes 0.5 --emit
+    simulate --seed 3001 --runs 10 --minutes 0.5 --mqtt --nodes 3
+    simulate --seed 3101 --runs 4 --minutes 0.5 --mqtt --safety --nodes 3
+    simulate --seed 1 --runs 5 --minutes 0.5 --splits --nodes 3
+    simulate --seed 3001 --runs 5 --minutes 0.5 --control --nodes 3
+    simulate --seed 3001 --runs 2 --logins --nodes 3
+    simulate --seed 3001 --runs 3 --churn --nodes 3
+    simulate --seed 3001 --runs 10 --minutes 0.5 --retries --majority
+    for workload in messages disks; do
+        simulate --seed 3001 --runs 20 --minutes 0.5 "--$workload" --faults none
+    done
+    runs_max=$ci_runs
 fi
 
-simulate --seed 1 --runs "$fixed" --minutes 0.5 $sometimes
-runs_max=${WEFT_RUNS_MAX:-12}
 simulate --seed 1 --runs 100 --minutes 0.5 --faults none
 simulate --seed 1 --runs 1 --nodes 1 --minutes 0.5
 simulate --seed 1 --runs 20 --nodes 2 --minutes 0.5
