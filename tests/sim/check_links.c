@@ -32,6 +32,15 @@ static bool is_reported(const struct check_links *check, const struct world *wor
            core_counter(world->nodes[by].core, COUNTER_links_failed) > 0;
 }
 
+/* Returns the process that a node means by the name of `named`. A newcomer can have taken it. */
+static uint32_t process_meant(const struct world *world, uint32_t by, uint32_t named)
+{
+    bool is_newcomer =
+        world_has_namesake(world, named) &&
+        views_at(world->views, by, named)->instance == world->nodes[world->spare].instance;
+    return is_newcomer ? world->spare : named;
+}
+
 static void on_notice(void *state, struct world *world, uint32_t node,
                       const struct mesh_notice *notice)
 {
@@ -49,11 +58,12 @@ static void on_notice(void *state, struct world *world, uint32_t node,
     uint32_t of = world_node_named(world, notice->texts[0]);
     if (of == UINT32_MAX || faults_can_forge(check->faults))
         return;
-    struct said_link *link = link_at(check, world, node, of);
+    uint32_t process = process_meant(world, node, of);
+    struct said_link *link = link_at(check, world, node, process);
     if (notice->code == NOTICE_MEMBER)
         link->cut_since_ns = 0;
     link->by = has_failed ? world->nodes[node].instance : 0;
-    link->of = has_failed ? world->nodes[of].instance : 0;
+    link->of = has_failed ? world->nodes[process].instance : 0;
     check->failed += has_failed;
     if (has_failed && faults_are_moderate(check->faults, world) &&
         !faults_may_silence(check->faults, world) &&
@@ -65,12 +75,28 @@ static void on_notice(void *state, struct world *world, uint32_t node,
                    (const char *)notice->texts[2].data);
 }
 
+static bool is_cut(const struct world *world, uint32_t a, uint32_t b)
+{
+    return world_is_cut(world, a, b) || world_is_cut(world, b, a);
+}
+
+/* Only a link that stays cut must be reported. One that flaps delivers its frames in between, and
+ * can still be cut at every look. */
+static void on_mended(void *state, struct world *world, uint32_t from, uint32_t to)
+{
+    if (is_cut(world, from, to))
+        return;
+    link_at(state, world, from, to)->cut_since_ns = 0;
+    link_at(state, world, to, from)->cut_since_ns = 0;
+}
+
 void check_links_init(struct check_links *check, struct world *world, const struct faults *faults)
 {
     size_t pairs = (size_t)world->nodes_count * world->nodes_count;
     *check = (struct check_links){.faults = faults, .links = calloc(pairs, sizeof *check->links)};
     require(check->links != NULL);
-    world_watch(world, (struct world_watcher){.state = check, .on_notice = on_notice});
+    world_watch(world, (struct world_watcher){
+                           .state = check, .on_notice = on_notice, .on_mended = on_mended});
 }
 
 void check_links_clear(struct check_links *check)
@@ -92,8 +118,7 @@ void check_links_look(struct check_links *check, struct world *world)
     for (uint32_t by = 0; by < world->nodes_count; by++) {
         for (uint32_t of = 0; of < world->nodes_count; of++) {
             struct said_link *link = link_at(check, world, by, of);
-            bool is_cut = world_is_cut(world, by, of) || world_is_cut(world, of, by);
-            if (by == of || !is_cut || !is_link_alone(world, by, of))
+            if (by == of || !is_cut(world, by, of) || !is_link_alone(world, by, of))
                 link->cut_since_ns = 0;
             else if (link->cut_since_ns == 0)
                 link->cut_since_ns = world->now_ns;

@@ -45,13 +45,14 @@ uint64_t check_members_bound_ms(const struct world *world)
     return suspicion_ms + 6 * log2_milli * gossip->interval_ms / 1000 + gossip->sync_ms;
 }
 
-/* Returns whether a third node runs that could be asked to probe. Without one, a link that loses
- * segments again and again looks like a dead node (seed 636: three times in a row at 76 of
- * 1000). */
+/* Returns whether a third node runs on the same side of a lasting partition, so that it could be
+ * asked to probe. Without one, a link that loses segments again and again looks like a dead node
+ * (seed 636: three times in a row at 76 of 1000). */
 static bool has_helper(const struct world *world, uint32_t by, uint32_t of)
 {
     for (uint32_t node = 0; node < world->nodes_count; node++)
-        if (node != by && node != of && world_is_running(world, node))
+        if (node != by && node != of && world_is_running(world, node) &&
+            !world->nodes[node].is_apart)
             return true;
     return false;
 }

@@ -523,7 +523,7 @@ static bool is_kept(const struct check_sets *check, const struct world *world,
 
 /* What ended unknown is over when that is said. So if the topic has its value, nothing that was
  * asked later was acknowledged, unless an isolated sequencer did so, or several nodes were lost
- * (I35). */
+ * (I35). By default, a partition also keeps only one side's value, which need not be the newer. */
 static bool is_ghost(const struct check_sets *check, const struct world *world,
                      const struct set_view *view, uint32_t path)
 {
@@ -534,7 +534,9 @@ static bool is_ghost(const struct check_sets *check, const struct world *world,
     for (uint32_t i = number; i < check->count; i++) {
         const struct set *later = &check->sets[i];
         if (later->path == path && !later->was_alone && later->asked_ns > now->told_ns &&
-            must_survive(world, later))
+            must_survive(world, later) &&
+            !durability_were_partitioned(world, span_text(paths[path]), &now->version,
+                                         &later->version))
             return true;
     }
     return false;

@@ -3,8 +3,8 @@
  * value one version. A refused change is seen nowhere. A client that got OK finds the change at
  * its node. In quiet all nodes have the same topics. An acknowledged SET survives the loss of any
  * one node, unless faults had isolated its sequencer. A change with an unknown outcome never
- * replaces a later one that was acknowledged. Any other loss of an acknowledged SET or REMOVE
- * needs a waiver of durability.h.
+ * replaces a later one that was acknowledged, except across a partition in default mode. Any other
+ * loss of an acknowledged SET or REMOVE needs a waiver of durability.h.
  * There are a few topics, two of each policy, and more where the nodes' memory of topics should
  * become full. A value begins with the number of its SET, which tells where it came from.
  * Memory: check_sets_clear frees it. */

@@ -163,6 +163,8 @@ static void describe_writer(const struct world *world, uint32_t node, struct lin
     for (uint32_t of = 0; of < world->nodes_count && may_diverge; of++) {
         if (is_apart(world, node, of) || is_apart(world, of, node))
             write->other_side |= UINT64_C(1) << of % SIDE_BITS;
+        if (world_is_cut(world, node, of) || world_is_cut(world, of, node))
+            write->cut_off |= UINT64_C(1) << of % SIDE_BITS;
         if (!sees_alive(world, node, of))
             write->unseen |= UINT64_C(1) << of % SIDE_BITS;
     }
@@ -465,6 +467,23 @@ enum waiver durability_removal_waiver(const struct world *world, struct span pat
             waiver = value_waiver(world, path, write);
     }
     return waiver;
+}
+
+bool durability_were_partitioned(const struct world *world, struct span path,
+                                 const struct topic_version *unknown,
+                                 const struct topic_version *acknowledged)
+{
+    const struct lineage *lineage = &world->durability->lineage;
+    const struct lineage_write *winner = lineage_find(lineage, path, unknown, false);
+    const struct lineage_write *loser = lineage_find(lineage, path, acknowledged, false);
+    if (durability_has_majority(world) || winner == NULL || loser == NULL)
+        return false;
+    if (winner->number < loser->number)
+        return was_hidden(winner, loser);
+    /* A sequencer that executes a write late after a pause must lose to its successor, so here
+     * only a cut in the network counts as a partition. */
+    return was_hidden(loser, winner) &&
+           (winner->cut_off >> loser->writer->node % SIDE_BITS & 1) != 0;
 }
 
 bool durability_is_removal(const struct world *world, struct span path,

@@ -41,6 +41,12 @@ enum waiver durability_waiver(const struct world *world, enum durability_kind ki
 enum waiver durability_removal_waiver(const struct world *world, struct span path, uint64_t sent_ns,
                                       uint64_t answered_ns);
 
+/* Returns whether a write with an unknown outcome and an acknowledged one were made on different
+ * sides of a partition, without majority writes. Either can then prevail. */
+bool durability_were_partitioned(const struct world *world, struct span path,
+                                 const struct topic_version *unknown,
+                                 const struct topic_version *acknowledged);
+
 /* Returns whether a node has removed the path's value or messages with that version. */
 bool durability_is_removal(const struct world *world, struct span path,
                            const struct topic_version *version);

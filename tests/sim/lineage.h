@@ -27,6 +27,7 @@ struct lineage_write {
     /* The caller records the writer's situation here. */
     const struct lineage_process *writer;
     uint64_t other_side; /* a bit for each node that it was partitioned from */
+    uint64_t cut_off;    /* a bit for each node that the network kept it from reaching */
     uint64_t unseen;     /* a bit for each node whose process it did not know as a live member */
 };
 

@@ -352,6 +352,9 @@ static bool is_leaving(struct world *world, uint32_t node, uint32_t link, uint32
     if (n->uplink_free_ns <= world->now_ns && !l->is_leaving) {
         n->uplink_free_ns = world->now_ns + l->first->bytes * 1000 * MS / n->uplink_bytes_per_s;
         l->is_leaving = true;
+        uint64_t wait_ns = n->uplink_free_ns - l->first->queued_ns;
+        if (channel == CHANNEL_GOSSIP && wait_ns > n->gossip_wait_ns)
+            n->gossip_wait_ns = wait_ns;
     }
     if (n->uplink_free_ns <= world->now_ns)
         return false;
@@ -526,11 +529,11 @@ static void pump(struct world *world, uint32_t node, uint32_t link, uint32_t cha
     tell_link(world, node, link, channel, MESH_LINK_WRITABLE);
 }
 
-static void enqueue(struct sim_link *l, const uint8_t *data, size_t bytes)
+static void enqueue(struct sim_link *l, const uint8_t *data, size_t bytes, uint64_t now_ns)
 {
     struct sim_frame *frame = malloc(sizeof *frame + bytes);
     require(frame != NULL);
-    *frame = (struct sim_frame){.bytes = bytes};
+    *frame = (struct sim_frame){.queued_ns = now_ns, .bytes = bytes};
     memcpy(frame->data, data, bytes);
     if (l->last == NULL)
         l->first = frame;
@@ -552,7 +555,7 @@ void network_send(struct world *world, uint32_t node, uint32_t link, enum channe
         network_reset(world, node, link, channel);
         return;
     }
-    enqueue(l, data, bytes);
+    enqueue(l, data, bytes, world->now_ns);
     bool is_first_loss =
         l->stall_ms == STALL_FIRST_MS && l->queued == 2 && !must_wait(world, node, l);
     if (!l->is_pumping)

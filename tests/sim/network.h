@@ -50,6 +50,7 @@ struct network_settings network_calm(void);
 
 struct sim_frame {
     struct sim_frame *next;
+    uint64_t queued_ns;
     size_t bytes;
     uint8_t data[];
 };

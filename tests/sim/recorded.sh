@@ -11,7 +11,7 @@ stride=1 line=0
 [ "${WEFT_PROFILE:-release}" = release ] || stride=${WEFT_STRIDE:-16}
 while read -r seed nodes minutes faults rest; do
     if [[ $seed =~ ^[0-9]+$ ]] && ((line++ % stride == 0)); then
-        [[ $rest =~ ^(--[a-z-]+ +([0-9]\.[0-9.]+ )?)* ]] # the options precede the description
+        [[ $rest =~ ^(--[a-z-]+ +([0-9][0-9.]* )?)* ]] # the options precede the description
         read -ra options <<<"${BASH_REMATCH[0]}"
         simulate --seed "$seed" --nodes "$nodes" --minutes "$minutes" --faults "$faults" \
             "${options[@]}"

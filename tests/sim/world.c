@@ -464,6 +464,7 @@ void world_narrow(struct world *world, uint32_t node, uint64_t bytes_per_s)
     struct world_node *n = &world->nodes[node];
     n->uplink_bytes_per_s = bytes_per_s;
     n->uplink_free_ns = world->now_ns;
+    n->gossip_wait_ns = 0;
     if (bytes_per_s == 0)
         network_released(world, node, UINT32_MAX);
 }
@@ -490,6 +491,9 @@ void world_mend(struct world *world, uint32_t from, uint32_t to)
     uint8_t *cut = &world->cuts[(size_t)from * world->nodes_count + to];
     require(*cut > 0);
     --*cut;
+    for (uint32_t i = 0; i < world->watchers_count; i++)
+        if (world->watchers[i].on_mended != NULL)
+            world->watchers[i].on_mended(world->watchers[i].state, world, from, to);
 }
 
 void world_hold(struct world *world, uint32_t from, uint32_t to)

@@ -70,6 +70,7 @@ struct world_node {
     uint64_t service_ns, busy_until_ns; /* time for each input */
     uint64_t behind_until_ns;           /* inputs wait longer than a ping may */
     uint64_t uplink_bytes_per_s, uplink_free_ns;
+    uint64_t gossip_wait_ns; /* the longest of a gossip frame, while the uplink is that narrow */
     uint64_t downlink_bytes_per_s, downlink_free_ns; /* for all frames from peers; 0: no limit */
     struct sim_clock clock;
     int32_t drift_ppm;             /* of its clock on a good day */
@@ -145,6 +146,8 @@ struct world_watcher {
                       const struct message *message); /* as it is sent */
     void (*on_link_lost)(void *state, struct world *world, uint32_t node,
                          uint32_t peer); /* its forward link: what was under way may be lost */
+    void (*on_mended)(void *state, struct world *world, uint32_t from,
+                      uint32_t to); /* world_mend has ended one cut of that direction */
     void (*on_stopped)(void *state, struct world *world, uint32_t node,
                        enum mesh_notice_code why); /* a core ended by itself */
     void (*on_ending)(void *state, struct world *world,
