@@ -8,14 +8,16 @@
 # A few bugs are rare, and took most of the time: planted_bugs.txt says where one was found last.
 # That is tried first, then its weather. What changes the core's chances makes it old, never wrong.
 #
-# usage: _planted.sh [--update] [--checkers | BUG..]
+# usage: _planted.sh [--update] [--checkers | --rest | BUG..]
 # With --update, the seeds that were found are written to the table. Without names, all bugs run.
 # --checkers selects one bug for each checker, as CI does: those with a `proves` line.
+# --rest selects all others, as tests/run.sh --long does.
 set -u
 
-here=$(dirname "$0") update='' checkers=''
+here=$(dirname "$0") update='' checkers='' rest=''
 [ "${1:-}" != --update ] || { update=yes; shift; }
 [ "${1:-}" != --checkers ] || { checkers=yes; shift; }
+[ "${1:-}" != --rest ] || { rest=yes; shift; }
 simulator=${WEFT_BIN:-$here/../../build/release/bin}/weftsim_bugs
 [ -x "$simulator" ] || { echo "$simulator is missing: build it, or set WEFT_BIN" >&2; exit 2; }
 bugs=$(/usr/bin/python3 -B "$here/_plant.py" list "$@") || exit 2
@@ -51,6 +53,7 @@ found() {
 
 while IFS='|' read -r bug invariant check proves options last what; do
     [ -z "$checkers" ] || [ -n "$proves" ] || continue
+    [ -z "$rest" ] || [ -z "$proves" ] || continue
     if found "$bug" "$options" $last; then
         echo "bug $bug, $invariant, $what: found by $by"
         [ -z "$update" ] || /usr/bin/python3 -B "$here/_plant.py" found "$bug" "${by#* seed }" ||
