@@ -1,6 +1,6 @@
 """Two weft-hooks, one of which is killed every 5 s, under 200 requests a second, while users come
 and go. Each request has one outcome and is posted at most once, and in the end the shop knows who
-is online. Then what else takes minutes: a split, a shop that is down, 1,000 users who move."""
+is online. Then what else takes minutes: a split, a shop that is down, many users who move."""
 
 import asyncio
 import json
@@ -13,11 +13,13 @@ import time
 from _cuts import start_behind_cut
 from _hooks import (EVERYONE, HOOKS, OPEN, RESTRICTED, Online, Shop, free_port, name_addresses,
                     open_shop, serve, write)
-from _mesh import check, in_own_network, run_tests, wait_until
+from _mesh import check, in_own_network, sized, wait_until
 from _python import until, weft
+from _side_by_side import run_side_by_side
 from _web import start
 
-SECONDS = int(os.environ.get("WEFT_SECONDS") or 120)
+SECONDS = sized(30, 120)  # every fifth process is stopped instead of killed, so at least 25
+OUTAGE_S, CROWD = sized(40, 600), sized(300, 1000)
 REQUESTS_A_SECOND, KILL_EVERY_S, USERS = 200, 5, 20
 NEWS_S = 60  # another process takes over, begins with a list, and holds back those who left
 
@@ -185,7 +187,7 @@ def a_takeover_without_view_mesh_posts_departures_before_the_list(mesh):
     check(online.dropped == {"bob"}, f"{online.dropped}")
 
 
-def nobody_is_offline_because_a_node_with_1000_users_is_killed(mesh):
+def nobody_is_offline_because_a_node_with_many_users_is_killed(mesh):
     most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
     a = start(mesh, "a", *OPEN, *EVERYONE)
@@ -194,35 +196,36 @@ def nobody_is_offline_because_a_node_with_1000_users_is_killed(mesh):
     servers = ",".join(f"ws://127.0.0.1:{port}" for port in (a.web, later))
 
     async def run():
-        users = [weft.Client(servers, principal=f"user{i}") for i in range(1000)]
+        users = [weft.Client(servers, principal=f"user{i}") for i in range(CROWD)]
         await asyncio.gather(*(user.open() for user in users))
         b = await asyncio.to_thread(mesh.start, "b", *OPEN, *EVERYONE, "--set", f"web.port={later}",
                                     seeds=[a])
         await asyncio.to_thread(mesh.wait_agreed, a, b)
         await asyncio.to_thread(serve, mesh, shop, a, {"room online": "/online"})  # it moves, too
-        await until(lambda: len(online.users) == 1000, "the shop knows them")
+        await until(lambda: len(online.users) == CROWD, "the shop knows them")
         a.kill()
         await until(lambda: {user.node for user in users} == {"b"}, "all are back")
+        last = f"user{CROWD - 1}"
         await users.pop().close()
         # Both must hold at once: the first pages of a list lack a user whom a later one can have.
-        await until(lambda: "user999" not in online.users and len(online.users) == online.count,
+        await until(lambda: last not in online.users and len(online.users) == online.count,
                     "the shop hears of the user who left, and has all pages of any list")
         gone = [user["principal"] for post in shop.posted("/online") if post["event"] == "left"
                 for user in post["users"]]
-        check(gone in ([], ["user999"]) and len(online.users) == 999, f"and no other: {gone}")
+        check(gone in ([], [last]) and len(online.users) == CROWD - 1, f"and no other: {gone}")
         await asyncio.gather(*(user.close() for user in users))
 
     asyncio.run(run())
 
 
-def a_shop_that_was_down_for_ten_minutes_hears_what_is_true(mesh):
+def a_shop_that_was_down_hears_what_is_true(mesh):
     a = mesh.start("a", *OPEN, *EVERYONE)
     shop, online = open_shop(mesh, starts_late=True), Online()
     shop.answers = {"/online": online}
     serve(mesh, shop, a, {"room online": "/online"})
 
     async def run():
-        users = await come_and_go([a], random.Random(), time.monotonic() + 5 * SECONDS)
+        users = await come_and_go([a], random.Random(), time.monotonic() + OUTAGE_S)
         shop.start()
         await asyncio.to_thread(wait_until, lambda: online.heard, "a post comes", 2 * NEWS_S)
         await until(lambda: set(online.users) == set(users), "the shop knows who is online")
@@ -249,9 +252,9 @@ def a_name_that_leads_to_a_private_address_later_is_refused(mesh):
 
 
 if __name__ == "__main__":
-    run_tests([after_a_split_the_shop_knows_all, a_short_split_sets_nobody_offline,
-               a_takeover_without_view_mesh_posts_departures_before_the_list,
-               nobody_is_offline_because_a_node_with_1000_users_is_killed,
-               a_shop_that_was_down_for_ten_minutes_hears_what_is_true,
-               a_name_that_leads_to_a_private_address_later_is_refused,
-               each_request_is_posted_at_most_once_and_the_last_news_are_true])
+    run_side_by_side([a_takeover_without_view_mesh_posts_departures_before_the_list,
+                      after_a_split_the_shop_knows_all, a_short_split_sets_nobody_offline,
+                      a_name_that_leads_to_a_private_address_later_is_refused,
+                      a_shop_that_was_down_hears_what_is_true,
+                      nobody_is_offline_because_a_node_with_many_users_is_killed,
+                      each_request_is_posted_at_most_once_and_the_last_news_are_true], at_once=6)

@@ -1,15 +1,14 @@
-"""Conditions that are pending at first or clear only with time, and routine work without any."""
+"""Conditions that are pending at first, and routine work without any. soak_conditions.py has those
+that take minutes."""
 
 import asyncio
-import time
 
 import _mqtt
-from _conditions import (STRANDING, Configured, expect_healthy, expect_raised, raised, run_check,
+from _conditions import (STRANDING, Configured, expect_healthy, expect_raised, run_check,
                          strand_sessions)
-from _mesh import LIMIT_S, Mesh, check, run_tests, wait_until
+from _mesh import LIMIT_S, Mesh, check, wait_until
 from _python import weft
-
-RECENT_S, QUIET_S = 300, 60
+from _side_by_side import run_side_by_side
 
 
 def a_removal_gives_stranded_sessions_up(mesh: Mesh) -> None:
@@ -138,23 +137,8 @@ def rolling_restarts_raise_nothing(mesh: Mesh) -> None:
     cluster.verify(names, [b"kept"])
 
 
-def drops_clear_and_a_wrong_expect_is_logged_with_time(mesh: Mesh) -> None:
-    cluster = Configured(mesh, 1, {}, "sessions.inbox_messages=20")
-    names, begun = cluster.create(1), time.monotonic()
-    for _ in range(23):
-        cluster.broadcast(b"some")
-    cluster.verify(names, [b"some"] * 20)
-    expect_raised(cluster, "messages-dropped", "dropped: 3,")
-    cluster.reload({"expect": 2})
-    cluster[0].wait_log(" condition-raised name=expect-too-high ", QUIET_S + LIMIT_S)
-    cluster.reload({})
-    wait_until(lambda: not raised(cluster[0]), "the drops are no longer recent", RECENT_S + LIMIT_S)
-    check(time.monotonic() - begun >= RECENT_S, "they were reported for five minutes")
-    expect_healthy(cluster)
-
-
-run_tests([a_removal_gives_stranded_sessions_up, new_sessions_do_not_hide_stranded_ones,
-           a_later_node_names_the_lost_ones, notes_cover_each_node, replicas_wait_for_a_quorum,
-           stranded_sessions_outlast_a_rolling_restart, the_end_of_the_hint_window_names_the_node,
-           a_node_returns_with_the_wrong_volume, the_only_authentication_handler_ends,
-           rolling_restarts_raise_nothing, drops_clear_and_a_wrong_expect_is_logged_with_time])
+run_side_by_side([the_end_of_the_hint_window_names_the_node, a_later_node_names_the_lost_ones,
+                  a_removal_gives_stranded_sessions_up, new_sessions_do_not_hide_stranded_ones,
+                  stranded_sessions_outlast_a_rolling_restart, notes_cover_each_node,
+                  replicas_wait_for_a_quorum, a_node_returns_with_the_wrong_volume,
+                  the_only_authentication_handler_ends, rolling_restarts_raise_nothing], at_once=3)

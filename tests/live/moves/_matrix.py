@@ -14,8 +14,9 @@ import _exceptions
 from _agents import PROGRAMS, Agent, Remote
 from _causes import CAUSES, SETTINGS
 from _holdings import HOLDINGS, Loss
-from _mesh import Failed, Mesh, check
-from _plan import CLIENTS, KINDS, case_name, check_coverage, holdings_of, parse, plan, run_name
+from _mesh import SEED, Failed, Mesh, check
+from _plan import (CLIENTS, KINDS, case_name, check_coverage, holdings_of, parse, plan, run_name,
+                   sample)
 from _python import LIMIT_S, until, weft
 from _world import PERIOD_S, PORTS, World, eventually
 
@@ -201,10 +202,14 @@ async def run_all(runs):
     return matrix
 
 
-def main(strength):
+def main(strength, sample_cases=None):
+    """With `sample_cases`, each cause gets that many random cases instead of the whole plan."""
     names = sys.argv[1:]
     runs = [[parse(name)] for name in names if "/" in name]
-    if not runs or len(runs) < len(names):
+    if sample_cases and not names:
+        print(f"WEFT_SEED={SEED}", flush=True)
+        runs = [sample(cause, sample_cases) for cause in CAUSES]
+    elif not runs or len(runs) < len(names):
         runs += [rows for rows in plan(strength) if not names or
                  {run_name(rows[0]), rows[0]["cause"]} & set(names)]
     check(runs, f"{names} are cases, runs or causes")
@@ -212,7 +217,7 @@ def main(strength):
     for row in matrix.table:
         print(f"{row.what}: lost in {sorted(matrix.needed[row])}")
     check(not matrix.faults, f"{len(set(matrix.faults))} cases or runs have failed")
-    if not names:
+    if not names and not sample_cases:
         unneeded = [row for row in matrix.table if not matrix.needed[row]]
         check(not unneeded, f"no case needs these exceptions of {_exceptions.PAGE}: {unneeded}")
         count = check_coverage(matrix.judged, strength)

@@ -4,6 +4,7 @@ A case's name is CAUSE+SETTING+../CLIENT/KIND+HOLDING+.., and its first part nam
 
 import functools
 import itertools
+import random
 
 from _causes import CAUSES, SETTINGS
 from _covering import combinations, cover, covered
@@ -85,13 +86,31 @@ def sparse_cases(run, turn):
             yield valid[next(turn) % len(valid)]
 
 
+def fits(row, cases):
+    """Returns whether the row may join a run that has these cases."""
+    return is_valid(row) and all(
+        sum(case[name] for case in cases) < holding.per_run
+        for name, holding in HOLDINGS.items() if holding.per_run and row.get(name))
+
+
+def sample(cause, count):
+    """Returns the cases of one run, with random settings, clients and holdings."""
+    run = {"cause": cause, **{name: random.choice(SWITCH) for name in SETTINGS}}
+    cases = []
+    if CAUSES[cause].is_selective:
+        cases = random.sample(list(sparse_cases(run, itertools.count())), count // 2)
+    while len(cases) < count:
+        row = {**dict.fromkeys(HOLDINGS, False), **run, "client": random.choice(list(CLIENTS)),
+               "kind": random.choice(list(KINDS))}
+        for name in HOLDINGS:
+            row[name] = random.choice(SWITCH) and fits({**row, name: True}, cases)
+        if is_valid(row):
+            cases.append(row)
+    return cases
+
+
 def plan(strength):
     """Returns lists of cases, one for each run, that cover all combinations of that strength."""
-    def fits(row):
-        return is_valid(row) and all(
-            sum(case[name] for case in cases) < holding.per_run
-            for name, holding in HOLDINGS.items() if holding.per_run and row.get(name))
-
     wanted, runs = combinations(FACTORS, strength, is_valid) | key_triples(), []
     bases = list(cover(RUN_FACTORS, combinations(RUN_FACTORS, strength, is_valid), is_valid,
                        attempts=10))
@@ -104,7 +123,7 @@ def plan(strength):
             wanted |= {(*base.items(), *each[1:]) for each in key_triples()
                        if len(runs) < len(bases) and each[2][0] in HOLDINGS and
                        each[0][1] == base["cause"]}
-            for row in cover(FACTORS, wanted, fits, base):
+            for row in cover(FACTORS, wanted, lambda row: fits(row, cases), base):
                 cases.append(row)
             runs += [cases] if cases else []
     return runs
