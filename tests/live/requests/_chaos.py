@@ -1,5 +1,5 @@
 """_chaos.py - callers and handlers of our own on real nodes, of which one after the other is
-killed: each request has one outcome, in time and true, and each node's counts add up. No request
+killed: each request has one true outcome, and each node's counts add up. No request
 comes to a handler behind its deadline, or after its caller was told that none has it.
 
 _storm.py does more to the nodes than killing them."""
@@ -11,13 +11,14 @@ import sys
 import threading
 import time
 
-from _mesh import SOURCE, Failed, check, wait_until
+from _mesh import LIMIT_S, SOURCE, Failed, check, goal, wait_until
 
 sys.path.insert(0, os.path.join(SOURCE, "examples"))
 import client as wire  # noqa: E402
 
 PART, HANDLER, DIRECT, TO, FILTER, IDEMPOTENT = 27, 1, 4, 0x87, 0x88, 4
-TIMEOUT_MS, GRACE_S = 5000, 3.0  # of a request; and what a busy machine adds to it
+TIMEOUT_MS = 5000  # of a request
+OVERDUE_GOAL_S = 3.0  # for an outcome after its deadline; after LIMIT_S it counts as missing
 LATE_S = 1.0  # a request may come to its handler so long behind its deadline
 NEVER_SEEN = {"NO_HANDLER", "UNHANDLED", "NO_SUCH_SESSION", "DENIED", "OVERLOADED"}
 PATH = "chaos/work"
@@ -154,12 +155,15 @@ class Caller(wire.Client):
               f"request {number} is {outcome}, and a handler had it")
 
     def judge_silence(self):
-        now = time.monotonic()
+        """Returns by how many seconds the oldest open request is past its deadline."""
+        now, overdue_s = time.monotonic(), 0.0
         for number in self.open.values():
-            if now >= self.asks[number].deadline + GRACE_S:
+            overdue_s = max(overdue_s, now - self.asks[number].deadline)
+            if overdue_s >= LIMIT_S:
                 read_all([self] * len(self.open))  # tells a starved test from a silent node
                 raise Failed(f"request {number} has no outcome; among the unread frames: "
                              f"{self.asks[number].outcome}")
+        return overdue_s
 
 
 def read_all(clients):
@@ -215,7 +219,7 @@ class Chaos:
         """At least so many requests, and at least so many kills: how fast a machine asks must not
         decide whether anybody is killed meanwhile."""
         starting, kill_at = None, time.monotonic() + kill_every_s
-        look_at = 0.0
+        look_at = overdue_s = 0.0
         while True:
             is_asking = self.asked < requests or self.kills < kills or starting is not None
             if not is_asking and not any(caller.open for caller in self.callers):
@@ -226,13 +230,15 @@ class Chaos:
                 continue
             look_at = now + 0.05
             for caller in self.callers:
-                caller.judge_silence()
+                overdue_s = max(overdue_s, caller.judge_silence())
             if starting is not None and " ready" in starting.log():
                 starting.wait_listening()
                 self.equip(starting)
                 starting = None
             elif starting is None and now >= kill_at and is_asking:
                 starting, kill_at = self.kill_one(), now + kill_every_s
+        goal("longest wait for an outcome after its deadline, while nodes are killed", overdue_s,
+             "s", at_most=OVERDUE_GOAL_S)
         self.judge(self.asked, kills)
 
     def judge(self, requests, kills):

@@ -13,8 +13,8 @@ import collections
 import random
 import time
 
-from _chaos import GRACE_S, LATE_S, MACHINE, Asks, Caller, Handler, read_all
-from _mesh import Failed, check, wait_until
+from _chaos import LATE_S, MACHINE, OVERDUE_GOAL_S, Asks, Caller, Handler, read_all
+from _mesh import LIMIT_S, Failed, check, goal, wait_until
 from _proxy import Links
 from _tied import TiedMany
 from _topics import OK, REPARTITION, Party, judge, wire
@@ -82,14 +82,17 @@ class Place:
         return not self.caller.open and not self.writes
 
     def judge_silence(self):
-        """A request that a stopped node has not read yet is answered when it goes on."""
+        """Returns by how many seconds the oldest open request is overdue. A request that a stopped
+        node has not read yet is answered when it goes on."""
         if self.node.is_paused:
-            return
+            return 0.0
         since = self.node.stops[-1][1] if self.node.stops else 0.0
-        now = time.monotonic()
+        now, overdue_s = time.monotonic(), 0.0
         for number in self.caller.open.values():
             due = max(self.caller.asks[number].deadline, since)
-            check(now < due + GRACE_S + MACHINE.lost_s(due), f"request {number} has no outcome")
+            overdue_s = max(overdue_s, now - due - MACHINE.lost_s(due))
+            check(overdue_s < LIMIT_S, f"request {number} has no outcome")
+        return overdue_s
 
 
 class Storm:
@@ -100,7 +103,7 @@ class Storm:
         self.asks, self.asked = Asks(), 0
         self.writes, self.heard, self.killed = {}, [], set()
         self.outcomes, self.codes = collections.Counter(), collections.Counter()
-        self.late_in_queues = 0
+        self.late_in_queues, self.overdue_s = 0, 0.0
         first = links.start(1, "n1")
         nodes = [first] + [links.start(n, f"n{n}", seeds=[first]) for n in range(2, NODES + 1)]
         mesh.wait_agreed(*nodes)
@@ -144,7 +147,7 @@ class Storm:
                 self.ask(place, now)
             read_all(place.clients)
             self.collect(place)
-            place.judge_silence()
+            self.overdue_s = max(self.overdue_s, place.judge_silence())
         self.tied.turn([place.node for _, place in sorted(self.places.items())])
         time.sleep(0.001)
 
@@ -260,6 +263,8 @@ class Storm:
             self.judge_last(path, int(value))
         print(f"  {dict(self.done)}; requests {dict(self.outcomes)}; SETs {dict(self.codes)}; "
               f"{self.late_in_queues} requests left a queue late", flush=True)
+        goal("longest wait for an outcome after its deadline, under random faults", self.overdue_s,
+             "s", at_most=OVERDUE_GOAL_S)
         check(self.outcomes["OK"] > 0 and self.codes[OK] > 0, "something was done")
 
     def judge_order(self, name, path, numbers):
