@@ -1,4 +1,5 @@
-"""The loads of long_costs.py deliver the right messages, at a size that takes their fast paths."""
+"""The loads of benchmark_costs.py deliver the right messages, at a size that takes their fast
+paths."""
 
 import _costs
 from _mesh import run_tests

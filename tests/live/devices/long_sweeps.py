@@ -1,15 +1,17 @@
-"""One node has 100,000 devices, 12,000 of them connected. Neither a burst of QoS 0 broadcasts nor a
-reload stalls it, and it stops cleanly."""
+"""One node has so many devices that it visits them in slices. A burst of QoS 0 broadcasts reaches
+them and keeps its order, a reload finishes, and the node stops cleanly."""
 
 import os
 import signal
 
 import _partitions
-from _mesh import BIN, check, outlast_cold_start, run_tests, wait_until
+from _mesh import BIN, check, goal, outlast_cold_start, run_tests, sized, wait_until
 from _mqtt import connect
 from _mqtt_nodes import PORT, mqtt_cluster
 
-DEVICES, CONNECTED, BROADCASTS = 100000, 12000, 20
+# A message to over 8,192 connected subscribers is sent in slices.
+DEVICES, CONNECTED = sized((12000, 9000), (100000, 12000))
+BROADCASTS = 20
 EVERYONE = "weftbench/00000001/all"
 
 
@@ -51,7 +53,7 @@ def visiting_all_sessions_stalls_no_node(mesh):
     longest = longest_ms(mesh, node, "the reload")
     nodes.drain(node)
     bench.kill()
-    check(longest <= 50, "no iteration took over 50 ms of CPU time")
+    goal("CPU time of the longest iteration", longest, "ms", at_most=50)
 
 
 _partitions.enter_own_network()

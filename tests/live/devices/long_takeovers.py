@@ -1,12 +1,12 @@
-"""Packets in a busy node's socket take effect before a takeover. The takeover waits only 1 s for
-them, so this needs a machine that is not overloaded."""
+"""Packets in a busy node's socket take effect before a takeover. The takeover waits up to 1 s
+for them, and should not need that timeout."""
 
 import itertools
 import signal
 import time
 
 import _mqtt
-from _mesh import Mesh, check, run_tests
+from _mesh import Mesh, check, goal, run_tests
 from _websocket import WebSocket
 
 
@@ -15,6 +15,7 @@ def reconnect_during_pauses(mesh: Mesh, *settings: str) -> None:
     watcher = _mqtt.connect(b)
     watcher.subscribe("status")
     cases = itertools.product((a, b), (False, True), (False, True), (1, 30), (True, False))
+    slowest_s = 0.0
     for number, (node, is_persistent, is_web, count, says_goodbye) in enumerate(cases):
         name, payloads = f"pump-{number}", [b"%1000d" % each for each in range(count)]
         old = _mqtt.connect(
@@ -29,8 +30,9 @@ def reconnect_during_pauses(mesh: Mesh, *settings: str) -> None:
         a.signal(signal.SIGCONT)
         resumed = time.monotonic()
         check(new.expect(_mqtt.CONNACK).code == 0, "the device connects again")
-        check(time.monotonic() - resumed < 0.9, "the takeover does not need its timeout")
+        slowest_s = max(slowest_s, time.monotonic() - resumed)
         _mqtt.expect_messages(watcher, new, payloads + [b"offline"] * (not says_goodbye))
+    goal(f"slowest takeover with {' '.join(settings)}", slowest_s, "s", at_most=0.9)
 
 
 def on_the_core_thread(mesh: Mesh) -> None:

@@ -1,9 +1,9 @@
-"""A device with two filters of its own costs an uninvolved node at most 1,200 bytes."""
+"""Measures the memory that a device with two filters of its own takes on an uninvolved node."""
 
 import os
 
 import _partitions
-from _mesh import BIN, check, outlast_cold_start, resident_bytes, run_tests, wait_until
+from _mesh import BIN, goal, outlast_cold_start, resident_bytes, run_tests, wait_until
 from _mqtt_nodes import PORT, mqtt_cluster
 
 # Linux connects slowly once half of its 28,000 ephemeral ports lead to one address.
@@ -25,8 +25,8 @@ def a_device_is_small_on_other_nodes(mesh):
     each = (resident_bytes(nodes[1].pid) - empty) // DEVICES
     for process in mesh.processes:
         process.kill()
-    print(f"{each} bytes for each of {DEVICES} devices, {CONNECTED} of them connected")
-    check(each <= 1200, "a device takes at most 1,200 bytes")
+    print(f"{DEVICES} devices, {CONNECTED} of them connected")
+    goal("memory per device on an uninvolved node", each, "bytes", at_most=1200)
 
 
 _partitions.enter_own_network()
