@@ -1,6 +1,6 @@
 """bursts.py - a burst slows a service down, but neither closes nor deadlocks it. The service and
-its peers are on different nodes. WEFT_SCALE multiplies the sizes. Without it, the bursts of topics
-only just exceed the client's window or the node's queue."""
+its peers are on different nodes. The bursts of topics only just exceed the client's window or the
+node's queue, unless WEFT_BURSTS=long selects the sizes of tests/live/clients/long_bursts.py."""
 
 import asyncio
 import collections
@@ -8,8 +8,12 @@ import os
 import signal
 
 from _services import LIMIT_S, check, outcomes, run_tests, scenario, until
+from _mesh import sized
 
-IS_FULL, SCALE = "WEFT_SCALE" in os.environ, int(os.environ.get("WEFT_SCALE", 1))
+SCALE, MISSING_TOPICS, FEED_TOPICS = 1, 3000, 13000  # SCALE multiplies the requests
+if os.environ.get("WEFT_BURSTS") == "long":
+    # Beyond 5,000 notices, half of the handler's queue, the node must defer the others.
+    SCALE, MISSING_TOPICS, FEED_TOPICS = sized((3, 8000, 15000), (10, 240000, 300000))
 LIMITED = {"OK", "OVERLOADED", "OUTCOME_UNKNOWN"}  # what a full queue makes of a request
 
 
@@ -67,7 +71,7 @@ async def in_batches(numbers, call):
 @scenario
 async def a_handler_creates_all_missing_topics(cluster):
     service, far, client = await begin(cluster)
-    count, created = 24000 * SCALE if IS_FULL else 3000, set()
+    count, created = MISSING_TOPICS, set()
     await service.register("create", "prices")
     await service.register("handle", "later")  # the far node learns of handlers in order
     await client.request("later", wait=LIMIT_S)
@@ -97,7 +101,7 @@ async def wait_sum(service, wanted):
 @scenario
 async def a_subscriber_follows_a_wide_feed_and_its_removal(cluster):
     service, _, client = await begin(cluster)
-    count = 30000 * SCALE if IS_FULL else 13000
+    count = FEED_TOPICS
     await in_batches(range(count), lambda i: client.set(f"prices/{i}", 1))
     service.send("watch", "prices/**")
     await wait_sum(service, count)

@@ -1,4 +1,4 @@
-"""long_bursts.py - the bursts of tests/conformance at ten times their size, in every language.
+"""long_bursts.py - the bursts of tests/conformance at a larger size, in every language.
 Arguments select scenarios."""
 
 import os
@@ -13,7 +13,7 @@ SCRIPT = os.path.join(SOURCE, "tests", "conformance", "bursts.py")
 def passes(language):
     print(language, flush=True)
     return subprocess.call([sys.executable, "-B", SCRIPT, *sys.argv[1:]],
-                           env=dict(os.environ, WEFT_SCALE="10", WEFT_LANGUAGE=language)) == 0
+                           env=dict(os.environ, WEFT_BURSTS="long", WEFT_LANGUAGE=language)) == 0
 
 
 sys.exit(not all([passes(language) for language in ("c", "javascript", "python")]))

@@ -6,7 +6,7 @@ import signal
 import struct
 import time
 
-from _mesh import BIN, check, resident_bytes, wait_until
+from _mesh import BIN, check, goal, resident_bytes, wait_until
 from _topics import OK, REPARTITION, SET, Party, turn_until, wire
 
 LIMIT_S = 120
@@ -136,7 +136,8 @@ class Crowd:
               f"and well: {codes} after {took_s:.1f} s")
 
     def judge(self, most_bytes):
-        """Times are told; only what no busy machine explains is a verdict."""
+        """Requires that all uninvolved requests are answered and that no node is declared dead.
+        The goals allow for the time in which the processes had no core."""
         def done():
             for caller in self.callers:
                 if len(caller.waits) + len(caller.asked) < REQUESTS_LEAST:
@@ -158,9 +159,10 @@ class Crowd:
               f"longest turn {longest_s * 1000:.1f} ms; without a core for {without_core_s:.1f} s; "
               f"{changes}; {resident / MIB:.0f} MiB resident", flush=True)
         check(changes["deaths"] == 0, f"no node is held dead: {changes}")
-        check(changes["suspicions"] == 0 or longest_s < AWAY_S + without_core_s,
-              f"no node is suspected because its loop was away: {changes}, {longest_s:.3f} s")
-        check(not self.leaves_cores or p99_s < P99_S + all_without_core_s,
-              f"of 100 uninvolved requests, one waited {p99_s:.3f} s")
-        check(waits[-1] < WAITED_S, f"an uninvolved request waited {waits[-1]:.1f} s")
-        check(resident < most_bytes, f"{resident / MIB:.0f} MiB resident")
+        if changes["suspicions"] > 0:
+            goal("longest iteration in a burst with suspicions", longest_s, "s",
+                 at_most=AWAY_S + without_core_s)
+        if self.leaves_cores:
+            goal("p99 of uninvolved requests", p99_s, "s", at_most=P99_S + all_without_core_s)
+        goal("slowest uninvolved request", waits[-1], "s", at_most=WAITED_S)
+        goal("resident memory after the burst", resident / MIB, "MiB", at_most=most_bytes / MIB)

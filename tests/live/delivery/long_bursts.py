@@ -1,8 +1,8 @@
-"""The bursts of bursts.py at ten times their size. A client that stops reading is still closed."""
+"""The bursts of bursts.py at a larger size. A client that stops reading is still closed."""
 
 import asyncio
 
-from _mesh import check, run_tests
+from _mesh import check, run_tests, sized
 from _bursts import Pair, tests_at
 from _topics import Party
 
@@ -16,4 +16,4 @@ def stalled_subscriber_is_closed(mesh):
     check(pair.total("queues_extended") == pair.total("clients_too_slow") == 1, "it is counted")
 
 
-run_tests([], loads=[*tests_at(10), stalled_subscriber_is_closed])
+run_tests([], loads=[*tests_at(sized(2, 10)), stalled_subscriber_is_closed])

@@ -1,14 +1,13 @@
-"""The same as fanout.py with thousands of subscribers, and one frame of 40,000 updates.
-
-The subscribers take only the time that the nodes leave them. Other work may starve them, so this
-needs a quiet machine."""
+"""The same as fanout.py with more subscribers and topics, and one frame of 40,000 updates."""
 
 from _fanout import MIB, Crowd
-from _mesh import run_tests
+from _mesh import run_tests, sized
 from _topics import Party
 
-SESSIONS, SETS, TOPICS = 4000, 1000, 1000
-NICE = 20
+SESSIONS, SETS, TOPICS = sized(1200, 4000), 1000, 1000
+# At a low priority, the subscribers leave the cores to the nodes, so that latencies are meaningful.
+# Any other work would starve them, however, and only the full size has the machine to itself.
+NICE = sized(0, 20)
 
 
 def crowd_of(mesh, selectors, *settings):

@@ -1,10 +1,10 @@
-"""Prints how old a price is when a callback gets it, at 20 updates a second and 0.25 s for each
-callback. An age above 1 s is marked MISSED, but does not fail the test."""
+"""Measures how old a price is when a callback gets it, at 20 updates a second and 0.25 s for each
+callback."""
 
 import asyncio
 import statistics
 
-from _mesh import Mesh, run_tests
+from _mesh import Mesh, goal, run_tests
 from _python import weft
 from _subscribers import PROGRAMS, STYLES, Prices, subscribers
 from _web import need_port, start
@@ -25,8 +25,8 @@ def measure(mesh: Mesh, names: list[str]) -> None:
                 await asyncio.gather(prices.write(), asyncio.sleep(INTERVAL_S))
             for name, rows in (await prices.settle()).items():
                 ages = [seen.at_ms - prices.written[seen.price].at_ms for seen in rows[1:]]
-                print(f"{name}: {len(ages)} calls, median {statistics.median(ages):.0f} ms, "
-                      f"oldest {max(ages)} ms", "MISSED" if max(ages) > GOAL_MS else "", flush=True)
+                print(f"{name}: {len(ages)} calls, median {statistics.median(ages):.0f} ms")
+                goal(f"age of the oldest price, {name}", max(ages), "ms", at_most=GOAL_MS)
 
     with subscribers(mesh, node, names, CALLBACK_MS) as running:
         asyncio.run(run())
