@@ -6,11 +6,11 @@ import signal
 
 from _checked_load import Load
 from _lanes import main, now
-from _mesh import check
+from _mesh import check, sized
 from _partitions import enter_own_network
 from _shaping import tc
 
-TROUBLE_S = 60
+TROUBLE_S = sized(25, 60)  # a node steps out after about 10 s of broken links
 
 
 async def endure(lane, trouble):

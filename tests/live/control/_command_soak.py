@@ -11,7 +11,7 @@ import struct
 import _mqtt
 import _partitions
 from _controlled import OPEN, eventually, is_done
-from _mesh import check
+from _mesh import check, sized
 from _mqtt_nodes import mqtt_cluster
 from _python import weft
 from weft import wire
@@ -19,7 +19,8 @@ from weft.numbers import Kind
 
 KINDS = ("mqtt3", "mqtt5", "durable", "resumable")
 GROUP = 50  # sessions that share a principal, which commands by filter select
-CONNECTED_MAX = 15000  # below the usual limit of descriptors; the others are offline meanwhile
+# The other sessions are offline meanwhile. The full size is below the usual limit of descriptors.
+CONNECTED_MAX = sized(1000, 15000)
 UPGRADE = (b"GET /weft HTTP/1.1\r\nHost: %s\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"
            b"Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\nSec-WebSocket-Version: 13\r\n"
            b"Sec-WebSocket-Protocol: weft.1\r\n\r\n")

@@ -1,15 +1,15 @@
-"""One controller tags 100,000 sessions of another node by ID, without waiting for any result."""
+"""One controller tags many sessions of another node by ID, without waiting for any result."""
 
 import asyncio
 import time
 
 import _partitions
 from _controlled import leave_offline, listing, with_clients
-from _mesh import check, run_tests
+from _mesh import check, run_tests, sized
 from _mqtt_nodes import mqtt_cluster
 from _python import LIMIT_S
 
-SESSIONS = 100000
+SESSIONS = sized(20000, 100000)  # more commands than a node remembers
 
 
 @with_clients

@@ -48,14 +48,25 @@ def receipt(node):
     return dict(zip(("moved", "finished", "cut", "took_ms"), map(int, found.groups())))
 
 
-def restart(mesh, nodes, name):
+def wait_agreed_under_load(mesh, nodes, load_s):
+    """Nodes compute their hashes at different moments, so on a slow machine they may differ for as
+    long as topics are updated. They must be equal once the load has ended."""
+    def is_agreed():
+        out, _ = mesh.ctl(nodes[0], "check", "cluster", "--nodes", str(len(nodes)), code=None)
+        return out.startswith("OK")
+
+    mesh.wait_ready(*nodes)
+    wait_until(is_agreed, "`check cluster` passes", load_s + LIMIT_S)
+
+
+def restart(mesh, nodes, name, load_s):
     """Stops a node, and starts it on the same ports. Returns its receipt."""
     node = nodes.pop(name)
     node.signal(signal.SIGTERM)
     check(node.wait_exit(LIMIT_S + 10) == 0, f"{name} ends well")
     others = list(nodes.values())
     nodes[name] = mesh.start(name, *DRAINS, port=node.port("clients"), seeds=others)
-    mesh.wait_agreed(*others, nodes[name])
+    wait_agreed_under_load(mesh, [*others, nodes[name]], load_s)
     return receipt(node)
 
 
@@ -77,7 +88,7 @@ def rolling_restart(mesh, names, number, rate, seconds):
     publishers = load(mesh, "pubsub", at_first, "-c", "4", "--topics", "50", "--publishers", "10",
                       "-r", str(rate), "-d", f"{seconds}s")
     wait_until(lambda: mesh.counters(at_first[0])["requests_received"] > 0, "requests come")
-    receipts = {name: restart(mesh, nodes, name) for name in names}
+    receipts = {name: restart(mesh, nodes, name, seconds) for name in names}
     is_covered = callers.process.poll() is None and publishers.process.poll() is None
     asked = list(nodes.values())[0]
     mesh.ctl(asked, "topic", "set", "news", "7", "--type", "int64")

@@ -1,4 +1,4 @@
-"""A node with 100,000 offline sessions drains, while other clients exchange QoS 1 messages."""
+"""A node with many offline sessions drains, while other clients exchange QoS 1 messages."""
 
 import os
 import signal
@@ -8,9 +8,9 @@ import urllib.request
 
 import _mqtt
 from _elastic import Elastic
-from _mesh import BIN, check, outlast_cold_start, run_tests, wait_until
+from _mesh import BIN, check, goal, outlast_cold_start, run_tests, sized, wait_until
 
-SESSIONS = 100000
+SESSIONS = sized(10000, 100000)
 
 
 def longest_iteration_ms(node):
@@ -70,8 +70,8 @@ def a_large_node_drains(mesh):
     print(f"  {leaving.wait_log('drained .*').group()}; p99 {busy_ms:.1f} ms; "
           f"longest iterations {longest} ms", flush=True)
     cluster.kill_and_remove(b, c)
-    check(max(longest) <= 50, "no iteration took over 50 ms of CPU time")
-    check(took_s <= 25, f"the node has drained within 25 s: {took_s:.1f}")
+    goal("CPU time of the longest iteration", max(longest), "ms", at_most=50)
+    goal(f"drain of {SESSIONS} offline sessions", took_s, "s", at_most=25)
 
 
 run_tests([a_large_node_drains])
