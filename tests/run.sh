@@ -1,25 +1,37 @@
 #!/usr/bin/env bash
 # run.sh - installs missing packages, builds weft and runs its tests.
 #
-#   tests/run.sh          unit tests, lints, simulator seeds and live tests of each main feature
-#   tests/run.sh --all    everything that CI runs: sanitizers, planted bugs, browsers, releases
-#   tests/run.sh --long   --all, then all releases, fuzzers and the tests labelled long: hours
+#   tests/run.sh                the quick suite: unit tests, a few seeds, and the main features
+#   tests/run.sh --all          what CI runs: sanitizers, planted bugs, browsers, releases
+#   tests/run.sh --long         the rest of the release gate: all releases, fresh seeds, fuzzers
+#   tests/run.sh --soak K/N     shard K of N of the full sizes and the remaining sanitizer runs
+#   tests/run.sh --benchmarks [REGEX]    times, rates and memory beside their goals
 #
-# Only --long draws fresh seeds. It ends with the simulator's failure rates and waived obligations.
-# The last line is "N passed, N failed", with ", N skipped" if any were. The exit code is 0 only if
-# nothing failed. Logs stay in build/run/. examples/packages.sh installs what is missing. --all and
-# --long need Debian 12 or 13, because they check the Debian packages. They refuse to start
-# without the needs of tests/needs.sh, whereas a plain run lists the tests that it had to skip.
+# suites/registration.cmake decides which tests a suite has, and suites/report.sh prints the result.
+# The exit code is 0 only if nothing failed. Logs stay in build/run/. examples/packages.sh installs
+# what is missing. The quick suite lists the tests that it had to skip. The others need Debian 12 or
+# 13, because they check the Debian packages, and refuse to start without the needs of needs.sh.
 set -u
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd) || exit 1
 cd "$root" || exit 1
 
-case "$*" in
-    '') scope=quick ;;
-    --all) scope=all ;;
-    --long | '--all --long') scope=long ;;
-    *) echo "usage: tests/run.sh [--all | --long]" >&2; exit 2 ;;
+usage() {
+    echo "usage: tests/run.sh [--all | --long | --soak K/N | --benchmarks [REGEX]]" >&2
+    exit 2
+}
+
+case "$#:$*" in
+    0:) scope=quick ;;
+    1:--all) scope=all ;;
+    1:--long) scope=long ;;
+    '2:--all --long') bash tests/run.sh --all && exec bash tests/run.sh --long; exit ;;
+    '2:--soak '*)
+        scope=soak shard=$2
+        [[ $shard =~ ^([1-9][0-9]{0,3})/([1-9][0-9]{0,3})$ ]] &&
+            ((BASH_REMATCH[1] <= BASH_REMATCH[2])) || usage ;;
+    1:--benchmarks | '2:--benchmarks '*) scope=benchmarks selection=${2:-.} ;;
+    *) usage ;;
 esac
 
 started=$SECONDS
@@ -28,8 +40,8 @@ packages="$PACKAGES_TO_BUILD ninja-build binutils git libcurl4-openssl-dev pytho
     python3-zmq python3-jwt python3-cryptography python3-jsonschema nodejs node-ws php-cli curl
     ca-certificates openssl procps iproute2 nftables util-linux"
 ! packages_in_dpkg apt || packages="$packages libcriterion-dev" # tests/runner replaces it elsewhere
-# The analysers and the fuzzers' compiler are larger than all the rest: lane_build installs them
-# while it builds the first profile.
+# The analysers and the fuzzers' compiler are larger than all the rest, so --all installs them while
+# it builds the first profile.
 analysers="clang clang-format clang-tidy cppcheck libclang-rt-dev mypy flake8 python3-venv lintian
     shellcheck systemd man-db debootstrap mkdocs mkdocs-material"
 if [ "$scope" != quick ]; then
@@ -38,11 +50,11 @@ if [ "$scope" != quick ]; then
         libuv1-dev python3-yaml mount mosquitto mosquitto-clients python3-paho-mqtt
         libpaho-mqtt-dev valgrind postgresql python3-psycopg python3-argon2"
     type -P npm >/dev/null || packages="$packages npm" # Node.js from elsewhere brings its own
-    if [ "$(id -u)" -ne 0 ] && ! sudo -n true 2>/dev/null; then # sudo will ask for a password
-        packages="$packages $analysers"
+    if [[ $scope == @(long|soak) ]] || { [ "$(id -u)" -ne 0 ] && ! sudo -n true 2>/dev/null; }; then
+        packages="$packages $analysers" # in the background, sudo could not ask for a password
     fi
 fi
-[ "$scope" != long ] || packages="$packages spin"
+[[ $scope != @(long|soak) ]] || packages="$packages spin"
 # shellcheck disable=SC2086 # a list of words on purpose
 install_packages $packages || exit $?
 if [ "$scope" != quick ]; then # only the quick suite may skip tests for these
@@ -54,7 +66,7 @@ if [ "$scope" != quick ]; then # only the quick suite may skip tests for these
 fi
 
 logs=$root/build/run
-mkdir -p "$logs" && rm -f "$logs"/*.log "$logs"/*.results "$logs"/*.built || exit 1
+mkdir -p "$logs" && rm -f "$logs"/*.log "$logs"/*.results "$logs"/*.ready || exit 1
 export WEFT_TIMES=$logs/times.log # see tests/timed.sh
 nicely=() # what a lane puts before its commands
 
@@ -62,37 +74,52 @@ say() {
     printf '[%4ds] %-7s %s\n' $((SECONDS - started)) "$lane" "$*"
 }
 
-# build PRESET [TARGET..] - configures and builds; a failure counts as one failed test. Make
-# starts another program for each file only to say its name: a new folder is ninja's. Nor has it
-# debug information that no test reads; -DWEFT_LINES_ONLY=OFF is for who looks with a debugger.
-build() {
-    local profile=$1 log=$logs/build-$1.log before=$SECONDS
-    local options=(-DWEFT_TESTS=ON)
-    shift
+# fail NAME LOG - counts a step that is no test as one failed test.
+fail() {
+    echo "failed $1 $2" >>"$logs/$lane.results"
+}
+
+# configure PRESET - a new build folder uses Ninja, which starts fewer processes than Make, and has
+# no debug information that no test reads. Use -DWEFT_LINES_ONLY=OFF for a debugger.
+configure() {
+    local profile=$1 log=$logs/configure-$1.log options=(-DWEFT_TESTS=ON)
     [ "$profile" = quick ] || options+=(-DWEFT_WERROR=ON) # a user's compiler may have new warnings
     [ "$profile" != release ] || options+=(-DWEFT_LTO=ON) # as it is shipped, whatever the cache has
     [ -e "build/$profile/CMakeCache.txt" ] || options+=(-G Ninja -DWEFT_LINES_ONLY=ON)
-    say "building $profile"
-    if "${nicely[@]}" cmake --preset "$profile" "${options[@]}" >"$log" 2>&1 &&
-        "${nicely[@]}" tests/timed.sh phase "build-$profile" \
-            cmake --build --preset "$profile" ${1:+--target} "$@" >>"$log" 2>&1; then
-        say "built $profile in $((SECONDS - before)) s"
-        echo yes >"$logs/$profile.built"
-        return 0
-    fi
-    say "BUILD FAILED: $profile"
-    grep -E -A5 'error:|warning:|FAILED|CMake Error' "$log" | head -n 60
-    echo "failed build-$profile $log" >>"$logs/$lane.results"
-    echo no >"$logs/$profile.built"
+    "${nicely[@]}" cmake --preset "$profile" "${options[@]}" >"$log" 2>&1 && return
+    say "CONFIGURING FAILED: $profile"
+    grep -A8 'CMake Error' "$log" | head -n 60
+    fail "configure-$profile" "$log"
     return 1
 }
 
-# built PROFILE - waits until the builder has come to it; whether it could be built.
-built() {
-    until [ -s "$logs/$1.built" ] || ! kill -0 "$builder" 2>/dev/null; do
-        sleep 1
+# build PRESET [TARGET] - builds a configured preset, or only one target of it.
+build() {
+    local name=$1${2:+-$2} before=$SECONDS
+    local log=$logs/build-$name.log
+    say "building $name"
+    if "${nicely[@]}" tests/timed.sh phase "build-$name" \
+        cmake --build --preset "$1" ${2:+--target "$2"} >"$log" 2>&1; then
+        say "built $name in $((SECONDS - before)) s"
+        return 0
+    fi
+    say "BUILD FAILED: $name"
+    grep -E -A5 'error:|warning:|FAILED|CMake Error' "$log" | head -n 60
+    fail "build-$name" "$log"
+    return 1
+}
+
+# ready NAME - lets the lanes go on that await this step of the build lane.
+ready() {
+    : >"$logs/$1.ready"
+}
+
+# await NAME - waits for a step of the build lane. Fails if that lane has ended without it.
+await() {
+    until [ -e "$logs/$1.ready" ] || ! kill -0 "$builder" 2>/dev/null; do
+        sleep 0.2
     done
-    grep -qsx yes "$logs/$1.built"
+    [ -e "$logs/$1.ready" ]
 }
 
 # run_tests PROFILE NAME [ctest options] - runs tests; each verdict is told as it comes.
@@ -120,61 +147,31 @@ run_tests() {
     case $? in
         0 | 8) ;;
         *) say "CTEST FAILED: $name"; tail -n 20 "$log"
-           echo "failed ctest-$name $log" >>"$logs/$lane.results" ;;
+           fail "ctest-$name" "$log" ;;
     esac
 }
 
-# Tests of real processes wait much, and then must get a core at once. So they run from the first
-# build to the end, several at a time, and all that only computes is nicer than they are, and than
-# the thread of a node that checks passwords (3): it has what they leave of both cores. Nicest is
-# what nobody waits for: the live tests wait for builds.
-lane_build() {
-    lane=build
-    nicely=(nice -n 15)
-    # shellcheck disable=SC2086 # a list of words on purpose
-    (renice -n 15 "$BASHPID" && install_packages $analysers) >"$logs/install.log" 2>&1 &
-    local installing=$!
-    build release
-    if ! wait "$installing"; then
-        say "INSTALLING FAILED: $analysers"
-        tail -n 5 "$logs/install.log"
-        echo "failed install $logs/install.log" >>"$logs/$lane.results"
-    fi
-    build dev
-    # Only the daemon and the library have threads, so the tools need no ThreadSanitizer.
-    mkdir -p build/tsan/bin && cp build/release/bin/weft{ctl,bench} build/tsan/bin/
-    build tsan quick_programs
-    echo done >>"$logs/$lane.results"
+# build_tsan TARGET - only the daemon and the library have threads, so the tools are copied from the
+# release build.
+build_tsan() {
+    mkdir -p build/tsan/bin && cp build/release/bin/weft{ctl,bench} build/tsan/bin/ &&
+        configure tsan && build tsan "$1"
 }
 
-# run_sanitized NAME [ctest options] - runs live tests with sanitizers. All of them have run in the
-# release build, so --all repeats only those labelled quick, and --long the others.
-run_sanitized() {
-    WEFT_CTL=$root/build/release/bin/weftctl run_tests dev "$@" -L '^live$' -j5
-}
+# weftctl starts slowly with sanitizers, so live tests use this one for repeated calls.
+release_ctl=$root/build/release/bin/weftctl
 
-lane_live() {
-    lane=live
-    built release && run_tests release live -L '^live$' -j5
-    built dev && run_sanitized live -L '^quick$'
-    built tsan && run_tests tsan short -L '^quick$' -j4
-    echo done >>"$logs/$lane.results"
-}
+# A suite has up to three lanes, which run side by side: SUITE_build, SUITE_live and SUITE_offline.
+# Tests of real processes mostly wait, and then must get a core at once. So several of them run at
+# a time, and all that only computes is nicer than they are, and than the thread of a node that
+# checks passwords (3). Nicest is what nobody waits for: the live tests wait for builds.
 
-lane_offline() {
-    lane=offline
-    nicely=(nice -n 19)
-    built release && run_tests release offline -LE '^(long|live|text)$' -j2
-    built dev && run_tests dev offline -LE '^(long|live)$' -j2
-    echo done >>"$logs/$lane.results"
-}
-
-# The same three lanes for a plain run: the tests labelled quick, in a folder of their own, so that
-# programs without LTO never replace those of a release build.
+# The quick suite has a folder of its own, so that programs without LTO never replace those of a
+# release build. Its lanes are less nice, or other work on the machine would starve them.
 quick_build() {
-    lane=build
-    build quick && link_as_release
-    echo done >>"$logs/$lane.results"
+    configure quick && build quick live_programs && ready live || return
+    nicely=(nice -n 4)
+    build quick && link_as_release && ready offline
 }
 
 # The manual's commands use build/release. As in the quick start, it gets links until a release
@@ -187,28 +184,84 @@ link_as_release() {
 }
 
 quick_live() {
-    lane=live
-    built quick && run_tests quick live -L '^quick$' -L '^live$' -j4
-    echo done >>"$logs/$lane.results"
+    await live && run_tests quick live -L '^quick$' -L '^live$' -j4
 }
 
 quick_offline() {
-    lane=offline
-    nicely=(nice -n 4) # any nicer, and other work on the machine would starve it
-    built quick && run_tests quick offline -L '^quick$' -LE '^live$' -j2
-    echo done >>"$logs/$lane.results"
+    nicely=(nice -n 4)
+    await offline && run_tests quick offline -L '^quick$' -LE '^live$' -j3
 }
 
-lane_long() {
-    lane=long
-    export WEFT_RELEASES=all # --all builds and mixes only the oldest and the newest
-    run_tests release releases -R '^release_|^live_compatibility_' -LE '^long$' -j5
-    build tsan unit_daemon runner_planted && run_tests tsan rest -LE '^(long|quick)$' -j4
-    build fuzz && run_tests fuzz all -j2
-    run_tests release long -L '^long$'
-    run_sanitized live-rest -LE '^quick$'
-    run_tests dev long -L '^long$'
-    echo done >>"$logs/$lane.results"
+all_build() {
+    nicely=(nice -n 15)
+    # shellcheck disable=SC2086 # a list of words on purpose
+    (renice -n 15 "$BASHPID" && install_packages $analysers) >"$logs/install.log" 2>&1 &
+    local installing=$!
+    configure release && build release && ready release
+    if ! wait "$installing"; then
+        say "INSTALLING FAILED: $analysers"
+        tail -n 5 "$logs/install.log"
+        fail install "$logs/install.log"
+    fi
+    ready analysers
+    configure dev && build dev && ready dev
+    build_tsan live_programs && ready tsan
+}
+
+all_live() {
+    await release && run_tests release live -L '^ci$' -L '^live$' -j5
+    await dev && WEFT_CTL=$release_ctl run_tests dev live -L '^ci$' -L '^live$' -j5
+    await tsan && run_tests tsan short -L '^ci$' -j4
+}
+
+all_offline() {
+    nicely=(nice -n 19)
+    await release && await analysers && run_tests release offline -L '^ci$' -LE '^live$' -j2
+    await dev && run_tests dev offline -L '^ci$' -LE '^live$' -j2
+}
+
+long_build() {
+    nicely=(nice -n 15)
+    configure release && build release && ready release
+    configure dev && ready dev # the analyzers need only its compilation database
+    configure fuzz && build fuzz && ready fuzz
+}
+
+# The fuzzers follow the live tests, because they have a time limit for each input, and so must
+# not be starved.
+long_live() {
+    await release && run_tests release live -L '^long$' -L '^live$' -j4
+    await fuzz && run_tests fuzz all -L '^long$' -j2
+}
+
+long_offline() {
+    nicely=(nice -n 19)
+    await release && run_tests release offline -L '^long$' -LE '^live$' -j2
+    await dev && run_tests dev offline -L '^long$' -j2
+}
+
+# Full sizes and measurements need the whole machine, so the soak and the benchmarks have one lane.
+soak_build() {
+    local profile numbers
+    for profile in release dev tsan fuzz; do
+        configure "$profile" || return
+    done
+    /usr/bin/python3 -B tests/suites/shard.py "$shard" build/{release,dev,tsan,fuzz} \
+        >"$logs/shard.txt" || { fail shard "$logs/shard.txt"; return; }
+    build release || return # the other profiles use its tools
+    while read -r profile numbers <&3; do
+        case $profile in
+            release) ;;
+            tsan) build_tsan all || continue ;;
+            *) build "$profile" || continue ;;
+        esac
+        WEFT_CTL=$release_ctl run_tests "$profile" soak -I "0,0,0,$numbers" -j2
+    done 3<"$logs/shard.txt"
+}
+
+benchmarks_build() {
+    configure release && build release &&
+        run_tests release benchmarks -L '^benchmark$' -R "$selection"
 }
 
 # Each lane is a process group of its own, so that an interrupt ends what it started.
@@ -222,91 +275,16 @@ end_lanes() {
 }
 trap end_lanes INT TERM HUP
 
-kind=lane
-[ "$scope" != quick ] || kind=quick
-"${kind}_build" </dev/null & lanes+=($!)
-builder=$!
-"${kind}_live" </dev/null & lanes+=($!)
-"${kind}_offline" </dev/null & lanes+=($!)
+names=()
+for lane in build live offline; do
+    declare -F "${scope}_$lane" >/dev/null || continue
+    { "${scope}_$lane"; echo done >>"$logs/$lane.results"; } </dev/null &
+    lanes+=($!) names+=("$lane")
+    [ "$lane" != build ] || builder=$!
+done
 wait
-names="build live offline"
-if [ "$scope" = long ]; then
-    lanes=()
-    lane_long </dev/null & lanes+=($!)
-    wait
-    names="$names long"
-fi
 
-# What test NUMBER printed, without what ctest says about it.
-output_of() {
-    sed -n "s/^$1: //p" "$2" | sed '/^Test command: /,/^Test timeout/d'
-}
-
-# costliest KIND COUNT - prints the phases or tests that took the most CPU time.
-costliest() {
-    printf '\n%7s %9s  %s\n' "CPU s" "elapsed s" "$1"
-    grep -s "^$1 " "$WEFT_TIMES" | sort -k 2,2nr | head -n "$2" |
-        while read -r _ cpu elapsed name; do
-            printf '%7d %9d  %s\n' "$cpu" "$elapsed" "$name"
-        done
-}
-
-costliest phase 20
-costliest test "$([ "$scope" = quick ] && echo 5 || echo 25)"
 [ ! -L build/release/bin/weftd ] || printf '%s\n' "" \
     "build/release/bin has links to a less optimized build. For benchmarks:" \
     "  cmake --preset release -DWEFT_TESTS=OFF && cmake --build --preset release"
-
-echo
-passed=0 failed=0 skipped=0
-for lane in $names; do
-    if ! grep -qx done "$logs/$lane.results" 2>/dev/null; then
-        echo "failed $lane-ended-early $logs" >>"$logs/$lane.results"
-    fi
-    while read -r verdict name log number; do
-        case $verdict in
-            passed)
-                passed=$((passed + 1))
-                while read -r part _ reason; do # single cases of a live test
-                    skipped=$((skipped + 1))
-                    printf 'SKIPPED %s, case %s %s\n' "$name" "$part" "$reason"
-                done < <(grep -aE "^$number: \w+: SKIPPED: " "$log" | cut -d ' ' -f 2-) ;;
-            skipped)
-                reason=$(output_of "$number" "$log" | grep -m 1 SKIPPED)
-                if [ -n "$reason" ]; then
-                    skipped=$((skipped + 1))
-                    printf 'SKIPPED %s: %s\n' "$name" "${reason#*SKIPPED: }"
-                else
-                    failed=$((failed + 1))
-                    printf '\nFAILED %s: skipped without a reason\n' "$name"
-                    output_of "$number" "$log" | tail -n 40
-                fi ;;
-            failed)
-                failed=$((failed + 1))
-                printf '\nFAILED %s (all of it: %s)\n' "$name" "$log"
-                if [ -n "${number:-}" ]; then
-                    output_of "$number" "$log" | grep -E 'FAILED|[cC]heck failed|Sanitizer:' |
-                        tail -n 5
-                    output_of "$number" "$log" | tail -n 40
-                fi ;;
-        esac
-    done <"$logs/$lane.results"
-done
-
-# The rates of the fresh seeds are a result of the run, also if no seed has failed. The release
-# build has run the most seeds, so its report comes last.
-for profile in dev release; do
-    while read -r verdict name log number; do
-        [ "$name" = "$profile/sim_long_seeds" ] || continue
-        printf '\n%s:\n' "$name"
-        output_of "$number" "$log" | sed -n '/^Simulator report/,$p'
-    done < <(cat "$logs"/*.results)
-done
-
-# The names once more, because the reports above can be long.
-[ "$failed" -eq 0 ] || { echo; sed -n 's/^failed \([^ ]*\).*/FAILED \1/p' "$logs"/*.results; }
-printf '\n%d s\n' $((SECONDS - started))
-printf '%d passed, %d failed' "$passed" "$failed"
-[ "$skipped" -eq 0 ] || printf ', %d skipped' "$skipped"
-printf '\n'
-[ "$failed" -eq 0 ] && [ "$passed" -gt 0 ]
+exec bash tests/suites/report.sh "$scope" $((SECONDS - started)) "$logs" "${names[@]}"

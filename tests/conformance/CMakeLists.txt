@@ -36,6 +36,6 @@ if(WEFT_NODE AND WEFT_PROFILE STREQUAL "release")
   set(interruptions "${CMAKE_COMMAND}" -E env "WEFT_NODE=${WEFT_NODE}"
     "${WEFT_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/interruptions/run.py")
   weft_test(conformance_interruptions LABEL live TIMEOUT 400 NEEDS python3 COMMAND ${interruptions})
-  weft_test(conformance_long_interruptions LABEL long TIMEOUT 3600 NEEDS python3
+  weft_long_test(conformance_long_interruptions SUITE long LABEL live NEEDS python3
     COMMAND ${interruptions} --all)
 endif()

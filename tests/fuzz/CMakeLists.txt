@@ -1,10 +1,10 @@
 # Each fuzz_NAME.c defines LLVMFuzzerTestOneInput. In every profile but one fuzz_NAME_replay feeds
 # it the files of tests/fuzz/corpus/NAME/ as an ordinary test; in the fuzz profile fuzz_NAME is a
-# libFuzzer program. Its test tries a fixed sequence of mutations of that corpus, and fuzz_NAME_long
-# fuzzes from a random seed for WEFT_FUZZ_SECONDS. The target fuzzers builds them and what they
-# need.
+# libFuzzer program. In --long, its test tries a fixed sequence of mutations of that corpus, and
+# fuzz_NAME_long fuzzes briefly from a random seed. In the soak, fuzz_NAME_long_full does so for
+# WEFT_FUZZ_SECONDS. The target fuzzers builds them and what they need.
 
-set(WEFT_FUZZ_SECONDS 120 CACHE STRING "How long each fuzz target runs in its long test")
+set(WEFT_FUZZ_SECONDS 120 CACHE STRING "How long each fuzz target runs in the soak")
 file(GLOB sources CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/fuzz_*.c")
 weft_existing(libraries weft_mesh weft_proto)
 add_custom_target(fuzzers)
@@ -55,7 +55,7 @@ foreach(source IN LISTS sources)
       RUNTIME_OUTPUT_DIRECTORY "${CMAKE_BINARY_DIR}/tests")
     target_link_libraries(${target}_replay PRIVATE
       weft_options weft_posix fuzz_replay ${more} ${libraries})
-    weft_test(${target}_replay LABEL fast COMMAND ${target}_replay "${corpus}")
+    weft_test(${target}_replay LABEL fuzz COMMAND ${target}_replay "${corpus}")
     continue()
   endif()
 
@@ -67,8 +67,10 @@ foreach(source IN LISTS sources)
   set(run "${CMAKE_CURRENT_SOURCE_DIR}/run.sh")
   set(arguments "$<TARGET_FILE:${target}>" "${corpus}" "${CMAKE_BINARY_DIR}/fuzz/${name}")
   weft_fuzz_runs(runs ${name})
-  weft_test(${target} LABEL fuzz TIMEOUT 900 COMMAND "${run}" fixed ${arguments} ${runs})
+  weft_test(${target} LABEL fuzz SUITE long TIMEOUT 900 COMMAND "${run}" fixed ${arguments} ${runs})
+  weft_test(${target}_long LABEL fuzz SUITE long TIMEOUT 900 COMMAND "${run}" fresh ${arguments} 10)
   math(EXPR timeout "${WEFT_FUZZ_SECONDS} + 600")
-  weft_test(${target}_long LABEL long TIMEOUT ${timeout}
+  weft_test(${target}_long_full LABEL fuzz SUITE soak TIMEOUT ${timeout}
     COMMAND "${run}" fresh ${arguments} ${WEFT_FUZZ_SECONDS})
+  set_tests_properties(${target}_long_full PROPERTIES COST ${WEFT_FUZZ_SECONDS})
 endforeach()

@@ -2,7 +2,7 @@
 # And on a bare machine, what installs the packages must keep its rules.
 if(WEFT_PROFILE STREQUAL "release")
   weft_test(install_packages LABEL install COMMAND bash "${CMAKE_CURRENT_SOURCE_DIR}/packages.sh")
-  weft_test(install_first_run LABEL long TIMEOUT 3600
+  weft_long_test(install_first_run SUITE soak LABEL install
     COMMAND bash "${CMAKE_CURRENT_SOURCE_DIR}/first_run.sh")
   if(TARGET weft_shared)
     weft_test(install_is_usable LABEL install COMMAND bash "${CMAKE_CURRENT_SOURCE_DIR}/run.sh")
@@ -10,21 +10,21 @@ if(WEFT_PROFILE STREQUAL "release")
       COMMAND bash "${CMAKE_CURRENT_SOURCE_DIR}/cmake.sh")
   endif()
   # Both may download Helm, and one waits for the other. Real nodes need the live tests' priority.
-  weft_test(install_chart LABEL live TIMEOUT 900
+  weft_test(install_chart LABEL install live TIMEOUT 900
     COMMAND "${WEFT_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/chart.py")
-  weft_test(install_containers LABEL live TIMEOUT 900
+  weft_test(install_containers LABEL install live TIMEOUT 900
     COMMAND "${WEFT_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/containers.py")
-  weft_test(install_hosts LABEL live TIMEOUT 600
+  weft_test(install_hosts LABEL install live TIMEOUT 600
     COMMAND "${WEFT_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/hosts.py")
   weft_test(install_service_filter LABEL install COMMAND "${PROJECT_SOURCE_DIR}/tests/isolated.sh"
     "${WEFT_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/service_filter.py")
-  weft_test(install_kubernetes LABEL long TIMEOUT 3600
+  weft_long_test(install_kubernetes SUITE long LABEL install live
     COMMAND "${WEFT_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/kubernetes.py")
-  set_tests_properties(install_kubernetes PROPERTIES FIXTURES_REQUIRED releases)
+  weft_needs_fixture(all_releases "^install_kubernetes")
   if(TARGET weft_documents)
     weft_test(install_debian LABEL install TIMEOUT 300
       COMMAND bash "${CMAKE_CURRENT_SOURCE_DIR}/debian.sh")
-    weft_test(install_machine LABEL long TIMEOUT 1200
+    weft_long_test(install_machine SUITE long LABEL install live
       COMMAND bash "${CMAKE_CURRENT_SOURCE_DIR}/machine.sh")
   endif()
 endif()

@@ -1,6 +1,5 @@
-# The lints: what the house's rules say, as tests. Those on the text run in the profiles people work
-# in, labelled text, as the whole run needs them once; those on objects and programs where these are
-# what is shipped.
+# The lints check the project's rules. Those that read only the sources need to run once, so only
+# the release profile has them. The analyzers use the dev profile's compilation database.
 
 if(NOT WEFT_PYTHON)
   message(STATUS "python3 is not installed: the lints are not run")
@@ -8,29 +7,26 @@ if(NOT WEFT_PYTHON)
 endif()
 set(here "${CMAKE_CURRENT_SOURCE_DIR}")
 
-if(WEFT_PROFILE MATCHES "^(release|dev)$")
-  foreach(lint layers sizes banned pointers documents structure)
-    weft_test(lint_${lint} LABEL fast text COMMAND "${WEFT_PYTHON}" -B "${here}/${lint}.py")
-  endforeach()
-  weft_test(lint_pictures LABEL fast text COMMAND
-    "${WEFT_PYTHON}" -B "${PROJECT_SOURCE_DIR}/docs/pictures/peers.py" --check)
-  # Not of the inner loop: one compiles every header, one makes a tree for each lint's violations.
-  weft_test(lint_headers LABEL text TIMEOUT 300 COMMAND "${WEFT_PYTHON}" -B "${here}/headers.py")
-  weft_test(lint_planted LABEL text COMMAND "${WEFT_PYTHON}" -B "${here}/planted.py")
-  weft_test(lint_site LABEL text COMMAND "${WEFT_PYTHON}" -B "${here}/manual_site.py")
-  weft_test(lint_symbols LABEL fast COMMAND
-    "${WEFT_PYTHON}" -B "${here}/symbols.py" --build "${CMAKE_BINARY_DIR}")
-endif()
-
 if(WEFT_PROFILE STREQUAL "release")
-  weft_test(lint_elf LABEL fast COMMAND
+  foreach(lint layers sizes banned pointers documents structure planted)
+    weft_test(lint_${lint} LABEL lint TIMEOUT 600 COMMAND "${WEFT_PYTHON}" -B "${here}/${lint}.py")
+  endforeach()
+  weft_test(lint_pictures LABEL lint COMMAND
+    "${WEFT_PYTHON}" -B "${PROJECT_SOURCE_DIR}/docs/pictures/peers.py" --check)
+  weft_test(lint_headers LABEL lint TIMEOUT 1500 COMMAND "${WEFT_PYTHON}" -B "${here}/headers.py")
+  weft_test(lint_site LABEL lint TIMEOUT 600 COMMAND "${WEFT_PYTHON}" -B "${here}/manual_site.py")
+  weft_test(lint_elf LABEL lint COMMAND
     "${WEFT_PYTHON}" -B "${here}/elf.py" --build "${CMAKE_BINARY_DIR}")
+endif()
+if(WEFT_PROFILE MATCHES "^(release|dev)$")
+  weft_test(lint_symbols LABEL lint COMMAND
+    "${WEFT_PYTHON}" -B "${here}/symbols.py" --build "${CMAKE_BINARY_DIR}")
 endif()
 
 # Format and static analysis: not part of the inner loop.
 if(WEFT_PROFILE STREQUAL "dev")
   foreach(tool format tidy)
-    weft_test(static_${tool} LABEL static TIMEOUT 1500 COMMAND
+    weft_test(static_${tool} LABEL lint TIMEOUT 1500 COMMAND
       "${WEFT_PYTHON}" -B "${here}/static.py" ${tool} --build "${CMAKE_BINARY_DIR}")
     set_tests_properties(static_${tool} PROPERTIES COST 10) # longer than most others
   endforeach()
@@ -40,16 +36,17 @@ if(WEFT_PROFILE STREQUAL "dev")
   target_compile_definitions(archive_launcher PRIVATE _GNU_SOURCE LOADER="ld.so")
   # Live tests compile this file themselves, so it needs such a target too.
   add_library(load_symbols OBJECT EXCLUDE_FROM_ALL ../live/helpers/_load_symbols.c)
-  weft_test(static_shell LABEL static COMMAND "${CMAKE_COMMAND}" -E chdir "${PROJECT_SOURCE_DIR}"
+  weft_test(static_shell LABEL lint COMMAND "${CMAKE_COMMAND}" -E chdir "${PROJECT_SOURCE_DIR}"
     shellcheck -x -s bash examples/packages.sh examples/quickstart.sh packaging/archive/build.sh
-    tests/install/archive.sh tests/install/first_run.sh tests/needs.sh tests/timed.sh)
-  weft_test(static_javascript LABEL static TIMEOUT 1500 COMMAND
+    tests/install/archive.sh tests/install/first_run.sh tests/needs.sh tests/timed.sh
+    tests/suites/report.sh)
+  weft_test(static_javascript LABEL lint TIMEOUT 1500 COMMAND
     "${WEFT_PYTHON}" -B "${here}/javascript.py" --build "${CMAKE_BINARY_DIR}")
   foreach(tool analyzer cppcheck)
-    weft_test(static_${tool} LABEL long TIMEOUT 3600 COMMAND
+    weft_test(static_${tool} LABEL lint SUITE long TIMEOUT 7200 COMMAND
       "${WEFT_PYTHON}" -B "${here}/static.py" ${tool} --build "${CMAKE_BINARY_DIR}")
   endforeach()
-  weft_test(static_planted LABEL static TIMEOUT 120 COMMAND
+  weft_test(static_planted LABEL lint TIMEOUT 120 COMMAND
     "${WEFT_PYTHON}" -B "${here}/static.py" planted --build "${CMAKE_BINARY_DIR}")
 endif()
 
@@ -59,9 +56,9 @@ function(weft_planted name says)
   set_target_properties(planted_${name} PROPERTIES
     RUNTIME_OUTPUT_DIRECTORY "${CMAKE_BINARY_DIR}/tests")
   target_link_libraries(planted_${name} PRIVATE weft_options weft_posix ${ARGN})
-  weft_test(planted_${name}_fails LABEL fast COMMAND planted_${name})
+  weft_test(planted_${name}_fails LABEL lint COMMAND planted_${name})
   set_tests_properties(planted_${name}_fails PROPERTIES WILL_FAIL TRUE)
-  weft_test(planted_${name}_is_named LABEL fast COMMAND planted_${name})
+  weft_test(planted_${name}_is_named LABEL lint COMMAND planted_${name})
   set_tests_properties(planted_${name}_is_named PROPERTIES
     FAIL_REGULAR_EXPRESSION "" PASS_REGULAR_EXPRESSION "${says}")
 endfunction()
@@ -72,6 +69,7 @@ if(WEFT_PROFILE STREQUAL "dev")
   weft_planted(signed_overflow "runtime error: signed integer overflow")
 elseif(WEFT_PROFILE STREQUAL "tsan")
   weft_planted(race "ThreadSanitizer: data race")
+  add_dependencies(live_programs planted_race)
 endif()
 
 # The target `references` regenerates the generated pages in docs/reference; the test compares them.
@@ -85,5 +83,7 @@ if(WEFT_PROFILE MATCHES "^(release|dev)$" AND TARGET weftd)
     "${CMAKE_RUNTIME_OUTPUT_DIRECTORY}" "$<TARGET_FILE:reference_data>")
   add_custom_target(references COMMAND ${generate} VERBATIM
     DEPENDS reference_data weftd weftctl weftbench weftsim $<TARGET_NAME_IF_EXISTS:weft-hooks>)
-  weft_test(lint_references LABEL fast text COMMAND ${generate} --check)
+  if(WEFT_PROFILE STREQUAL "release")
+    weft_test(lint_references LABEL lint COMMAND ${generate} --check)
+  endif()
 endif()

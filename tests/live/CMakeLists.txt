@@ -1,6 +1,5 @@
 # Live tests: real processes on real sockets. README.md lists the folders. Each *.sh, *.py and *.mjs
-# in them is a test of its own, told where the programs are by WEFT_BIN; those named long_... take
-# hours and run only when asked for, those named _... are helpers.
+# in them is a test of its own (weft_scripts), which finds the programs through WEFT_BIN.
 
 if(NOT TARGET weftd)
   return()
@@ -15,8 +14,7 @@ set(heavy bench_emit bench_weftbench clients_browser clients_javascript_emit cli
   security_keys_load sessions_directory sessions_resume storage_round_trip topics_node_losses
   topics_publishing)
 # Those that mix programs of earlier releases with today's (tests/release/).
-file(GLOB released RELATIVE "${CMAKE_CURRENT_SOURCE_DIR}"
-  compatibility/[a-z]*.py scale/long_upgrade.py)
+file(GLOB released RELATIVE "${CMAKE_CURRENT_SOURCE_DIR}" compatibility/[a-z]*.py)
 list(TRANSFORM released REPLACE "/(.*)[.]py$" "_\\1")
 if(WEFT_PROFILE STREQUAL "release")
   weft_scripts(live ${common} HEAVY ${heavy})
@@ -29,48 +27,43 @@ if(WEFT_PROFILE STREQUAL "release")
   target_link_options(bench_node PRIVATE "LINKER:--wrap=gateway_report")
   set_target_properties(bench_node PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${CMAKE_BINARY_DIR}/tests")
   foreach(name IN LISTS released)
+    set_property(TEST live_${name} APPEND PROPERTY LABELS compatibility)
     set_tests_properties(live_${name} PROPERTIES FIXTURES_REQUIRED releases)
+    # The runs that CI leaves out: those with the releases between the first and the latest.
+    string(REGEX REPLACE "^compatibility_" "compatibility/" script "${name}")
+    weft_test(live_${name}_rest LABEL live compatibility SUITE long TIMEOUT 1800
+      ENVIRONMENT WEFT_RELEASES=rest
+      COMMAND "${WEFT_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/${script}.py")
+    if(name IN_LIST heavy)
+      set_tests_properties(live_${name}_rest PROPERTIES PROCESSORS 2 COST 200)
+    endif()
   endforeach()
+  weft_needs_fixture(all_releases "^live_(compatibility_.*_rest|scale_long_upgrade.*)$")
   set_tests_properties(live_storage_round_trip live_compatibility_storage PROPERTIES TIMEOUT 600)
   # The chat example runs in a network namespace of its own, where npm cannot download anything.
   if(WEFT_NODE)
     weft_test(chat_packages LABEL live TIMEOUT 600
       COMMAND "${WEFT_NODE}" "${CMAKE_CURRENT_SOURCE_DIR}/examples/_chat_install.mjs")
     set_tests_properties(chat_packages PROPERTIES FIXTURES_SETUP chat)
-    set_tests_properties(live_examples_chat live_examples_long_chat_offline
-      PROPERTIES FIXTURES_REQUIRED chat)
+    weft_needs_fixture(chat "^live_examples_(chat|.*_chat_offline.*)$")
   endif()
 elseif(WEFT_PROFILE STREQUAL "dev")
-  # Under sanitizers not those that only measure, load or walk through what others walk through: an
-  # allocator of the sanitizer's own is not to be counted, its speed not to be loaded, and nothing
-  # can be preloaded before it. The most expensive of the others run with sanitizers only in --long.
+  # Some tests cannot run with ASan, because they count the allocator's calls, need speed, or
+  # preload a library. Others would only repeat the code paths of the remaining ones.
   weft_scripts(live ${common} HEAVY ${heavy}
-    LONG bench_calls bench_fleet bench_logins bench_series bench_timeouts clients_library_websockets
-      cluster_discovery devices_costs devices_growth integrations_hooks_rooms logins_authentication
-      logins_passwords logins_renewal topics_publishing
     WITHOUT bench_emit bench_peers bench_weftbench clients_browser clients_javascript
       clients_javascript_emit clients_javascript_logins clients_javascript_package
       clients_javascript_rooms clients_javascript_storage clients_library_deltas
       clients_library_examples clients_library_retry clients_library_workers clients_react
-      cluster_long_lossy_links cluster_long_slow_networks cluster_lossy_links cluster_membership
-      control_filter_commands delivery_conflation delivery_fanout delivery_long_conflation
-      examples_chat examples_documents examples_long_chat_offline examples_quickstart examples_shop
+      cluster_lossy_links cluster_membership control_filter_commands delivery_conflation
+      delivery_fanout examples_chat examples_documents examples_quickstart examples_shop
       http_clients http_events http_examples http_openapi integrations_accounts integrations_archive
-      integrations_bridge integrations_long_accounts integrations_long_archive
-      integrations_long_bridge limits_allocations limits_instructions limits_memory
-      logins_browser_tokens logins_libraries_of_others logins_oidc monitoring_dashboard
-      monitoring_metrics_cost monitoring_prometheus moves_absence moves_long_matrix moves_matrix
-      mqtt_clients mqtt_javascript partitions_long_majority partitions_long_sessions
-      partitions_sessions partitions_writers scale_long_losses scale_losses
-      security_connection_numbers security_keys_load storage_round_trip topics_append
-      topics_node_losses transfers_dashboard transfers_joins transfers_long_catch_up
-      transfers_recoveries web_balancer web_proxies web_slow
-      ${released})
-  # CI runs the tests labelled quick in this build. Invalid input is what sanitizers are for.
-  get_directory_property(hostile TESTS)
-  list(FILTER hostile INCLUDE REGEX "attack|hostile")
-  list(FILTER hostile EXCLUDE REGEX "_long_")
-  set_property(TEST ${hostile} APPEND PROPERTY LABELS quick)
+      integrations_bridge limits_allocations limits_instructions limits_memory logins_browser_tokens
+      logins_libraries_of_others logins_oidc monitoring_dashboard monitoring_metrics_cost
+      monitoring_prometheus moves_absence moves_matrix mqtt_clients mqtt_javascript
+      partitions_sessions partitions_writers scale_losses security_connection_numbers
+      security_keys_load storage_round_trip topics_append topics_node_losses transfers_dashboard
+      transfers_joins transfers_recoveries web_balancer web_proxies web_slow ${released})
 else()
   # Those in which threads meet: the node's with the hasher's, the key handler's, the file
   # writer's and libzmq's; and those of a program that uses libweft.
@@ -87,12 +80,10 @@ if(TEST live_sessions_directory)
 endif()
 
 # The tests that run the bridge example have no network, so its packages are installed first.
-get_directory_property(bridged TESTS)
-list(FILTER bridged INCLUDE REGEX "^live_(migration_guide|integrations_(long_)?bridge)$")
-if(bridged)
+if(NOT WEFT_PROFILE STREQUAL "tsan")
   weft_test(bridge_packages LABEL live TIMEOUT 600 NEEDS nodejs
     COMMAND "${WEFT_PYTHON}" -B "${PROJECT_SOURCE_DIR}/tests/lint/npm.py"
       "${CMAKE_CURRENT_SOURCE_DIR}/helpers/mqttjs" "${CMAKE_BINARY_DIR}/bridge")
   set_tests_properties(bridge_packages PROPERTIES FIXTURES_SETUP bridge)
-  set_tests_properties(${bridged} PROPERTIES FIXTURES_REQUIRED bridge)
+  weft_needs_fixture(bridge "^live_(migration_guide|integrations_.*bridge.*)$")
 endif()

@@ -15,7 +15,8 @@ TYPED = [["python/weft"], ["examples/shop"], ["examples/http/price.py", "docs/pi
          ["examples/chat/backend.py"], ["tests/lint/structure.py"],
          ["examples/accounts", "--ignore-missing-imports"],  # Debian 12's argon2 has no types
          ["examples/archive"],
-         ["packaging/references.py"], ["tests/sim/reports.py", "tests/sim/verdicts.py"],
+         ["packaging/references.py"], ["tests/suites/shard.py"],
+         ["tests/sim/reports.py", "tests/sim/verdicts.py"],
          [f"bench/peers/{name}.py" for name in ("deliveries", "capacity", "scaling")]]
 
 

@@ -5,12 +5,21 @@ if(NOT WEFT_PROFILE STREQUAL "release" OR NOT TARGET weft_shared)
 endif()
 
 set(here "${CMAKE_CURRENT_SOURCE_DIR}")
-# Labelled live, as the tests that need it: one run of ctest has them all. COST: it begins first.
-weft_test(release_build LABEL live TIMEOUT 2400 COMMAND "${WEFT_PYTHON}" -B "${here}/releases.py")
+# These are labelled live, so that one run of ctest has them and the tests that need them. With
+# their COST, the builds start first.
+set(python LABEL live compatibility COMMAND "${WEFT_PYTHON}" -B)
+weft_test(release_build TIMEOUT 2400 ${python} "${here}/releases.py")
 set_tests_properties(release_build PROPERTIES FIXTURES_SETUP releases COST 100)
-foreach(check releases planted)
-  weft_test(release_abi_${check} LABEL live COMMAND "${WEFT_PYTHON}" -B "${here}/abi.py" ${check})
-  set_tests_properties(release_abi_${check} PROPERTIES FIXTURES_REQUIRED releases)
-endforeach()
-weft_test(release_backup LABEL live TIMEOUT 300 COMMAND "${WEFT_PYTHON}" -B "${here}/backup.py")
-set_tests_properties(release_backup PROPERTIES FIXTURES_REQUIRED releases)
+weft_test(release_abi_releases ${python} "${here}/abi.py" releases)
+weft_test(release_abi_planted ${python} "${here}/abi.py" planted)
+weft_test(release_backup TIMEOUT 300 ${python} "${here}/backup.py")
+weft_needs_fixture(releases "^release_(abi|backup)")
+
+# --long adds what CI leaves out of the releases between the first and the latest.
+weft_test(release_build_all SUITE long TIMEOUT 7200 ENVIRONMENT WEFT_RELEASES=all
+  ${python} "${here}/releases.py")
+set_tests_properties(release_build_all PROPERTIES FIXTURES_SETUP all_releases COST 1000)
+set(rest SUITE long TIMEOUT 1200 ENVIRONMENT WEFT_RELEASES=rest ${python})
+weft_test(release_abi_releases_rest ${rest} "${here}/abi.py" releases)
+weft_test(release_backup_rest ${rest} "${here}/backup.py")
+weft_needs_fixture(all_releases "_rest$")

@@ -1,5 +1,4 @@
-# The simulator's tests: each *.sh and *.py here is a test of its own; those named long_... take
-# hours and run only when asked for, those named _... are helpers.
+# The simulator's tests: each *.sh and *.py here is a test of its own (weft_scripts).
 # Time limits are for what hangs: a minute or two of computing gets, in the whole run, what others
 # leave of a core, and that took nine minutes once.
 
@@ -7,8 +6,8 @@
 # takes too long with sanitizers, which have nothing to say about such bugs.
 set(plant "${CMAKE_CURRENT_SOURCE_DIR}/_plant.py")
 set(table "${CMAKE_CURRENT_SOURCE_DIR}/planted_bugs.txt")
-if(WEFT_PYTHON AND WEFT_PROFILE MATCHES "^(dev|release)$")
-  weft_test(sim_bug_table LABEL fast text COMMAND "${WEFT_PYTHON}" -B "${plant}" check)
+if(WEFT_PYTHON AND WEFT_PROFILE STREQUAL "release")
+  weft_test(sim_bug_table LABEL lint COMMAND "${WEFT_PYTHON}" -B "${plant}" check)
 endif()
 
 # weft_planted(copy arguments): _plant.py makes this source of weftsim_bugs from the arguments and
@@ -37,8 +36,8 @@ if(WEFT_PYTHON AND WEFT_PROFILE STREQUAL "release")
   weft_knows_commit(weftsim_bugs)
   weft_test(sim_checkers LABEL sim TIMEOUT 3600
     COMMAND bash "${CMAKE_CURRENT_SOURCE_DIR}/_planted.sh" --checkers)
-  weft_test(sim_planted LABEL long TIMEOUT 3600
-    COMMAND bash "${CMAKE_CURRENT_SOURCE_DIR}/_planted.sh")
+  weft_long_test(sim_planted SUITE long LABEL sim
+    COMMAND bash "${CMAKE_CURRENT_SOURCE_DIR}/_planted.sh" --rest)
 endif()
 
 if(TARGET weftsim AND WEFT_PROFILE MATCHES "^(dev|release)$")
@@ -46,8 +45,14 @@ if(TARGET weftsim AND WEFT_PROFILE MATCHES "^(dev|release)$")
   if(TARGET weftsim_bugs)
     weft_scripts(sim TIMEOUT 3600)
     set_tests_properties(sim_seeds PROPERTIES COST 100) # begun last, it would end alone
+    # The soak has the full number of fresh seeds in parts, which fit into its shards.
+    foreach(part RANGE 1 8)
+      weft_test(sim_long_seeds_${part} LABEL sim SUITE soak TIMEOUT 36000
+        COMMAND "${WEFT_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/long_seeds.py" --seeds 12700)
+      set_tests_properties(sim_long_seeds_${part} PROPERTIES RUN_SERIAL TRUE COST 1100)
+    endforeach()
   else() # with sanitizers, only long_series.sh runs seeds.sh
     weft_scripts(sim TIMEOUT 3600 WITHOUT reports seeds)
   endif()
-  set_tests_properties(sim_smoke PROPERTIES COST 100)
+  set_tests_properties(sim_recorded PROPERTIES COST 100)
 endif()

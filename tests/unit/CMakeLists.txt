@@ -12,7 +12,7 @@ add_executable(runner_planted "${runner}/planted.c")
 set_target_properties(runner_planted PROPERTIES
   RUNTIME_OUTPUT_DIRECTORY "${CMAKE_BINARY_DIR}/tests")
 target_link_libraries(runner_planted PRIVATE weft_options weft_posix weft_runner)
-weft_test(runner_planted LABEL fast COMMAND runner_planted -j8)
+weft_test(runner_planted LABEL unit COMMAND runner_planted -j8)
 set_tests_properties(runner_planted PROPERTIES
   PASS_REGULAR_EXPRESSION "Tested: 11 \\| Failing: 8\n")
 
@@ -74,7 +74,7 @@ function(weft_unit room)
   set_source_files_properties(${worlds} PROPERTIES COMPILE_OPTIONS "-O1;-fno-sanitize=undefined")
   target_link_libraries(${name} PRIVATE weft_options weft_posix ${libraries} ${framework})
   # The limit ends what hangs. It is long: the whole run lets others go before these tests.
-  weft_test(${name} LABEL fast TIMEOUT 600 COMMAND ${name} -j${arg_JOBS} --timeout 60)
+  weft_test(${name} LABEL unit TIMEOUT 600 COMMAND ${name} -j${arg_JOBS} --timeout 60)
 endfunction()
 
 weft_unit(proto LINK weft_proto PkgConfig::CJSON)

@@ -1,0 +1,162 @@
+# The functions that register tests with ctest. Each test has two kinds of labels:
+#
+#   what it is       unit, lint, sim, fuzz, live, install or compatibility
+#   when it runs     ci, long, soak or benchmark; quick marks a part of ci
+#
+# tests/run.sh selects tests only by these labels, so a test's suite is decided here.
+
+# long_tests.txt has what the scheduler and the shards need to know about each long test.
+set(table "${CMAKE_CURRENT_LIST_DIR}/long_tests.txt")
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS "${table}")
+file(STRINGS "${table}" rows REGEX "^[a-z]")
+foreach(row IN LISTS rows)
+  string(REGEX REPLACE "[ ,]+" ";" row "${row}")
+  list(POP_FRONT row name)
+  set(WEFT_ROW_${name} ${row})
+endforeach()
+
+# weft_test(name LABEL labels COMMAND command... [SUITE suite] [TIMEOUT seconds] [NEEDS need]
+#           [ENVIRONMENT variables])
+# The default suite is ci, or soak for what CI does not repeat with sanitizers. Exit code 77 means
+# skipped. The test is also skipped if the system lacks its need (needs.sh).
+function(weft_test name)
+  cmake_parse_arguments(arg "" "SUITE;TIMEOUT;NEEDS" "LABEL;COMMAND;ENVIRONMENT" ${ARGN})
+  if(NOT arg_TIMEOUT)
+    set(arg_TIMEOUT 120)
+  endif()
+  if(NOT arg_SUITE)
+    set(arg_SUITE ci)
+    if((WEFT_PROFILE STREQUAL "tsan" OR (WEFT_PROFILE STREQUAL "dev" AND "live" IN_LIST arg_LABEL))
+       AND NOT name MATCHES "^(${WEFT_SANITIZED_IN_CI})$")
+      set(arg_SUITE soak)
+    endif()
+    list(APPEND arg_ENVIRONMENT "PYTHONHASHSEED=1") # or Python iterates over sets in any order
+  endif()
+  if(arg_SUITE STREQUAL "ci" AND (name IN_LIST WEFT_QUICK_TESTS OR "unit" IN_LIST arg_LABEL))
+    list(APPEND arg_LABEL quick)
+  endif()
+  list(POP_FRONT arg_COMMAND first)
+  if(TARGET ${first})
+    if("quick" IN_LIST arg_LABEL)
+      add_dependencies(quick_programs ${first})
+    endif()
+    set(first "$<TARGET_FILE:${first}>")
+  endif()
+  get_filename_component(build "${CMAKE_BINARY_DIR}" NAME)
+  set(wrappers "${PROJECT_SOURCE_DIR}/tests/timed.sh" test "${build}/${name}")
+  if(arg_NEEDS)
+    list(APPEND wrappers "${PROJECT_SOURCE_DIR}/tests/needs.sh" ${arg_NEEDS})
+  endif()
+  string(REGEX REPLACE "_full$" "" script "${name}")
+  if(name MATCHES "^(live|conformance)_" AND NOT script IN_LIST WEFT_ONLINE_TESTS)
+    list(APPEND wrappers "${PROJECT_SOURCE_DIR}/tests/isolated.sh")
+  endif()
+  if(name MATCHES "^live_")
+    list(APPEND arg_ENVIRONMENT "PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/live/helpers")
+  endif()
+  add_test(NAME ${name} COMMAND ${wrappers} ${WEFT_RUN} ${first} ${arg_COMMAND})
+  set_tests_properties(${name} PROPERTIES
+    LABELS "${arg_LABEL};${arg_SUITE}" TIMEOUT ${arg_TIMEOUT} SKIP_RETURN_CODE 77
+    ENVIRONMENT "${WEFT_TEST_ENVIRONMENT};${arg_ENVIRONMENT}"
+    FAIL_REGULAR_EXPRESSION "${WEFT_SANITIZER_OUTPUT}")
+endfunction()
+
+# weft_long_test(name SUITE long|soak|benchmark LABEL labels COMMAND command... [NEEDS need])
+# Registers a test that has a row in long_tests.txt. One of the suite long has two sizes: it runs at
+# its gate size in --long, and with ASan in the soak. As NAME_full, it runs at full size and alone.
+# The other suites have only the full size. The time limits only end what hangs.
+function(weft_long_test name)
+  cmake_parse_arguments(arg "" "SUITE;NEEDS" "LABEL;COMMAND" ${ARGN})
+  set(flags ${WEFT_ROW_${name}})
+  if(NOT flags)
+    set(flags 1 60 10) #TEMPORARY
+  endif()
+  list(POP_FRONT flags places gate_s full_minutes)
+  set(common LABEL ${arg_LABEL} NEEDS ${arg_NEEDS} COMMAND ${arg_COMMAND})
+  set(full ${name})
+  if(arg_SUITE STREQUAL "long")
+    set(full ${name}_full)
+    set(timeout 7200) # it gets what the live tests leave of the cores
+    if("live" IN_LIST arg_LABEL)
+      set(timeout 1200)
+    endif()
+    if(WEFT_PROFILE STREQUAL "release")
+      weft_test(${name} SUITE long TIMEOUT ${timeout} ${common})
+      set_tests_properties(${name} PROPERTIES PROCESSORS ${places} COST ${gate_s})
+    elseif(NOT "unsanitized" IN_LIST flags)
+      math(EXPR sanitized_s "3 * ${gate_s}")
+      weft_test(${name} SUITE soak TIMEOUT 14400 ${common})
+      set_tests_properties(${name} PROPERTIES PROCESSORS ${places} COST ${sanitized_s})
+    endif()
+  endif()
+  if(NOT WEFT_PROFILE STREQUAL "release" OR full_minutes EQUAL 0)
+    return()
+  endif()
+  set(suites soak)
+  if(arg_SUITE STREQUAL "benchmark")
+    set(suites benchmark)
+  elseif("goals" IN_LIST flags)
+    set(suites soak benchmark)
+  endif()
+  list(POP_FRONT suites suite)
+  math(EXPR full_s "60 * ${full_minutes}")
+  weft_test(${full} SUITE ${suite} TIMEOUT 36000 ENVIRONMENT WEFT_SIZE=full ${common})
+  set_tests_properties(${full} PROPERTIES RUN_SERIAL TRUE COST ${full_s})
+  set_property(TEST ${full} APPEND PROPERTY LABELS ${suites})
+endfunction()
+
+# weft_scripts(kind TIMEOUT seconds [ONLY names] [WITHOUT names] [HEAVY names])
+# Registers the scripts of a folder, labelled with its kind: all, only some, or all without some.
+# Those named long_*, soak_* and benchmark_* belong to that suite, and those named _* are helpers.
+# Scripts in JavaScript need Node.js. The HEAVY ones load a core, so they take two places of ctest's
+# -j, and start first. With SUBDIRECTORIES, the script subject/name.py is the test subject_name. A
+# name that matches no script is an error.
+function(weft_scripts kind)
+  cmake_parse_arguments(arg "SUBDIRECTORIES" "TIMEOUT" "ONLY;WITHOUT;HEAVY" ${ARGN})
+  set(patterns *.sh *.py *.mjs)
+  if(arg_SUBDIRECTORIES)
+    list(APPEND patterns */*.sh */*.py */*.mjs)
+  endif()
+  file(GLOB scripts CONFIGURE_DEPENDS RELATIVE "${CMAKE_CURRENT_SOURCE_DIR}" ${patterns})
+  set(unknown ${arg_ONLY} ${arg_WITHOUT} ${arg_HEAVY})
+  foreach(path IN LISTS scripts)
+    get_filename_component(subject "${path}" DIRECTORY)
+    get_filename_component(stem "${path}" NAME_WE)
+    string(JOIN _ name ${subject} ${stem})
+    list(REMOVE_ITEM unknown ${name})
+    if(stem MATCHES "^_" OR name IN_LIST arg_WITHOUT OR (arg_ONLY AND NOT name IN_LIST arg_ONLY))
+      continue()
+    endif()
+    set(interpreter bash)
+    set(need "")
+    if(path MATCHES "\\.py$")
+      set(interpreter "${WEFT_PYTHON}" -B)
+    elseif(path MATCHES "\\.mjs$")
+      if(NOT WEFT_NODE)
+        continue()
+      endif()
+      set(interpreter "${WEFT_NODE}")
+      set(need nodejs)
+    endif()
+    set(common LABEL ${kind} NEEDS ${need}
+      COMMAND ${interpreter} "${CMAKE_CURRENT_SOURCE_DIR}/${path}")
+    if(stem MATCHES "^(long|soak|benchmark)_")
+      weft_long_test(${kind}_${name} SUITE ${CMAKE_MATCH_1} ${common})
+      continue()
+    endif()
+    weft_test(${kind}_${name} TIMEOUT ${arg_TIMEOUT} ${common})
+    if(name IN_LIST arg_HEAVY)
+      set_tests_properties(${kind}_${name} PROPERTIES PROCESSORS 2 COST 1)
+    endif()
+  endforeach()
+  if(unknown)
+    message(FATAL_ERROR "No script in tests/${kind} matches these names: ${unknown}")
+  endif()
+endfunction()
+
+# weft_needs_fixture(fixture expression): the tests of this folder that match run after the fixture.
+function(weft_needs_fixture fixture expression)
+  get_directory_property(tests TESTS)
+  list(FILTER tests INCLUDE REGEX "${expression}")
+  set_property(TEST ${tests} APPEND PROPERTY FIXTURES_REQUIRED ${fixture})
+endfunction()
