@@ -1,0 +1,42 @@
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.workflow }}-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+jobs:
+  test:
+    runs-on: ubuntu-latest
+    timeout-minutes: 90
+    # The tests check the Debian packages, so they need Debian. They create network namespaces and
+    # mount small disks, so the container is privileged. --init reaps the processes that they kill.
+    container:
+      image: debian:12
+      options: --privileged --init
+    steps:
+      # Without git, the checkout would be an archive, from which no release can be built.
+      - name: Install git
+        run: apt-get update && apt-get install -y --no-install-recommends git ca-certificates
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0 # the compatibility tests build each release from the history
+          persist-credentials: false
+      - uses: azure/setup-helm@v4 # Debian has no package of it, and the chart's tests need it
+      - name: Run the tests
+        run: |
+          git config --global --add safe.directory "$GITHUB_WORKSPACE"
+          .ci/run
+      - name: Keep the logs
+        if: failure()
+        uses: actions/upload-artifact@v4
+        with:
+          name: logs
+          path: build/run/
