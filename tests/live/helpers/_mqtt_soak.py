@@ -296,6 +296,7 @@ def summarize(findings: list[Finding]) -> str:
 
 
 def soak(mesh: Mesh, count: int, seconds: float, faults: list[str], mqttjs: str) -> None:
+    """Runs for at least so many seconds, and until each of the faults has happened."""
     chance = random.Random()
     nodes = mqtt_cluster(mesh, count, "stop.delay=3s", "drain.limit=5s",
                          f"writes.min_members={count // 2 + 1 if count > 2 else 1}")
@@ -304,7 +305,7 @@ def soak(mesh: Mesh, count: int, seconds: float, faults: list[str], mqttjs: str)
     history, plan = clients.history, list[str]()
     try:
         clients.start()
-        while clients.now() < seconds:
+        while clients.now() < seconds or set(faults) - set(done):
             clients.renew_devices()
             nodes.wait_replicated()
             plan = plan or chance.sample(faults, len(faults))
