@@ -27,6 +27,7 @@ PARTITIONS = ["dropping", "rejecting", "one-way", "bridged"]
 DEVICES = 12
 PUBLISH_INTERVAL_S = 0.4
 FROZEN_PATIENCE_S = 2  # as with a short keepalive, so that devices leave a frozen node
+STEPPED_OUT_S = 60  # a node that has stepped out repeatedly is ready 50 s after the repair
 
 
 @dataclasses.dataclass
@@ -158,12 +159,19 @@ class Run:
             except Lost:
                 pass
 
+    def patience_at(self, node):
+        """A device gives up early only on the frozen node. Dropping its connection to another one,
+        which may be waiting for the frozen one, would rightly cause its will."""
+        is_frozen = node is self.fault.frozen and now() < self.fault.settled
+        return FROZEN_PATIENCE_S + 1.5 if is_frozen else LOGIN_S  # a silent replica delays for 2 s
+
     async def connect(self, device, draw, **options):
         """Tries one node after another, until the device is connected."""
         failed = None
         while not device.is_connected():
             check(now() < self.fault.settled + LIMIT_S, f"{device.name} can log in")
             node = draw.choice(self.nodes.others(failed))
+            device.patience_s = self.patience_at(node)
             try:
                 await device.login(node, FROZEN_PATIENCE_S if node is self.fault.frozen and
                                    now() < self.fault.settled else LOGIN_S, **options)
@@ -230,7 +238,25 @@ class Run:
             await self.witness.subscribe("wills")
             await self.casualty.login(self.fault.frozen, LOGIN_S, is_clean=True, is_durable=False)
             for device in self.devices:
-                device.patience_s = FROZEN_PATIENCE_S + 1.5  # a silent replica delays for 2 s
+                device.patience_s = self.patience_at(device.connection.node)
+
+    async def wait_stepped_in(self):
+        """A node can step out just as its links are repaired, and then stays out for at least 10 s.
+        If one still refuses clients, the fault lasts until it is back."""
+        end, was_out = now() + STEPPED_OUT_S, False
+        for publisher in self.publishers:
+            while " stepped-out " in publisher.node.log():
+                try:
+                    await publisher.connect()
+                    break
+                except Lost:
+                    check(now() < end, f"{publisher.node.node_name} steps in again")
+                    was_out = True
+                    await asyncio.sleep(0.5)
+        if was_out:
+            self.note("all nodes have stepped in")
+            self.fault.settled = now() + SETTLE_S
+            await sleep_until(self.fault.settled)
 
     async def probe(self):
         """Publishes to every topic at every node, and requires the acknowledgments."""
@@ -256,6 +282,7 @@ class Run:
         self.note("the fault has ended")
         self.fault.settled = now() + SETTLE_S
         await sleep_until(self.fault.settled)
+        await self.wait_stepped_in()
         await self.probe()  # while some devices are away
         self.has_probed.set()
         await self.wait_for(lambda: all(device.is_connected() for device in self.devices))

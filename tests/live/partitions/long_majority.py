@@ -1,8 +1,9 @@
 """Durable sessions with sessions.safety `majority`, on 3 and 5 nodes behind a load balancer. No
 fault may lose a message, subscription or session, repeat QoS 2, or cause a false will.
 
-Each cluster has its own process and network, and ends after ten faults or at its first violation.
-The seed fixes its size and its faults, but not the timing."""
+Each cluster has its own process and network, and ends after its faults or at its first violation.
+The seed fixes its size and its faults, but not the timing. At full size, 30 clusters suffer ten
+faults each. In the gate, each kind of fault occurs once, in one of three clusters."""
 
 import argparse
 import asyncio
@@ -22,10 +23,10 @@ import _balancers
 import _partitions
 from _devices import Lost
 from _fleet import Fleet, Violated
-from _mesh import SEED, Failed, Mesh
+from _mesh import IS_FULL_SIZE, SEED, Failed, Mesh, sized
 from _outages import FAULTS, MajoritySoak
 
-CLUSTER_FAULTS = 10
+CLUSTER_FAULTS = sized(4, 10)
 TIMELINE_LINES = 60
 
 
@@ -91,12 +92,22 @@ def run_cluster(options):
         finally:
             for process in mesh.processes:
                 process.kill()
-        print(f"--seed {options.seed} --faults {fleet.counts['faults']}: {cluster.size} nodes:",
-              "FAILED" if found else "ok")
+        dealt = "" if IS_FULL_SIZE else f" --kinds {' '.join(options.kinds)}"
+        print(f"--seed {options.seed} --faults {fleet.counts['faults']}{dealt}: "
+              f"{cluster.size} nodes:", "FAILED" if found else "ok")
         if found:
             report(mesh, fleet, found, os.path.join(options.keep, f"weft-majority-{options.seed}"))
         print(json.dumps(fleet.counts))
     return not found
+
+
+def deal_kinds(options, first):
+    """Returns the kinds that a cluster draws from. The few faults of the gate would miss some kinds
+    if all clusters drew from all of them."""
+    if IS_FULL_SIZE:
+        return options.kinds
+    deck = random.Random(options.seed).sample(options.kinds, len(options.kinds))
+    return sorted({deck[at % len(deck)] for at in range(first, first + CLUSTER_FAULTS)})
 
 
 def run_clusters(options):
@@ -104,7 +115,8 @@ def run_clusters(options):
         return subprocess.run(
             [sys.executable, "-B", __file__, *sys.argv[1:], "--one-cluster",
              f"--seed={options.seed + first // CLUSTER_FAULTS}",
-             f"--faults={min(CLUSTER_FAULTS, options.faults - first)}"],
+             f"--faults={min(CLUSTER_FAULTS, options.faults - first)}",
+             "--kinds", *deal_kinds(options, first)],
             stdout=subprocess.PIPE, text=True, check=False)
 
     counts = collections.Counter()
@@ -122,7 +134,7 @@ def run_clusters(options):
 
 
 parser = argparse.ArgumentParser(description=__doc__)
-parser.add_argument("--faults", type=int, default=300)
+parser.add_argument("--faults", type=int, default=sized(len(FAULTS), 300))
 parser.add_argument("--kinds", nargs="+", choices=list(FAULTS), default=list(FAULTS))
 parser.add_argument("--lanes", type=int, default=10, help="clusters that run side by side")
 parser.add_argument("--seed", type=int, default=SEED,

@@ -6,12 +6,12 @@ import random
 import sys
 
 import _partitions
-from _mesh import BIN, SEED
+from _mesh import BIN, SEED, sized
 from _runs import PARTITIONS, Plan, play
 
 parser = argparse.ArgumentParser(description=__doc__)
-parser.add_argument("--partitions", type=int, default=100)
-parser.add_argument("--freezes", type=int, default=50)
+parser.add_argument("--partitions", type=int, default=sized(len(PARTITIONS), 100))
+parser.add_argument("--freezes", type=int, default=sized(2, 50))
 parser.add_argument("--upgrades", type=int, default=0,
                     help="rolling upgrades from the first of --programs, each with its rollback")
 parser.add_argument("--kinds", nargs="+", choices=PARTITIONS, default=PARTITIONS)

@@ -1,15 +1,14 @@
-"""long_view_change.py - 2,000,000 topics, which are more than an era has terms, are written before
-and after a node's loss. Creating them changes the view, and rewriting them does not."""
+"""long_view_change.py - more topics than the 2^20 terms of an era are written before and after a
+node's loss. Creating them changes the view, and rewriting them does not."""
 
-import os
 import struct
 
 import _partitions
-from _mesh import check, run_tests, wait_until
+from _mesh import check, run_tests, sized, wait_until
 from _mqtt import V3, connect, expect_messages, publish_packet
 from _mqtt_nodes import mqtt_cluster
 
-TOPICS, BATCH = int(os.environ.get("WEFT_VIEW_TOPICS", 2000000)), 500
+TOPICS, BATCH = sized(1_060_000, 2_000_000), 500
 
 
 def write_all(node, value):

@@ -1,4 +1,4 @@
-"""long_hints.py - a split that outlasts the 10 minutes for which a shard is otherwise kept."""
+"""soak_hints.py - a split that outlasts the 10 minutes for which a shard is otherwise kept."""
 
 import _partitions
 from _mesh import run_tests
