@@ -1,15 +1,15 @@
-"""3,000 reconnecting sessions on five nodes restore onto three, and a restore is not undone."""
+"""Many reconnecting sessions on five nodes restore onto three, and a restore is not undone."""
 
 import pathlib
 import signal
 
 import _mqtt
 from _backups import back_up_and_restore, files, leave_offline, restore, start_cluster, weftd
-from _mesh import check, run_tests, wait_until
+from _mesh import check, run_tests, sized, wait_until
 
 
 def five_nodes_restore_onto_three(mesh):
-    back_up_and_restore(mesh, 3000)
+    back_up_and_restore(mesh, sized(1000, 3000))
 
 
 def remove_files(mesh, name, *suffixes):

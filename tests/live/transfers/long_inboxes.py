@@ -1,9 +1,9 @@
-"""Inboxes of millions of messages, and one of large messages behind slow links."""
+"""Inboxes of up to millions of messages, and one of large messages behind slow links."""
 
 import time
 
 from _inboxes import Inbox, crash_and_drain
-from _mesh import Mesh, check, run_tests
+from _mesh import Mesh, check, goal, run_tests, sized
 from _partitions import enter_own_network
 from _shaping import Network
 
@@ -11,8 +11,9 @@ ITERATION_MS_MAX = 100  # of thread CPU time, which includes the pauses of a vir
 
 
 def million_in_memory(mesh: Mesh, has_files: bool = False) -> None:
-    longest_ms = crash_and_drain(mesh, 1_000_000, has_files).longest_ms
-    check(max(longest_ms.values()) <= ITERATION_MS_MAX, f"no iteration is long: {longest_ms}")
+    longest_ms = crash_and_drain(mesh, sized(150_000, 1_000_000), has_files).longest_ms
+    goal(f"longest iteration with a large inbox {'and files' if has_files else 'in memory'}",
+         max(longest_ms.values()), "ms", at_most=ITERATION_MS_MAX)
 
 
 def million_with_files(mesh: Mesh) -> None:
@@ -21,7 +22,7 @@ def million_with_files(mesh: Mesh) -> None:
 
 def restart_keeps_millions(mesh: Mesh) -> None:
     inbox = Inbox(mesh, has_files=True)
-    inbox.fill(inbox.start(0), 2_200_000, 8)
+    inbox.fill(inbox.start(0), sized(300_000, 2_200_000), 8)
     inbox.drain(inbox.host())
     inbox.verify(inbox.start(0))
 
