@@ -2,6 +2,7 @@
 users, keys, the shared configuration, topics and their export. What a node does without a
 configuration is the same, too."""
 
+import asyncio
 import functools
 import json
 import os
@@ -11,9 +12,14 @@ import subprocess
 
 import _shared as shared
 from _mesh import BIN, check, wait_until
+from _python import LIMIT_S, weft
 from _releases import for_releases, run_with_releases, start, stored_files
 
 PASSWORD = "open-sesame-4711"
+# PASSWORD at the lowest cost. weftctl gives a login 5 s whatever its timeout, and on a busy machine
+# a node's hashing thread, which has a low priority, can take longer for a hash of the usual cost.
+CHEAP_HASH = ("$argon2id$v=19$m=8,t=1,p=1$8PIQRNrWB5gLs9grcU5/3g$"
+              "TZgHoiSY5AJ2W1oMEHMpB09KmEP5NkQELpKVkBBQ+Ig")
 # Every key of the first release, each with another value than its default. FOLDER is the test's.
 EVERY_KEY = {
     "name": "a", "cluster": "prod", "zone": "az1", "host": "localhost", "insecure": True,
@@ -69,8 +75,8 @@ ADDED_KEYS = {
         "mqtt": {"on": True, "host": "localhost", "port": 1893, "tls_port": 8893,
                  "certificate": "FOLDER/web.pem", "certificate_key": "FOLDER/web.key",
                  "client_ca": "FOLDER/web.pem", "proxies": ["127.0.0.2"], "websocket": False,
-                 "keepalive_max": 120, "receive_max": 100, "inflight_max": 200, "aliases_max": 8,
-                 "payloads": "binary"}},
+                 "keepalive_max": 120, "receive_max": 100, "inflight_max": 200, "aliases_max": 8},
+        "mqtt.payloads": "binary"},
     "0.5.0": {
         "curve.cluster_keys": ["A" * 40],
         "reload.interval": "5s", "log.connections": True, "auth.non_mqtt_roles": ["desk"],
@@ -87,6 +93,11 @@ ADDED_KEYS = {
         "expect_strict": True, "auth.users_grace": "2h", "topics.fsync_delay": "2ms",
         "sessions.safety": "majority", "mqtt.ciphers": ["ECDHE-ECDSA-AES128-GCM-SHA256"],
         "mqtt.silent_close": True, "quotas": [{"role": "desk", "sessions": 100}]},
+    "0.7.0": {
+        "trust_loopback": False, "links.step_out": False, "sessions.dormant_after": "12h",
+        "mqtt.requests": ["rpc/**"], "mqtt.calls": ["services/**"], "mqtt.payloads": "content_type",
+        "limits": {"desk": {"calls_per_second": 500, "inbox_messages": 20000,
+                            "inbox_bytes": "32MiB", "dormant_after": "30d"}}},
 }
 # A cluster key excludes a node's own, so it is set in a second configuration. None removes a key.
 CLUSTER_KEY = {"curve": None, "curve.cluster_key_file": "FOLDER/own/b.key_secret",
@@ -112,7 +123,8 @@ def make_files(mesh, release):
         shutil.copy(os.path.join(own, name + ".key"), folder)
     with open(os.path.join(mesh.folder, "users"), "w") as file:
         file.write("# made by an earlier release\n" +
-                   ctl("passwd", "ada", "--role", "desk", input=PASSWORD + "\n"))
+                   ctl("passwd", "ada", "--role", "desk", input=PASSWORD + "\n") +
+                   f"bob {CHEAP_HASH} desk\n")
     with open(os.path.join(mesh.folder, "password"), "w") as file:
         file.write(PASSWORD + "\n")
     path = os.path.join(mesh.folder, "weft.json")
@@ -175,6 +187,13 @@ def a_configuration_with_every_key_is_read_the_same(mesh, release):
     check(not unset, f"the file sets every key, but not {unset}")
 
 
+async def roles_of_ada(node, **keys):
+    """Logs in with the hash that the release has made, however long the node takes to verify it."""
+    async with weft.Client(node.clients, principal="ada", credentials=PASSWORD, timeout=LIMIT_S,
+                           connect_timeout=LIMIT_S, **keys) as client:
+        return (await client.get_session(client.session, keys="$Roles")).properties["$Roles"]
+
+
 @stored_files
 def old_files_let_old_and_new_in(mesh, release):
     """A node of each kind runs on them in one encrypted mesh. Clients of both come in by a key, or
@@ -189,13 +208,16 @@ def old_files_let_old_and_new_in(mesh, release):
     mesh.wait_ready(a, b)
     peers = os.path.join(mesh.folder, "peers")
     ana, app = (os.path.join(mesh.folder, "own", name + ".key_secret") for name in ("ana", "app"))
-    user = ["--user", "ada", "--password-file", os.path.join(mesh.folder, "password")]
+    user = ["--user", "bob", "--password-file", os.path.join(mesh.folder, "password")]
     for node in (a, b):
+        roles = asyncio.run(roles_of_ada(node, key_file=app, server_keys=peers))
+        check('"desk"' in roles, f"ada comes in as desk: {roles}")
         for programs in (release.programs, BIN):
             def ask(*words, node=node, programs=programs):
                 line = [os.path.join(programs, "weftctl"), "-s", node.clients, "--server-key",
-                        peers, "-o", "json", *words]
-                done = subprocess.run(line, capture_output=True, text=True, timeout=60, check=False)
+                        peers, "-t", f"{LIMIT_S}s", "-o", "json", *words]
+                done = subprocess.run(line, capture_output=True, text=True, timeout=2 * LIMIT_S,
+                                      check=False)
                 return done.returncode, done.stdout + done.stderr
             for who in (["--key", ana], ["--key", app, *user]):
                 code, said = ask(*who, "session", "ls", "--keys", "$Principal,$Roles")

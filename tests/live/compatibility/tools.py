@@ -94,6 +94,18 @@ COMMANDS_0_3 = [shlex.split(line) for line in """
     room users nobody
     room count nobody
 """.strip().splitlines()]
+# The same for what the releases up to 0.7.0 added.
+COMMANDS_0_7 = [shlex.split(line) for line in """
+    cluster plan --nodes 3
+    check cluster --nodes 1 --strict
+    session set -f "tier is 'gold'" --until-complete desk=7
+    session disconnect -f "has nothing"
+    topic emit --delivery 1 news one
+    topic subscribers news
+    grant set ada channel=7 --revision 1
+    grant ls
+    auth can-i read news
+""".strip().splitlines()]
 # Numbers that are the same each time; of all others only the type is compared.
 EXACT = {"matched", "applied", "failed", "total", "removed", "bytes", "sent", "answered", "shown",
          "nodes_asked", "nodes_answered", "line", "column", "value", "conflated_total"}
@@ -106,7 +118,8 @@ PATTERNS = [(re.compile(pattern), stand_in) for pattern, stand_in in (
 
 
 def commands(release):
-    return COMMANDS + (COMMANDS_0_3 if release.is_at_least("0.3.0") else [])
+    return (COMMANDS + (COMMANDS_0_3 if release.is_at_least("0.3.0") else []) +
+            (COMMANDS_0_7 if release.is_at_least("0.7.0") else []))
 
 
 def plain(text, version):
@@ -216,6 +229,18 @@ def flags(program, *words):
     return set(re.findall(r"^ {1,8}(?:(-\w), )?(--[a-z-]+)", done.stdout, re.MULTILINE))
 
 
+def subcommands(release):
+    """Returns the command line of each subcommand that the help of the release's tools lists."""
+    def listed(program, pattern):
+        text = subprocess.run([release.programs / program, "--help"], capture_output=True,
+                              text=True, check=True).stdout.partition("Global options:")[0]
+        found = re.findall(pattern, text, re.MULTILINE)
+        check(found, f"{program} lists its subcommands")
+        return [(program, *words.split()) for words in found]
+    return (listed("weftctl", r"^  ([a-z]+(?: [a-z-]+)?)  ") +
+            listed("weftbench", r"weftbench \[OPTION\.\.\.\] ([a-z]+)"))
+
+
 def all_flags_are_there(_, release):
     verbs = {tuple(words[:1 if words[0] in ("req", "events") else 2])
              for words in commands(release) if words[0] != "no"}
@@ -225,6 +250,8 @@ def all_flags_are_there(_, release):
     if release.is_at_least("0.3.0"):
         calls += [("weft-hooks",), ("weftctl", "apikey"), ("weftctl", "topic", "import"),
                   ("weftctl", "room", "watch"), ("weftctl", "room", "enter")]
+    if release.is_at_least("0.7.0"):
+        calls += [call for call in subcommands(release) if call not in calls]
     for program, *words in calls:
         old = flags(release.programs / program, *words)
         gone = old - flags(os.path.join(BIN, program), *words)
