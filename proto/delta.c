@@ -19,7 +19,7 @@ enum {
 
 static struct span slice(struct span whole, size_t from, size_t to)
 {
-    return span_of(from == to ? NULL : &whole.data[from], to - from);
+    return from == to ? span_of(NULL, 0) : span_of(&whole.data[from], to - from);
 }
 
 static size_t common_prefix(struct span a, struct span b)

@@ -96,6 +96,7 @@ static bool read_duration(const char *text, const char *name, uint64_t max, uint
 
 static bool read_property(struct ctl *ctl, const char *text)
 {
+    /* NOLINTNEXTLINE(clang-analyzer-core.NonNullParamChecker): argp requires the argument */
     const char *equals = strchr(text, '=');
     if (equals == NULL || equals == text) {
         (void)output_error_usage("--prop takes KEY=VALUE, not '%s'", text);

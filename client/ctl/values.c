@@ -79,9 +79,9 @@ char *values_base64(const void *data, size_t bytes)
 {
     size_t size = sodium_base64_encoded_len(bytes, sodium_base64_VARIANT_ORIGINAL);
     char *text = malloc(size);
-    return text == NULL
-               ? NULL
-               : sodium_bin2base64(text, size, data, bytes, sodium_base64_VARIANT_ORIGINAL);
+    if (text != NULL)
+        (void)sodium_bin2base64(text, size, data, bytes, sodium_base64_VARIANT_ORIGINAL);
+    return text;
 }
 
 /* Decodes padded base64; the caller frees the result. Returns NULL if invalid or out of memory.

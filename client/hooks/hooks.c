@@ -281,8 +281,9 @@ void hooks_destroy(struct hooks **hooks)
 {
     if (*hooks == NULL)
         return;
-    while ((*hooks)->deliveries.first != NULL) {
-        struct delivery *delivery = CONTAINER_OF((*hooks)->deliveries.first, struct delivery, node);
+    for (struct list_node *at = (*hooks)->deliveries.first, *next; at != NULL; at = next) {
+        struct delivery *delivery = CONTAINER_OF(at, struct delivery, node);
+        next = at->next;
         if (delivery->post != NULL)
             http_client_cancel(delivery->post);
         delivery_free(delivery);

@@ -49,9 +49,10 @@ static void resolver_work(void *job_in)
 bool resolver_open(struct resolver *resolver, struct poller *poller, struct logger *logger,
                    const struct address *seeds)
 {
+    struct resolver_job *jobs = calloc(MESH_SEEDS_MAX, sizeof *jobs);
     *resolver = (struct resolver){
         .worker = {.work = resolver_work,
-                   .jobs = calloc(MESH_SEEDS_MAX, sizeof(struct resolver_job)),
+                   .jobs = (uint8_t *)jobs,
                    .bytes = sizeof(struct resolver_job),
                    .count = MESH_SEEDS_MAX},
         .logger = logger,

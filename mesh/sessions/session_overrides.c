@@ -52,6 +52,7 @@ static bool is_valid(const struct override *item)
 static void unpack(struct overrides *list, struct span packed)
 {
     struct reader reader;
+    require(packed.data != NULL || packed.bytes == 0);
     list->count = 0;
     for (reader_init(&reader, packed); reader.left > 0 && list->count < OVERRIDES_MAX;) {
         struct override *item = &list->items[list->count];

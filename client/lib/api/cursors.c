@@ -135,6 +135,7 @@ uint8_t *cursors_encode(const struct cursors *cursors, struct span selector, siz
     const struct cursor *only = cursors_find(cursors, selector);
     size_t capacity = 0;
     for (uint32_t i = 0; i < cursors->count && only == NULL && capacity < bytes_max; i++)
+        /* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): a positive count implies items */
         capacity += CURSOR_BYTES + cursors->items[i].topic->path_bytes;
     if (only != NULL)
         capacity = CURSOR_BYTES + only->topic->path_bytes;

@@ -250,6 +250,7 @@ static enum weft_error send_request(struct weft_client *client, struct request *
     enum weft_error error = calls_request(client, path, value, options, fields, &call, &slot);
     if (error != WEFT_OK)
         return error;
+    /* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): last_error_* never return WEFT_OK */
     slot->of.response = callback;
     if (request != NULL)
         *request = slot_table_number(slot);
@@ -450,6 +451,7 @@ enum weft_error weft_request_matching(struct weft_client *client, const char *fi
     enum weft_error error = calls_request(client, path, value, options, &fields, &call, &slot);
     if (error != WEFT_OK)
         return error;
+    /* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): last_error_* never return WEFT_OK */
     slot->of.matching = calls;
     if (request != NULL)
         *request = slot_table_number(slot);
@@ -589,6 +591,8 @@ void calls_retry_end_all(struct weft_client *client, enum weft_error outcome)
 
 void calls_retry_clear(struct weft_client *client)
 {
-    while (client->retries != NULL)
-        free_retry(client->retries);
+    for (struct retry *retry = client->retries, *next; retry != NULL; retry = next) {
+        next = retry->next;
+        free_retry(retry);
+    }
 }

@@ -99,7 +99,8 @@ static bool requests_reserve(struct slot_table *slots)
         }
     }
     free(slots->requests);
-    *slots = larger;
+    slots->requests = larger.requests;
+    slots->requests_capacity = larger.requests_capacity;
     return true;
 }
 

@@ -54,9 +54,9 @@ static struct merge_version *merge_find(const struct merge *merge, struct span p
 /* Returns the topic's versions, new ones if it has none; NULL without memory. */
 static struct merge_version *merge_get(struct merge *merge, struct span path)
 {
-    struct merge_version *found = merge_find(merge, path);
-    if (found != NULL)
-        return found;
+    uint32_t index = path_map_get(&merge->topics, path);
+    if (index != 0)
+        return &merge->versions[index - 1];
     if (!ARRAY_RESERVE(merge->versions, &merge->capacity, merge->count + 1))
         return NULL;
     merge->versions[merge->count++] = (struct merge_version){.delivered = {.n = 0}};

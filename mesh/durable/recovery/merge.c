@@ -332,6 +332,7 @@ static struct window_key *read_key(struct emitter *emitter, const struct recipie
 {
     struct reader row;
     reader_init(&row, reader_span(rows, DURABLE_INTENT_BYTES));
+    require(row.left == DURABLE_INTENT_BYTES); /* state_codec.c accepts only whole rows */
     struct window_key *key = window_find_key(emitter, recipient, reader_u64(&row));
     *is_same_attempt = key != NULL && reader_u64(&row) == key->origin &&
                        key->origin == emitter->env.context->instance &&

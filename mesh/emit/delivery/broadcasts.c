@@ -80,7 +80,9 @@ static uint64_t ticket_of(const struct broadcast *broadcast)
 static void acknowledge_broadcast(struct emitter *emitter, const struct broadcast *broadcast)
 {
     struct emit_peer *peer = emit_peer_of(emitter, broadcast->origin);
-    if (peer != NULL && peer != emitter->peers)
+    if (peer == NULL)
+        return;
+    if (peer != emitter->peers)
         link_receiver_release(emitter, peer, ticket_of(broadcast), broadcast->ticket,
                               broadcast->dropped);
     struct list_node *at = peer == emitter->peers ? peer->out.transfers.first : NULL;

@@ -108,7 +108,7 @@ bool session_listing_select_vanished(const struct emitter *emitter, struct sessi
         uint64_t instance = reader_u64(&reader);
         const struct hashmap_key key = {.high = instance, .low = reader_u64(&reader)};
         const struct span from = rest = reader_span(&reader, reader.left);
-        require(directory_entry_next(&rest, listing->writer, &entry, &error));
+        require(from.bytes > 0 && directory_entry_next(&rest, listing->writer, &entry, &error));
         if (entry.type != OWNERSHIP_HANDLER_REGISTERED &&
             has_vanished(emitter->env.directory, &entry) && !hashmap_put(&vanished, key, 0))
             require_memory_failed();

@@ -113,6 +113,7 @@ void interest_index_set_offline(struct interest_index *index, struct group_membe
 static void restore_member(struct interest_index *index, struct group_member *member)
 {
     struct offline_session *session = member->offline;
+    require(session != NULL);
     member->offline = NULL;
     list_remove(&member->group->offline, &member->interest.link);
     list_append(&member->group->members, &member->interest.link);

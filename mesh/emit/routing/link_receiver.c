@@ -51,7 +51,6 @@ static uint64_t higher(uint64_t a, uint64_t b)
 /* Skips what the sender has abandoned, and forgets the exceptions that it has. */
 static void apply_floor(struct emitter *emitter, struct emit_peer *peer, uint64_t floor)
 {
-    const struct emit_exception *exception;
     if (floor - 1 > peer->in.received) { /* their retries are no duplicates */
         marks_open_gap(&emitter->marks, peer->instance);
         peer->in.last_break = ++emitter->link_breaks;
@@ -60,7 +59,7 @@ static void apply_floor(struct emitter *emitter, struct emit_peer *peer, uint64_
     peer->in.committed = higher(peer->in.committed, floor - 1);
     peer->in.acknowledged = higher(peer->in.acknowledged, floor - 1);
     while (!chain_is_empty(&peer->in.exceptions) &&
-           (exception = chain_front(&peer->in.exceptions))->link_seq < floor)
+           ((const struct emit_exception *)chain_front(&peer->in.exceptions))->link_seq < floor)
         chain_pop(&emitter->chains, &peer->in.exceptions);
 }
 

@@ -82,6 +82,7 @@ void cancellations_add(struct emitter *emitter, struct recipient *recipient,
         resize(emitter, recipient, at < CANCELLATIONS_MAX / 2 ? 2 * at + 1 : CANCELLATIONS_MAX);
     }
     struct cancellations *list = recipient->cancellations;
+    require(list != NULL);
     for (list->count++; at > 0 && list->all[at - 1].stamp > added.stamp; at--)
         list->all[at] = list->all[at - 1];
     list->all[at] = added;

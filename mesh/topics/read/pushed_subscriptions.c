@@ -28,6 +28,8 @@ struct row {
 static bool read_row(struct span *rest, struct row *row)
 {
     struct reader reader;
+    if (rest->bytes == 0)
+        return false;
     reader_init(&reader, *rest);
     row->stamp = reader_u64(&reader);
     row->state = reader_u8(&reader);
