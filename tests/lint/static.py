@@ -2,14 +2,16 @@
 
 static.py format|tidy|analyzer|cppcheck --build FOLDER judges what compile_commands.json lists
 (format: all sources). The analyzer is clang-tidy's costly half: it follows paths, for minutes, so
-it runs with the tests labelled long. static.py planted shows each tool a file with a fault and
-insists that it is found.
+it runs with the tests labelled long. Only with WEFT_SIZE=full does it search at full depth, and
+include the simulator. static.py planted shows each tool a file with a fault and insists that it is
+found.
 """
 
 import argparse
 import collections
 import concurrent.futures
 import json
+import os
 import pathlib
 import re
 import subprocess
@@ -19,11 +21,19 @@ import tempfile
 from common import ROOMS, sources
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
+IS_FULL_SIZE = os.environ.get("WEFT_SIZE") == "full"
 # Tests are full of the framework's macros; the compilers' warnings are enough for them.
 JUDGED = ("proto", "common", "mesh", "daemon", "client", "bench", "examples", "tests/sim",
           "packaging/archive")
 TIDY = ["clang-tidy", "--quiet", "--extra-arg=-Wno-unknown-warning-option",
         "--extra-arg=-Wno-ignored-optimization-argument"]
+# The analyzer gives up on a function after so many program states, and spends most of its time in
+# the few functions that reach this limit. It tries unvisited blocks first, so a lower limit mainly
+# omits further combinations of branches. The full size is Clang's default.
+ANALYZER_STATES_MAX = 225000 if IS_FULL_SIZE else 20000
+ANALYZER = [*TIDY, "--checks=-bugprone-*,-cert-*,-misc-*,-readability-*",  # check_tidy runs those
+            "--extra-arg=-Xclang", "--extra-arg=-analyzer-config",
+            "--extra-arg=-Xclang", f"--extra-arg=max-nodes={ANALYZER_STATES_MAX}"]
 CPPCHECK = ["cppcheck", "--quiet", "--std=c11", "--enable=warning,performance,portability",
             "--inline-suppr", "--error-exitcode=1", "--suppress=missingIncludeSystem",
             "--suppress=normalCheckLevelMaxBranches",
@@ -71,14 +81,14 @@ def analyze_entry(entry: dict[str, str]) -> tuple[int, str]:
     with tempfile.TemporaryDirectory() as folder:
         database = pathlib.Path(folder, "compile_commands.json")
         database.write_text(json.dumps([entry]), encoding="utf-8")
-        return run([*TIDY, "-p", folder, entry["file"]])
+        return run([*ANALYZER, "-p", folder, entry["file"]])
 
 
 def check_analyzer(paths, build):
     """Starts a process for each compilation. From the second one in a process on, the analyzer
     overlooks va_start, and reports every va_list as uninitialized."""
     entries = json.loads((build / "compile_commands.json").read_text(encoding="utf-8"))
-    files = [str(ROOT / path) for path in paths]
+    files = [str(ROOT / path) for path in paths if IS_FULL_SIZE or not path.startswith("tests/")]
     with concurrent.futures.ThreadPoolExecutor(max_workers=2) as pool:
         return list(pool.map(analyze_entry, (entry for file in files for entry in entries
                                              if entry["file"] == file)))
