@@ -3,6 +3,9 @@
 docs/reference/known-limitations.md by name, prints the command that replays each other failure, and
 reports the share of each kind of obligation that was waived.
 
+Without --seeds, it runs 10,000 seeds in the proportions of the table, or all seeds of the table if
+these are fewer or WEFT_SIZE is "full". With WEFT_PROFILE=dev, it runs a twentieth of the table.
+
 The exit code is 1 if a seed crashed or hung, or if more than 8 in 10,000 failed a check. A shorter
 series gets a margin for chance: 5 of 5,000 seeds may fail, 2 of 1,000, and none of 100. The exit
 code is 2 if the series could not run.
@@ -28,6 +31,7 @@ from _seed_report import Failure, Report, Run, parse_defects, parse_obligations
 
 HERE = pathlib.Path(__file__).resolve().parent
 EXIT_USAGE = 2  # of weftsim, too
+GATE_SEEDS = 10000
 SANITIZED_DIVISOR = 20  # the sanitizer build is ten times slower, and repeats the release build
 VERDICT = re.compile(r"^(?:PASS|FAIL) seed=\d+ .*?(?: check=(\S+).*)?$", re.MULTILINE)
 SANITIZER = re.compile(r"^.*(?:Sanitizer:|runtime error:).*$", re.MULTILINE)
@@ -139,7 +143,7 @@ def parse_options() -> argparse.Namespace:
     programs = os.environ.get("WEFT_BIN") or HERE.parents[1] / "build/release/bin"
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--seeds", type=positive, metavar="N",
-                        help="seeds in total, divided as in the table (default: the table's sum)")
+                        help="seeds in total, divided as in the table (default: see above)")
     parser.add_argument("--first", type=positive, default=1 + secrets.randbelow(10 ** 9),
                         metavar="SEED", help="the first seed of each workload (default: random)")
     parser.add_argument("--workloads", default="*", metavar="NAMES",
@@ -163,7 +167,9 @@ def plan_series(options: argparse.Namespace) -> list[Workload]:
         return distribute(workloads, options.seeds)
     if os.environ.get("WEFT_PROFILE") == "dev":
         return [replace(each, seeds=max(1, each.seeds // SANITIZED_DIVISOR)) for each in workloads]
-    return workloads
+    if os.environ.get("WEFT_SIZE") == "full" or sum(each.seeds for each in workloads) <= GATE_SEEDS:
+        return workloads
+    return distribute(workloads, GATE_SEEDS)
 
 
 def interrupt(number: int, frame: object) -> NoReturn:

@@ -115,6 +115,15 @@ class Tables(unittest.TestCase):
         self.assertEqual([name for name in subjects if f"--{name}" not in used], [],
                          "add these to workloads.txt")
 
+    def test_the_gate_runs_10000_seeds_and_the_full_size_the_whole_table(self) -> None:
+        table = [each.seeds for each in long_seeds.read_workloads(HERE / "workloads.txt")]
+        for size, total in ("", 10000), ("full", sum(table)):
+            listed = subprocess.check_output(
+                [sys.executable, "-B", str(HERE / "long_seeds.py"), "--list"], text=True,
+                env={**os.environ, "WEFT_SIZE": size, "WEFT_PROFILE": "release"})
+            seeds = [int(line.split()[1]) for line in listed.splitlines()]
+            self.assertEqual((len(seeds), sum(seeds)), (len(table), total))
+
     def test_checks_name_simulated_invariants(self) -> None:
         checkers = _plant.read_invariants((_seed_report.ROOT / _plant.MANUAL).read_text())
         for check, labels in _seed_report.INVARIANTS_OF_CHECK.items():
