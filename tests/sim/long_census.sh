@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # long_census.sh - the models in tests/model/*.pml hold in Spin, and fail without each rule.
+# The searches with four and five nodes run only with WEFT_SIZE=full.
 set -eu
 [ "${WEFT_PROFILE:-release}" = release ] || exit 0 # it contains no product code to sanitize
 model=$(cd "$(dirname "$0")/../model" && pwd)/census.pml
@@ -28,7 +29,7 @@ do
     expect 1 -DN=3 "-DNO_$rule"
 done
 expect 1 -DN=3 -DREACH
-expect 0 -DN=4 -DMOVES=1
+[ "${WEFT_SIZE:-}" != full ] || expect 0 -DN=4 -DMOVES=1
 
 model=$(dirname "$model")/majority.pml
 expect 0 -DN=3
@@ -36,7 +37,7 @@ for rule in QUORUM BALLOT DROP_RULE REVISION LATER_INBOX; do
     expect 1 -DN=3 "-DNO_$rule"
 done
 expect 1 -DN=3 -DREACH
-expect 0 -DN=5 -DMESSAGES=1 -DLOGINS=2
+[ "${WEFT_SIZE:-}" != full ] || expect 0 -DN=5 -DMESSAGES=1 -DLOGINS=2
 
 model=$(dirname "$model")/collection.pml
 storage=-DCOLLAPSE # these states fit without hash compaction, which can miss some
