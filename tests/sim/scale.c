@@ -157,8 +157,11 @@ static bool run_event(struct trial *trial, const struct scale_event *event)
     forward = (world_counter(world, COUNTER_forward_frames_in) - forward) / trial->running;
     gossip = (world_counter(world, COUNTER_gossip_frames_in) - gossip) / trial->running;
     uint64_t factor = event->is_per_peer ? trial->running : 1;
+    /* A member that returns from a false death synchronizes once more, which takes barriers.
+     * That counts at most once per peer, so that a storm cannot raise its own budget for ever. */
+    uint64_t returns = trial->false_deaths / trial->running;
+    uint64_t forward_max = event->forward_max * (factor + (returns < factor ? returns : factor));
     /* The coordinator of the views polls each member twice a second, and changes the view. */
-    uint64_t forward_max = event->forward_max * factor;
     if (world->min_members > 1)
         forward_max = 2 * forward_max + 4 * (uint64_t)(took_s + HOLD_MS / 1000.0);
     bool has_passed = is_settled && (trial->false_deaths == 0 || event->may_kill) &&
