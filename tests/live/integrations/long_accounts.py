@@ -1,4 +1,5 @@
-"""long_accounts.py - examples/accounts with a million accounts, and with dead members."""
+"""long_accounts.py - examples/accounts with dead members, and with a fleet: at full size, a million
+accounts and 10,000 devices."""
 
 import collections
 import resource
@@ -7,21 +8,23 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 import _mqtt
-from _mesh import Mesh, check, run_tests
+from _mesh import Mesh, check, goal, run_tests, sized
 from _accounts import (ALLOWED, COMMAND_S, DENIED, LATER, Site, attempt, begin_login, expect,
                        outcome, run_ctl)
 from _postgres import Postgres
 
-ACCOUNTS, DEVICES, AT_ONCE = 1_000_000, 10_000, 200
+ACCOUNTS, DEVICES, AT_ONCE = sized(60_000, 1_000_000), sized(600, 10_000), 200
+PROGRESS_LINES = 50_000  # the import logs its progress after so many
 
 
-def measure_fleet(site: Site) -> None:
+def measure_fleet(site: Site, database: str) -> None:
     hash = run_ctl("apikey", "filler")[0].split()[1]
     with open(site.folder / "fleet", "w") as file:
         file.writelines(f"pump-{n} {hash} device\n" for n in range(ACCOUNTS) if n % 100)
     began = time.monotonic()
     out, log = site.run("import", "fleet")
-    check("950000 lines read" in log, f"the import shows its progress: {log}")
+    logged = (ACCOUNTS - DEVICES) // PROGRESS_LINES * PROGRESS_LINES
+    check(f" {logged} lines read" in log, f"the import shows its progress: {log}")
     print(f"import: {out.strip()} in {time.monotonic() - began:.1f} s")
     keys = list(site.add(*(f"pump-{n * 100}" for n in range(DEVICES))).items())
     copies = [site.serve(node) for node in site.nodes[:2]]
@@ -45,8 +48,9 @@ def measure_fleet(site: Site) -> None:
         began = time.monotonic()
         with ThreadPoolExecutor(AT_ONCE) as pool:
             clients = list(pool.map(log_in, range(DEVICES)))
-        print(f"{kills} of 2 copies killed: {dict(collections.Counter(outcomes))} in "
-              f"{time.monotonic() - began:.1f} s (goal: 20 s)", flush=True)
+        print(f"{kills} of 2 copies killed: {dict(collections.Counter(outcomes))}")
+        goal(f"{DEVICES} logins with {database}, {kills} of 2 copies killed",
+             time.monotonic() - began, "s", at_most=20)
         check(outcomes.count(ALLOWED) == DEVICES, "every device logs in")
         for client in clients:
             client.close()
@@ -59,12 +63,12 @@ def measure_fleet(site: Site) -> None:
 
 
 def fleet_in_sqlite(mesh: Mesh) -> None:
-    measure_fleet(Site(mesh, 3))
+    measure_fleet(Site(mesh, 3), "SQLite")
 
 
 def fleet_in_postgres(mesh: Mesh) -> None:
     with Postgres() as postgres:
-        measure_fleet(Site(mesh, 3, postgres.dsn))
+        measure_fleet(Site(mesh, 3, postgres.dsn), "PostgreSQL")
 
 
 def removal_fails_while_a_member_is_dead(mesh: Mesh) -> None:

@@ -4,11 +4,11 @@ import signal
 import time
 
 from _bridge import CLOUD, Site, Stream, start_bridge
-from _mesh import Mesh, check, in_own_network, run_tests
+from _mesh import Mesh, check, in_own_network, run_tests, sized
 from _mqtt import cluster, connect
 from _brokers import issue, need_mosquitto, start_mosquitto
 
-COUNT = 20000
+COUNT = sized(2000, 20000)  # more than the 1,024 messages that may be in flight
 
 
 def throughput_and_failures(mesh: Mesh) -> None:
