@@ -1,10 +1,11 @@
-"""The largest users file is emptied and restored on two nodes, with 20,000 durable sessions."""
+"""The largest users file is emptied and restored on two nodes, which have 20,000 durable sessions
+at full size."""
 
-from _mesh import check, run_tests, wait_until
+from _mesh import check, run_tests, sized, wait_until
 from _mqtt import Will, connect, resume
 from _user_plant import HASH, login, pair, reload
 
-USERS, SESSIONS = 100000, 20000
+USERS, SESSIONS = 100000, sized(2000, 20000)
 
 
 def a_fleet_survives_an_empty_file(mesh):

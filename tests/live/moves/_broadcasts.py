@@ -8,17 +8,19 @@ import collections
 import contextlib
 import functools
 import gc
+import json
 import resource
 import time
 from collections.abc import Awaitable, Callable
 from typing import Any, NamedTuple
 
-from _mesh import Mesh, Node, check
+from _mesh import BIN, Mesh, Node, check, goal
 from _mqtt import settings
 from _pages import PATH, PROPERTIES, Network, Page, Sender, wire
 from _python import until, weft
 
 LIBRARY_CLIENTS = 12
+REBALANCE_GOAL_S, REBALANCE_LIMIT_S = 60, 600
 
 
 class Load(NamedTuple):
@@ -84,8 +86,13 @@ class Auction:
 
     async def rebalance(self) -> None:
         node = self.nodes[self.network.ports[-1]]
-        result = await asyncio.to_thread(self.mesh.json, node, "node", "rebalance", "--rate=500",
-                                         code=None)
+        began = time.monotonic()
+        command = self.mesh.run("rebalance", [f"{BIN}/weftctl", "-s", node.clients, "-o", "json",
+                                              "node", "rebalance", "--rate=500"])
+        await asyncio.to_thread(command.wait_exit, REBALANCE_LIMIT_S)
+        goal(f"rebalancing {self.load.pages} clients", time.monotonic() - began, "s",
+             at_most=REBALANCE_GOAL_S)
+        result = json.loads(command.out())
         counters = await asyncio.to_thread(self.mesh.counters, node)
         print(f"  the round is {result['outcome']}; {counters['sessions_taken']} sessions moved "
               "to the restarted node")

@@ -11,7 +11,8 @@ from paho.mqtt.packettypes import PacketTypes
 from paho.mqtt.properties import Properties
 
 import _mqtt
-from _mesh import check, run_tests, wait_until
+from _mesh import check, wait_until
+from _side_by_side import run_side_by_side
 
 COUNT = 60  # three times Paho's window, and about six seconds at each of the limits
 SETTINGS = {
@@ -90,4 +91,4 @@ def make_test(limit, cause):
     return test
 
 
-run_tests(list(itertools.starmap(make_test, itertools.product(LIMITS, CAUSES))))
+run_side_by_side(list(itertools.starmap(make_test, itertools.product(LIMITS, CAUSES))), at_once=3)

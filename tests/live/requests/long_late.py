@@ -1,13 +1,13 @@
 #!/usr/bin/env python3
-"""What late.py and topics/late.py show, for pauses of 1 to 60 s. Takes a quarter of an
-hour."""
+"""What late.py and topics/late.py show, for pauses of 1 and 12 s, or at full size up to 60 s."""
 
 import functools
 
 import _late
-from _mesh import run_tests
+from _mesh import sized
+from _side_by_side import run_side_by_side
 
-PAUSES_S = (1, 2, 5, 12, 30, 60)
+PAUSES_S = sized((1, 12), (1, 2, 5, 12, 30, 60))
 CASES = (
     _late.requests_across_a_cut,
     functools.partial(_late.requests_with_a_stopped_node, of_caller=False),
@@ -29,4 +29,4 @@ def named(case, seconds):
 
 
 if __name__ == "__main__":
-    run_tests([named(case, seconds) for case in CASES for seconds in PAUSES_S])
+    run_side_by_side([named(case, seconds) for case in CASES for seconds in PAUSES_S], at_once=3)

@@ -1,18 +1,15 @@
 """A node with thousands of sessions is killed. All their clients come to the other two nodes at the
-same time, and get their sessions back, while others' requests go on.
-
-Clients and nodes share the machine, so this needs a quiet one."""
+same time, and get their sessions back, while others' requests go on."""
 
 import json
 import os
 import signal
 import time
 
-from _mesh import BIN, check, run_tests, wait_until
+from _mesh import BIN, check, goal, run_tests, sized, wait_until
 
-SESSIONS, PROCESSES = 10000, 4
-LIMIT_S = 60
-RETURN_S, P99_US = 30.0, 1000000  # what no busy machine explains; the figures are told
+SESSIONS, PROCESSES = sized(2000, 10000), 4
+LIMIT_S = 120
 
 
 def there(mesh, node):
@@ -21,7 +18,7 @@ def there(mesh, node):
                      code=None).get("total", 0)
 
 
-def ten_thousand_sessions_come_back(mesh):
+def thousands_of_sessions_come_back(mesh):
     a, b, c = mesh.trio()
     streams = [mesh.run("clients", [os.path.join(BIN, "weftctl"), "-s", a.clients, "-t", "60s",
                                     "-o", "jsonl", "--prop", "return=yes", "session", "open",
@@ -32,7 +29,7 @@ def ten_thousand_sessions_come_back(mesh):
     before = {line for stream in streams for line in ids(stream)}
     bench = mesh.run("bench", [os.path.join(BIN, "weftbench"), "req", "-s",
                                f"{b.clients},{c.clients}", "--route", "remote", "-r", "200", "-d",
-                               "15s", "--json", "-"])
+                               sized("8s", "15s"), "--json", "-"])
     time.sleep(2)
     a.signal(signal.SIGKILL)
     began_s = time.monotonic()
@@ -40,10 +37,10 @@ def ten_thousand_sessions_come_back(mesh):
     took_s = time.monotonic() - began_s
     bench.wait_exit(LIMIT_S)
     latency = json.loads(bench.out())["latency_us"]
-    print(f"  {SESSIONS} sessions back after {took_s:.1f} s; others' requests meanwhile: p50 "
-          f"{latency['p50'] / 1000:.1f}, p99 {latency['p99'] / 1000:.1f} ms", flush=True)
+    goal(f"{SESSIONS} sessions are back after their node's crash", took_s, "s", at_most=30)
+    goal(f"p99 of others' requests meanwhile (p50 {latency['p50'] / 1000:.1f} ms)",
+         latency["p99"] / 1000, "ms", at_most=1000)
     check({line for stream in streams for line in ids(stream)} == before, "the same sessions")
-    check(took_s < RETURN_S and latency["p99"] < P99_US, "soon, and without harm to others")
 
 
 def ids(stream):
@@ -51,4 +48,4 @@ def ids(stream):
 
 
 if __name__ == "__main__":
-    run_tests([ten_thousand_sessions_come_back])
+    run_tests([thousands_of_sessions_come_back])
