@@ -6,6 +6,7 @@ receive all acknowledged messages, and every node must have all acknowledged top
 
 import asyncio
 import collections
+import functools
 import json
 import os
 import signal
@@ -14,11 +15,12 @@ import time
 from collections.abc import Callable, Iterable
 
 from _large import WITH_PARENT, Figures, Swarm, address, weftd
-from _mesh import BIN, Failed, Mesh, check, outlast_cold_start, wait_until
+from _mesh import BIN, IS_FULL_SIZE, Failed, Mesh, check, goal, outlast_cold_start, wait_until
 from _python import weft
 
 PER_PROCESS = 1000  # sessions, each of which takes four descriptors
 LIMIT_S = 180
+CALL_S = 60  # the timeout of calls, whose goal is the default of 10 s
 SPREAD_S = 1  # a write that is younger may have reached only two nodes
 
 
@@ -32,12 +34,21 @@ def report(phase: str, figures: Figures, is_judged: bool = True) -> None:
           f"{phase}: no live node is declared dead, and none begins alone")
 
 
+def report_large(phase: str, figures: Figures) -> None:
+    """Like report(), but false deaths only miss a goal at full size. Those clusters saturate a
+    small machine, and a node that gets no CPU time is rightly declared dead."""
+    report(phase, figures, is_judged=not IS_FULL_SIZE)
+    if IS_FULL_SIZE:
+        goal(f"{phase}: false deaths, and nodes that began alone",
+             figures.false_deaths + figures.alone, at_most=0)
+
+
 def wait_replicated(mesh: Mesh, cluster: Swarm) -> None:
     mesh.ctl(address(min(cluster.live)), "-t", "55s", "check", "cluster", "--nodes",
              str(len(cluster.live)))
 
 
-def check_topics(cluster: Swarm, paths: Iterable[str] = (), timeout_s: float = 10) -> None:
+def check_topics(cluster: Swarm, paths: Iterable[str] = (), timeout_s: float = CALL_S) -> None:
     """Writes through each node. Each must then have all those topics, and `paths`."""
     wanted = {*paths, *(f"written/through/{number}" for number in cluster.live)}
 
@@ -76,6 +87,7 @@ class Load:
 
     def __init__(self, mesh: Mesh, cluster: Swarm, sessions: int, timeout_s: float) -> None:
         self.mesh, self.cluster, self.timeout_s = mesh, cluster, timeout_s
+        self.slowest_s = 0.0  # of the calls; finish() sets it
         outlast_cold_start()
         servers, count = [*map(address, cluster.live)], -(-sessions // PER_PROCESS)
         script = os.path.join(os.path.dirname(__file__), "_sessions.py")
@@ -105,16 +117,16 @@ class Load:
         for each in self.processes:
             each.signal(signal.SIGTERM)
         counts: collections.Counter[str] = collections.Counter()
-        faults, paths, slowest_s = [], [], 0.0
+        faults, paths = [], []
         for each in self.processes:
             check(each.wait_exit(LIMIT_S) == 0, f"the load ends: {each.log()[-600:]}")
             result = json.loads(each.out().splitlines()[-1])
             counts.update(result["counts"])
             faults += result["faults"]
             paths += [path for path, node, at in result["written"] if not is_exempt(node, at)]
-            slowest_s = max(slowest_s, result["slowest_s"])
+            self.slowest_s = max(self.slowest_s, result["slowest_s"])
         print("  load:", *(f"{count} {what}," for what, count in counts.items()),
-              f"{counts['writes'] - len(paths)} writes exempt, slowest call {slowest_s:.1f} s",
+              f"{counts['writes'] - len(paths)} writes exempt, slowest call {self.slowest_s:.1f} s",
               flush=True)
         (self.cluster.folder / "faults.txt").write_text("\n".join(faults), encoding="utf-8")
         check(not faults, f"{len(faults)} faults, listed in faults.txt: {faults[:3]}")
@@ -122,18 +134,22 @@ class Load:
         check_topics(self.cluster, paths, self.timeout_s)
 
 
-def lose_zone(mesh: Mesh, nodes: int, zones: int, sessions: int, is_timed: bool) -> None:
+def lose_zone(mesh: Mesh, nodes: int, zones: int, sessions: int, is_judged: bool) -> None:
     """Kills a whole zone, so that each durable session has a surviving copy. Zones do not protect
-    other sessions, nor the last writes through the victims. Unless `is_timed`, calls may be slow
-    and false deaths are only printed."""
+    other sessions, nor the last writes through the victims. Unless `is_judged`, false deaths and
+    the slowest call are only printed."""
+    note = report_large if is_judged else functools.partial(report, is_judged=False)
     victims = range(1, nodes, zones)
-    with Swarm(weftd(BIN, zones), hold_s=5 if is_timed else 2) as cluster:
-        report(f"{nodes} nodes start", cluster.start(nodes), is_timed)
+    with Swarm(weftd(BIN, zones), LIMIT_S, hold_s=5 if is_judged else 2) as cluster:
+        note(f"{nodes} nodes start", cluster.start(nodes))
         cluster.begin_phase()
-        with Load(mesh, cluster, sessions, size("TIMEOUT", 10 if is_timed else 60)) as load:
+        with Load(mesh, cluster, sessions, CALL_S) as load:
             load.wait_running()
-            report(f"{sessions} sessions open", cluster.settle(), is_timed)
+            note(f"{sessions} sessions open", cluster.settle())
             report(f"{len(victims)} are killed", cluster.lose(victims), is_judged=False)
             wait_replicated(mesh, cluster)
             load.finish(lambda node, at: int(node[1:]) in victims and at > cluster.began - SPREAD_S)
-        report("from the kill to the end", cluster.settle(holds=False), is_timed)
+        note("from the kill to the end", cluster.settle(holds=False))
+        if is_judged:
+            goal(f"slowest call while {len(victims)} of {nodes} nodes are killed", load.slowest_s,
+                 "s", at_most=10)

@@ -1,6 +1,5 @@
-"""Large clusters with default settings survive losses and overload. This needs an idle machine.
-
-Arguments select cases. The environment overrides each size("NAME", ..) with SCALE_NAME."""
+"""Large clusters with default settings survive losses and overload. It must not share the machine
+with other tests, which its busy loops would starve. Arguments select cases."""
 
 import os
 import random
@@ -8,35 +7,42 @@ import subprocess
 import time
 
 from _large import WITH_PARENT, Swarm, weftd
-from _load import check_topics, lose_zone, report, size
-from _mesh import BIN, Mesh, run_tests
+from _load import LIMIT_S, check_topics, lose_zone, report, report_large
+from _mesh import BIN, Mesh, run_tests, sized
 from _partitions import enter_own_network
 
-NODES = size("NODES", 100)
+NODES = sized(30, 100)
+HOLD_S = sized(2, 5)
+LOOPS_PER_CORE = 32
 
 
 def a_tenth_is_killed(mesh: Mesh) -> None:
-    lose_zone(mesh, NODES, zones=10, sessions=size("SESSIONS", 5000), is_timed=True)
+    lose_zone(mesh, NODES, zones=10, sessions=sized(300, 5000), is_judged=True)
 
 
 def a_third_is_killed(_: Mesh) -> None:
-    with Swarm(weftd(BIN)) as cluster:
-        report(f"{NODES} nodes start", cluster.start(NODES))
-        report(f"{NODES // 3} are killed", cluster.lose(random.sample(range(NODES), NODES // 3)))
+    with Swarm(weftd(BIN), LIMIT_S, HOLD_S) as cluster:
+        report_large(f"{NODES} nodes start", cluster.start(NODES))
+        victims = random.sample(range(NODES), NODES // 3)
+        report_large(f"{len(victims)} are killed", cluster.lose(victims))
         check_topics(cluster)
 
 
 def all_are_starved(_: Mesh) -> None:
-    """The nodes have the lowest priority, and compete with busy loops."""
-    with Swarm(weftd(BIN, nice=19)) as cluster:
-        report(f"{NODES} nodes start", cluster.start(NODES))
+    """The nodes have the lowest priority, and compete with busy loops. In the gate, all of them
+    share one core, which starves the nodes as much for less CPU time."""
+    cores = sorted(os.sched_getaffinity(0))[:sized(1, None)]
+    pinned, kind = ["taskset", "-c", ",".join(map(str, cores))], weftd(BIN, nice=19)
+    with Swarm(kind._replace(command=lambda *numbers: pinned + kind.command(*numbers)),
+               LIMIT_S, HOLD_S) as cluster:
+        report_large(f"{NODES} nodes start", cluster.start(NODES))
         cluster.begin_phase()
         idle = cluster.settle().cpu_s / cluster.hold_s
-        loops = [subprocess.Popen([*WITH_PARENT, "sh", "-c", "while :; do :; done"])
-                 for _ in range(size("LOOPS_PER_CORE", 32) * len(os.sched_getaffinity(0)))]
+        loops = [subprocess.Popen([*WITH_PARENT, *pinned, "sh", "-c", "while :; do :; done"])
+                 for _ in range(LOOPS_PER_CORE * len(cores))]
         try:
             cluster.begin_phase()
-            time.sleep(size("STARVED_S", 30))
+            time.sleep(sized(8, 30))
             behind, starved = cluster.stragglers(), cluster.figures(time.monotonic())
         finally:
             for loop in loops:
@@ -52,14 +58,15 @@ def all_are_starved(_: Mesh) -> None:
 
 
 def grows_in_batches(_: Mesh) -> None:
-    most, batch = size("LARGEST", 200), size("BATCH", 20)
-    with Swarm(weftd(BIN), hold_s=1) as cluster:
-        report(f"{batch} nodes start", cluster.start(batch))
+    most, batch = sized(40, 200), sized(10, 20)
+    with Swarm(weftd(BIN), LIMIT_S, hold_s=1) as cluster:
+        report_large(f"{batch} nodes start", cluster.start(batch))
         for first in range(batch, most, batch):
             cluster.launch(range(most)[first:first + batch])
-            report(f"grown to {len(cluster.live)}", cluster.settle())
-        cluster.hold_s = 5
-        report(f"{most // 10} are killed", cluster.lose(random.sample(range(most), most // 10)))
+            report_large(f"grown to {len(cluster.live)}", cluster.settle())
+        cluster.hold_s = HOLD_S
+        victims = random.sample(range(most), most // 10)
+        report_large(f"{len(victims)} are killed", cluster.lose(victims))
         check_topics(cluster)
 
 

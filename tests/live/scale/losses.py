@@ -6,7 +6,7 @@ from _partitions import enter_own_network
 
 
 def a_zone_is_killed(mesh: Mesh) -> None:
-    lose_zone(mesh, size("NODES", 14), zones=7, sessions=112, is_timed=False)
+    lose_zone(mesh, size("NODES", 14), zones=7, sessions=112, is_judged=False)
 
 
 enter_own_network()
