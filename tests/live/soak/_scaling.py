@@ -11,7 +11,7 @@ import time
 import _mqtt_soak
 from _balancers import HAPROXY
 from _machines import MQTT_PORT, host_of, metrics
-from _mesh import check
+from _mesh import LIMIT_S, check, sized
 from _mqtt_checker import Life
 from _mqtt_soak import BALANCER, Clients, summarize
 from _partitions import WEB_PORT
@@ -19,6 +19,7 @@ from _python import weft
 from _soak import Workload, eventually
 
 NODES_MIN, NODES_MAX, STEP_MAX, MACHINES = 2, 8, 4, 100
+STEP_MIN = sized(2, 1)  # the gate has only two steps, which must both change several nodes
 # Enough that 15% of the mean exceeds a round's tolerance of 5 clients and 5 offline sessions.
 MQTT_DEVICES, NATIVE_DEVICES = 600, 60
 BALANCE_S = 150
@@ -210,20 +211,26 @@ async def await_balance(cluster, since):
     while not all(" rebalance-finished" in node.log()[since[node]:] for node in cluster.nodes):
         check(time.monotonic() < end, "a round ends")
         await asyncio.sleep(1)
-    await asyncio.sleep(3)  # the last evicted clients reconnect
-    counts = [int(metrics(node)["weft_sessions"]) for node in cluster.nodes]
-    deviation = max(abs(count * len(counts) / sum(counts) - 1) for count in counts)
+    end, deviation = time.monotonic() + LIMIT_S, 1
+    while deviation > 0.15 and time.monotonic() < end:
+        await asyncio.sleep(3)  # the last evicted clients reconnect
+        counts = [int(metrics(node)["weft_sessions"]) for node in cluster.nodes]
+        deviation = max(abs(count * len(counts) / sum(counts) - 1) for count in counts)
     print(f"  {time.strftime('%T')} {counts}: within {deviation:.1%} of the mean", flush=True)
     check(deviation <= 0.15, "every node is within 15% of the mean")
 
 
 async def scale(cluster, seconds):
+    """Shrinks and grows the cluster for that long, and at least until it has done both."""
     cluster.list_nodes([cluster.veteran, *cluster.nodes])
     cluster.veteran, grows, end = None, False, time.monotonic() + seconds
-    while time.monotonic() < end:
+    has_grown = False
+    while time.monotonic() < end or not has_grown:
         size = len(cluster.nodes)
         grows = size == NODES_MIN or (grows and size < NODES_MAX)
-        count = min(random.randint(1, STEP_MAX), NODES_MAX - size if grows else size - NODES_MIN)
+        has_grown |= grows
+        count = min(random.randint(STEP_MIN, STEP_MAX),
+                    NODES_MAX - size if grows else size - NODES_MIN)
         await asyncio.gather(*([cluster.add() for _ in range(count)] if grows else
                                map(cluster.remove, random.sample(cluster.nodes, count))))
         await await_balance(cluster, {node: len(node.log()) for node in cluster.nodes})

@@ -1,8 +1,8 @@
-"""long_faults.py - over 500 partitions, pauses and kills, and over 100 power cuts.
+"""long_faults.py - rounds of partitions, pauses, kills and power cuts: over 600 faults at full
+size, and in the gate one round for each size of cluster.
 
-A cluster mostly waits, so six run side by side, each in a network namespace of its own. With the
-argument three_nodes or five_nodes, only one runs. WEFT_SOAK_ROUNDS and WEFT_SOAK_FAULTS change the
-number of rounds, and the faults in each."""
+A cluster mostly waits, so they run side by side, each in a network namespace of its own. With the
+argument three_nodes or five_nodes, only one runs. WEFT_SOAK_FAULTS changes a round's faults."""
 
 import concurrent.futures
 import os
@@ -11,12 +11,12 @@ import sys
 
 import _faults
 import _partitions
-from _mesh import run_tests
+from _mesh import run_tests, sized
 
 ROUND = os.environ.get("WEFT_SOAK_FAULTS", "partition,partition,one_way_cut,pause,kill,power_cut")
-ROUNDS = int(os.environ.get("WEFT_SOAK_ROUNDS", 17))
+ROUNDS = sized(1, 17)
 FAULTS = [getattr(_faults, name) for name in ROUND.split(",")] * ROUNDS
-CLUSTERS = ["three_nodes", "five_nodes"] * 3
+CLUSTERS = ["three_nodes", "five_nodes"] * sized(1, 3)
 
 
 def three_nodes(mesh):

@@ -1,4 +1,6 @@
-"""long_scaling.py - for 20 minutes (WEFT_SOAK_SECONDS), a cluster goes from 2 to 8 nodes and back.
+"""long_scaling.py - for 20 minutes, a cluster goes from 2 to 8 nodes and back. In the gate, it
+shrinks once and grows once.
+
 WEFT_SOAK_SAMPLES names a file for the sessions per node, which docs/pictures/elastic.py draws."""
 
 import os
@@ -7,7 +9,7 @@ import sys
 
 import _partitions
 from _balancers import HAPROXY, need
-from _mesh import BIN, SOURCE, run_tests
+from _mesh import BIN, SOURCE, run_tests, sized
 from _scaling import Fleet, scale
 from _soak import soak
 
@@ -16,7 +18,7 @@ from npm import install  # noqa: E402
 
 
 def nothing_is_lost_and_load_spreads(mesh):
-    soak(mesh, float(os.environ.get("WEFT_SOAK_SECONDS", 20 * 60)), plan=scale, names=["requests"])
+    soak(mesh, sized(0, 20 * 60), plan=scale, names=["requests"])
 
 
 need(HAPROXY)

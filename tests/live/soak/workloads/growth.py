@@ -1,10 +1,10 @@
-"""Memory, files and the cost of a join level off.
+"""Measures whether memory, files and the cost of a join level off.
 
-A node's directory entries name the last 256 departed nodes, and its peers keep those entries for
-ten minutes after it has crashed. Memory therefore levels off only after some 400 replacements, so
-the verdict compares the last fifth of 1,000 with the middle one. Something that grows in proportion
-to the replacements rises by 80% between them. Join time is only reported, because it depends on the
-machine; the bytes that a joiner receives stand in for it."""
+The goals compare the last fifth of 1,000 replacements with the middle one. Something that grows in
+proportion to the replacements rises by 80% between them. That is expected of whatever lists the
+departed nodes, because a member remembers up to 1,024 of them. Everything else should have leveled
+off. Join time has no goal, because it depends on the machine; the bytes that a joiner receives
+stand in for it."""
 
 import asyncio
 import collections
@@ -12,12 +12,14 @@ import os
 import statistics
 
 from _machines import metrics
-from _mesh import check
+from _mesh import goal
 from _soak import Workload
 
 JUDGED_FROM = 1000  # replacements
 TOLERANCE, NOISE_BYTES = 1.15, 8192
 JOIN_TIME = "join time, ms"
+LISTING_DEPARTED = ("memory of directory", "memory of members", "file topics.sessions", "_bytes_in")
+PROPORTIONAL = 1.8
 
 
 def memory_of(node):
@@ -62,8 +64,11 @@ class Growth(Workload):
 
     async def finish(self):
         if self.cluster.replacements < JUDGED_FROM:
-            return f"{len(self.series)} quantities sampled; too few replacements for a verdict"
-        growing = [name for name in self.series if name != JOIN_TIME and
-                   self.fifths(name)[4] > TOLERANCE * self.fifths(name)[2] + NOISE_BYTES]
-        check(not growing, f"these keep growing: {growing}{self.table()}")
+            return f"{len(self.series)} quantities sampled; too few replacements for the goals"
+        for name, values in self.series.items():
+            if name != JOIN_TIME and any(values):
+                _, _, middle, _, last = self.fifths(name)
+                growth = PROPORTIONAL if name.endswith(LISTING_DEPARTED) else 1
+                goal(f"{name}, in the last fifth of the replacements", last, "bytes",
+                     at_most=TOLERANCE * growth * middle + NOISE_BYTES)
         return "medians of each fifth of the run" + self.table()
