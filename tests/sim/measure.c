@@ -301,8 +301,10 @@ static bool measure_one_split(struct world *world, size_t kind, uint64_t ms, uin
         world_run_ms(world, ms + random_below(random, 1000));
         uint64_t from_ns = world->now_ns;
         split(world, splits[kind].side, world_mend);
-        if (!settle(world))
+        if (!settle(world)) {
+            free(heals.values);
             return false;
+        }
         samples_add(&heals, (double)(world->now_ns - from_ns) / 1e9);
         world_run_ms(world, 5000);
     }
