@@ -5,9 +5,11 @@ import random
 import signal
 import time
 
-from _mesh import check
-from _mqtt import V3, Will, cluster, connect, connect_packet, expect_messages, settings
+from _mesh import check, goal
+from _mqtt import V3, Will, cluster, connect, connect_packet, remaining_messages, settings
 from _users import as_root, hash_of, write_users
+
+POSTPONED_S = 120  # the longest that pending logins postpone a will
 
 
 async def log_in(node, number):
@@ -27,20 +29,22 @@ async def log_in(node, number):
 
 
 async def fail_over(mesh, first, second, count):
-    """Returns how long the fleet took to get into the second node."""
+    """Returns how long each device took to get into the second node, by its will's topic."""
     async def move(number, reader, writer):
         await reader.read()
         writer.close()
-        return await log_in(second, number)
+        streams = await log_in(second, number)
+        took[f"status/d{number}"] = time.monotonic() - began
+        return streams
 
+    took = {}
     devices = await asyncio.gather(*(log_in(first, number) for number in range(count)))
-    first.signal(signal.SIGTERM)
     began = time.monotonic()
+    first.signal(signal.SIGTERM)
     moves = asyncio.gather(*(move(number, *device) for number, device in enumerate(devices)))
     await asyncio.sleep(1)
     await asyncio.to_thread(mesh.ctl, second, *as_root(mesh), "node", "stats")
     devices = await moves
-    took = time.monotonic() - began
     while mesh.counters(second)["sessions_offline"] > 0:  # these still have wills
         await asyncio.sleep(0.5)
     return took
@@ -55,8 +59,11 @@ def stop_node_of_fleet(mesh, count, *pairs):
     watcher.subscribe("status/#")
     took = asyncio.run(asyncio.wait_for(fail_over(mesh, first, second, count), 120 + count))
     counters = mesh.counters(second)
-    print(f"  {count} devices in {took:.1f} s, with {counters['passwords_hashed']} hashes and "
+    print(f"  {count} devices, with {counters['passwords_hashed']} hashes and "
           f"{counters['cpu_ms'] / 1000:.1f} s of CPU; hashing alone takes {hashing_s:.1f} s")
-    expect_messages(watcher, watcher, [])
+    goal(f"{count} devices log in again", max(took.values()), "s", at_most=POSTPONED_S)
+    wills = [got.topic for got in remaining_messages(watcher, watcher)
+             if took[got.topic] < POSTPONED_S]
+    check(not wills, f"no device that got in within {POSTPONED_S} s has caused a will: {wills}")
     check(count >= 0.8 * counters["passwords_hashed"], "at least 80% of the hashes admit a device")
     check(counters["wills_postponed"] > 0, "the logins outlast the grace period")

@@ -11,7 +11,8 @@ import { skip, until, withMesh } from '../helpers/_mesh.mjs';
 import { openSite } from '../helpers/_site.mjs';
 
 const CHROMIUM = '/usr/bin/chromium', PAUSE_MS = 100;
-const TOKEN_S = Number(process.env.WEFT_TOKEN_SECONDS ?? 5), TOKENS = 9;
+const TOKEN_S = Number(process.env.WEFT_TOKEN_SECONDS ?? 5);
+const TOKENS = Number(process.env.WEFT_TOKENS ?? 9);
 if (!existsSync(CHROMIUM)) skip('chromium is not installed');
 
 /** Makes a certificate for this machine. Its key signs tokens, too. */
