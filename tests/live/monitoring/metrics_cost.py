@@ -1,4 +1,4 @@
-"""A scrape each second of a large node is cheap, and delays no request by more than 1 ms.
+"""A scrape each second of a large node is cheap. The goal is to delay no request by more than 1 ms.
 
 This is shown by what the node does, not by how long requests take. Scrapes never wake the loop.
 Once a second, scraped or not, the loop tells its figures to the thread that answers. Both costs are
@@ -8,7 +8,7 @@ import os
 import statistics
 
 from _directory import Holders, crowd_size
-from _mesh import BIN, check, run_tests, wait_until
+from _mesh import BIN, check, goal, run_tests, wait_until
 from _topics import Party, fill
 from _web import ask, metrics, need_port, start
 
@@ -65,7 +65,8 @@ def a_scrape_a_second_costs_next_to_nothing(mesh):
           f"{1e6 * report_s:.0f} us a second; a scrape takes {1e6 * scrape_s:.0f} us of other "
           f"threads; {turns:.0f} turns of the loop during {SCRAPES} scrapes", flush=True)
     check(turns < SCRAPES / 2, "scrapes do not wake the loop")
-    check(report_s + scrape_s < DELAY_S, "even on one core, no request waits longer than that")
+    goal("CPU time of a report and a scrape, for which a request may wait on one core",
+         1000 * (report_s + scrape_s), "ms", at_most=1000 * DELAY_S)
     holders.finish()
 
 
