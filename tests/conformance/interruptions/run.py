@@ -1,13 +1,15 @@
 """run.py - interrupts the scenarios of all client libraries at each frame.
 
     run.py                                   the fixed sample
-    run.py --all [PATTERN]                   all points, or those that match a regular expression
+    run.py --all                             a fresh sample of the others; with WEFT_SIZE=full, all
+    run.py --all PATTERN                     all points that match a regular expression
     run.py c-zmq/writes/failover@8+cut@2 ..  these points, with their timelines"""
 
 import asyncio
 import collections
 import itertools
 import os
+import random
 import re
 import resource
 import sys
@@ -20,7 +22,7 @@ RUNNERS = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 sys.path += [os.path.join(RUNNERS, "..", "live", "helpers")]
 sys.path.insert(1, os.path.join(RUNNERS, "..", "..", "python"))
 from _batch import run_batch  # noqa: E402
-from _mesh import BIN, SMALL, Mesh  # noqa: E402
+from _mesh import BIN, IS_FULL_SIZE, SMALL, Mesh  # noqa: E402
 from _scenarios import Point, baselines  # noqa: E402
 
 COMMANDS = {
@@ -31,6 +33,7 @@ COMMANDS = {
 BATCH_POINTS, DRAIN_POINTS = 200, 40  # the points of a drain all continue at the same moment
 BATCHES_AT_ONCE = 4  # a batch mostly waits for keepalives
 SAMPLE_FRAMES, SAMPLE_ONE_IN = 16, 16
+FRESH_POINTS = 1800
 # The sample also has these points, at which libraries have had faults.
 REGRESSIONS = [
     "c-zmq/commands/slow_drain@8+stall@5",  # calls waited 90 s for a silent former node
@@ -94,13 +97,17 @@ def select_sample() -> list[Point]:
 
 
 def run_all(pattern: str = "") -> list[Result]:
-    """Counts the frames of each baseline, and then interrupts it at each."""
+    """Counts the frames of each baseline, and then interrupts it at each. The gate draws
+    FRESH_POINTS of those that the fixed sample leaves out; a failure prints its point's name."""
     def select(baseline: Point, frames: int) -> list[Point]:
         return [point for point in baseline.interrupt(frames) if re.search(pattern, str(point))]
 
     counted = run_points([each for each in baselines() if select(each, 100)])
-    return [each for each in counted if each.has_failed] + run_points(
-        [point for each in counted for point in select(each.point, each.frames)])
+    points = [point for each in counted for point in select(each.point, each.frames)]
+    if not pattern and not IS_FULL_SIZE:
+        others = sorted(set(points) - set(select_sample()))
+        points = random.SystemRandom().sample(others, min(FRESH_POINTS, len(others)))
+    return [each for each in counted if each.has_failed] + run_points(points)
 
 
 def main() -> int:
