@@ -105,7 +105,7 @@ def programs(mesh, nodes):
 
 
 class Losses:
-    """Nodes and their clients. timeout: of the libraries' calls, in seconds; None: the default."""
+    """Nodes and their clients. timeout: of the libraries' calls, in seconds."""
 
     def __init__(self, mesh, count, has_files, timeout):
         self.mesh = mesh
@@ -123,7 +123,7 @@ class Losses:
             for name, (words, servers) in clients.items()]
         self.wait(lambda: all(each.is_ready for each in self.subscribers), "all have subscribed")
         for name, (words, servers) in clients.items():
-            more = [str(timeout)] if timeout and name != "c" else []
+            more = [str(timeout)] if name != "c" else []
             self.publishers[name] = Publisher(mesh, f"{name} publisher", [
                 *words, "publish", servers, f"loss/{name}", name, *more])
         self.wait_progress()
@@ -233,8 +233,8 @@ def print_report(rows):
         print(f"  {count} nodes, {len(pauses):3} x {kind:8}{'   '.join(columns)}")
 
 
-def run_clusters(mesh, plans, timeout=None):
-    """Runs clusters side by side, each in its own network namespace.
+def run_clusters(mesh, plans, timeout):
+    """Runs clusters side by side, each in its own network namespace. Returns the longest pause.
     plans: (number of nodes, whether they have topics files, kinds of losses)"""
     if not shutil.which("node") or not os.path.exists("/usr/share/nodejs/ws"):
         print("SKIPPED: Node.js or node-ws is not installed")
@@ -245,13 +245,15 @@ def run_clusters(mesh, plans, timeout=None):
     if 77 in codes:
         print(runs[codes.index(77)].out())
         sys.exit(77)
-    print_report([{"nodes": plan[0], **json.loads(line)}
-                  for plan, run in zip(plans, runs) for line in run.out().splitlines()])
+    rows = [{"nodes": plan[0], **json.loads(line)}
+            for plan, run in zip(plans, runs) for line in run.out().splitlines()]
+    print_report(rows)
     for run in runs:
         if run.process.returncode != 0:
             print(run.log()[-200000:], file=sys.stderr)
     check(not any(codes), "all clusters pass: " + "; ".join(
         f"{run.name}: {run.log().splitlines()[-1:]}" for run, code in zip(runs, codes) if code))
+    return max(pause for row in rows for pause in row.get("pauses", {}).values())
 
 
 if __name__ == "__main__":

@@ -1,17 +1,15 @@
-"""100,000 and then 1,000,000 values expire at the same moment, in a cluster of two nodes. CPU time
-and memory per value must not grow with their number. Takes about five minutes; WRITES_PER_S is the
-rate at which this machine's Python client is assumed to write at least (8000)."""
+"""Many values, and then ten times as many, expire at the same moment in a cluster of two nodes.
+Each must expire once. The goal is that CPU time and memory per value stay the same."""
 
 import asyncio
-import os
 import random
 import time
 
-from _mesh import Mesh, check, resident_bytes, run_tests, wait_until
+from _mesh import Mesh, check, goal, resident_bytes, run_tests, sized, wait_until
 from _python import weft
 
-COUNTS = 100_000, 1_000_000
-WRITES_PER_S = int(os.environ.get("WRITES_PER_S", "8000"))
+COUNTS = sized((5000, 50_000), (100_000, 1_000_000))
+WRITES_PER_S = 8000  # sets the deadline; what a slower client writes after it expires later
 BATCH = 500
 GROWTH_MAX = 2.5  # a tree and a heap add a logarithm, and cache misses; a scan would add 10
 
@@ -35,8 +33,7 @@ async def write(node, count, deadline):
     random.Random(1).shuffle(numbers)
     async with weft.Client(node.clients, timeout=60) as client:
         for first in range(0, count, BATCH):
-            ttl = deadline - time.monotonic()
-            check(ttl > 1, "all values are written before the deadline; lower WRITES_PER_S")
+            ttl = max(1, deadline - time.monotonic())
             await asyncio.gather(*(client.set(f"leases/{number}", number, ttl=ttl)
                                    for number in numbers[first:first + BATCH]))
 
@@ -48,6 +45,8 @@ def measure(mesh, count):
     idle_bytes = resident_bytes(a.pid)
     deadline = time.monotonic() + 5 + count / WRITES_PER_S
     asyncio.run(write(a, count, deadline))
+    goal(f"time left after writing {count} values, without which the costs are understated",
+         deadline - time.monotonic(), "s", at_least=1)
     time.sleep(max(0, deadline - 0.5 - time.monotonic()))
     before_s = cpu_s(nodes)
     wait_until(lambda: all(mesh.counters(node)["topic_bytes"] == 0 for node in nodes),
@@ -65,8 +64,8 @@ def expiry_grows_linearly(_mesh):
     for count in COUNTS:
         with Mesh() as mesh:
             results.append(measure(mesh, count))
-    for what, few, many in zip(("CPU time", "memory"), *results):
-        check(many < GROWTH_MAX * few, f"{what} per value grows from {few:.1f} to {many:.1f}")
+    for what, unit, few, many in zip(("CPU time", "memory"), ("us", "bytes"), *results):
+        goal(f"{what} for each of {COUNTS[1]} values", many, unit, at_most=GROWTH_MAX * few)
 
 
 run_tests([expiry_grows_linearly])

@@ -1,19 +1,17 @@
 """Three nodes are killed within a second, again and again, while 500 SETs a second are confirmed.
 After each start every topic has a value that is not older than its last one that was confirmed more
-than 2 s before, and all nodes agree. Several meshes run at once. ROUNDS says how many kills of a
-mesh there are altogether (1000)."""
+than 2 s before, and all nodes agree. Several meshes run at once."""
 
-import os
 import threading
 
 from _kept_topics import kill_rounds
-from _mesh import Failed, Mesh, run_tests
+from _mesh import Failed, Mesh, run_tests, sized
 
-ROUNDS = int(os.environ.get("ROUNDS", "1000"))
-MESHES = int(os.environ.get("MESHES", "4"))
+ROUNDS = sized(12, 1000)  # of all meshes together
+MESHES = sized(2, 4)
 
 
-def all_nodes_are_killed_a_thousand_times(_mesh):
+def all_nodes_are_killed_many_times(_mesh):
     faults = []
 
     def run(number):
@@ -32,4 +30,4 @@ def all_nodes_are_killed_a_thousand_times(_mesh):
         raise Failed("; ".join(faults))
 
 
-run_tests([all_nodes_are_killed_a_thousand_times])
+run_tests([all_nodes_are_killed_many_times])

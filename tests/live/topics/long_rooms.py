@@ -9,13 +9,14 @@ import signal
 import sys
 import time
 
-from _mesh import SEED, SOURCE, check, run_tests, wait_until
+from _mesh import SEED, SOURCE, check, run_tests, sized, wait_until
 from _proxy import Links, Proxy
 
 sys.path.insert(0, os.path.join(SOURCE, "python"))
 import weft  # noqa: E402
 
-SECONDS = int(os.environ.get("WEFT_SECONDS") or 600)
+SECONDS = sized(30, 600)
+FAULT_S_MAX, CALM_S_MAX = sized(8, 40), sized(6, 15)
 ROOMS = ["chat/1", "chat/2", "game", "game/7"]
 USERS, WATCHERS = 24, 6
 STAYED_S = 5  # an older leave is heard by then
@@ -37,11 +38,14 @@ class Faults:
     def start(self, number, *seeds):
         return self.links.start(number, f"n{number}", *ALLOW, seeds=seeds)
 
+    def linger(self, *seconds):
+        time.sleep(min(self.dice.choice(seconds), FAULT_S_MAX))
+
     def replace(self, end):
         node = self.dice.choice(self.nodes)
         self.nodes.remove(node)
         end(node)
-        time.sleep(self.dice.choice((0, 3, 20)))
+        self.linger(0, 3, 20)
         self.nodes.append(self.start(node.number, *self.nodes))
 
     def kill(self):
@@ -56,7 +60,7 @@ class Faults:
     def stand_still(self):
         node = self.dice.choice(self.nodes)
         node.signal(signal.SIGSTOP)
-        time.sleep(self.dice.choice((0.3, 2, 8, 30)))
+        self.linger(0.3, 2, 8, 30)
         node.signal(signal.SIGCONT)
 
     def split(self):
@@ -67,17 +71,20 @@ class Faults:
         is_stall = self.dice.random() < 0.7
         for node in others:
             self.links.cut(alone, node, is_stall)
-        time.sleep(self.dice.choice((1, 5, 40) if is_stall else (1, 5)))
+        self.linger(*((1, 5, 40) if is_stall else (1, 5)))
         for node in others:
             self.links.heal(alone, node)
 
     def run(self, seconds):
+        """Begins with one fault of each kind, so that a short run has them all."""
         end = time.monotonic() + seconds
-        while time.monotonic() < end:
-            fault = self.dice.choice((self.kill, self.drain, self.stand_still, self.split))
+        kinds = self.kill, self.drain, self.stand_still, self.split
+        unused = self.dice.sample(kinds, len(kinds))
+        while unused or time.monotonic() < end:
+            fault = unused.pop() if unused else self.dice.choice(kinds)
             fault()
             self.counts[fault.__name__] = self.counts.get(fault.__name__, 0) + 1
-            time.sleep(self.dice.uniform(1, 15))
+            time.sleep(self.dice.uniform(1, CALM_S_MAX))
         wait_until(lambda: all(" ready" in node.log() for node in self.nodes), "all are ready")
 
 
