@@ -22,7 +22,7 @@ import _partitions
 from _cluster import Cluster
 from _loads import Load, connect
 from _machines import http, metrics
-from _mesh import BIN, IS_LONG, Failed, Mesh, check, outlast_cold_start, wait_until
+from _mesh import BIN, IS_LONG, Failed, Mesh, check, goal, outlast_cold_start, sized, wait_until
 from _python import LIMIT_S, weft
 from _shaping import Link, Network, run_helper
 
@@ -45,11 +45,6 @@ class Setup:
 
     def goal_s(self) -> float:
         return 1.5 * self.load.stored_bytes / (self.mbit * MB / 8 - self.load.rate) + 5
-
-
-def report(what: str, figure: float, goal: float, unit: str) -> None:
-    print(f"  {what}: {figure:.1f} {unit}; the goal of {goal:.1f} {unit} is "
-          f"{'met' if figure <= goal else 'MISSED'}", flush=True)
 
 
 def is_ready(node: Any) -> bool:
@@ -96,7 +91,8 @@ class Transfer:
 class Testbed:
     """A cluster on a shaped network, with its load."""
 
-    def __init__(self, mesh: Mesh, setup: Setup) -> None:
+    def __init__(self, mesh: Mesh, setup: Setup, name: str) -> None:
+        self.name = name
         self.mesh, self.setup, self.load = mesh, setup, setup.load
         self.network = Network(mesh, setup.round_trip_s)
         self.nodes = Cluster(mesh, self.spawn)
@@ -151,7 +147,8 @@ class Testbed:
             return
         probe = await asyncio.to_thread(run_helper, self.mesh, "_requests.py",
                                         self.nodes[0].clients, self.nodes[1].clients)
-        await asyncio.sleep(5)
+        await asyncio.to_thread(wait_until, probe.out, "the first request is answered")
+        await asyncio.sleep(sized(0.5, 5))
         began = time.monotonic()
         yield
         probe.kill()
@@ -162,7 +159,8 @@ class Testbed:
             (before if start < began else during).append(1000 * seconds)
         check(math.inf not in before + during, "no request between the other members fails")
         earlier, p99 = (sorted(each)[len(each) * 99 // 100] for each in (before, during))
-        report(f"p99 of requests, earlier {earlier:.1f} ms", p99, 2 * earlier + 20, "ms")
+        goal(f"{self.name}: p99 of requests, earlier {earlier:.1f} ms", p99, "ms",
+             at_most=2 * earlier + 20)
 
     async def verify(self) -> None:
         await self.wait_agreed()
@@ -183,12 +181,12 @@ async def join(testbed: Testbed) -> None:
         joiner = testbed.nodes.add(testbed.setup.joiner_programs)
         while not is_ready(joiner):
             await transfer.pause("the new node becomes ready")
-        report("ready", transfer.elapsed_s(), testbed.setup.goal_s(), "s")
+        goal(f"{testbed.name}: ready", transfer.elapsed_s(), "s", at_most=testbed.setup.goal_s())
         print(f"  {transfer}")
         synced = re.search(r" synced handlers=(\d+) .* topics=(\d+)", joiner.log())
         check(synced and sum(map(int, synced.groups())) >= testbed.load.count - testbed.load.batch,
               "the node has the data when it becomes ready")
-        await asyncio.sleep(5 if IS_LONG else 1)  # writes now depend on the new node
+        await asyncio.sleep(sized(1, 5) if IS_LONG else 1)  # writes now depend on the new node
 
 
 async def join_behind(testbed: Testbed) -> None:
@@ -204,14 +202,15 @@ async def join_behind(testbed: Testbed) -> None:
         await transfer.pause("/status.json shows that the node cannot catch up")
     check(0 < status["receive_rate"] < status["write_rate"] and
           0 < status["received_bytes"] <= transfer.link.carried_bytes(), f"plausible: {status}")
-    await asyncio.sleep(30 if IS_LONG else 0)
+    await asyncio.sleep(sized(0, 30) if IS_LONG else 0)
     check(not is_ready(joiner), "a node that cannot keep up does not serve")
     testbed.load.rate = testbed.setup.mbit * MB / 8 / 10
     transfer = Transfer(testbed.setup, transfer.link)
     while not is_ready(joiner):  # what is already under way has no bound in this transfer's bytes
         check(transfer.elapsed_s() < transfer.limit_s, "the node is ready once writes slow down")
         await asyncio.sleep(0.1)
-    report("ready after the writes slowed", transfer.elapsed_s(), testbed.setup.goal_s(), "s")
+    goal(f"{testbed.name}: ready after the writes slowed", transfer.elapsed_s(), "s",
+         at_most=testbed.setup.goal_s())
     joiner.wait_log(r"info syncing received_bytes=[1-9]\d* receive_rate=[1-9]\d* write_rate=\d+")
     await asyncio.to_thread(wait_until, lambda: sync_status(joiner) is None, "the status ends")
 
@@ -266,7 +265,7 @@ def case(name: str, scenario: Callable[[Testbed], Coroutine[Any, Any, None]], se
 
     def test(mesh: Mesh) -> None:
         try:
-            asyncio.run(play(Testbed(mesh, setup)))
+            asyncio.run(play(Testbed(mesh, setup, name)))
         except weft.Error as why:
             raise Failed(f"a call failed: {why}") from why
         finally:
