@@ -15,7 +15,8 @@
 #include "tests/sim/faults.h"
 #include "tests/sim/sim_clients.h"
 
-enum { CHECK_SETS_PATHS = 32, CHECK_SETS_FEW = 8, CHECK_SETS_FETCHES = 64 };
+enum { CHECK_SETS_PATHS = 32, CHECK_SETS_FEW = 8 };
+enum { CHECK_SETS_FETCHES = 128 }; /* that are remembered; a probe asks all nodes at once */
 enum { CHECK_SETS_PADDING_MAX = 4096 };
 
 /* A SET or REMOVE that a client sent. */
