@@ -382,6 +382,7 @@ static void heard_message(struct check_messages *check, struct world *world, uin
                            "client %u hears a message that no client published", client);
         return;
     }
+    require(path < CHECK_MESSAGES_PATHS); /* as that of every published message */
     struct published *published = &check->messages[number - 1];
     struct message_reader *reader = &check->readers[client];
     const struct topic_version version = {update.term, update.instance, update.n};

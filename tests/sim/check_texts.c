@@ -85,6 +85,7 @@ static struct span document_of(uint32_t number)
     uint64_t draw = hash_mix(number), variant = draw % 16;
     size_t start = (size_t)snprintf(text, PIECE_BYTES, "%" PRIu32 ";", number);
     size_t bytes = variant == 0 ? 100 : DOCUMENT_BYTES_MAX - draw / 16 % 2000;
+    require(bytes > 0);
     size_t rotation = variant == 1 ? draw % bytes : 0;
     for (size_t i = 0; i < bytes; i++)
         text[start + i] =

@@ -56,6 +56,7 @@ static uint64_t duration_ns(const struct world *world, const struct event_queue_
 {
     const struct processors *all = world->processors;
     uint32_t busy = 1;
+    require(all->count > 0);
     if (event->kind == EVENT_TICK &&
         (event->has_slot || event->number != world->nodes[event->node].ticks))
         return 0; /* it needs no wake-up of its own, or was canceled */

@@ -37,6 +37,7 @@ static uint64_t bound_ms(const struct check_transfers *check, uint32_t node)
 static void mix_bytes(uint64_t *hash, struct span bytes)
 {
     for (size_t i = 0; i < bytes.bytes; i++)
+        /* NOLINTNEXTLINE(clang-analyzer-core.Undefined*): a version has no padding */
         *hash = (*hash ^ bytes.data[i]) * UINT64_C(0x100000001b3);
 }
 
