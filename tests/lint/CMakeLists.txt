@@ -46,6 +46,9 @@ if(WEFT_PROFILE STREQUAL "dev")
     weft_test(static_${tool} LABEL lint SUITE long TIMEOUT 7200 COMMAND
       "${WEFT_PYTHON}" -B "${here}/static.py" ${tool} --build "${CMAKE_BINARY_DIR}")
   endforeach()
+  weft_test(static_analyzer_full LABEL lint SUITE soak TIMEOUT 14400 ENVIRONMENT WEFT_SIZE=full
+    COMMAND "${WEFT_PYTHON}" -B "${here}/static.py" analyzer --build "${CMAKE_BINARY_DIR}")
+  set_tests_properties(static_analyzer_full PROPERTIES RUN_SERIAL TRUE COST 900)
   weft_test(static_planted LABEL lint TIMEOUT 120 COMMAND
     "${WEFT_PYTHON}" -B "${here}/static.py" planted --build "${CMAKE_BINARY_DIR}")
 endif()

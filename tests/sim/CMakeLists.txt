@@ -53,6 +53,7 @@ if(TARGET weftsim AND WEFT_PROFILE MATCHES "^(dev|release)$")
     endforeach()
   else() # with sanitizers, only long_series.sh runs seeds.sh
     weft_scripts(sim TIMEOUT 3600 WITHOUT reports seeds)
+    set_tests_properties(sim_long_seeds PROPERTIES COST 4000) # it runs fewer seeds here
   endif()
   set_tests_properties(sim_recorded PROPERTIES COST 100)
 endif()
