@@ -8,6 +8,7 @@ static const uint64_t MS = 1000000;
 
 enum {
     SAID_MS = 12000, /* a probe of the member, whose turn comes, and three looks at the link */
+    SAID_NODES = 6,  /* that is enough for so many nodes, including the spare one */
     AGAIN_MS = 15000 /* a connection that was cut breaks by then, and the next one stands */
 };
 
@@ -113,6 +114,14 @@ static bool is_link_alone(const struct world *world, uint32_t by, uint32_t of)
            views_is_right(world, by, of) && views_is_right(world, of, by);
 }
 
+/* Returns the time within which a cut must be reported. A node finds it when it probes that member,
+ * whose turn comes once in a round of all members. */
+static uint64_t report_limit_ns(const struct world *world)
+{
+    uint32_t nodes = world->nodes_count > SAID_NODES ? world->nodes_count : SAID_NODES;
+    return SAID_MS * MS * nodes / SAID_NODES;
+}
+
 void check_links_look(struct check_links *check, struct world *world)
 {
     for (uint32_t by = 0; by < world->nodes_count; by++) {
@@ -123,7 +132,7 @@ void check_links_look(struct check_links *check, struct world *world)
             else if (link->cut_since_ns == 0)
                 link->cut_since_ns = world->now_ns;
             else if (!is_reported(check, world, by, of) &&
-                     world->now_ns > link->cut_since_ns + SAID_MS * MS &&
+                     world->now_ns > link->cut_since_ns + report_limit_ns(world) &&
                      !faults_can_forge(check->faults)) {
                 world_fail(world, "links", "%s does not say that it can't reach %s, for %u ms",
                            world->nodes[by].name, world->nodes[of].name,
