@@ -51,7 +51,8 @@ def join_and_drain_at_2_mbit(mesh: Mesh) -> None:
     with inbox.growing(third, 10):
         inbox.drain(first)
         inbox.wait_replicated()
-    report("drain", [0, 1, 1])
+    # If the joiner is the preferred replica, both the old and the new host send it their copy.
+    report("drain", [0, 1, 2])
     inbox.crash(inbox.host())
     inbox.verify(inbox.nodes[0])
 
