@@ -5,7 +5,7 @@ import os
 import re
 import subprocess
 
-from _mesh import SOURCE, check
+from _mesh import SOURCE, check, wait_until
 from _releases import VERSION, run_with_releases, start_mesh
 
 LIBRARIES = os.path.join(os.environ["WEFT_BUILD"], "lib")
@@ -39,6 +39,9 @@ def run_program(mesh, path, library, *nodes):
                           check=False)
     check(done.returncode == 0, f"it does all that it did, on {[n.version for n in nodes]}: "
           f"{done.returncode} {done.stdout}{done.stderr}")
+    # The program counts the sessions that match, so those of this run must end before the next.
+    wait_until(lambda: not mesh.json(nodes[0], "session", "ls", "-f", "seat in ['near', 'far']",
+                                     code=None)["sessions"], "the program's sessions have ended")
     return done.stdout
 
 

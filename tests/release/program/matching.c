@@ -22,7 +22,9 @@ static void on_sent(struct weft_client *client, const struct weft_sent *sent, vo
     (void)client;
     while (weft_next_node(&nodes, &answer))
         matched += answer.matched;
-    CHECK(sent->sent == 2 && matched == 2 && sent->nodes_asked == sent->nodes_answered);
+    CHECK(sent->nodes_asked == sent->nodes_answered);
+    CHECK(matched == 2);
+    CHECK(sent->sent == 2);
     round->sent++;
 }
 
