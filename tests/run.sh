@@ -4,6 +4,7 @@
 #   tests/run.sh                the quick suite: unit tests, a few seeds, and the main features
 #   tests/run.sh --all          what CI runs: sanitizers, planted bugs, browsers, releases
 #   tests/run.sh --long         the rest of the release gate: all releases, fresh seeds, fuzzers
+#   tests/run.sh --all --long   the whole release gate
 #   tests/run.sh --soak K/N     shard K of N of the full sizes and the remaining sanitizer runs
 #   tests/run.sh --benchmarks [REGEX]    times, rates and memory beside their goals
 #
@@ -30,7 +31,7 @@ case "$#:$*" in
         scope=soak shard=$2
         [[ $shard =~ ^([1-9][0-9]{0,3})/([1-9][0-9]{0,3})$ ]] &&
             ((BASH_REMATCH[1] <= BASH_REMATCH[2])) || usage ;;
-    1:--benchmarks | '2:--benchmarks '*) scope=benchmarks selection=${2:-.} ;;
+    1:--benchmarks | '2:--benchmarks '[!-]*) scope=benchmarks selection=${2:-.} ;;
     *) usage ;;
 esac
 
@@ -48,7 +49,7 @@ if [ "$scope" != quick ]; then
     packages="$packages g++ abigail-tools chromium golang-go default-jdk-headless ruby prometheus
         haproxy nginx libnginx-mod-stream python3-requests libwebsockets-dev libwebsockets-evlib-uv
         libuv1-dev python3-yaml mount mosquitto mosquitto-clients python3-paho-mqtt
-        libpaho-mqtt-dev valgrind postgresql python3-psycopg python3-argon2"
+        libpaho-mqtt-dev valgrind time postgresql python3-psycopg python3-argon2"
     type -P npm >/dev/null || packages="$packages npm" # Node.js from elsewhere brings its own
     if [[ $scope == @(long|soak) ]] || { [ "$(id -u)" -ne 0 ] && ! sudo -n true 2>/dev/null; }; then
         packages="$packages $analysers" # in the background, sudo could not ask for a password
@@ -143,12 +144,11 @@ run_tests() {
             <<<"${BASH_REMATCH[3]}")"
     done
     wait "$ctest"
-    # 0: all passed, 8: some failed; anything else means that tests were not even run.
-    case $? in
-        0 | 8) ;;
-        *) say "CTEST FAILED: $name"; tail -n 20 "$log"
-           fail "ctest-$name" "$log" ;;
-    esac
+    # ctest exits with 8 if a test has failed, but also if it has found none.
+    [[ $? == @(0|8) ]] && grep -aq '% tests passed' "$log" && return
+    say "CTEST FAILED: $name"
+    tail -n 20 "$log"
+    fail "ctest-$name" "$log"
 }
 
 # build_tsan TARGET - only the daemon and the library have threads, so the tools are copied from the
@@ -260,8 +260,13 @@ soak_build() {
 }
 
 benchmarks_build() {
-    configure release && build release &&
-        run_tests release benchmarks -L '^benchmark$' -R "$selection"
+    configure release || return
+    if ! ctest --test-dir build/release -N -L '^benchmark$' -R "$selection" | grep ' Test *#'; then
+        say "No benchmark matches '$selection'. These exist:"
+        ctest --test-dir build/release -N -L '^benchmark$' -FA '.*' | grep ' Test *#'
+        return
+    fi
+    build release && run_tests release benchmarks -L '^benchmark$' -R "$selection"
 }
 
 # Each lane is a process group of its own, so that an interrupt ends what it started.

@@ -15,7 +15,6 @@ concurrency:
 jobs:
   test:
     runs-on: ubuntu-latest
-    timeout-minutes: 90
     # The tests check the Debian packages, so they need Debian. They create network namespaces and
     # mount small disks, so the container is privileged. --init reaps the processes that they kill.
     container:
@@ -31,6 +30,7 @@ jobs:
           persist-credentials: false
       - uses: azure/setup-helm@v4 # Debian has no package of it, and the chart's tests need it
       - name: Run the tests
+        timeout-minutes: 90
         run: |
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
           .ci/run

@@ -26,8 +26,8 @@ costliest() {
 }
 
 # find_defects NAME NUMBER LOG - prints the defects of open_failures.txt that explain a failed test.
-# Fails unless they explain each line with FAILED, and the test has otherwise ended normally. CI
-# tolerates no open failure, because a change must be able to rely on its result.
+# Fails unless they explain each line with FAILED, and the test has otherwise ended normally. The
+# quick suite and CI have no such rows, because a test that fails by chance must not gate a change.
 find_defects() {
     local test=${1#*/} output line row expression is_listed
     [[ $suite != @(quick|all) ]] || return 1

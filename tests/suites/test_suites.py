@@ -28,10 +28,10 @@ class Labels(unittest.TestCase):
 
     def test_each_row_of_the_tables_names_a_test(self):
         for row in rows(HERE / "long_tests.txt"):
-            self.assertIn(row.split()[0], TESTS.keys())
+            self.assertTrue(row.split()[0] in TESTS, row)
         for row in rows(HERE.parent / "open_failures.txt"):
             if not row.startswith("weftsim "):
-                self.assertIn(row.split()[0], TESTS.keys())
+                self.assertNotIn("ci", TESTS[row.split()[0]]["LABELS"], row)
 
 
 class Shards(unittest.TestCase):

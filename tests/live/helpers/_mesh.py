@@ -205,6 +205,7 @@ class Mesh:
     def __exit__(self, kind, error, trace):
         if kind is Skipped:  # a crash in the part that has run still fails the test
             kind = error = None
+        faults = []
         for process in self.processes:
             if process.process.poll() is None:
                 # CONT takes back a STOP on its way: the one that the search for leaks waits for.
@@ -216,14 +217,17 @@ class Mesh:
                 process.process.wait(10)
             except subprocess.TimeoutExpired:
                 process.kill()
-                if error is None:
-                    error = Failed(f"{process.name} did not end within 10 s of SIGTERM")
+                faults.append(f"{process.name} did not end within 10 s of SIGTERM")
         for proxy in self.proxies:
             proxy.close()
         for process in self.processes:
             if "Sanitizer" in process.log() or "runtime error:" in process.log() or \
                     process.process.returncode in (99, -signal.SIGABRT, -signal.SIGSEGV):
-                error = error or Failed(f"{process.name}: a sanitizer or an assertion spoke")
+                faults.append(f"{process.name}: a sanitizer or an assertion spoke")
+        if faults and error is None:
+            error = Failed(faults.pop(0))
+        for fault in faults:  # on lines of their own, so that no open failure can hide them
+            print(f"FAILED: {fault}", flush=True)
         if error is not None:
             for process in self.processes:
                 print(f"--- {process.name}: {' '.join(process.words)} -> "
