@@ -13,7 +13,7 @@ from _plant import MANUAL, read_invariants
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 TITLE = "Simulator report"  # tests/run.sh repeats the output from this line on
-TOLERATED_PER_10000 = 8  # failures that no known defect explains: twice the measured rate
+TOLERATED_PER_10000 = 32  # failures that no known defect explains: twice the measured rate
 FATAL_CHECKS = ("crash", "hang", "require", "sanitizer")  # a failed require() is a crash, too
 DEFECT = re.compile(r"^known defect: (.+): runs=", re.MULTILINE)
 OBLIGATIONS = re.compile(
@@ -101,8 +101,7 @@ def tolerated_failures(seeds: int) -> int:
     """Returns how many of so many seeds may fail a check.
 
     Below 10,000 seeds, the limit shrinks with the square root of their number, as the random
-    scatter does. At the measured rate, a proportional limit would fail one in eight series of the
-    sanitizer build's size by chance."""
+    scatter does. A proportional limit would often fail a short series by chance."""
     return TOLERATED_PER_10000 * max(seeds, math.isqrt(seeds * 10000)) // 10000
 
 

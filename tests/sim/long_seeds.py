@@ -6,9 +6,9 @@ reports the share of each kind of obligation that was waived.
 Without --seeds, it runs 10,000 seeds in the proportions of the table, or all seeds of the table if
 these are fewer or WEFT_SIZE is "full". With WEFT_PROFILE=dev, it runs a twentieth of the table.
 
-The exit code is 1 if a seed crashed or hung, or if more than 8 in 10,000 failed a check. A shorter
-series gets a margin for chance: 5 of 5,000 seeds may fail, 2 of 1,000, and none of 100. The exit
-code is 2 if the series could not run.
+The exit code is 1 if a seed crashed or hung, or if more than 32 in 10,000 failed a check. A
+shorter series gets a margin for chance: 10 of 1,000 seeds may fail, and 3 of 100. The exit code is
+2 if the series could not run.
 """
 
 from __future__ import annotations

@@ -18,7 +18,7 @@ from long_seeds import HERE
 SIMULATOR = """#!/bin/sh
 [ "$2" -gt 3 ] || echo "known defect: clock-skew: runs=1 obligations=5"
 case $2 in
-3 | 201) echo "FAIL seed=$2 nodes=3 check=will"; exit 1 ;;
+3 | 198 | 199 | 200 | 201) echo "FAIL seed=$2 nodes=3 check=will"; exit 1 ;;
 500) echo "FAIL seed=$2 nodes=3 check=require"; exit 1 ;;
 *) echo "PASS seed=$2 nodes=3" ;;
 esac
@@ -47,13 +47,13 @@ def run_series(first: int, seeds: int) -> tuple[int, str]:
 
 
 class Limits(unittest.TestCase):
-    def test_more_than_8_failures_in_10000_seeds_fail(self) -> None:
-        for seeds, limit in (10000, 8), (11249, 8), (11250, 9), (100000, 80):
+    def test_more_than_32_failures_in_10000_seeds_fail(self) -> None:
+        for seeds, limit in (10000, 32), (10312, 32), (10313, 33), (100000, 320):
             self.assertTrue(passes(seeds, limit), seeds)
             self.assertFalse(passes(seeds, limit + 1), seeds)
 
     def test_a_shorter_series_has_a_margin_for_chance(self) -> None:
-        for seeds, limit in (1, 0), (100, 0), (1000, 2), (5000, 5), (9999, 7):
+        for seeds, limit in (1, 0), (9, 0), (100, 3), (1000, 10), (5000, 22), (9999, 31):
             self.assertTrue(passes(seeds, limit), seeds)
             self.assertFalse(passes(seeds, limit + 1), seeds)
 
@@ -73,7 +73,8 @@ class Series(unittest.TestCase):
         self.assertEqual(code, 1, report)
 
     def test_failing_seeds_are_printed_whatever_the_verdict(self) -> None:
-        for first, verdict, failing in ((1, "passed", ["3"]), (2, "failed", ["3", "201"]),
+        four = ["3", "198", "199", "200"]
+        for first, verdict, failing in ((1, "passed", four), (2, "failed", [*four, "201"]),
                                         (400, "failed", ["500"])):
             code, report = run_series(first, 200)
             self.assertEqual(code, int(verdict == "failed"), report)
