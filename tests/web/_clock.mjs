@@ -20,7 +20,7 @@ function advance() {
     if (immediates > 0 || timers.size === 0) return;
     const timer = [...timers].reduce((first, each) => each.at < first.at ? each : first);
     timers.delete(timer);
-    now = timer.at;
+    now = Math.max(now, timer.at);
     if (now > LIMIT_MS) {
         timers.clear();
         throw new Error('timers are still running after an hour of virtual time');
@@ -35,6 +35,9 @@ function start(callback, delay, repeats) {
     schedule();
     return timer;
 }
+
+/** Lets time pass while nothing else runs, as blocking code does. */
+export const block = ms => void (now += ms);
 
 globalThis.setTimeout = (callback, ms) => start(callback, ms, false);
 globalThis.setInterval = (callback, ms) => start(callback, ms, true);

@@ -9,6 +9,7 @@ import { errorName, mistake, WeftError } from './errors.js';
 import { Handlers } from './handlers.js';
 import { checkEvent, checkSelector } from './hints.js';
 import { Inbox } from './inbox.js';
+import { Jobs } from './jobs.js';
 import { Logins } from './logins.js';
 import { Merging } from './merging.js';
 import { CALL_OPTIONS, warnOptions } from './options.js';
@@ -18,6 +19,7 @@ import { Room } from './room.js';
 import { Rooms } from './rooms.js';
 import { Rosters } from './rosters.js';
 import { reportError, Session } from './session.js';
+import { Shutdown } from './shutdown.js';
 import { STANDING_MS } from './standing.js';
 import { Subscriptions } from './subscriptions.js';
 import { Topics } from './topics.js';
@@ -25,6 +27,7 @@ import { iterate, loopOptions, trimmed } from './updates.js';
 import { fromWire, toWire } from './values.js';
 
 const VERSION_MISMATCH = 46, REQUEST_MS = 10000, LOGIN_MS = 32000; // a node tells after 30 s
+const SHUTDOWN_MS = 10000;
 // Between two attempts of a request that waits for a handler.
 const RETRY_MS = 20, RETRY_MAX_MS = 500;
 // Events of their own, as other libraries name them.
@@ -86,6 +89,7 @@ export class Client {
         () => this.#session.here, () => this.#session.state === 'open');
     /** @type {Merging | null} */ #merging = null;
     /** @type {Retries | undefined} */ #retries;
+    /** @type {Shutdown | undefined} */ #shutdown;
     /** Each removes a listener from a program's signal. @type {Set<() => void>} */
     #signals = new Set();
     #wasOpen = false;
@@ -93,6 +97,7 @@ export class Client {
     #emitter;
     #handlers;
     #inbox;
+    #jobs;
     #logins;
     #rooms;
     #subscriptions;
@@ -103,8 +108,6 @@ export class Client {
     constructor(urls, options) {
         const wire = this.#wire;
         wire.isDebug = options.debug ?? isDevelopment();
-        this.#handlers = new Handlers(wire);
-        this.#logins = new Logins(wire, this.#handlers);
         const rooms = new Rooms(wire), rosters = new Rosters(wire);
         this.#rooms = { client: this, wire, rooms, rosters };
         const page = new AbortController();
@@ -130,6 +133,8 @@ export class Client {
             },
             closed: error => {
                 page.abort();
+                this.#shutdown?.end();
+                this.#jobs.closed();
                 for (const release of this.#signals) release();
                 this.#inbox.closed();
                 this.#subscriptions.closed(error.reason === 'closed_by_client');
@@ -139,6 +144,9 @@ export class Client {
                 this.#retries?.closed(error);
             },
         });
+        this.#jobs = new Jobs(wire, this.#session.backlog);
+        this.#handlers = new Handlers(wire, this.#jobs);
+        this.#logins = new Logins(wire, this.#handlers, this.#jobs);
         followPage(this.#session, rooms, page.signal);
         this.#emitter = new Emitter(wire, this.#session);
         this.#inbox = new Inbox(wire, this.#session);
@@ -409,6 +417,20 @@ export class Client {
         return this.#session.close(false, this.#inbox.acks);
     }
 
+    /** Not async, because Shutdown must see who awaits its promise.
+     *  @param {import('./weft.js').ShutdownOptions} [options] */
+    shutdown(options) {
+        let ms;
+        try {
+            warnOptions('shutdown()', options, ['timeout']);
+            ms = milliseconds(options?.timeout ?? SHUTDOWN_MS, 'timeout');
+        } catch (error) {
+            return Promise.reject(error);
+        }
+        this.#shutdown ??= new Shutdown(this, this.#jobs, this.#handlers.withdrawAll());
+        return this.#shutdown.wait(ms);
+    }
+
     detach() {
         return this.#session.close(this.#session.isDurable, this.#inbox.acks);
     }
@@ -507,6 +529,7 @@ export class Client {
     #opened(opened) {
         const { isSameNode, isRecovered, isResumed, isMoved } = opened;
         const { rooms, rosters } = this.#rooms;
+        this.#jobs.hasUnsent = false;
         if (!isSameNode) {
             rooms.renew();
             this.#handlers.renew();
@@ -556,7 +579,7 @@ export class Client {
         case 'PERMISSIONS_CHANGED':
             return this.#emit('permissions', {});
         case 'AUTHENTICATE':
-            return void this.#logins.decide(message, connection);
+            return this.#logins.decide(message, connection);
         case 'MISSING_TOPIC':
             return this.#logins.missing(message);
         case 'CANCEL':

@@ -31,6 +31,6 @@ export class Connection {
     /** Nobody waits for the answers any more. */
     cancelRequests() {
         for (const request of this.requests.values()) request.cancel();
-        this.requests.clear();
+        this.requests = new Map();
     }
 }

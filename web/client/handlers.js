@@ -2,20 +2,24 @@
 import { readPack } from './codec.js';
 import { mistake, WeftError } from './errors.js';
 import { keysOf, readProperties } from './properties.js';
-import { reportError } from './session.js';
-import { restore, stand } from './standing.js';
+import { restore, sleep, stand } from './standing.js';
 import { trimmed } from './updates.js';
 import { fromWire, toWire, typeName } from './values.js';
 
 const PATH_HANDLER = 1, DIRECT_HANDLER = 4;
 const REJECTED = 1, HANDLER_ERROR = 2, MESSAGE_CHARACTERS = 300;
+// Pauses before a withdrawn handler is registered again. Jitter adds up to a quarter.
+const RETRY_MS = 1000, RETRY_MAX_MS = 4000;
 
 /**
  * @typedef {import('./codec.js').Incoming} Incoming
  * @typedef {import('./weft.js').Answer} Answer
  * @typedef {import('./connection.js').Connection} Connection
  * @typedef {{ fields: import('./codec.js').Fields, answer: (...words: any[]) => any,
- *             isReady: boolean }} Handler
+ *             isReady: boolean, blocks?: boolean, isStopped?: boolean,
+ *             withdrawal?: { state: 'absent' | 'pending' | 'restored' } }} Handler
+ *     withdrawal: the node has ended it, and the library registers it again. It is pending while
+ *     the node may have accepted that.
  */
 
 /** Returns the answer of a handler that has thrown. @param {unknown} error */
@@ -25,6 +29,11 @@ function failed(error) {
     const text = String(message).replaceAll('\0', ' ').slice(0, MESSAGE_CHARACTERS);
     return { fields: { outcome, message: text } };
 }
+
+/** @param {Handler} handler */
+const isAbsent = ({ withdrawal }) => withdrawal?.state === 'absent';
+/** @param {Handler} handler */
+const isServing = ({ withdrawal }) => !withdrawal || withdrawal.state === 'restored';
 
 /** A request that is being answered. */
 class Request {
@@ -55,11 +64,15 @@ export class Handlers {
     /** By kind and path. @type {Map<string, Handler>} */ #handlers = new Map();
     /** They serve what is in transit, until the node has confirmed their end.
      *  @type {Map<string, Handler>} */ #stopping = new Map();
-    /** @type {import('./client.js').Wire} */ #wire;
+    /** UNREGISTER calls in progress. @type {Set<Promise<unknown>>} */ #ends = new Set();
+    #isShuttingDown = false;
+    #wire;
+    #jobs;
 
-    /** @param {import('./client.js').Wire} wire */
-    constructor(wire) {
+    /** @param {import('./client.js').Wire} wire @param {import('./jobs.js').Jobs} jobs */
+    constructor(wire, jobs) {
         this.#wire = wire;
+        this.#jobs = jobs;
     }
 
     /** @param {string} path @param {Answer} answer
@@ -80,35 +93,79 @@ export class Handlers {
         /** @type {import('./codec.js').Fields} */
         const fields = { ...wanted, path: trimmed(wanted.path) };
         const key = `${fields.kind} ${fields.path}`;
-        if (this.#handlers.has(key))
+        const replaced = this.#handlers.get(key);
+        this.#refuseIfShuttingDown();
+        if (replaced && !replaced.withdrawal)
             throw new WeftError('HANDLER_CONFLICT',
                 `this client already handles "${fields.path}"`);
+        // The node would keep the options of the library's registration.
+        if (replaced && JSON.stringify(replaced.fields) !== JSON.stringify(fields))
+            this.#unregister(key, replaced).catch(() => {});
+        /** @type {Handler} */
         const handler = { fields, answer, isReady: false };
         this.#handlers.set(key, handler);
         return stand(this.#wire, {
             begin: attempt => this.#register(handler, attempt),
-            forget: () => this.#handlers.get(key) === handler && this.#handlers.delete(key),
+            forget: () => {
+                handler.isStopped = true;
+                return this.#handlers.get(key) === handler && this.#handlers.delete(key);
+            },
             end: () => this.#unregister(key, handler),
-        }, options);
+        }, options).catch(error => {
+            if (replaced && !this.#handlers.has(key)) this.#reinstate(key, replaced);
+            throw error;
+        });
+    }
+
+    /** Continues with a withdrawn handler whose replacement has failed.
+     *  @param {string} key @param {Handler} handler */
+    #reinstate(key, handler) {
+        if (handler.isStopped || this.#isShuttingDown) {
+            this.#unregister(key, handler).catch(() => {});
+        } else {
+            this.#handlers.set(key, handler);
+            void this.#retry(key, handler, isAbsent(handler) ? 'absent' : 'pending');
+        }
+    }
+
+    #refuseIfShuttingDown() {
+        if (this.#isShuttingDown)
+            throw new WeftError('SESSION_CLOSED', 'the client is shutting down, and accepts no new '
+                + 'handlers', { mayHaveRun: false });
+    }
+
+    /** Unregisters all handlers for good. Resolves when the node has confirmed that, or cannot. */
+    withdrawAll() {
+        this.#isShuttingDown = true;
+        for (const [key, handler] of this.#handlers) this.#unregister(key, handler).catch(() => {});
+        this.#handlers.clear();
+        return Promise.allSettled(this.#ends);
     }
 
     /** @param {string} key @param {Handler} handler */
     async #unregister(key, handler) {
-        if (handler.isReady) this.#stopping.set(key, handler);
+        if (isAbsent(handler)) return;
+        if (handler.isReady || this.#isShuttingDown) this.#stopping.set(key, handler);
+        const end = this.#wire.unregister(handler.fields);
+        this.#ends.add(end);
         try {
-            await this.#wire.unregister(handler.fields);
+            await end;
         } finally {
-            if (this.#stopping.get(key) === handler) this.#stopping.delete(key);
+            this.#ends.delete(end);
+            if (this.#stopping.get(key) === handler && !this.#isShuttingDown)
+                this.#stopping.delete(key);
         }
     }
 
     /** @param {string} key */
     #get(key) {
-        return this.#handlers.get(key) ?? this.#stopping.get(key);
+        const handler = this.#handlers.get(key) ?? this.#stopping.get(key);
+        return handler && isAbsent(handler) ? undefined : handler;
     }
 
-    /** @param {Handler} handler @param {import('./weft.js').CallOptions} [options] */
+    /** @param {Handler} handler @param {import('./calls.js').CallOptions} [options] */
     async #register(handler, options) {
+        this.#refuseIfShuttingDown();
         try {
             await this.#wire.stand('REGISTER', handler.fields, options);
         } catch (error) {
@@ -120,20 +177,43 @@ export class Handlers {
 
     /** The node is another one: it knows no handler. */
     renew() {
-        for (const [key, handler] of this.#handlers)
-            if (handler.isReady)
-                restore(handler, () => this.#handlers.get(key) === handler,
-                    () => this.#register(handler)).catch(error => {
-                    if (this.#handlers.get(key) === handler) this.#handlers.delete(key);
-                    this.#wire.ended('handler', handler.fields.path, error);
+        for (const [key, handler] of this.#handlers) {
+            const isWanted = () => this.#handlers.get(key) === handler && isServing(handler);
+            if (handler.isReady && isWanted())
+                restore(handler, isWanted, () => this.#register(handler)).catch(error => {
+                    if (isWanted()) void this.#retry(key, handler, 'absent');
+                    if (!this.#isShuttingDown)
+                        this.#wire.ended('handler', handler.fields.path, error);
                 });
+        }
     }
 
     /** The node has ended a registration: the session may not have it any more.
      *  @param {Incoming} message */
     unregistered({ fields }) {
-        if (this.#handlers.delete(`${fields.kind} ${trimmed(fields.path)}`))
-            this.#wire.ended('handler', fields.path);
+        const key = `${fields.kind} ${trimmed(fields.path)}`, handler = this.#handlers.get(key);
+        if (!handler) return;
+        const isNews = isServing(handler);
+        void this.#retry(key, handler, 'absent');
+        if (isNews) this.#wire.ended('handler', fields.path);
+    }
+
+    /** Registers a withdrawn handler until the node accepts it, or the program ends or replaces it.
+     *  @param {string} key @param {Handler} handler @param {'absent' | 'pending'} state */
+    async #retry(key, handler, state) {
+        /** @type {NonNullable<Handler['withdrawal']>} */
+        const withdrawal = handler.withdrawal = { state };
+        const done = () => void (withdrawal.state = 'restored');
+        for (let pause = RETRY_MS; ; pause = Math.min(2 * pause, RETRY_MAX_MS)) {
+            await sleep(pause * (1 + Math.random() / 4));
+            if (this.#handlers.get(key)?.withdrawal !== withdrawal || this.#wire.isClosed()) return;
+            withdrawal.state = 'pending';
+            try {
+                return await this.#register(handler, { done }).then(done);
+            } catch (error) {
+                if (!/** @type {WeftError} */ (error).mayHaveRun) withdrawal.state = 'absent';
+            }
+        }
     }
 
     /** @param {Incoming} message @param {Connection} connection that the answer takes, too */
@@ -147,60 +227,46 @@ export class Handlers {
         });
     }
 
-    /** Finds the most specific handler. @param {number} kind @param {string} path */
+    /** Finds the most specific handler. One that the node may still refuse is the last choice.
+     *  @param {number} kind @param {string} path */
     find(kind, path) {
+        let pending;
         for (let at = path; at !== ''; at = at.slice(0, Math.max(0, at.lastIndexOf('/')))) {
             const handler = this.#get(`${kind} ${at}`);
-            if (handler) return handler;
+            if (handler && isServing(handler)) return handler;
+            pending ??= handler;
         }
-        return undefined;
+        return pending;
+    }
+
+    /** @param {import('./codec.js').Fields} fields of a request */
+    #choose({ path, to }) {
+        return (to && this.#get(`${DIRECT_HANDLER} ${path}`)) || this.find(PATH_HANDLER, path);
     }
 
     /** @param {Connection} connection @param {number | bigint} correlation
      *  @param {import('./codec.js').Fields} fields @param {Uint8Array} body */
     #serve(connection, correlation, fields, body) {
-        const request = new Request(fields), { requests } = connection;
-        // A cancelled request leaves the window, because its handler may never finish.
-        /** @type {(() => void) | null} */ let release = this.#wire.reserve();
-        const leaveWindow = () => {
-            release?.();
-            release = null;
-        };
-        const served = { cancel() {
-            request.cancel();
-            queueMicrotask(leaveWindow); // the connection may be in the middle of closing
-        } };
-        requests.set(correlation, served);
-        this.#answer(request, fields, body).then(answer => {
-            if (requests.get(correlation) !== served) return; // its node is lost
-            requests.delete(correlation);
-            const reply = (/** @type {Partial<import('./codec.js').Outgoing>} */ said) =>
-                this.#wire.reply(connection, { kind: 'RESPONSE', correlation, ...said });
-            try {
-                reply(answer);
-            } catch (error) { // the answer is too large, for example
-                reply(failed(error));
-            }
-        }).then(leaveWindow, error => {
-            leaveWindow();
-            if (error?.code !== 'SESSION_CLOSED') reportError(error);
-        });
-    }
-
-    /** @param {Request} request @param {import('./codec.js').Fields} fields
-     *  @param {Uint8Array} body */
-    async #answer(request, fields, body) {
-        try {
-            const { path, to } = fields;
-            const handler = (to && this.#get(`${DIRECT_HANDLER} ${path}`))
-                || this.find(PATH_HANDLER, path);
-            if (!handler)
+        const request = new Request(fields);
+        const reply = (/** @type {Partial<import('./codec.js').Outgoing>} */ said) =>
+            this.#wire.reply(connection, { kind: 'RESPONSE', correlation, ...said });
+        this.#jobs.add(connection, correlation, fields.timeout_ms, {
+            handler: this.#choose(fields),
+            call: () => {
+                const handler = this.#choose(fields); // it may have changed during the wait
+                if (handler) return handler.answer(fromWire(fields.type, body), request);
                 throw new WeftError('REJECTED', 'this client has no handler for the path any more');
-            const result = await handler.answer(fromWire(fields.type, body), request);
-            const { type, body: value } = toWire(result);
-            return { fields: { outcome: 0, type }, body: value };
-        } catch (error) {
-            return failed(error);
-        }
+            },
+            respond: result => {
+                try {
+                    const { type, body: value } = toWire(result);
+                    reply({ fields: { outcome: 0, type }, body: value });
+                } catch (error) { // the answer is too large, for example
+                    reply(failed(error));
+                }
+            },
+            fail: error => reply(failed(error)),
+            abort: () => request.cancel(),
+        });
     }
 }

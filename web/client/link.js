@@ -38,6 +38,7 @@ export class Link {
     /** @type {ReturnType<typeof setInterval>} */ #timer;
     /** The connection is over, on the node's side, too. @type {Promise<void>} */ ended;
     /** @type {() => void} */ #end = () => {};
+    readAt = 0; // when the current frame was read, by performance.now()
     #url;
     #isOver = false;
     #isWelcome = false;
@@ -133,6 +134,7 @@ export class Link {
     /** @param {ArrayBuffer} data */
     #receive(data) {
         this.#isWelcome = true;
+        this.readAt = performance.now();
         let messages;
         try {
             messages = decodeFrame(new Uint8Array(data));

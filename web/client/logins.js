@@ -39,13 +39,13 @@ const temporaryDenial = retry => Object.assign(new Decision(DENY), { retry });
 class Login {
     #credentials; // no log shows it
 
-    /** @param {Fields} fields @param {Uint8Array} body */
-    constructor(fields, body) {
+    /** @param {Fields} fields @param {Uint8Array} body @param {number} leftMs */
+    constructor(fields, body, leftMs) {
         this.name = fields.name;
         this.principal = fields.principal ?? '';
         this.session = fields.session ?? '';
         this.properties = readProperties(body);
-        this.timeout = fields.timeout_ms;
+        this.timeout = Math.min(fields.timeout_ms, Math.ceil(leftMs));
         this.#credentials = fields.credentials ?? new Uint8Array();
     }
 
@@ -88,12 +88,15 @@ class Login {
 export class Logins {
     #wire;
     #handlers;
+    #jobs;
 
     /** @param {import('./client.js').Wire} wire
-     *  @param {import('./handlers.js').Handlers} handlers */
-    constructor(wire, handlers) {
+     *  @param {import('./handlers.js').Handlers} handlers
+     *  @param {import('./jobs.js').Jobs} jobs */
+    constructor(wire, handlers, jobs) {
         this.#wire = wire;
         this.#handlers = handlers;
+        this.#jobs = jobs;
     }
 
     /** @param {string} name @param {(login: any) => any} decide @param {CallOptions} [options] */
@@ -109,20 +112,27 @@ export class Logins {
 
     /** Answers AUTHENTICATE. A result that is no decision denies; an error does so temporarily.
      *  @param {Incoming} message @param {import('./connection.js').Connection} connection */
-    async decide({ correlation, fields, body }, connection) {
-        const key = `login ${correlation}`, asked = { cancel() {} }, { requests } = connection;
-        requests.set(key, asked);
-        let decision;
-        try {
-            const handler = this.#handlers.find(TO_LOGIN, fields.name); // it may just have stopped
-            decision = handler ? await handler.answer(new Login(fields, body))
-                : temporaryDenial(RETRY_LATER);
-        } catch (error) {
-            decision = temporaryDenial(RETRY_FAILED);
-            console.error(`weft: the login handler "${fields.name}" failed:`, error);
-        }
-        if (requests.get(key) !== asked) return; // its node is lost
-        requests.delete(key);
+    decide(message, connection) {
+        const { correlation, fields, body } = message;
+        const find = () => this.#handlers.find(TO_LOGIN, fields.name); // it may just have stopped
+        this.#jobs.add(connection, `login ${correlation}`, fields.timeout_ms, {
+            handler: find(), isLogin: true,
+            call: leftMs => {
+                const handler = find();
+                return handler ? handler.answer(new Login(fields, body, leftMs))
+                    : temporaryDenial(RETRY_LATER);
+            },
+            respond: decision => this.#respond(message, connection, decision),
+            fail: error => {
+                console.error(`weft: the login handler "${fields.name}" failed:`, error);
+                this.#respond(message, connection, temporaryDenial(RETRY_FAILED));
+            },
+        });
+    }
+
+    /** @param {Incoming} message @param {import('./connection.js').Connection} connection
+     *  @param {unknown} decision */
+    #respond({ correlation, fields }, connection, decision) {
         const { code, body: properties, lasts, claims, retry } = decision instanceof Decision
             ? decision : new Decision(DENY);
         // The wire has the time plus 1: 0 is a login that does not end.

@@ -13,6 +13,7 @@
 //      only if that is durable. `replaced` is final, so two clients never take turns.
 import { Addresses } from './addresses.js';
 import { Attempts } from './attempts.js';
+import { Backlog } from './backlog.js';
 import { encodeMessage, writeGroups } from './codec.js';
 import { Connection } from './connection.js';
 import { INBOX_WINDOW, readWindow } from './credit.js';
@@ -49,6 +50,9 @@ const DENIED_PAUSES_MS = [1000, 3000, 9000];
 const LIMITED = new Set(['REQUEST', 'COMMAND', 'SET', 'REMOVE', 'FETCH', 'KEEP', 'EMIT']);
 // These end only the connection of a durable session.
 const DETACHING = new Set(['connection_lost', 'queue_limit_reached']);
+// These do not wait in the backlog. The first three add their jobs to it.
+/** @type {Set<unknown>} */
+const URGENT = new Set(['REQUEST', 'REQUESTS', 'AUTHENTICATE', 'CANCEL', 'RENEW']);
 
 /**
  * @typedef {import('./codec.js').Fields} Fields
@@ -85,6 +89,7 @@ export class Session {
     resumed = false;
     keyEpoch = 0; // changes when the node lacks the keys of earlier level 2 messages
     failure = '';
+    backlog = new Backlog();
     /** @type {string[]} */ dropped = [];
     /** @type {import('./weft.js').Options} */ #options;
     /** @type {SessionOwner} */ #owner;
@@ -244,6 +249,7 @@ export class Session {
         this.#search?.end();
         this.here.link?.close();
         this.#former?.link?.close();
+        this.backlog.clear();
         this.#state = 'closed';
         this.#owner.closed(error);
         this.#change(isOwnWish ? { state: 'closed' } : { state: 'closed', error });
@@ -268,6 +274,7 @@ export class Session {
     suspend() {
         if (this.#named || this.#isSuspended || this.#state === 'closed') return;
         this.#isSuspended = true;
+        this.#catchUp();
         this.#flush();
         this.#lost('the user has left the page', false);
         this.#part();
@@ -299,6 +306,7 @@ export class Session {
 
     /** Handles the answer to HELLO. @param {Link} link @param {Incoming} answer */
     #answered(link, { kind, fields }) {
+        if (!this.#catchUp()) return;
         if (this.#state === 'open') {
             // After a refusal, the session stays where it is, unless a majority has no replica of
             // it. The client can then write only in a new session.
@@ -325,6 +333,7 @@ export class Session {
         link.owner = {
             received: message => this.#receive(message, connection),
             lost: (why, how) => {
+                if (!this.#catchUp()) return undefined;
                 if (connection !== this.here) return this.#part();
                 if (how === 'silent') this.#idlePolicy.noteTimeout();
                 return this.#lost(why, how === 'silent');
@@ -437,16 +446,41 @@ export class Session {
     /** @param {Incoming} message @param {Connection} connection */
     #receive(message, connection) {
         const { kind, fields } = message, isHere = connection === this.here;
+        this.backlog.hasInput = true;
         if (kind === 'WELCOME') return;
         if (kind === 'GRANT') return connection.outbox.acknowledge(fields.received_seq ?? 0);
         if (kind === 'REFUSED' || kind === 'GOODBYE') {
+            if (!this.#catchUp()) return;
             if (!isHere) return this.#part(!!fields.is_drained);
             return kind === 'REFUSED' ? this.#refused(fields) : this.#goodbye(fields);
         }
         connection.credit.note(message.bytes);
-        if (kind !== 'MOVE') this.#owner.received(message, connection);
+        if (kind !== 'MOVE') this.#deliver(message, connection);
         else if (isHere) this.#move();
         if (this.#state === 'open' || !isHere) connection.grantIfDue();
+    }
+
+    /** Passes a message to the owner, after the requests that arrived before it.
+     *  @param {Incoming} message @param {Connection} connection */
+    #deliver(message, connection) {
+        if (this.backlog.isEmpty || URGENT.has(message.kind))
+            return this.#owner.received(message, connection);
+        const release = this.reserve();
+        return this.backlog.add({ isJob: false, start: () => {
+            try {
+                if (this.#state !== 'closed') this.#owner.received(message, connection);
+            } catch (error) {
+                console.error(`weft: a ${message.kind} could not be processed:`, error);
+            }
+            release();
+        } });
+    }
+
+    /** Delivers the waiting messages before a connection ends or is replaced. Returns false if the
+     *  session is over, which one of their callbacks may have caused. */
+    #catchUp() {
+        this.backlog.overtake();
+        return this.#state !== 'closed';
     }
 
     /** @param {Fields} fields */

@@ -209,10 +209,15 @@ export interface Client {
     /** Closes the session. Resolves when the node has received all pending messages, or has stopped
      *  responding. */
     close(): Promise<void>;
+    /** Unregisters all handlers, finishes the requests and logins that it holds, and closes, at the
+     *  latest after `timeout` (default: 10 s). Resolves with whether all of them finished. */
+    shutdown(options?: ShutdownOptions): Promise<boolean>;
     /** Like `close`, but a durable session remains. Messages whose callbacks have not finished
      *  are delivered again. */
     detach(): Promise<void>;
 }
+
+export type ShutdownOptions = Pick<CallOptions, 'timeout'>;
 
 export interface State {
     state: 'connecting' | 'open' | 'disconnected' | 'closed';
@@ -226,7 +231,8 @@ export interface State {
     error?: WeftError;
 }
 
-/** The cluster has ended a registration, for example because a permission was revoked. */
+/** The cluster has ended a registration, for example because a permission was revoked. The client
+ *  keeps trying to register a handler again, until the program stops or replaces it. */
 export interface Ended {
     /** `room`: the session was removed from the room. `listener` includes room watchers. */
     what: 'handler' | 'subscription' | 'listener' | 'room';

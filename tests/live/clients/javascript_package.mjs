@@ -31,8 +31,8 @@ await withMesh(async mesh => {
 
     const page = readFileSync(join(ROOT, 'docs/guides/javascript.md'), 'utf8');
     const examples = [...page.matchAll(/```js\n(.*?)```/gs)].map(([, code]) => code);
-    assert.equal(examples.length, 6);
-    const program = `${examples.join('\n')}\nawait stop();\nweft.close();\n`;
+    assert.equal(examples.length, 7);
+    const program = `${examples.join('\n')}\nawait stop();\nprocess.kill(process.pid);\n`;
     writeFileSync(join(mesh.folder, 'examples.mjs'),
         program.replace('ws://127.0.0.1:8310/weft', node.url));
     const said = await run(process.execPath, ['examples.mjs'], mesh.folder);
