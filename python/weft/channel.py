@@ -9,18 +9,23 @@ from typing import Any
 
 from . import wire
 from .acks import Acks
+from .backlog import SLICE_S, WORK, Backlog
 from .credit import Credit, Window
 from .link import Connection, Link, Unreachable
 from .numbers import Code, Kind
 from .outbox import Outbox
 from .wire import Message
 
+# These have no place in the order of callbacks, so they overtake the backlog.
+_URGENT = frozenset({Kind.CANCEL, Kind.WELCOME, Kind.REFUSED, Kind.PONG, Kind.MOVE, Kind.RENEW})
+
 
 class Channel:
     """Calls receive(channel, message) for what answers no call, and lost(channel, why) when a
     connection ends by itself."""
 
-    def __init__(self, window: Window, receive: Callable[[Channel, Message], None],
+    def __init__(self, window: Window, backlog: Backlog,
+                 receive: Callable[[Channel, Message], None],
                  lost: Callable[[Channel, str], None]) -> None:
         self.loop = asyncio.get_running_loop()
         self.outbox, self.credit, self.acks = Outbox(), Credit(window), Acks(self.say)
@@ -32,14 +37,18 @@ class Channel:
         self.acknowledges = False  # as in WELCOME
         self.is_unconflated = False  # the current frame has had the flag UNCONFLATED
         self.heard = 0.0  # when the last frame came
+        self.read_at = 0.0  # when the current message was read, by the backlog's clock
         self.greeting: asyncio.Future[None] | None = None  # HELLO has no answer yet
         self._receive, self._lost = receive, lost
         self._link = Link(self._frame, self.flush, self._ended)
         self._urgent: list[bytes] = []  # frames of the connection that it could not take yet
         self._is_flushing = False
+        self._backlog = backlog
+        self._flushed_at = 0.0
 
     def _ended(self, why: str) -> None:
         """The connection has ended by itself."""
+        self._backlog.park(self)
         what = f"the connection to {self.node} at {self.address} was lost" if self.is_open \
             else "closed the connection before opening a session"
         self._lost(self, what + (why and f": {why}"))
@@ -69,6 +78,7 @@ class Channel:
 
     def hang_up(self, linger_ms: int = 0) -> None:
         """Closes the connection."""
+        self._backlog.park(self)
         self.is_open = False
         self._link.close(linger_ms)
 
@@ -83,9 +93,16 @@ class Channel:
             self._is_flushing = True
             self.loop.call_soon(self.flush)
 
+    def reply(self, kind: int, fields: bytes, body: bytes, number: int) -> None:
+        """Queues a response or decision. Further handlers may block the loop before its turn ends,
+        so this sends at once unless a frame has just left."""
+        self.say(kind, fields, body, number)
+        if self._backlog.clock() - self._flushed_at > SLICE_S:
+            self.flush()
+
     def flush(self) -> None:
         """Sends what waits."""
-        self._is_flushing = False
+        self._is_flushing, self._flushed_at = False, self._backlog.clock()
         self._flush_urgent()
         if self.is_open:
             self.outbox.flush(self._link.send)
@@ -105,13 +122,19 @@ class Channel:
         """Whether bytes have moved on the connection since the last call."""
         return self._link.has_moved()
 
+    def is_receiving(self) -> bool:
+        """Whether a part of a frame has been read."""
+        return self._link.is_receiving()
+
     def grant(self) -> None:
         """Sends GRANT if one is due. Responses are never refused, so it is withheld while many of
         them wait to be sent."""
         window = self.credit.window
         if not self.is_open or self.outbox.answer_bytes > window.bytes_max:
             return
-        grant = self.credit.grant(bool(self.calls) or window.awaits_stream())
+        # Extra credit for answers would only lengthen the backlog, behind which they wait.
+        grant = self.credit.grant(not self._backlog.is_active and
+                                  (bool(self.calls) or window.awaits_stream()))
         if grant is not None:
             self.tell(Kind.GRANT, "client_grant", received_seq=self.credit.received,
                       messages_limit=grant[0], bytes_limit=grant[1])
@@ -119,31 +142,67 @@ class Channel:
     # ---- receiving ----
 
     def _frame(self, frame: bytes) -> None:
-        self.heard = self.loop.time()
+        backlog = self._backlog
+        self.heard, self.read_at = self.loop.time(), backlog.clock()
         self.is_unconflated = False
+        backlog.received(self)
         try:
             for message in wire.messages(frame):
                 kind = message.kind
                 if kind > Kind.GOODBYE:
                     self.credit.took(wire.HEADER.size + len(message.fields) + len(message.body))
-                if kind == Kind.RESPONSE:
-                    self.answer(message)
-                elif kind == Kind.RESPONSES:
+                if message.flags & wire.UNCONFLATED:
+                    self.is_unconflated = True
+                if kind in WORK:
+                    self._admit(message)
+                elif kind == Kind.REQUESTS:
                     for at, value in enumerate(wire.pack_values(message.body)):
-                        self.answer(Message(Kind.RESPONSE, 0, message.correlation + at,
+                        self._admit(Message(Kind.REQUEST, 0, message.correlation + at,
                                             message.fields, value))
                 elif kind == Kind.PING:
                     self.tell(Kind.PONG, correlation=message.correlation)
                 elif kind == Kind.GRANT:
                     self.outbox.acknowledge(wire.decode("client_grant", message.fields)
                                             .get("received_seq", 0))
+                elif not backlog.is_active or kind in _URGENT:
+                    self._deliver(message)
+                elif kind == Kind.GOODBYE:
+                    backlog.park(self)
+                    self._deliver(message)
                 else:
-                    if message.flags & wire.UNCONFLATED:
-                        self.is_unconflated = True
-                    self._receive(self, message)
+                    backlog.put(self, message)
         except wire.Malformed as why:
-            self._lost(self, f"{self.address} sent malformed data: {why}")
+            self._malformed(why)
         self.grant()
+
+    def _admit(self, message: Message) -> None:
+        """Starts a request or login, or queues it."""
+        if self._backlog.is_active or not self._backlog.may_start():
+            self._backlog.put(self, message)
+        else:
+            self._receive(self, message)
+
+    def _deliver(self, message: Message) -> None:
+        if message.kind == Kind.RESPONSE:
+            self.answer(message)
+        elif message.kind == Kind.RESPONSES:
+            for at, value in enumerate(wire.pack_values(message.body)):
+                self.answer(Message(Kind.RESPONSE, 0, message.correlation + at, message.fields,
+                                    value))
+        else:
+            self._receive(self, message)
+
+    def deliver_late(self, message: Message, read_at: float, is_unconflated: bool) -> None:
+        """Delivers a message from the backlog, with the state of its frame."""
+        self.read_at, self.is_unconflated = read_at, is_unconflated
+        try:
+            self._deliver(message)
+        except wire.Malformed as why:
+            self._malformed(why)
+
+    def _malformed(self, why: wire.Malformed) -> None:
+        self._backlog.park(self)
+        self._lost(self, f"{self.address} sent malformed data: {why}")
 
     def answer(self, message: Message) -> None:
         """Hands an answer to its call, if that still waits."""
@@ -161,7 +220,7 @@ class Channel:
 
     def end_late_calls(self, text: str) -> None:
         """Ends the calls that the node should have ended by now."""
-        now = self.loop.time()
+        now = self.loop.time() - self._backlog.lag()  # a timely answer may wait there
         late = [number for number, call in self.calls.items() if call[1] < now]
         unsent = self.outbox.waiting_calls() if late else set()
         for number in late:

@@ -17,6 +17,7 @@ from .numbers import Code, Reason
 from .options import Options, Secret
 from .rooms import Rooms
 from .session import Session
+from .shutdown import Shutdown
 from .wire import SessionId
 
 # Words of other libraries.
@@ -48,6 +49,8 @@ class Client(Logins, Messages, Emitter, Rooms, Grants):
         self._init_events()
         self._init_rooms()
         self._task: asyncio.Task[None] | None = None
+        self._shutdown = Shutdown(self._session, [self._at_work, self._deciding], self._stopping)
+        self._closer: asyncio.Task[bool] | None = None  # completes a shutdown that a handler began
 
     async def open(self) -> None:
         """Opens the session. Raises Closed if a node refuses it permanently, and Error TIMEOUT if
@@ -93,6 +96,35 @@ class Client(Logins, Messages, Emitter, Rooms, Grants):
     async def close(self) -> None:
         """Closes the session, even a durable one. Calls in flight fail with CANCELLED."""
         await self._close(False)
+
+    async def shutdown(self, timeout: Duration = 10.0) -> bool:
+        """Stops a worker gracefully: withdraws all handlers, finishes the requests and logins that
+        it has received, and closes as close() does. Meanwhile calls work, but registering a handler
+        fails with SESSION_CLOSED. Returns True if all work has finished, and False if some was
+        cancelled, as it is after `timeout` seconds.
+
+        In a handler, it returns when the other work has finished, and the client closes once that
+        handler has responded."""
+        session = self._session
+        deadline = session.loop.time() + seconds(timeout)
+        if session.is_abandoned or self._task is None or session.closed.done():
+            await self.close()
+            return self._shutdown.is_complete
+        session.check_loop()
+        if not session.is_shutting_down and not session.is_leaving:
+            self._shutdown.confirmations = self._withdraw_handlers()
+        if not self._shutdown.enlist_caller():
+            return await self._close_when_idle(deadline)
+        self._closer = self._closer or session.loop.create_task(self._close_when_idle(deadline))
+        return await self._shutdown.wait(deadline, is_handler=True)
+
+    async def _close_when_idle(self, deadline: float) -> bool:
+        session = self._session
+        await self._shutdown.wait(deadline, is_handler=False)
+        if session.is_leaving:  # a second GOODBYE could turn a detach() into a close()
+            await asyncio.wait([session.closed], timeout=max(deadline - session.loop.time(), 0))
+        await self.close()
+        return self._shutdown.is_complete
 
     async def detach(self) -> None:
         """Like close(), but a durable session remains. Messages whose callbacks have not finished

@@ -17,6 +17,7 @@ import itertools
 import os
 import struct
 from collections.abc import Callable
+from contextvars import copy_context
 from typing import Any, cast
 
 import zmq
@@ -71,6 +72,7 @@ class Dealer(Link):
         self._dialed: asyncio.Future[None] | None = None
         self._end = 0  # the monitor's event that ended the connection
         self._is_full = False
+        self._reader_context = copy_context()  # so that callbacks do not inherit that of a sender
         self.is_transferable = True  # while it has no socket
         ownership.register(self)
 
@@ -122,7 +124,7 @@ class Dealer(Link):
         except zmq.Again:
             self._is_full = True
         if self._is_full or self._ask(zmq.EVENTS) & _IN:
-            self._loop.call_soon(self._turn)
+            self._loop.call_soon(self._turn, context=self._reader_context)
         return not self._is_full
 
     def close(self, linger_ms: int = 0) -> None:

@@ -58,6 +58,10 @@ class Link:
         """Sends a frame. False: it was not taken; on_room or on_lost follows."""
         return False
 
+    def is_receiving(self) -> bool:
+        """Whether a part of a frame has been read."""
+        return False
+
     def has_moved(self) -> bool:
         """Whether TCP has received or delivered anything since the last call. So it does while a
         large frame is on its way over a slow network. Bytes that are delivered promptly do not

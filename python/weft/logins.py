@@ -17,10 +17,11 @@ from .durations import Duration, seconds
 from .errors import Error
 from .feed import Feed
 from .grants import Claims, claims_encode
+from .jobs import Job, Jobs, Work
 from .numbers import Code, Kind
 from .paths import normal_path
 from .records import NOBODY
-from .requests import Requests, Work
+from .requests import Requests
 from .wire import Message, SessionId
 
 TO_LOGIN, TO_MISSING = 2, 3  # kinds of handlers, as REGISTER has them
@@ -131,10 +132,10 @@ class Logins(Requests):
     """Authentication and missing-topic handlers."""
 
     def _init_logins(self) -> None:
-        self._deciding: dict[Work, asyncio.Task[None]] = {}
+        self._deciding = Jobs(self._session)
         self._session.receivers[Kind.AUTHENTICATE] = self._authenticate
         self._session.receivers[Kind.MISSING_TOPIC] = self._missing
-        self._session.left.append(self._forget_logins)
+        self._session.left.append(self._deciding.cancel_all)
 
     async def handle_logins(self, name: str, decide: Callable[[Login], Any]) -> Stop:
         """Registers an authentication handler for the step `handler:NAME` of auth.chain.
@@ -190,15 +191,18 @@ class Logins(Requests):
 
     def _authenticate(self, channel: Channel, message: Message) -> None:
         work = channel, message.correlation
+        now = self._session.backlog.clock()
         try:
             fields = wire.decode("authenticate", message.fields)
             login = Login(
                 fields["name"], fields.get("principal", ""), fields.get("credentials", b""),
                 fields.get("session", NOBODY), wire.properties_decode(message.body),
-                fields["timeout_ms"] / 1000)
+                fields["timeout_ms"] / 1000 - (now - channel.read_at))
         except wire.Malformed as why:
             LOG.error("malformed login: %s", why)
             self._decide(work, None)
+            return
+        if login.timeout <= 0:  # auth.on_timeout applies
             return
         decide = self._find_handler(TO_LOGIN, login.name, is_exact=True)
         try:
@@ -207,11 +211,20 @@ class Logins(Requests):
             LOG.exception("the login handler %s failed", login.name)
             decision = _FAILED
         if inspect.isawaitable(decision):
-            self._deciding[work] = self._session.loop.create_task(self._wait(work, login, decision))
+            self._deciding.start(Job(work, now + login.timeout, None), self._wait, login, decision)
         else:
             self._decide(work, decision)
 
-    async def _wait(self, work: Work, login: Login, waits_for: Awaitable[Any]) -> None:
+    async def _wait(self, job: Job, login: Login, waits_for: Awaitable[Any]) -> None:
+        try:
+            if await self._deciding.begin(job, waits_for):
+                # The handler has the login already, but has not run yet.
+                object.__setattr__(login, "timeout", job.deadline - self._session.backlog.clock())
+                await self._decide_in_time(job, login, waits_for)
+        finally:
+            self._deciding.end(job)
+
+    async def _decide_in_time(self, job: Job, login: Login, waits_for: Awaitable[Any]) -> None:
         decision, deadline = _FAILED, asyncio.timeout(login.timeout)
         try:
             async with deadline:
@@ -221,19 +234,15 @@ class Logins(Requests):
                 raise
             LOG.exception("the login handler %s failed", login.name)
         # The node's timer may fire after this one, so a reply could preempt auth.on_timeout.
-        if self._deciding.pop(work, None) is not None and not deadline.expired():
-            self._decide(work, decision)
+        if self._deciding.is_wanted(job) and not deadline.expired():
+            self._decide(job.work, decision)
 
     def _decide(self, work: Work, decision: Any) -> None:
         if not isinstance(decision, Decision):
             decision = Decision(DENY)
-        work[0].say(Kind.DECISION, wire.encode("decision", {
+        work[0].reply(Kind.DECISION, wire.encode("decision", {
             "code": decision.code, "lasts_ms": decision.lasts_ms, "claims": decision.claims,
             "retry": decision.retry}), decision.body, work[1])
-
-    def _forget_logins(self, channel: Channel) -> None:
-        for work in [work for work in self._deciding if work[0] is channel]:
-            self._session.cancel(self._deciding.pop(work))
 
     def _missing(self, _: Channel, message: Message) -> None:
         fields = wire.decode("missing_topic", message.fields)

@@ -34,8 +34,8 @@ class Opened:
 @dataclass(frozen=True)
 class Withdrawn:
     """The cluster has ended a registration, because a permission was revoked or an operator
-    requested it. Unless the program stops it, the client requests a handler, listener or room again
-    when the session moves or is replaced."""
+    requested it. Unless the program stops it, the client retries a handler every 1 to 5 s, and
+    requests a listener or room again when the session moves or is replaced."""
 
     what: str  # "handler", "subscription", "listener"; "room": this client is not in it any more
     path: str  # or selector; of a listener: "sessions", "members" or a room

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import inspect
+import math
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, field
 from functools import lru_cache
@@ -15,6 +16,7 @@ from .channel import Channel
 from .durations import Duration, seconds
 from .errors import Error, Reject, code_of, error_of
 from .feed import Feed
+from .jobs import Job, Jobs, Work
 from .numbers import Code, Kind, Type
 from .paths import normal_path
 from .records import NOBODY, NodeAnswer, Previous, answers_of
@@ -26,6 +28,7 @@ from .wire import Message, SessionId
 TO_PATH, TO_SESSION = 1, 4  # kinds of handlers, as REGISTER has them
 TEXT_BYTES = 1024  # of what a handler says to a refused caller
 WAIT_PAUSE_S = 0.05  # between two attempts to find a handler
+_SHUTTING_DOWN = "the client is shutting down, and registers no handlers"
 _NOT_SERVED = {Code.NO_HANDLER, Code.UNHANDLED, Code.OFFLINE}
 
 
@@ -73,7 +76,6 @@ class Parts:
 
 
 RequestHandler = Callable[[Request], Any]
-Work = tuple[Channel, int]  # a request at work: which node waits for it, under which number
 
 
 @lru_cache(maxsize=1024)
@@ -99,13 +101,15 @@ class Requests:
         self._handlers: dict[tuple[int, str], tuple[Any, Standing]] = {}
         # Handlers that serve what is in transit, until the node has confirmed their end.
         self._stopping: dict[tuple[int, str], tuple[Any, Standing]] = {}
-        self._at_work: dict[Work, asyncio.Task[None]] = {}
+        self._at_work = Jobs(self._session)
         receivers = self._session.receivers
         receivers[Kind.REQUEST] = self._requested
-        receivers[Kind.REQUESTS] = self._requested_many
         receivers[Kind.CANCEL] = self._cancelled
         receivers[Kind.UNREGISTER] = self._unregistered
-        self._session.left.append(self._forget_requests)
+        backlog = self._session.backlog
+        self._session.left += self._at_work.cancel_all, backlog.drop_work
+        self._session.leaving.append(backlog.drop_work)
+        self._session.connected.append(backlog.resume)
 
     # ---- asking ----
 
@@ -189,7 +193,8 @@ class Requests:
 
         handler(request) returns the response, and may be async. Raising Reject(text) refuses the
         request; any other exception becomes HANDLER_ERROR. The handler is cancelled if the caller
-        stops waiting.
+        stops waiting, and is not started for a request that has expired. If the node withdraws it,
+        the client registers it again once that is permitted.
         is_direct, or direct: handle only requests addressed to this session and exactly this path
         is_shared: distribute requests evenly among the path's handlers on all nodes
         keys, or properties: the sender's properties to include, separated by commas. *F selects all
@@ -201,8 +206,11 @@ class Requests:
     async def _serve(self, kind: int, path: str, handler: Callable[..., Any], **fields: Any
                      ) -> Stop:
         """Registers a handler of any kind."""
+        if self._session.is_shutting_down:
+            self._session.check()
+            raise Error(Code.SESSION_CLOSED, _SHUTTING_DOWN, is_sent=False)
         former = self._handlers.get((kind, path))
-        if former is not None and not former[1].is_withdrawn:
+        if former is not None and not former[1].was_withdrawn:
             raise Error(Code.HANDLER_CONFLICT, f"this client already serves {path}")
         return await self._register(kind, handler, Standing(Kind.REGISTER, fields_of(
             {"kind": kind, "path": path, **fields}, "registration"), path))
@@ -212,13 +220,18 @@ class Requests:
         self._session.check_loop()
         key = kind, standing.path
         former = self._handlers.get(key)
-        if former is not None:
+        if former is not None and former[1].is_withdrawn:
             self._session.standings.forget(former[1])
+        elif former is not None:  # the client has tried to restore it, so the node may have it
+            self._session.check()
+            self._session.standings.give_up(former[1])
         self._handlers[key] = entry = handler, standing
         try:
             await self._session.standings.begin(standing)
         except BaseException:
-            if self._handlers.get(key) is entry:
+            # After a shutdown has interrupted the registration, requests may still be in transit.
+            is_serving = self._session.is_shutting_down and standing.is_handler()
+            if self._handlers.get(key) is entry and not is_serving:
                 del self._handlers[key]
             raise
 
@@ -230,6 +243,8 @@ class Requests:
 
     async def _unregister(self, key: tuple[int, str]) -> None:
         self._session.check_loop()
+        if self._session.is_shutting_down:  # it is withdrawn, and must serve what is in transit
+            return
         self._stopping[key] = entry = self._handlers.pop(key)
         session, former = self._session, None
         if session.former is not None:  # during a move, the old node routes to the handler too
@@ -251,6 +266,22 @@ class Requests:
             raise Error(Code.INVALID_ARGUMENT, f"this client does not serve {path}")
         await self._unregister(key)
 
+    def _withdraw_handlers(self) -> list[asyncio.Future[Message]]:
+        """Unregisters all handlers for good, but keeps them for what still arrives. Returns the
+        nodes' confirmations."""
+        session, confirmations = self._session, []
+        session.is_shutting_down = True
+        for _, standing in self._handlers.values():
+            if not standing.is_handler():
+                continue
+            if not standing.first.done():
+                session.here.end_call(standing.number, Code.SESSION_CLOSED, _SHUTTING_DOWN)
+            session.standings.forget(standing)
+            for channel in filter(None, (session.here, session.former)):
+                confirmations.append(session.send(Kind.UNREGISTER, standing.fields, b"", math.inf,
+                                                  True, channel)[1])
+        return confirmations
+
     def _find_handler(self, kind: int, path: str, is_exact: bool = False) -> Any:
         """Returns the handler of the path or of the nearest path above it, or None."""
         while path:
@@ -259,11 +290,6 @@ class Requests:
                 return found[0]
             path = "" if is_exact else path.rpartition("/")[0]
         return None
-
-    def _requested_many(self, channel: Channel, message: Message) -> None:
-        for at, value in enumerate(wire.pack_values(message.body)):
-            self._requested(channel, Message(Kind.REQUEST, 0, message.correlation + at,
-                                             message.fields, value))
 
     def _requested(self, channel: Channel, message: Message) -> None:
         work = channel, message.correlation
@@ -276,6 +302,12 @@ class Requests:
         except wire.Malformed as why:
             self._respond(work, Code.REJECTED, f"the client can't read the request: {why}")
             return
+        deadline = math.inf
+        if request.timeout:
+            deadline = channel.read_at + request.timeout
+            request.timeout -= self._session.backlog.clock() - channel.read_at
+            if request.timeout <= 0:  # the node reports the timeout
+                return
         handler = self._find_handler(TO_SESSION if request.is_direct else TO_PATH, request.path,
                                      request.is_direct)
         if handler is None:
@@ -289,31 +321,31 @@ class Requests:
         except FAILURES as why:
             self._failed(work, request.path, why)
             return
-        size = len(message.body) + len(message.fields)
-        self._session.window.hold(size)
-        self._at_work[work] = self._session.loop.create_task(
-            self._finish(work, request.path, answer, size))
+        self._at_work.start(Job(work, deadline, len(message.body) + len(message.fields)),
+                            self._finish, request, answer)
 
-    async def _finish(self, work: Work, path: str, answer: Awaitable[Any], size: int) -> None:
+    async def _finish(self, job: Job, request: Request, answer: Awaitable[Any]) -> None:
         """Answers when the handler has finished, unless nobody waits any more."""
+        jobs, path = self._at_work, request.path
         try:
-            value = await answer
-            if work in self._at_work:
-                self._answer(work, value)
+            if await jobs.begin(job, answer):
+                if job.deadline < math.inf:
+                    request.timeout = max(job.deadline - self._session.backlog.clock(), 0)
+                value = await answer
+                if jobs.is_wanted(job):
+                    self._answer(job.work, value)
         except FAILURES as why:
             if is_own_cancellation(why):
                 raise
-            if work in self._at_work:
-                self._failed(work, path, why)
+            if jobs.is_wanted(job):
+                self._failed(job.work, path, why)
         finally:
-            if self._at_work.get(work) is asyncio.current_task():
-                del self._at_work[work]
-            self._session.release(size)
+            jobs.end(job)
 
     def _answer(self, work: Work, value: Any) -> None:
         kind, body = value_encode(b"" if value is None else value)
         self._session.check_size(len(body) + TEXT_BYTES)
-        work[0].say(Kind.RESPONSE, _OK_FIELDS[Type(kind)], body, work[1])
+        work[0].reply(Kind.RESPONSE, _OK_FIELDS[Type(kind)], body, work[1])
 
     def _failed(self, work: Work, path: str, why: BaseException) -> None:
         if isinstance(why, Reject):
@@ -324,24 +356,21 @@ class Requests:
 
     def _respond(self, work: Work, code: Code, text: str) -> None:
         text = text.replace("\0", " ").encode(errors="replace")[:TEXT_BYTES].decode(errors="ignore")
-        work[0].say(Kind.RESPONSE, wire.encode("response", {"outcome": code, "message": text}), b"",
-                    work[1])
+        work[0].reply(Kind.RESPONSE, wire.encode("response", {"outcome": code, "message": text}),
+                      b"", work[1])
 
     def _cancelled(self, channel: Channel, message: Message) -> None:
-        task = self._at_work.pop((channel, message.correlation), None)
-        if task is not None:
-            self._session.cancel(task)
-
-    def _forget_requests(self, channel: Channel) -> None:
-        """Ends the work for a node that is gone: nobody waits for it."""
-        for work in [work for work in self._at_work if work[0] is channel]:
-            self._session.cancel(self._at_work.pop(work))
+        work = channel, message.correlation
+        self._session.backlog.cancel(work)
+        self._at_work.cancel(work)
 
     def _unregistered(self, _: Channel, message: Message) -> None:
         """The node has ended a registration: the session may not have it any more."""
         fields = wire.decode("registration", message.fields)
         found = self._handlers.get((fields["kind"], fields["path"]))
-        if found is not None and found[1].is_answered:
+        if found is not None and found[1].recovery_pause:  # this may overtake an attempt's DONE
+            self._session.standings.recover(found[1])
+        elif found is not None and found[1].is_answered:
             self._session.standings.withdrawn(found[1])
 
 

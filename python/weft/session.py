@@ -22,6 +22,7 @@ from typing import Any
 from . import ownership, wire
 from .acks import Acks
 from .attempts import Attempts
+from .backlog import Backlog
 from .callbacks import LOG, notify
 from .channel import Channel
 from .credentials import Credentials, NoCredentials
@@ -104,6 +105,7 @@ class Session:
         self.opened: asyncio.Future[None] = self.loop.create_future()
         self.closed: asyncio.Future[Closed] = self.loop.create_future()
         self.window = Window(options.window, options.window_bytes)
+        self.backlog = Backlog(self.window, self.grant)
         self.here = self._new_channel()
         self.former: Channel | None = None  # of a node that drains, and ends what it began
         self.receivers: dict[int, Callable[[Channel, Message], None]] = {}
@@ -115,6 +117,7 @@ class Session:
         self.connected: list[Callable[[], None]] = []  # called for each connection with a session
         self.resent: set[int] = set()  # calls that their owner encodes again for another node
         self.user: object = object()  # replaced by each login; None during one
+        self.is_shutting_down = False  # its handlers are withdrawn for good
         self.is_leaving = False  # the client is closing or closed
         self.leaving: list[Callable[[], None]] = []  # called when that begins
         self.stops: set[Callable[[], None]] = set()  # called when the client closes
@@ -145,7 +148,7 @@ class Session:
         self._renewal: asyncio.Task[None] | None = None
 
     def _new_channel(self) -> Channel:
-        return Channel(self.window, self._receive, self._break)
+        return Channel(self.window, self.backlog, self._receive, self._break)
 
     # ---- calls ----
 
@@ -755,6 +758,7 @@ class Session:
         """Leaves the session to another process. Its calls end if this one runs the loop again."""
         if not self.closed.done():
             self.is_abandoned, self.here.is_open = True, False
+            self.backlog.abandon()
             if not self.loop.is_closed():
                 self.loop.call_soon_threadsafe(self._end_abandoned)
 

@@ -29,6 +29,9 @@ RETRY_S, RETRY_MAX_S = 0.1, 5.0
 # With the option `retry`, a first call that is refused with NOT_READY is retried until its timeout.
 # A node below writes.min_members refuses it, and soon catches up or sends the client to another.
 FIRST_CALL_RETRY_S = 0.25
+# A withdrawn handler is registered again, because its permission may return. With their jitter, the
+# pauses grow from 1 s to at most 5 s.
+RECOVERY_S, RECOVERY_MAX_S, RECOVERY_JITTER = 1.0, 4.0, 1.25
 
 Confirmation = Coroutine[Any, Any, None]  # waits for the node's answer, and raises its refusal
 
@@ -44,6 +47,8 @@ class Standing:
         self.retry: asyncio.TimerHandle | None = None  # after a temporary refusal
         self.retry_until = 0.0  # the last time at which a refused first call is retried
         self.is_withdrawn = False  # the node has ended it; the next one may take it
+        self.was_withdrawn = False  # at any time, so the program may consider it ended
+        self.recovery_pause = 0.0  # before the next attempt to restore a withdrawn handler, if any
         self.is_ended_by_owner = False  # give_up() does not end it at the node
         self.first: asyncio.Future[Message] = asyncio.get_running_loop().create_future()
         self.says: Callable[[], tuple[bytes, bytes]] = lambda: (fields, b"")  # fields and body
@@ -52,6 +57,10 @@ class Standing:
 
     def __str__(self) -> str:
         return f"the {self.what} {self.path}"
+
+    def is_handler(self) -> bool:
+        """Whether it is a handler of any kind. Rooms are registered too, but are none."""
+        return self.what == _WHAT[Kind.REGISTER]
 
     def is_refused(self) -> bool:
         """Whether the node has answered with an error."""
@@ -134,7 +143,7 @@ class Standings:
         self._session.here.say(standing.kind, *standing.says(), standing.number, wire.WANTS_ANSWER)
 
     def _retry(self, standing: Standing, pause: float) -> None:
-        if standing in self.all and not self._session.closed.done():
+        if standing in self.all and not self._session.is_leaving:
             self.repeat(standing, pause)
 
     def _answered(self, standing: Standing, pause: float, message: Message) -> None:
@@ -143,6 +152,15 @@ class Standings:
         if (message.kind == Kind.ERROR and not standing.first.done() and
                 loop.time() < standing.retry_until and error_of(message).code == Code.NOT_READY):
             standing.retry = loop.call_later(FIRST_CALL_RETRY_S, self._retry, standing, pause)
+            return
+        if standing.recovery_pause:
+            error = error_of(message) if message.kind == Kind.ERROR else None
+            # A conflict means that this node has the handler: only a former one had withdrawn it.
+            if error is not None and error.code != Code.HANDLER_CONFLICT:
+                self.recover(standing, error.retry_after or 0)
+            else:
+                standing.recovery_pause, standing.is_answered = 0, True
+                LOG.info("%s is registered again", standing)
             return
         is_repetition = standing.first.done() and not standing.is_answered
         if is_repetition and message.kind == Kind.ERROR:
@@ -164,11 +182,24 @@ class Standings:
 
     def withdrawn(self, standing: Standing, error: Error | None = None) -> None:
         """The node has ended it."""
-        standing.is_withdrawn = True
+        standing.is_withdrawn = standing.was_withdrawn = True
+        if standing.is_handler():
+            self.recover(standing)
         LOG.warning("the node ends %s: %s", standing,
                     error or "the session may not have it any more, or another one has ended it")
         notify(self._session.options.ended, Withdrawn(standing.what, standing.path, error))
         standing.when_withdrawn(error)
+
+    def recover(self, standing: Standing, retry_after: float = 0) -> None:
+        """Schedules the next attempt to register a withdrawn handler, and ignores earlier ones."""
+        self._session.here.streams.pop(standing.number, None)
+        if standing.retry is not None:
+            standing.retry.cancel()
+        pause = standing.recovery_pause or RECOVERY_S
+        standing.recovery_pause = min(2 * pause, RECOVERY_MAX_S)
+        standing.retry = self._session.loop.call_later(
+            max(pause, retry_after) * random.uniform(1, RECOVERY_JITTER), self._retry, standing,
+            RETRY_S)
 
     def forget(self, standing: Standing) -> None:
         """Does not say it any more."""

@@ -241,6 +241,9 @@ class WebSocket(Link, asyncio.Protocol):
         if self._opening is None or self._opening.done():
             self._read()
 
+    def is_receiving(self) -> bool:
+        return bool(self._input) or self._message is not None
+
     def connection_lost(self, why: Exception | None) -> None:
         if self._transport is None:
             return

@@ -184,6 +184,10 @@ class Link:
         if self.node is not None:
             self.on_frame(frame)
 
+    def is_receiving(self) -> bool:
+        """Frames arrive whole."""
+        return False
+
     def has_moved(self) -> bool:
         """No bytes are on their way."""
         return False

@@ -93,6 +93,17 @@ def all_six_run_as_they_stand(mesh):
         program.wait_exit()
 
 
+def the_worker_stops_on_sigterm(mesh):
+    a = mesh.start("a")
+    mesh.wait_ready(a)
+    program = section("Graceful shutdown", a.clients)
+    program = program.replace("principal='ada', credentials='open sesame'", "")
+    worker = run(mesh, {"worker": program}, "worker")
+    check(mesh.ctl(a, "req", "--wait", "20s", "jobs", "1")[0] == "done\n", "it answers")
+    worker.signal(signal.SIGTERM)
+    check(printed(worker) == "finished\n", "it shuts down")
+
+
 def those_of_the_sections_run_too(mesh):
     """They log in by a handler, which is itself an example."""
     pair, path = Pair(mesh, "live", ECDSA), os.path.join(mesh.folder, "auth.json")
@@ -142,4 +153,5 @@ async def fetch_token():
 
 if __name__ == "__main__":
     _web.need_port()
-    run_tests([all_six_run_as_they_stand, those_of_the_sections_run_too])
+    run_tests([all_six_run_as_they_stand, the_worker_stops_on_sigterm,
+               those_of_the_sections_run_too])

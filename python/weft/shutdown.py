@@ -1,0 +1,70 @@
+"""shutdown.py - decides when a worker that has withdrawn its handlers has finished its work."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Sized
+
+from .channel import Channel
+from .jobs import CURRENT, Job, Jobs
+from .session import POLL_S, Session
+from .wire import Message
+
+
+class Shutdown:
+    """The progress of a graceful shutdown, which all calls of Client.shutdown() share.
+    stopping: the handlers that the program itself is unregistering"""
+
+    def __init__(self, session: Session, jobs: list[Jobs], stopping: Sized) -> None:
+        self.confirmations: list[asyncio.Future[Message]] = []  # the replies to UNREGISTER
+        self.is_complete = True  # no work has been cut off
+        self._session, self._jobs, self._stopping = session, jobs, stopping
+        self._callers: set[Job] = set()  # handlers that have called shutdown() themselves
+        session.leaving.insert(0, self._note_close)  # both run before the work is dropped
+        session.left.insert(0, self._note_loss)
+
+    def _all_jobs(self) -> list[Job]:
+        return [job for jobs in self._jobs for job in jobs.values()]
+
+    def enlist_caller(self) -> bool:
+        """Returns whether the caller is a handler of this client. Such handlers do not wait for
+        themselves or for each other."""
+        job = CURRENT.get()
+        if job is None or not any(jobs.is_wanted(job) for jobs in self._jobs):
+            return False
+        self._callers.add(job)
+        return True
+
+    def _has_work(self, is_handler: bool = False) -> bool:
+        session = self._session
+        return (session.backlog.has_work() or
+                any(not (is_handler and job in self._callers) for job in self._all_jobs()) or
+                any(each.outbox.answer_bytes for each in (session.here, session.former) if each))
+
+    def _is_withdrawn(self) -> bool:
+        """Returns whether no further request can arrive."""
+        return not self._session.here.is_open or (
+            not self._stopping and all(each.done() for each in self.confirmations))
+
+    async def wait(self, deadline: float, is_handler: bool) -> bool:
+        """Waits until all work has finished, the client closes or the deadline passes. Returns
+        whether nothing is left or was lost."""
+        session = self._session
+        while not session.is_leaving:
+            is_done = self._is_withdrawn() and not self._has_work(is_handler)
+            # Closing at the new node could overtake the responses that were sent to the former one.
+            if (is_done and session.former is None) or session.loop.time() >= deadline:
+                self.is_complete &= is_done
+                break
+            await asyncio.sleep(POLL_S)
+        return self.is_complete
+
+    def _note_close(self) -> None:
+        if self._session.is_shutting_down and self._has_work():
+            self.is_complete = False
+
+    def _note_loss(self, channel: Channel) -> None:
+        if self._session.is_shutting_down and (
+                self._session.backlog.has_work(channel) or
+                any(job.work[0] is channel for job in self._all_jobs())):
+            self.is_complete = False

@@ -1,0 +1,382 @@
+"""workers.py - handlers that are slow, hang, stop or lose their permission, against nodes in this
+process. A handler blocks by advancing the virtual clock."""
+
+import asyncio
+import contextvars
+import unittest
+
+from _client import ClientTest, until
+
+import weft
+from weft import wire
+from weft.numbers import Code, Kind, Reason, Type
+
+
+def request(number, timeout_ms=10000, path="job"):
+    fields = wire.encode("request", {"path": path, "type": Type.STRING, "timeout_ms": timeout_ms})
+    return wire.message(Kind.REQUEST, fields, str(number).encode(), number)
+
+
+def login(number, timeout_ms=10000):
+    fields = wire.encode("authenticate", {"name": "shop", "principal": str(number),
+                                          "timeout_ms": timeout_ms})
+    return wire.message(Kind.AUTHENTICATE, fields, b"", number)
+
+
+def cancel(number):
+    return wire.message(Kind.CANCEL, b"", b"", number)
+
+
+class WorkerTest(ClientTest):
+    async def asyncSetUp(self):
+        await super().asyncSetUp()
+        self.node, self.loop = self.nodes[0], asyncio.get_running_loop()
+        self.window, self.gate = self.client._session.window, asyncio.Event()
+
+    def arrive(self, *messages, node=None):
+        """Delivers one frame when the client next reads its socket."""
+        self.loop.call_later(0, (node or self.node).links[-1].hear,
+                             wire.ENVELOPE + b"".join(messages), context=contextvars.Context())
+
+    def answered(self, kind=Kind.RESPONSE):
+        return [each.correlation for each in self.node.heard if each.kind == kind]
+
+    def block(self, incoming):
+        self.seen.append(int(incoming.value))
+        self.loop.clock.now += 0.1
+
+    async def gated(self, incoming):
+        self.seen.append(int(incoming.value))
+        await self.gate.wait()
+
+
+class BlockingHandlers(WorkerTest):
+    async def serve(self, handler):
+        await self.client.handle("job", handler)
+
+    async def test_expired_requests_never_start(self):
+        left = []
+        await self.serve(lambda each: (left.append(each.timeout), self.block(each))[1])
+        self.arrive(*(request(n, 250) for n in range(1, 9)), request(9))
+        await until(lambda: 9 in self.answered())
+        self.assertEqual((self.seen, self.answered()), ([1, 2, 3, 9], [1, 2, 3, 9]))
+        self.assertEqual([round(each, 2) for each in left], [0.25, 0.15, 0.05, 9.7])
+        self.assertEqual(self.window.held, 0)
+
+    async def test_a_cancel_in_the_socket_is_read_first(self):
+        def work(incoming):
+            if incoming.value == "1":
+                for message in request(3), request(4), cancel(2), cancel(3):
+                    self.arrive(message)
+            self.block(incoming)
+
+        await self.serve(work)
+        self.arrive(request(1), request(2))
+        await until(lambda: 4 in self.answered())
+        self.assertEqual((self.seen, self.window.held), ([1, 4], 0))
+
+    async def test_each_response_leaves_before_the_next_handler(self):
+        delivered = []
+        await self.serve(lambda each: (delivered.append(len(self.answered())), self.block(each))[1])
+        self.arrive(*map(request, range(1, 121)))
+        await asyncio.sleep(30)
+        self.assertEqual(delivered, list(range(100)))
+
+    async def test_waiting_requests_are_dropped_with_their_node(self):
+        def work(incoming):
+            self.block(incoming)
+            self.node.is_down = True
+            self.loop.call_soon(self.node.links[-1].cut)
+
+        await self.serve(work)
+        self.arrive(request(1), request(2))
+        await until(lambda: len(self.opened) == 2)
+        await asyncio.sleep(1)
+        self.assertEqual((self.seen, self.window.held), ([1], 0))
+
+    async def test_waiting_requests_continue_after_a_resumption(self):
+        def work(incoming):
+            self.block(incoming)
+            if incoming.value == "1":
+                self.loop.call_soon(self.node.links[-1].cut)
+
+        await self.serve(work)
+        self.arrive(*map(request, range(1, 5)))
+        await until(lambda: 4 in self.answered())
+        self.assertEqual((self.seen, self.window.held), ([1, 2, 3, 4], 0))
+
+    async def test_close_starts_no_waiting_request(self):
+        await self.serve(self.block)
+        self.arrive(*map(request, range(1, 50)))
+        await until(lambda: self.seen)
+        started = len(self.seen)
+        await self.client.close()
+        await asyncio.sleep(1)
+        self.assertEqual((len(self.seen), self.window.held), (started, 0))
+
+
+class BlockingAsyncHandlers(BlockingHandlers):
+    async def serve(self, handler):
+        async def call(incoming):
+            return handler(incoming)
+
+        await self.client.handle("job", call)
+
+    async def test_a_response_leaves_although_other_handlers_have_woken(self):
+        sent, link = [], self.node.links[-1]
+        link.send = lambda frame, send=link.send: (sent.append(len(self.seen)), send(frame))[1]
+
+        async def work(incoming):
+            await self.gate.wait()
+            self.block(incoming)
+
+        await self.client.handle("job", work)
+        self.arrive(request(1), request(2), request(3))
+        await asyncio.sleep(0.1)
+        self.gate.set()
+        await until(lambda: len(self.answered()) == 3)
+        self.assertLessEqual({1, 2, 3}, set(sent))
+
+
+class Waiting(WorkerTest):
+    def update(self):
+        return wire.message(Kind.UPDATE, wire.encode("topic_update", {
+            "path": "t", "type": Type.STRING, "term": 1, "instance": 1, "n": 1}), b"update")
+
+    async def test_callbacks_keep_their_order(self):
+        await self.client.handle("job", self.block)
+        await self.watch("t")
+        self.arrive(request(1), request(2), self.update(), request(3))
+        await until(lambda: len(self.seen) == 4)
+        self.assertEqual(self.seen, [1, 2, "update", 3])
+
+    async def test_waiting_messages_survive_a_resumption(self):
+        await self.client.handle("job", self.block)
+        await self.watch("t")
+        self.node.links[-1].hear(wire.ENVELOPE + request(1) + request(2) + self.update())
+        await self.cut(self.node)
+        await until(lambda: 2 in self.answered())
+        self.assertEqual((self.seen, self.window.held), ([1, "update", 2], 0))
+
+    async def test_a_timely_answer_does_not_expire_in_the_backlog(self):
+        await self.client.handle("job", self.block)
+        self.node.is_slow = True
+        call = asyncio.create_task(self.client.request("other", timeout=1))
+        await until(lambda: self.node.count(Kind.REQUEST))
+        self.arrive(*map(request, range(1, 31)), wire.message(
+            Kind.RESPONSE, wire.encode("response", {"outcome": Code.OK, "type": Type.STRING}), b"x",
+            self.answered(Kind.REQUEST)[0]))
+        self.assertEqual(await call, "x")
+
+    async def test_expired_logins_never_start(self):
+        def decide(attempt):
+            self.seen.append(int(attempt.principal))
+            self.loop.clock.now += 0.1
+            return attempt.allow()
+
+        async def decide_later(attempt):
+            return decide(attempt)
+
+        for handler in decide, decide_later:
+            self.seen.clear()
+            self.node.heard.clear()
+            stop = await self.client.handle_logins("shop", handler)
+            self.arrive(*(login(n, 150) for n in range(1, 5)), login(5))
+            await until(lambda: 5 in self.answered(Kind.DECISION))
+            self.assertEqual(self.seen, [1, 2, 5])
+            await stop()
+
+    async def test_hung_handlers_free_the_window_without_a_cancel(self):
+        async def hang(_):
+            try:
+                await self.gate.wait()
+            except asyncio.CancelledError:
+                self.seen.append("cancelled")
+                await self.gate.wait()
+
+        await self.client.close()
+        self.client = self.new_client(window=16)
+        await self.client.open()
+        self.window = self.client._session.window
+        await self.client.handle("job", hang)
+        self.arrive(*(request(n, 200) for n in range(1, self.window.messages_max + 1)))
+        await until(self.window.is_full)
+        self.node.heard.clear()
+        await asyncio.sleep(1)
+        self.assertTrue(self.node.count(Kind.GRANT))
+        self.assertEqual((self.window.held, len(self.seen)), (0, self.window.messages_max))
+        self.gate.set()
+        await asyncio.sleep(0.1)
+        self.assertEqual((self.window.held, self.answered()), (0, []))
+
+
+class Shutdown(WorkerTest):
+    async def begin(self, **options):
+        """Begins a shutdown while one request is running."""
+        await self.client.handle("job", self.gated)
+        self.arrive(request(1))
+        await until(lambda: self.seen)
+        task = asyncio.create_task(self.client.shutdown(**options))
+        await asyncio.sleep(0.1)
+        return task
+
+    async def test_it_withdraws_finishes_and_closes(self):
+        async def decide(attempt):
+            await asyncio.sleep(2)
+            return attempt.allow()
+
+        await self.client.handle("direct", print, direct=True)
+        await self.client.handle_missing("t", print)
+        await self.client.handle_logins("shop", decide)
+        self.arrive(login(7))
+        task = await self.begin()
+        self.assertEqual(self.node.count(Kind.UNREGISTER), 4)
+        self.assertEqual(await self.client.request("other", "calls work"), "calls work")
+        with self.assertRaises(weft.Error) as refused:
+            await self.client.handle("new", print)
+        self.assertEqual(refused.exception.code, Code.SESSION_CLOSED)
+        self.gate.set()
+        self.assertEqual(await asyncio.gather(task, self.client.shutdown()), [True, True])
+        self.assertEqual((self.answered(), self.answered(Kind.DECISION)), ([1], [7]))
+        self.assertEqual(self.node.count(Kind.GOODBYE), 1)
+        self.assertEqual((await self.client.wait_closed()).reason, Reason.CLOSED_BY_CLIENT)
+        self.assertTrue(await self.client.shutdown())
+
+    async def test_it_serves_until_the_node_confirms(self):
+        await self.client.handle("job", self.block)
+        self.node.is_slow = True
+        task = asyncio.create_task(self.client.shutdown())
+        await asyncio.sleep(1)
+        await self.client.unhandle("job")
+        self.arrive(request(1), request(2), request(3),
+                    wire.message(Kind.DONE, b"", b"", self.answered(Kind.UNREGISTER)[0]))
+        self.assertTrue(await task)
+        self.assertEqual((self.seen, self.answered()), ([1, 2, 3], [1, 2, 3]))
+
+    async def test_the_limit_cancels_the_rest(self):
+        self.assertFalse(await (await self.begin(timeout=1)))
+        await until(lambda: self.window.held == 0)
+        self.assertEqual((self.answered(), self.client.is_open), ([], False))
+
+    async def test_close_ends_it(self):
+        task = await self.begin(timeout=1000)
+        await self.client.close()
+        self.assertFalse(await asyncio.wait_for(task, 1))
+
+    async def test_a_handler_may_call_it(self):
+        async def stop(_):
+            return await asyncio.wait_for(self.client.shutdown(1000), 5)
+
+        await self.client.handle("stop", stop)
+        await self.client.handle("job", lambda _: asyncio.sleep(1))
+        self.arrive(request(1), request(2, path="stop"), request(3, path="stop"))
+        await asyncio.wait_for(self.client.wait_closed(), 2)
+        self.assertEqual([each.body for each in self.node.heard if each.kind == Kind.RESPONSE],
+                         [b"", b"true", b"true"])
+
+    async def test_it_needs_no_connection(self):
+        self.assertTrue(await self.new_client().shutdown())
+        await self.client.handle("job", print)
+        self.mesh.is_down = True
+        self.node.links[-1].cut()
+        self.assertTrue(await asyncio.wait_for(self.client.shutdown(), 1))
+
+    async def test_a_response_waits_for_the_resumption(self):
+        task = await self.begin()
+        self.mesh.is_down = True
+        self.node.links[-1].cut()
+        self.gate.set()
+        await asyncio.sleep(0.02)
+        self.nodes[1].is_down = self.nodes[2].is_down = True
+        self.mesh.is_down = False
+        self.assertTrue(await task)
+        self.assertEqual(self.answered(), [1])
+
+    async def test_a_move_restores_no_handler(self):
+        task = await self.begin()
+        await self.drain()
+        self.gate.set()
+        await until(self.answered)
+        self.end_former()
+        self.assertTrue(await task)
+        self.assertEqual(sum(node.count(Kind.REGISTER) for node in self.nodes), 1)
+
+    async def test_work_that_is_lost_with_its_node_has_not_finished(self):
+        task = await self.begin()
+        self.node.is_down = True
+        self.node.links[-1].cut()
+        self.assertFalse(await task)
+
+    async def test_it_ends_a_pending_registration(self):
+        self.node.is_slow = True
+        pending = asyncio.create_task(self.client.handle("job", print))
+        await asyncio.sleep(0.1)
+        self.node.is_slow = False
+        self.assertTrue(await self.client.shutdown())
+        with self.assertRaises(weft.Error):
+            await pending
+
+
+class Withdrawal(WorkerTest):
+    async def asyncSetUp(self):
+        await super().asyncSetUp()
+        self.stop = await self.client.handle("job", self.block)
+        self.node.heard.clear()
+        self.withdraw()
+
+    def withdraw(self):
+        self.node.say(Kind.UNREGISTER, "registration", kind=1, path="job")
+
+    async def attempt(self):
+        async with asyncio.timeout(10):
+            while not self.node.count(Kind.REGISTER):
+                await asyncio.sleep(0.02)
+        return (await self.taken(self.node, Kind.REGISTER))[0].correlation
+
+    async def test_it_is_retried_quietly_with_backoff(self):
+        self.node.is_slow = True
+        for least, most in (1, 1.3), (2, 2.6), (4, 5.1), (4, 5.1):
+            began = self.loop.time()
+            number = await self.attempt()
+            self.assertTrue(least - 0.01 <= self.loop.time() - began <= most)
+            self.node.say(Kind.ERROR, "client_error", number=number, code=Code.ACCESS_DENIED)
+        self.node.say(Kind.DONE, number=await self.attempt())
+        await asyncio.sleep(20)
+        self.assertEqual((self.node.count(Kind.REGISTER), len(self.ended)), (0, 1))
+        self.withdraw()
+        self.assertEqual(self.ended, [weft.Withdrawn("handler", "job")] * 2)
+
+    async def test_a_withdrawal_may_overtake_the_confirmation(self):
+        self.node.is_slow = True
+        number = await self.attempt()
+        self.withdraw()
+        self.node.say(Kind.DONE, number=number)
+        await self.attempt()
+        self.assertEqual(len(self.ended), 1)
+
+    async def test_unregistering_ends_the_attempts(self):
+        await self.stop()
+        await asyncio.sleep(20)
+        self.assertEqual(self.node.count(Kind.REGISTER), 0)
+
+    async def test_the_program_replaces_a_restored_handler(self):
+        for is_in_flight in False, True:
+            self.node.is_slow = is_in_flight
+            await self.attempt()
+            self.node.is_slow = False
+            self.node.heard.clear()
+            await self.client.handle("job", lambda _: "new")
+            await self.stop()  # belongs to the replaced one
+            self.arrive(request(1))
+            await asyncio.sleep(20)
+            heard = [each for each in self.node.heard if each.kind > Kind.GOODBYE]
+            self.assertEqual([(each.kind, each.body) for each in heard], [
+                (Kind.UNREGISTER, b""), (Kind.REGISTER, b""), (Kind.RESPONSE, b"new")])
+            with self.assertRaises(weft.Error):
+                await self.client.handle("job", print)
+            self.node.heard.clear()
+            self.withdraw()
+
+
+if __name__ == "__main__":
+    unittest.main()
