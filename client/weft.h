@@ -343,6 +343,18 @@ WEFT_EXPORT void weft_close(struct weft_client *client);
  * already ended. Afterwards the client is closed and can only be destroyed. */
 WEFT_EXPORT enum weft_error weft_close_wait(struct weft_client *client, int timeout_ms);
 
+/* Stops a worker gracefully. Withdraws all handlers, serves what arrives until the node has
+ * confirmed that, waits until every request and login is answered, and then closes as weft_close
+ * does, ending with `closed`. After timeout_ms (negative: never) it closes anyway, which cancels
+ * the rest. Calls still work meanwhile, but registering a handler returns WEFT_SESSION_CLOSED. It
+ * may be called in a callback, and repeatedly: the earliest time limit applies. */
+WEFT_EXPORT void weft_shutdown(struct weft_client *client, int timeout_ms);
+
+/* Like weft_shutdown, but blocks until the client is closed. Returns WEFT_OK if all was finished,
+ * or WEFT_TIMEOUT if the time limit or a close came first. Like other blocking calls, it returns
+ * WEFT_INVALID_ARGUMENT in a callback, and WEFT_SESSION_CLOSED if one destroys the client. */
+WEFT_EXPORT enum weft_error weft_shutdown_wait(struct weft_client *client, int timeout_ms);
+
 /* Returns the client's context: its own, or the one in its options. */
 WEFT_EXPORT struct weft_context *weft_context_of(struct weft_client *client);
 
@@ -463,8 +475,10 @@ struct weft_incoming {
 typedef void weft_request_fn(struct weft_client *client, const struct weft_incoming *incoming,
                              void *user);
 /* Reports the node's reply to a registration: after weft_handle, and at each new node. An error,
- * such as WEFT_ACCESS_DENIED, is not retried at that node, but you can register the path again. It
- * may also come after WEFT_OK, if the session's roles or the node's permissions change. */
+ * such as WEFT_ACCESS_DENIED, is not retried at that node, but you can register the path again.
+ * WEFT_ACCESS_DENIED may also come after WEFT_OK, if the session's roles or the node's permissions
+ * change. The library then registers the handler again every 1 to 5 s, without further reports,
+ * until that succeeds or you remove the handler. Registering the path yourself replaces it. */
 typedef void weft_registered_fn(struct weft_client *client, enum weft_error error,
                                 struct weft_text text, void *user);
 

@@ -2,7 +2,7 @@
  *
  * Each directory calls only itself and those below it:
  *     .        construction, event loop, message dispatch, blocking calls
- *     session  handshake, keepalive, failover, migration, teardown
+ *     session  handshake, keepalive, failover, migration, shutdown, teardown
  *     api      handlers, topics, subscriptions, emitted messages, rooms, events, control commands
  *     core     calls in flight, send buffer, dialling, timers
  *     net      transports, TLS, name resolution, server list
@@ -34,6 +34,7 @@
 #include "client/lib/session/keepalive.h"
 #include "client/lib/session/migration.h"
 #include "client/lib/session/session.h"
+#include "client/lib/session/shutdown.h"
 #include "client/weft.h"
 #include "client/weft_topics.h"
 #include "common/list.h"
@@ -90,9 +91,11 @@ struct weft_client {
     struct dial_ticket dial_ticket;
     struct connection connection; /* the current one */
     struct session_close closing;
+    struct shutdown shutdown;
     struct migration *migration;    /* while the node drains; NULL: none */
     struct weft_client *scouts_for; /* see migration.h; NULL: not a scout */
     enum slot_route reading_from;   /* the connection of the message being handled */
+    const struct reader *unread;    /* the rest of that message's frame */
     struct pending_input pending;
     struct servers servers;
     struct dialer dialer; /* for the current server */
@@ -180,6 +183,21 @@ static inline struct connection *client_connection(struct weft_client *client,
                                                    enum slot_route route)
 {
     return route == SLOT_FORMER ? &client->migration->former : &client->connection;
+}
+
+/* Subtracts from a timeout (0: none) how long the message being handled has waited since it was
+ * read. Returns false if it has expired. */
+static inline bool client_time_left(struct weft_client *client, uint32_t *timeout_ms)
+{
+    uint64_t read_ns = client_connection(client, client->reading_from)->transport.frame_ns;
+    uint64_t now_ns = reactor_callback_ns(client->context);
+    if (now_ns <= read_ns || read_ns == 0 || *timeout_ms == 0)
+        return true;
+    uint64_t waited_ms = (now_ns - read_ns) / 1000000U;
+    if (waited_ms >= *timeout_ms)
+        return false;
+    *timeout_ms -= (uint32_t)waited_ms;
+    return true;
 }
 
 static inline uint64_t client_ms_to_ns(uint64_t ms)

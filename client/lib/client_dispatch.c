@@ -9,6 +9,7 @@
 #include "client/lib/api/emit.h"
 #include "client/lib/api/events.h"
 #include "client/lib/api/handlers.h"
+#include "client/lib/api/logins.h"
 #include "client/lib/api/missing_topics.h"
 #include "client/lib/api/subscriptions.h"
 #include "client/lib/api/topics.h"
@@ -23,6 +24,7 @@
 #include "client/lib/session/keepalive.h"
 #include "client/lib/session/migration.h"
 #include "client/lib/session/session.h"
+#include "client/lib/session/shutdown.h"
 #include "proto/pack.h"
 
 enum { FRAMES_AT_ONCE_MAX = 16 };
@@ -98,6 +100,40 @@ static void on_move(struct weft_client *client, struct span addresses)
     migration_begin(client);
 }
 
+/* Catches up with the socket if the client may have fallen behind. Returns false if a shutdown has
+ * run out of time, so that no handler is to be started. */
+static bool prepare_handler(struct weft_client *client, struct connection *connection)
+{
+    uint64_t now_ns = reactor_callback_ns(client->context);
+    if (now_ns < connection->caught_up_ns + REACTOR_STALL_NS)
+        return true;
+    connection_catch_up(client, connection, reader_rest(client->unread));
+    shutdown_check_limit(client, now_ns);
+    return !client->is_closing;
+}
+
+/* Passes REQUEST to its handler, unless its CANCEL has arrived, too. */
+static void dispatch_request(struct weft_client *client, const struct message *message)
+{
+    struct connection *connection = client_connection(client, client->reading_from);
+    if (prepare_handler(client, connection) &&
+        !read_ahead_is_cancelled(&connection->transport.ahead, message->correlation))
+        handlers_on_request(client, message);
+}
+
+static void dispatch_cancel(struct weft_client *client, uint64_t correlation)
+{
+    struct connection *connection = client_connection(client, client->reading_from);
+    read_ahead_on_cancel(&connection->transport.ahead, correlation);
+    handlers_on_cancel(client, correlation);
+}
+
+static void dispatch_login(struct weft_client *client, const struct message *message)
+{
+    if (prepare_handler(client, client_connection(client, client->reading_from)))
+        logins_on_authenticate(client, message);
+}
+
 static void receive_pack(struct weft_client *client, const struct message *message);
 
 static void dispatch_numbered(struct weft_client *client, const struct message *message)
@@ -117,14 +153,14 @@ static void dispatch_numbered(struct weft_client *client, const struct message *
         calls_scatter_on_part(client, message);
         break;
     case KIND_REQUEST:
-        handlers_on_request(client, message);
+        dispatch_request(client, message);
         break;
     case KIND_UNREGISTER:
         if (client->reading_from == SLOT_CURRENT)
             handlers_on_unregister(client, message);
         break;
     case KIND_CANCEL:
-        handlers_on_cancel(client, message->correlation);
+        dispatch_cancel(client, message->correlation);
         break;
     case KIND_RESULT:
         query_on_result(client, message);
@@ -145,7 +181,7 @@ static void dispatch_numbered(struct weft_client *client, const struct message *
         topics_on_fetched(client, message);
         break;
     case KIND_AUTHENTICATE:
-        handlers_on_authenticate(client, message);
+        dispatch_login(client, message);
         break;
     case KIND_MISSING_TOPIC:
         missing_topics_on_notice(client, message);
@@ -225,8 +261,10 @@ static void save_unread_pack(const struct reading *reading)
 
 static void save_unread_messages(const struct reading *reading)
 {
-    if (reading->client != NULL && !reading->client->is_destroyed)
-        append_pending(reading->client, NULL, reader_rest(&reading->reader));
+    if (reading->client == NULL || reading->client->is_destroyed)
+        return;
+    reading->client->unread = NULL;
+    append_pending(reading->client, NULL, reader_rest(&reading->reader));
 }
 
 static void receive_pack(struct weft_client *client, const struct message *message)
@@ -242,7 +280,7 @@ static void receive_pack(struct weft_client *client, const struct message *messa
     while (!must_stop_reading(client) &&
            pack_next(&reading.pack, is_requests ? KIND_REQUEST : KIND_RESPONSE, &first)) {
         if (is_requests)
-            handlers_on_request(client, &first);
+            dispatch_request(client, &first);
         else
             dispatch_response(client, &first);
         if (reading.pack.body.bytes > 0)
@@ -317,17 +355,20 @@ static bool receive_messages(struct weft_client *client, struct span messages)
     struct message message;
     enum error error = ERROR_OK;
     reader_init(&reading.reader, messages);
+    client->unread = &reading.reader;
     while (message_next(&reading.reader, &message, &error)) {
         is_secret = is_secret || kind_is_secret(message.kind);
         receive_message(client, client_connection(client, client->reading_from), &message);
         if (must_stop_reading(client)) {
             reading.client = NULL;
+            client->unread = NULL;
             return true;
         }
         if (reading.reader.left > 0)
             reactor_after_callback(client->context);
     }
     reading.client = NULL;
+    client->unread = NULL;
     if (client->backlog.unmeasured > 0)
         backlog_measure(client);
     if (error != ERROR_OK)
@@ -341,7 +382,10 @@ bool client_dispatch_frame(struct weft_client *client, struct span frame)
     struct envelope envelope;
     reader_init(&reader, frame);
     enum error error = envelope_decode(&reader, CHANNEL_CLIENT, &envelope);
+    struct transport *transport = &client_connection(client, client->reading_from)->transport;
     client->last_seen_ns = reactor_now_ns();
+    if (transport->frame_ns == 0)
+        transport->frame_ns = client->last_seen_ns;
     reactor_before_callbacks(client->context, client->last_seen_ns);
     if (error == ERROR_OK || error == ERROR_VERSION_MISMATCH)
         return receive_messages(client, reader_rest(&reader));
@@ -508,6 +552,8 @@ void client_dispatch_poll(struct weft_client *client)
     poll_attempts(client);
     if (client->state == CLIENT_GREETING || client->state == CLIENT_OPEN)
         exchange_frames(client);
+    if (client->shutdown.state == SHUTDOWN_DRAINING && !client->is_destroyed)
+        shutdown_advance(client);
     if (client->is_closing && !client->is_destroyed && client->state != CLIENT_CLOSED)
         session_close(client);
 }

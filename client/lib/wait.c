@@ -776,3 +776,15 @@ enum weft_error weft_close_wait(struct weft_client *client, int timeout_ms)
         return error;
     return client->closing.is_delivered || !has_data ? WEFT_OK : WEFT_TIMEOUT;
 }
+
+enum weft_error weft_shutdown_wait(struct weft_client *client, int timeout_ms)
+{
+    if (!may_wait(client))
+        return WEFT_INVALID_ARGUMENT;
+    weft_shutdown(client, timeout_ms);
+    while (client->state != CLIENT_CLOSED) {
+        if (!wait_run(client, -1))
+            return WEFT_SESSION_CLOSED;
+    }
+    return client->shutdown.state == SHUTDOWN_FINISHED ? WEFT_OK : WEFT_TIMEOUT;
+}

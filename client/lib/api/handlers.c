@@ -1,4 +1,4 @@
-/* handlers.c - handler registration, incoming requests and authentication decisions. */
+/* handlers.c - handler registration and incoming requests. */
 #include "client/lib/api/handlers.h"
 
 #include <inttypes.h>
@@ -6,18 +6,17 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/lib/api/credentials.h"
 #include "client/lib/client.h"
 #include "client/lib/core/arguments.h"
 #include "client/lib/core/calls.h"
 #include "client/lib/core/last_error.h"
-#include "client/lib/core/query.h"
 #include "client/lib/core/reactor.h"
 #include "client/lib/core/send_buffer.h"
-#include "client/lib/net/comma_list.h"
-#include "proto/authentication.h"
 #include "proto/path.h"
 #include "proto/selector.h"
+
+/* The pause before a withdrawn handler is registered again. It doubles up to the maximum. */
+enum { WITHDRAWN_PAUSE_MS = 1000, WITHDRAWN_PAUSE_MAX_MS = 5000 };
 
 void handlers_clear(struct handlers *handlers)
 {
@@ -108,6 +107,7 @@ static void remove_handler(struct handlers *handlers, uint32_t at)
 }
 
 static bool send_registration(struct weft_client *client, enum kind kind, struct handler *handler);
+static void await_permission(struct weft_client *client, struct handler *handler);
 
 static bool stop_at_current(struct weft_client *client, struct handler *handler)
 {
@@ -140,6 +140,10 @@ static void on_reply(struct slot *slot, const struct client_error *reply)
         slot_table_release(&client->slots, slot);
     if (handler == NULL || (handler->is_at_former && stop_at_current(client, handler)))
         return;
+    if (handler->is_draining) {
+        handler->is_answered = true;
+        return;
+    }
     if (handler->is_stopping) { /* an error means that the node did not have it */
         const struct handler stopped = *handler;
         remove_handler(&client->handlers, (uint32_t)(handler - client->handlers.items));
@@ -149,13 +153,16 @@ static void on_reply(struct slot *slot, const struct client_error *reply)
     }
     handler->is_answered = true;
     handler->answer = (enum weft_error)reply->code;
+    if (handler->withdrawal == WITHDRAWAL_SENT && reply->code != ERROR_OK)
+        await_permission(client, handler);
     if (handler->registered != NULL)
         handler->registered(client, (enum weft_error)reply->code, client_text(reply->text),
                             handler->user);
 }
 
-/* Sends REGISTER or UNREGISTER. */
-static bool send_registration(struct weft_client *client, enum kind kind, struct handler *handler)
+/* Sends REGISTER or UNREGISTER, whose reply goes to `on_answer`. */
+static bool send_for(struct weft_client *client, enum kind kind, struct handler *handler,
+                     slot_reply_fn *on_answer)
 {
     handler->is_answered = false;
     const struct registration registration = {
@@ -168,11 +175,60 @@ static bool send_registration(struct weft_client *client, enum kind kind, struct
     bool is_new = kind == KIND_REGISTER;
     struct span data = span_of(handler->data.bytes, is_new ? handler->data.length : 0);
     enum slot_route route = handler->is_at_former ? SLOT_FORMER : SLOT_CURRENT;
-    struct slot *slot = calls_send_untimed_on(client, route, SLOT_REGISTRATION, on_reply, kind,
+    struct slot *slot = calls_send_untimed_on(client, route, SLOT_REGISTRATION, on_answer, kind,
                                               &registration_schema, &registration, data);
     if (slot != NULL)
         slot->of.handler = handler->number;
     return slot != NULL;
+}
+
+static bool send_registration(struct weft_client *client, enum kind kind, struct handler *handler)
+{
+    return send_for(client, kind, handler, on_reply);
+}
+
+/* Handles the reply to an attempt for a withdrawn handler, which the program is not notified of. */
+static void on_attempt_reply(struct slot *slot, const struct client_error *reply)
+{
+    struct weft_client *client = slot->client;
+    struct handler *handler = handler_numbered(&client->handlers, slot->of.handler);
+    slot_table_release(&client->slots, slot);
+    if (handler != NULL && handler->withdrawal == WITHDRAWAL_SENT && reply->code != ERROR_OK &&
+        reply->code != ERROR_HANDLER_CONFLICT)
+        await_permission(client, handler);
+}
+
+static void on_attempt_due(struct timer *timer, uint64_t now_ns)
+{
+    struct slot *slot = (struct slot *)timer;
+    struct weft_client *client = slot->client;
+    struct handler *handler = handler_numbered(&client->handlers, slot->of.handler);
+    (void)now_ns;
+    if (!restoration_is_due(slot, false) || handler == NULL ||
+        handler->withdrawal != WITHDRAWAL_WAITING)
+        return;
+    handler->withdrawal = WITHDRAWAL_SENT;
+    if (!send_for(client, KIND_REGISTER, handler, on_attempt_reply))
+        await_permission(client, handler);
+}
+
+/* Schedules the next attempt for a withdrawn handler. A new node voids the timer's slot, but is
+ * sent all handlers anyway. Without memory, the handler waits for that. */
+static void await_permission(struct weft_client *client, struct handler *handler)
+{
+    struct weft_context *context = client->context;
+    struct slot *slot =
+        slot_table_acquire(&client->slots, &context->timers, client, SLOT_REGISTRATION, NULL);
+    handler->withdrawal = WITHDRAWAL_WAITING;
+    if (slot == NULL)
+        return;
+    uint32_t most_ms = 2 * handler->pause_ms;
+    most_ms = most_ms < WITHDRAWN_PAUSE_MAX_MS ? most_ms : WITHDRAWN_PAUSE_MAX_MS;
+    handler->pause_ms = most_ms;
+    uint64_t pause_ms = most_ms - reactor_random(context) % (most_ms / 2);
+    slot->of.handler = handler->number;
+    slot->timer.fire = on_attempt_due;
+    reactor_set_timer(context, &slot->timer, reactor_now_ns() + client_ms_to_ns(pause_ms));
 }
 
 void handlers_register_all(struct weft_client *client)
@@ -180,6 +236,8 @@ void handlers_register_all(struct weft_client *client)
     for (uint32_t i = 0; i < client->handlers.count; i++) {
         struct handler *handler = &client->handlers.items[i];
         restoration_begin(&handler->restoration);
+        if (handler->withdrawal == WITHDRAWAL_WAITING)
+            handler->withdrawal = WITHDRAWAL_SENT;
         (void)send_registration(client, handler->is_stopping ? KIND_UNREGISTER : KIND_REGISTER,
                                 handler);
     }
@@ -206,6 +264,10 @@ void handlers_on_unregister(struct weft_client *client, const struct message *me
     struct handler *handler = &client->handlers.items[at];
     handler->is_answered = true;
     handler->answer = WEFT_ACCESS_DENIED;
+    if (handler->kind != HANDLER_ROOM && handler->withdrawal != WITHDRAWAL_WAITING) {
+        handler->pause_ms = WITHDRAWN_PAUSE_MS;
+        await_permission(client, handler);
+    }
     if (handler->registered != NULL)
         handler->registered(
             client, WEFT_ACCESS_DENIED,
@@ -245,10 +307,12 @@ static bool insert_handler(struct handlers *handlers, uint32_t at, struct handle
     return true;
 }
 
-/* Returns whether the node has refused or withdrawn the handler. It stays in the list, because the
- * next node may accept it. */
+/* Returns whether the program was notified that the node refused or withdrew the handler. It stays
+ * in the list, because this node or the next may accept it later. */
 static bool is_refused(const struct handler *handler)
 {
+    if (handler->withdrawal != WITHDRAWAL_NONE)
+        return !handler->is_stopping;
     return handler->is_answered && handler->answer != WEFT_OK && !handler->is_stopping &&
            handler->restoration.state != RESTORATION_PENDING;
 }
@@ -263,9 +327,15 @@ enum weft_error handlers_add(struct weft_client *client, const char *path, const
         return last_error_path(client, path);
     if (!client_accepts_calls(client))
         return WEFT_SESSION_CLOSED;
+    if (client->shutdown.state != SHUTDOWN_NONE && handler.kind != HANDLER_ROOM)
+        return WEFT_SESSION_CLOSED;
     uint32_t at = find_index(handlers, handler.kind, normal, &is_found);
     if (is_found && !is_refused(&handlers->items[at]))
         return WEFT_HANDLER_CONFLICT;
+    /* The library's own registration would conflict at the node, and may have other options. */
+    if (is_found && handlers->items[at].withdrawal == WITHDRAWAL_SENT &&
+        !stop_at_current(client, &handlers->items[at]))
+        return WEFT_LIMIT_REACHED;
     if (is_found)
         remove_handler(handlers, at);
     if (handlers->count >= HANDLERS_MAX)
@@ -380,6 +450,35 @@ enum weft_error handlers_remove(struct weft_client *client, enum handler_kind ki
     return WEFT_OK;
 }
 
+/* Sends UNREGISTER for a handler that serves until the reply. Returns false without memory. */
+static bool begin_stop(struct weft_client *client, struct handler *handler)
+{
+    handler->number = ++client->handlers.last_number; /* a reply to REGISTER no longer finds it */
+    handler->is_stopping = true;
+    handler->is_at_former = client->migration != NULL && client->migration->scout == NULL;
+    return !client_is_in_session(client) || send_registration(client, KIND_UNREGISTER, handler);
+}
+
+void handlers_drain(struct weft_client *client)
+{
+    for (uint32_t i = 0; i < client->handlers.count; i++) {
+        struct handler *handler = &client->handlers.items[i];
+        if (handler->kind == HANDLER_ROOM || handler->is_stopping)
+            continue;
+        handler->is_draining = true;
+        (void)begin_stop(client, handler); /* otherwise it serves until the time limit */
+    }
+}
+
+bool handlers_are_drained(const struct handlers *handlers)
+{
+    for (uint32_t i = 0; i < handlers->count; i++) {
+        if (handlers->items[i].is_stopping && !handlers->items[i].is_answered)
+            return false;
+    }
+    return true;
+}
+
 enum weft_error weft_stop_handler(struct weft_client *client, enum weft_handler_kind kind,
                                   const char *path, weft_registered_fn *stopped)
 {
@@ -394,11 +493,8 @@ enum weft_error weft_stop_handler(struct weft_client *client, enum weft_handler_
         return last_error_set(client, WEFT_INVALID_ARGUMENT,
                               "there is no running handler at '%.100s'", path);
     struct handler handler = client->handlers.items[at];
-    handler.number = ++client->handlers.last_number; /* a reply to REGISTER no longer finds it */
-    handler.is_stopping = true;
-    handler.is_at_former = client->migration != NULL && client->migration->scout == NULL;
     handler.registered = stopped;
-    if (client_is_in_session(client) && !send_registration(client, KIND_UNREGISTER, &handler))
+    if (!begin_stop(client, &handler))
         return WEFT_LIMIT_REACHED;
     client->handlers.items[at] = handler;
     return WEFT_OK;
@@ -442,20 +538,20 @@ void handlers_cancel_slot(struct slot *slot)
     struct weft_client *client = slot->client;
     uint64_t responder = slot_table_number(slot);
     slot_table_release(&client->slots, slot);
+    if (client->shutdown.state == SHUTDOWN_DRAINING && !client->is_destroyed)
+        reactor_make_ready(client->context, client); /* it may have been the last one */
     if (client->handlers.cancelled != NULL && !client->is_destroyed)
         client->handlers.cancelled(client, responder, client->handlers.cancelled_user);
 }
 
-/* Timer callback of such a slot: does the same at its deadline. */
-static void handlers_on_deadline(struct timer *timer, uint64_t now_ns)
+void handlers_on_deadline(struct timer *timer, uint64_t now_ns)
 {
     (void)now_ns;
     handlers_cancel_slot((struct slot *)timer);
 }
 
-/* Returns the slot of a request or login that still needs an answer, or NULL. */
-static struct slot *handlers_slot(const struct weft_client *client, uint64_t responder,
-                                  enum slot_kind kind)
+struct slot *handlers_slot(const struct weft_client *client, uint64_t responder,
+                           enum slot_kind kind)
 {
     struct slot *slot = slot_table_find(&client->slots, responder, kind);
     return slot == NULL || slot->route == SLOT_LOST ? NULL : slot;
@@ -471,7 +567,7 @@ void handlers_on_request(struct weft_client *client, const struct message *messa
         return;
     }
     uint32_t timeout_ms = decoded->timeout_ms;
-    if (!reactor_time_left(client->context, &timeout_ms))
+    if (!client_time_left(client, &timeout_ms))
         return; /* it timed out while earlier callbacks ran */
     const struct handler *handler = handler_cached(&client->handlers, decoded, cache->number);
     if (handler == NULL) {
@@ -600,286 +696,4 @@ enum weft_error weft_reject(struct weft_client *client, uint64_t responder, cons
 enum weft_error weft_fail(struct weft_client *client, uint64_t responder, const char *text)
 {
     return decline_request(client, responder, ERROR_HANDLER_ERROR, text);
-}
-
-enum { ROLES_VALUE_BYTES = ROLES_MAX * (ROLE_BYTES_MAX + 3) };
-
-/* ---- logins ---- */
-
-static const struct decision retry_later = {.code = DECISION_DENY, .retry = DECISION_RETRY_LATER};
-
-static bool send_decision(struct weft_client *client, enum slot_route route, uint64_t correlation,
-                          const struct decision *decision, struct span properties)
-{
-    reactor_make_ready(client->context, client);
-    return send_buffer_put(&client_connection(client, route)->buffer, &decision_schema, decision,
-                           KIND_DECISION, correlation, properties);
-}
-
-void handlers_on_authenticate(struct weft_client *client, const struct message *message)
-{
-    struct authenticate decoded;
-    if (schema_decode(&authenticate_schema, message->fields, &decoded) != ERROR_OK)
-        return;
-    if (!reactor_time_left(client->context, &decoded.timeout_ms))
-        return; /* the node has decided without the handler while earlier callbacks ran */
-    const struct handler *handler =
-        handlers_find(&client->handlers, HANDLER_AUTHENTICATION, decoded.name);
-    struct timer_heap *timers = &client->context->timers;
-    struct slot *slot = handler == NULL
-                            ? NULL
-                            : slot_table_acquire(&client->slots, timers, client, SLOT_LOGIN, NULL);
-    if (slot == NULL) { /* the handler has just gone, or no slot is free */
-        (void)send_decision(client, client->reading_from, message->correlation, &retry_later,
-                            (struct span){0});
-        return;
-    }
-    slot->route = client->reading_from;
-    slot->of.correlation = message->correlation;
-    uint64_t responder = slot_table_number(slot);
-    const struct weft_login login = {
-        .responder = responder,
-        .name = client_text(decoded.name),
-        .principal = client_text(decoded.principal),
-        .credentials = decoded.credentials.data,
-        .credentials_bytes = decoded.credentials.bytes,
-        .session = client_id(decoded.session),
-        .properties = {message->body.data, message->body.bytes},
-        .timeout_ms = decoded.timeout_ms,
-    };
-    handler->of.authenticate(client, &login, handler->user);
-    if (client->is_destroyed)
-        return;
-    slot = slot_table_find(&client->slots, responder, SLOT_LOGIN);
-    if (slot == NULL) /* answered at once: no timer was needed */
-        return;
-    slot->timer.fire = handlers_on_deadline;
-    reactor_set_timer(client->context, &slot->timer,
-                      reactor_now_ns() + client_ms_to_ns(decoded.timeout_ms));
-}
-
-static enum weft_error decide_login(struct weft_client *client, uint64_t responder,
-                                    const struct decision *decision, struct span properties)
-{
-    struct slot *slot = handlers_slot(client, responder, SLOT_LOGIN);
-    if (slot == NULL)
-        return WEFT_CANCELLED;
-    if (!send_decision(client, slot->route, slot->of.correlation, decision, properties))
-        return WEFT_LIMIT_REACHED;
-    slot_table_release(&client->slots, slot);
-    return WEFT_OK;
-}
-
-enum weft_error weft_deny(struct weft_client *client, uint64_t responder)
-{
-    static const struct decision denial = {.code = DECISION_DENY};
-    return decide_login(client, responder, &denial, (struct span){0});
-}
-
-enum weft_error weft_retry_later(struct weft_client *client, uint64_t responder)
-{
-    return decide_login(client, responder, &retry_later, (struct span){0});
-}
-
-enum weft_error weft_fail_login(struct weft_client *client, uint64_t responder)
-{
-    static const struct decision failure = {.code = DECISION_DENY, .retry = DECISION_RETRY_FAILED};
-    return decide_login(client, responder, &failure, (struct span){0});
-}
-
-enum weft_error weft_abstain(struct weft_client *client, uint64_t responder)
-{
-    static const struct decision abstention = {.code = DECISION_ABSTAIN};
-    return decide_login(client, responder, &abstention, (struct span){0});
-}
-
-/* ---- allow ---- */
-
-/* Writes the roles as $Roles has them, each in quotes. Returns false if a name breaks the rules. */
-static bool quote_roles(const char *names, char text[ROLES_VALUE_BYTES], size_t *bytes)
-{
-    size_t used = 0, count = 0;
-    while (names != NULL && *names != '\0') {
-        struct span name = comma_list_next(&names);
-        if (count++ == ROLES_MAX || !client_role_is_valid(name))
-            return false;
-        if (used > 0)
-            text[used++] = ',';
-        text[used++] = '"';
-        memcpy(text + used, name.data, name.bytes);
-        used += name.bytes;
-        text[used++] = '"';
-    }
-    *bytes = used;
-    return true;
-}
-
-/* Writes one property, or only measures it if writer is NULL. Returns its bytes. */
-static size_t put_property(struct writer *writer, struct span key, struct span value)
-{
-    const struct property property = {.key = key, .value = value};
-    if (writer != NULL)
-        schema_group_encode(&property_schema, &property, writer);
-    return 4 + schema_measure(&property_schema, &property);
-}
-
-static size_t put_allowance(struct writer *writer, const struct weft_allowance *allowance,
-                            struct span roles)
-{
-    size_t bytes = 0;
-    if (allowance->principal != NULL)
-        bytes += put_property(writer, span_text("$Principal"), span_text(allowance->principal));
-    if (roles.bytes > 0)
-        bytes += put_property(writer, span_text("$Roles"), roles);
-    for (size_t i = 0; i < allowance->properties_count; i++)
-        bytes += put_property(writer, span_text(allowance->properties[i].key),
-                              span_text(allowance->properties[i].value));
-    return bytes;
-}
-
-/* Returns whether an earlier property has the same key as the one at that index. */
-static bool is_duplicate(const struct weft_property *properties, size_t at)
-{
-    for (size_t i = 0; i < at; i++) {
-        if (strcmp(properties[i].key, properties[at].key) == 0)
-            return true;
-    }
-    return false;
-}
-
-static enum weft_error check_allowance(const struct weft_client *client,
-                                       const struct weft_allowance *allowance)
-{
-    char errmsg[ARGUMENTS_ERRMSG_BYTES];
-    for (size_t i = 0; i < allowance->properties_count; i++) {
-        const struct weft_property *property = &allowance->properties[i];
-        if (!arguments_property_is_valid(property, true, errmsg))
-            return last_error_set(client, WEFT_INVALID_ARGUMENT, "%s", errmsg);
-        if (is_duplicate(allowance->properties, i))
-            return last_error_set(client, WEFT_INVALID_ARGUMENT, "duplicate property '%s'",
-                                  property->key);
-    }
-    return arguments_check_principal(client, allowance->principal);
-}
-
-static enum weft_error allow_login(struct weft_client *client, uint64_t responder,
-                                   const struct weft_allowance *allowance,
-                                   const struct decision *decision)
-{
-    static const struct weft_allowance plain = {.principal = NULL};
-    char roles[ROLES_VALUE_BYTES];
-    size_t roles_bytes = 0;
-    allowance = allowance == NULL ? &plain : allowance;
-    if (allowance->properties_count > PROPERTIES_MAX)
-        return WEFT_LIMIT_REACHED;
-    enum weft_error error = check_allowance(client, allowance);
-    if (error != WEFT_OK)
-        return error;
-    if (!quote_roles(allowance->roles, roles, &roles_bytes))
-        return last_error_set(client, WEFT_INVALID_ARGUMENT,
-                              "'%.150s' is not a comma-separated list of at most %d roles",
-                              allowance->roles, ROLES_MAX);
-    struct span quoted = span_of(roles, roles_bytes);
-    size_t bytes = put_allowance(NULL, allowance, quoted);
-    uint8_t *groups = malloc(bytes + 1);
-    if (groups == NULL)
-        return WEFT_LIMIT_REACHED;
-    struct writer writer;
-    writer_init(&writer, groups, bytes);
-    (void)put_allowance(&writer, allowance, quoted);
-    error = decide_login(client, responder, decision, span_of(groups, bytes));
-    free(groups);
-    return error;
-}
-
-enum weft_error weft_allow(struct weft_client *client, uint64_t responder,
-                           const struct weft_allowance *allowance)
-{
-    return weft_allow_claims(client, responder, allowance, NULL, 0, WEFT_NO_EXPIRY);
-}
-
-enum weft_error weft_allow_for(struct weft_client *client, uint64_t responder,
-                               const struct weft_allowance *allowance, uint64_t lasts_ms)
-{
-    return weft_allow_claims(client, responder, allowance, NULL, 0, lasts_ms);
-}
-
-enum weft_error weft_allow_claims(struct weft_client *client, uint64_t responder,
-                                  const struct weft_allowance *allowance,
-                                  const struct weft_property *claims, size_t claims_count,
-                                  uint64_t lasts_ms)
-{
-    uint8_t *groups;
-    size_t bytes;
-    enum weft_error error = arguments_encode_claims(client, claims, claims_count, &groups, &bytes);
-    if (error != WEFT_OK)
-        return error;
-    const struct decision decision = {
-        .code = DECISION_ALLOW,
-        .lasts_ms = lasts_ms + 1, /* WEFT_NO_EXPIRY wraps to 0 */
-        .claims = span_of(groups, bytes),
-    };
-    error = allow_login(client, responder, allowance, &decision);
-    free(groups);
-    return error;
-}
-
-/* ---- registrations ---- */
-
-enum weft_error weft_authenticate_handler(struct weft_client *client, const char *name,
-                                          weft_authenticate_fn *callback,
-                                          weft_registered_fn *registered, void *user)
-{
-    const struct handler handler = {
-        .kind = HANDLER_AUTHENTICATION,
-        .of.authenticate = callback,
-        .registered = registered,
-        .user = user,
-    };
-    if (callback == NULL)
-        return last_error_callback(client);
-    if (name == NULL || strchr(name, '/') != NULL || strlen(name) > NAME_BYTES_MAX)
-        return last_error_set(client, WEFT_INVALID_ARGUMENT,
-                              "the handler's name is missing, contains '/', or exceeds %d bytes",
-                              NAME_BYTES_MAX);
-    return handlers_add(client, name, NULL, handler);
-}
-
-enum weft_error weft_authenticate_unhandle(struct weft_client *client, const char *name)
-{
-    return handlers_remove(client, HANDLER_AUTHENTICATION, name);
-}
-
-/* ---- reauthentication ---- */
-
-enum weft_error weft_reauthenticate(struct weft_client *client, const char *principal,
-                                    const void *credentials, size_t credentials_bytes,
-                                    uint32_t timeout_ms, weft_result_fn *callback, void *user)
-{
-    const struct reauthenticate fields = {
-        .principal = span_text(principal),
-        .credentials = span_of(credentials, credentials_bytes),
-    };
-    timeout_ms = timeout_ms > 0 ? timeout_ms : client->options.request_timeout_ms;
-    if (callback == NULL)
-        return last_error_callback(client);
-    if (credentials_bytes > CREDENTIALS_BYTES_MAX)
-        return last_error_set(client, WEFT_INVALID_ARGUMENT,
-                              "the credentials have more than %d bytes", CREDENTIALS_BYTES_MAX);
-    enum weft_error error = arguments_check_principal(client, principal);
-    if (error != WEFT_OK)
-        return error;
-    struct call call = {
-        .kind = KIND_REAUTHENTICATE,
-        .schema = &reauthenticate_schema,
-        .fields = &fields,
-        .body = client->hello_properties,
-        .timeout_ms = timeout_ms,
-        .user = user,
-    };
-    uint64_t number = 0;
-    error = query_send(client, &call, callback, &number);
-    if (error == WEFT_OK)
-        credentials_begin_login(client, number, fields.principal, fields.credentials);
-    return error;
 }

@@ -1,5 +1,5 @@
-/* handlers.h - registered handlers: dispatches requests, logins and missing-topic notifications.
- * Each request or login is answered at most once, and occupies a slot until then.
+/* handlers.h - registered handlers: their registrations, and the dispatch of requests.
+ * Each request is answered at most once, and occupies a slot until then.
  * Memory: owns the list of handlers. */
 #ifndef WEFT_CLIENT_LIB_API_HANDLERS_H
 #define WEFT_CLIENT_LIB_API_HANDLERS_H
@@ -21,6 +21,14 @@ struct room_data {
     uint8_t *bytes;
 };
 
+/* A handler that the node has withdrawn is registered again until the node accepts it.
+ *     NONE -> WAITING <-> SENT */
+enum withdrawal {
+    WITHDRAWAL_NONE,
+    WITHDRAWAL_WAITING, /* for the next attempt */
+    WITHDRAWAL_SENT,    /* an attempt is in flight, or has succeeded */
+};
+
 /* A registration, which is sent to each new node. Room membership is one, too. */
 struct handler {
     enum handler_kind kind;
@@ -37,10 +45,13 @@ struct handler {
     weft_registered_fn *registered;
     void *user;
     bool is_stopping;  /* it serves until UNREGISTER is answered; `registered` reports that */
+    bool is_draining;  /* stopped by a shutdown: it stays in the list, and reports nothing */
     bool is_at_former; /* during a move, it stops at the former node first */
     bool is_answered;  /* the current node has answered the registration */
     enum weft_error answer;
     struct restoration restoration;
+    enum withdrawal withdrawal;
+    uint32_t pause_ms; /* the upper bound of the last pause between attempts */
 };
 
 struct handlers {
@@ -80,6 +91,12 @@ void handlers_register_all(struct weft_client *client);
 /* Continues to stop handlers at the current node, after the former one has gone. */
 void handlers_on_former_end(struct weft_client *client);
 
+/* Withdraws all handlers for a shutdown. They serve whatever still arrives. Rooms are not left. */
+void handlers_drain(struct weft_client *client);
+
+/* Returns whether the node has confirmed the end of all handlers that are stopping. */
+bool handlers_are_drained(const struct handlers *handlers);
+
 /* Handles an UNREGISTER of the node: the session may no longer serve that path. */
 void handlers_on_unregister(struct weft_client *client, const struct message *message);
 
@@ -94,7 +111,11 @@ void handlers_on_cancel(struct weft_client *client, uint64_t correlation);
 /* Releases a request or login that no longer needs an answer, and notifies the program. */
 void handlers_cancel_slot(struct slot *slot);
 
-/* Dispatches AUTHENTICATE. Denies the login if there is no handler or no free slot. */
-void handlers_on_authenticate(struct weft_client *client, const struct message *message);
+/* Timer callback of such a slot: does the same at its deadline. */
+void handlers_on_deadline(struct timer *timer, uint64_t now_ns);
+
+/* Returns the slot of a request or login that still needs an answer, or NULL. */
+struct slot *handlers_slot(const struct weft_client *client, uint64_t responder,
+                           enum slot_kind kind);
 
 #endif

@@ -10,6 +10,9 @@ enum {
      * client sends a GRANT of about 30 bytes at least every 64 messages. */
     ACK_MESSAGES_MAX = 64,
     ACK_BYTES_MAX = 64 * 1024,
+    /* Read ahead beyond the window's bytes, for each of its messages: the overhead of a frame, and
+     * control messages, which use no credit. */
+    AHEAD_SPARE_BYTES = 256,
 };
 
 /* Sends GRANT: the last message received, and how much more may come. Not inlined, because its
@@ -49,6 +52,23 @@ void connection_grant(struct weft_client *client, struct connection *connection)
         credit->bytes < client->options.grant_bytes / 2)
         return;
     send_grant(client, connection);
+}
+
+void connection_catch_up(struct weft_client *client, struct connection *connection,
+                         struct span unread)
+{
+    struct transport *transport = &connection->transport;
+    uint64_t now_ns = reactor_callback_ns(client->context);
+    bool was_stalled = client->context->stalled_ns > connection->caught_up_ns;
+    connection->caught_up_ns = now_ns;
+    if (now_ns == transport->frame_ns && !transport_may_have_more(transport, was_stalled))
+        return;
+    if (transport->state == TRANSPORT_FULL)
+        transport_check(transport);
+    (void)send_buffer_flush(&connection->buffer, transport);
+    transport_read_ahead(transport, unread, reactor_now_ns(),
+                         client->options.grant_bytes +
+                             (size_t)client->options.grant_messages * AHEAD_SPARE_BYTES);
 }
 
 struct send_buffer *connection_write_buffer(struct weft_client *client)

@@ -24,6 +24,7 @@ struct connection {
     struct transport transport;
     struct send_buffer buffer;
     struct client_credit credit;
+    uint64_t caught_up_ns; /* when all that had arrived was last known to be read */
 };
 
 /* Counts a received message if it uses credit. */
@@ -41,6 +42,11 @@ void connection_ping(struct weft_client *client);
 
 /* Queues a GRANT if enough has been received since the last one. */
 void connection_grant(struct weft_client *client, struct connection *connection);
+
+/* Sends the finished responses and reads ahead, unless nothing can have arrived since the current
+ * frame. `unread` is the rest of that frame. Runs no callback. */
+void connection_catch_up(struct weft_client *client, struct connection *connection,
+                         struct span unread);
 
 /* Returns the buffer for a write or a command by ID, which a migration may hold back to keep them
  * in order. */

@@ -184,6 +184,8 @@ static void send_waiting(struct weft_context *context, uint64_t now_ns)
 
 void reactor_before_callbacks(struct weft_context *context, uint64_t now_ns)
 {
+    if (context->recent_ns != 0 && now_ns > context->recent_ns + REACTOR_STALL_NS)
+        context->stalled_ns = now_ns;
     context->recent_ns = now_ns;
     context->delay_ns = 0;
     if (context->hold_until_ns == 0)

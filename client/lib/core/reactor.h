@@ -14,6 +14,9 @@
 
 enum { LAST_ERROR_BYTES = 256, LIVENESS_NODES = 8 };
 
+/* How long callbacks may keep a client from its socket before it reads ahead (read_ahead.h). */
+enum { REACTOR_STALL_NS = 2000000 };
+
 /* Keepalive state that the clients of a context share for one node. */
 struct node_liveness {
     uint64_t name;         /* its hash */
@@ -48,6 +51,7 @@ struct weft_context {
     struct field_cache received_request, sent_response;
     uint64_t hold_until_ns; /* messages are batched until then; 0: none wait */
     uint64_t delay_ns;      /* how long callbacks have delayed the current frame */
+    uint64_t stalled_ns;    /* when a frame or task last took over REACTOR_STALL_NS */
     struct task_queue tasks;
     struct bases_scratch scratch;
     struct tls_ca *cas;                /* loaded for wss:// */
@@ -99,16 +103,10 @@ void reactor_make_ready(struct weft_context *context, struct weft_client *client
 void reactor_before_callbacks(struct weft_context *context, uint64_t now_ns);
 void reactor_after_callback(struct weft_context *context);
 
-/* Subtracts the delay caused by callbacks from a timeout (0: none). Returns false if it expired. */
-static inline bool reactor_time_left(const struct weft_context *context, uint32_t *timeout_ms)
+/* Returns the time between two callbacks of a frame, to within a tick, without reading a clock. */
+static inline uint64_t reactor_callback_ns(const struct weft_context *context)
 {
-    if (context->delay_ns == 0 || *timeout_ms == 0)
-        return true;
-    uint64_t delay_ms = context->delay_ns / 1000000U;
-    if (delay_ms >= *timeout_ms)
-        return false;
-    *timeout_ms -= (uint32_t)delay_ms;
-    return true;
+    return context->recent_ns + context->delay_ns;
 }
 
 /* Sets a timer, and arms the timerfd if necessary. */

@@ -133,6 +133,12 @@ static size_t sum_responses(const struct send_block *block)
     return bytes;
 }
 
+bool send_buffer_has_responses(const struct send_buffer *buffer, bool counts_unacked)
+{
+    return sum_responses(buffer->first) > 0 ||
+           (counts_unacked && sum_responses(buffer->unacked_first) > 0);
+}
+
 bool send_buffer_has_space(const struct send_buffer *buffer, size_t bytes)
 {
     size_t unacked =

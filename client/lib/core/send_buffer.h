@@ -48,6 +48,9 @@ void send_buffer_acknowledge(struct send_buffer *buffer, uint64_t received);
  * the node has not received. Drops unnumbered messages, which were for the old connection. */
 void send_buffer_rewind(struct send_buffer *buffer, uint64_t received);
 
+/* Returns whether responses are unsent or, with counts_unacked, unacknowledged. */
+bool send_buffer_has_responses(const struct send_buffer *buffer, bool counts_unacked);
+
 /* Returns whether a message of about this size is within the limit. Unacknowledged messages count,
  * except for the amount that the node may receive before it acknowledges. Responses do not count,
  * so that a handler with many of them queued can still make calls. Credit limits them instead,

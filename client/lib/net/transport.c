@@ -199,6 +199,7 @@ static void close_stream(const struct transport *transport, int linger_ms)
 
 void transport_close(struct transport *transport, int linger_ms)
 {
+    read_ahead_clear(&transport->ahead);
     if (transport->socket != NULL && transport->ops != NULL) {
         close_stream(transport, linger_ms);
     } else if (transport->socket != NULL) {
@@ -288,8 +289,8 @@ static void check_stream(struct transport *transport)
     }
     if (stream->has_ended && stream->tls != NULL && tls_failure_reason(stream->tls) != NULL)
         transport->reason = tls_failure_reason(stream->tls);
-    transport->has_more =
-        has_frame(transport, &missing) || (stream->has_unread && !stream->has_ended);
+    transport->has_more = has_frame(transport, &missing) || transport->ahead.first != NULL ||
+                          (stream->has_unread && !stream->has_ended);
     if (stream->is_open)
         transport->state = tcp_stream_buffer_used(&stream->out) > 0 ? TRANSPORT_FULL : TRANSPORT_UP;
     if (stream->has_ended &&
@@ -309,7 +310,7 @@ void transport_check(struct transport *transport)
     size_t bytes = sizeof events;
     if (TEMP_FAILURE_RETRY(zmq_getsockopt(transport->socket, ZMQ_EVENTS, &events, &bytes)) != 0)
         return;
-    transport->has_more = (events & ZMQ_POLLIN) != 0;
+    transport->has_more = (events & ZMQ_POLLIN) != 0 || transport->ahead.first != NULL;
     if ((events & ZMQ_POLLOUT) != 0) {
         close_monitor(transport);
         transport->state = TRANSPORT_UP;
@@ -339,7 +340,7 @@ static void record_source(struct transport *transport, zmq_msg_t *frame)
         transport->tcp_port = local_port(transport->tcp);
 }
 
-static bool receive_from_stream(struct transport *transport, zmq_msg_t *frame)
+static bool receive_from_stream(struct transport *transport, zmq_msg_t *frame, uint64_t *read_ns)
 {
     struct tcp_stream *stream = transport->socket;
     size_t missing = 0;
@@ -347,7 +348,8 @@ static bool receive_from_stream(struct transport *transport, zmq_msg_t *frame)
     while (!has_frame(transport, &missing)) {
         if (!may_have_more)
             return false;
-        may_have_more = tcp_stream_read(stream, missing);
+        may_have_more = transport->was_read_full = tcp_stream_read(stream, missing);
+        *read_ns = 0;
     }
     struct stream_frame found = stream->frame;
     (void)zmq_msg_close(frame);
@@ -361,12 +363,14 @@ static bool receive_from_stream(struct transport *transport, zmq_msg_t *frame)
     return true;
 }
 
-bool transport_receive(struct transport *transport, zmq_msg_t *frame)
+/* Receives from the socket. Clears *read_ns, unless the frame was read with the one before it. */
+static bool receive_next(struct transport *transport, zmq_msg_t *frame, uint64_t *read_ns)
 {
     if (transport->state == TRANSPORT_NONE || transport->state == TRANSPORT_DIALING)
         return false;
     if (transport->ops != NULL)
-        return receive_from_stream(transport, frame);
+        return receive_from_stream(transport, frame, read_ns);
+    *read_ns = 0;
     bool is_whole;
     do {
         is_whole = true;
@@ -382,6 +386,47 @@ bool transport_receive(struct transport *transport, zmq_msg_t *frame)
     if (transport->tcp < 0)
         record_source(transport, frame);
     return true;
+}
+
+bool transport_receive(struct transport *transport, zmq_msg_t *frame)
+{
+    transport->is_scanned = transport->ahead.first != NULL;
+    if (transport->is_scanned) {
+        transport->frame_ns = read_ahead_pop(&transport->ahead, frame);
+        return true;
+    }
+    if (transport->ahead.cancels != NULL)
+        read_ahead_clear(&transport->ahead);
+    return receive_next(transport, frame, &transport->frame_ns);
+}
+
+bool transport_may_have_more(const struct transport *transport, bool was_stalled)
+{
+    const struct tcp_stream *stream = transport->socket;
+    if (transport->ops == NULL)
+        return transport->has_more || was_stalled;
+    return transport->was_read_full || tcp_stream_buffer_used(&stream->in) > 0;
+}
+
+void transport_read_ahead(struct transport *transport, struct span unread, uint64_t now_ns,
+                          size_t bytes_max)
+{
+    struct read_ahead *ahead = &transport->ahead;
+    uint64_t read_ns = ahead->first != NULL ? ahead->last->read_ns : transport->frame_ns;
+    if (!transport->is_scanned)
+        read_ahead_note_cancels(ahead, unread);
+    transport->is_scanned = true;
+    for (struct read_ahead_frame *frame;
+         ahead->bytes < bytes_max && (frame = malloc(sizeof *frame)) != NULL;) {
+        (void)zmq_msg_init(&frame->bytes);
+        if (!receive_next(transport, &frame->bytes, &read_ns)) {
+            (void)zmq_msg_close(&frame->bytes);
+            free(frame);
+            return;
+        }
+        frame->read_ns = read_ns == 0 ? now_ns : read_ns;
+        read_ahead_push(ahead, frame);
+    }
 }
 
 static void *writable(struct span bytes)

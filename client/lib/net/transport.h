@@ -8,6 +8,7 @@
 #include <netinet/in.h>
 #include <zmq.h>
 
+#include "client/lib/net/read_ahead.h"
 #include "client/lib/net/tcp_stream.h"
 #include "proto/span.h"
 
@@ -71,6 +72,10 @@ struct transport {
     int tcp;            /* the TCP descriptor, or -1; libzmq reveals it with the first frame */
     in_port_t tcp_port; /* libzmq: its local port, to detect descriptor reuse */
     bool is_unanswered; /* libzmq: a frame was sent, and none came since */
+    bool was_read_full; /* a stream's last read may have left bytes in the socket */
+    bool is_scanned;    /* the CANCELs of the frame last received are noted in `ahead` */
+    uint64_t frame_ns;  /* when that frame was read; 0: just now, and its receiver sets the time */
+    struct read_ahead ahead;
 };
 
 /* Dials host:port. epoll reports `owner` for its events. keys NULL: without encryption. web not
@@ -105,6 +110,16 @@ static inline void transport_free_frame(zmq_msg_t *frame)
 /* Receives one frame into an initialized message. Drops multipart messages, which no node sends.
  * Returns false if there is none. */
 bool transport_receive(struct transport *transport, zmq_msg_t *frame);
+
+/* Returns whether frames may have arrived behind one that has just been read, without a system
+ * call. libzmq reveals that only to transport_check, so with it the answer is a guess: yes, if the
+ * frame was waiting at the last check or if the caller was_stalled. */
+bool transport_may_have_more(const struct transport *transport, bool was_stalled);
+
+/* Reads the frames that have arrived, until bytes_max of them wait for transport_receive. `unread`
+ * is the rest of the frame last received. */
+void transport_read_ahead(struct transport *transport, struct span unread, uint64_t now_ns,
+                          size_t bytes_max);
 
 /* Sends one frame. Returns false if the transport is full or down. If release is NULL, the bytes
  * are copied. Otherwise release(data, hint) is called once, in any thread, when they are no longer

@@ -18,6 +18,7 @@
 #include "client/lib/net/servers.h"
 #include "client/lib/session/migration.h"
 #include "client/lib/session/session.h"
+#include "client/lib/session/shutdown.h"
 
 void teardown_free(struct weft_client *client)
 {
@@ -70,6 +71,7 @@ void teardown_release(struct weft_client *client)
     deltas_stop(client);
     backlog_clear(client);
     rooms_clear(client);
+    shutdown_clear(client);
     task_queue_drop(&context->tasks, client);
     if (client->state != CLIENT_CLOSED) {
         reactor_uncount(context, client);
