@@ -1,0 +1,163 @@
+#!/usr/bin/env python3
+"""Workers that use libweft survive spikes, deployments and a withdrawn permission."""
+
+import asyncio
+import json
+import os
+import re
+import signal
+import subprocess
+
+from _mesh import LIMIT_S, SANITIZE, SOURCE, check, run_tests, wait_until
+from _python import until, weft
+
+LIBRARY = os.path.join(os.environ["WEFT_BUILD"], "lib")
+ENVIRONMENT = dict(os.environ, LD_LIBRARY_PATH=LIBRARY)
+
+
+def build(mesh, source):
+    program = os.path.join(mesh.folder, "worker")
+    if not os.path.exists(program):
+        subprocess.run(["cc", "-std=gnu17", "-Wall", "-Wextra", "-Werror", *SANITIZE, "-o", program,
+                        "-I", os.path.join(SOURCE, "client"), source,
+                        os.path.join(LIBRARY, "libweft.so")], check=True)
+    return program
+
+
+def start_worker(mesh, node):
+    program = build(mesh, os.path.join(os.path.dirname(__file__), "_workers.c"))
+    worker = mesh.run("worker", [program, node.clients, mesh.folder], env=ENVIRONMENT)
+    worker.wait_log("registered OK")
+    return worker
+
+
+def start_node(mesh, *words):
+    node = mesh.start("a", *words)
+    mesh.wait_ready(node)
+    return node
+
+
+def open_gate(mesh, name):
+    with open(os.path.join(mesh.folder, name), "w", encoding="utf-8"):
+        pass
+
+
+def with_caller(node, scenario):
+    """Runs scenario(ask). ask(text) returns a task for the response, or for the error's name."""
+    async def main():
+        async with weft.Client(node.clients) as caller:
+            async def request(text, timeout):
+                try:
+                    return await caller.request("jobs", text, timeout=timeout)
+                except weft.Error as error:
+                    return error.code.name
+
+            def ask(text, timeout=LIMIT_S):
+                return asyncio.create_task(request(text, timeout))
+            await scenario(ask)
+    asyncio.run(main())
+
+
+def expired_requests_are_dropped_and_responses_leave_during_a_burst(mesh):
+    node = start_node(mesh)
+    worker = start_worker(mesh, node)
+
+    async def scenario(ask):
+        first = ask("gate 1")
+        await until(lambda: "gate 1" in worker.out(), "the first one is started")
+        late = await asyncio.gather(*(ask("late", 0.2) for _ in range(20)))
+        check(set(late) == {"TIMEOUT"}, f"they expire behind it: {late}")
+        second, third = ask("gate 2"), ask("gate 3")
+        await asyncio.to_thread(mesh.members, node)  # the node has sent the CANCELs by then
+        open_gate(mesh, "1")
+        check(await first == "gate 1", "the response leaves while the next handler blocks")
+        open_gate(mesh, "2")
+        check(await second == "gate 2", "and so does the next one")
+        open_gate(mesh, "3")
+        await third
+    with_caller(node, scenario)
+    check("late" not in worker.out(), f"no expired request is started: {worker.out()}")
+
+
+def hung_requests_do_not_fill_the_window(mesh):
+    node = start_node(mesh)
+    start_worker(mesh, node)
+
+    async def scenario(ask):
+        await asyncio.gather(*(ask("hang", 0.3) for _ in range(200)))
+        check(await ask("hello") == "hello", "the worker still serves")
+    with_caller(node, scenario)
+
+
+def replacing_workers_under_load_fails_no_request(mesh):
+    a = mesh.start("a")
+    b = mesh.start("b", seeds=[a])
+    mesh.wait_agreed(a, b)
+    workers = [start_worker(mesh, b)]
+
+    def replace():
+        for node in a, b, b:
+            wait_until(workers[-1].out, "the worker has load")
+            workers.append(start_worker(mesh, node))
+            workers[-2].signal(signal.SIGTERM)
+            check(workers[-2].wait_exit() == 0, f"all is finished: {workers[-2].log()}")
+
+    async def scenario(ask):
+        deployment = asyncio.create_task(asyncio.to_thread(replace))
+
+        async def load():
+            while not deployment.done():
+                outcome = await ask("job")
+                check(outcome == "job", f"no request fails: {outcome}")
+        await asyncio.gather(deployment, *(load() for _ in range(16)))
+    with_caller(a, scenario)
+
+
+def a_handler_returns_with_its_permission(mesh):
+    path = os.path.join(mesh.folder, "node.json")
+
+    def permit(name):
+        with open(path, "w", encoding="utf-8") as file:
+            json.dump({"permissions": {"*": ["send_to_handler", "view_mesh",
+                                             f"register_handler:{name}"]}}, file)
+
+    permit("jobs")
+    node = mesh.start("a", "--config", path)
+    worker = start_worker(mesh, node)
+    permit("other")
+    node.signal(signal.SIGHUP)
+    worker.wait_log("registered ACCESS_DENIED")
+    permit("jobs")
+    node.signal(signal.SIGHUP)
+    check(mesh.ctl(node, "req", "--wait", "20s", "jobs", "back")[0] == "back\n", "it serves again")
+    worker.signal(signal.SIGUSR1)
+    wait_until(lambda: worker.log().count("\n") >= 3, "the program registers the path, too")
+    check(worker.log().split()[1::2] == ["OK", "ACCESS_DENIED", "OK"],
+          f"one notification, and no conflict: {worker.log()}")
+    check(mesh.ctl(node, "req", "jobs", "own")[0] == "own\n", "its own registration serves")
+
+
+def the_example_of_the_guide_stops_on_sigterm(mesh):
+    node = start_node(mesh)
+    with open(os.path.join(SOURCE, "docs", "guides", "c.md"), encoding="utf-8") as file:
+        example = re.search(r"^## Shutdown.*?^```c\n(.*?\n}\n)\n(signal.*?)^```", file.read(),
+                            re.MULTILINE | re.DOTALL)
+    source = os.path.join(mesh.folder, "example.c")
+    with open(source, "w", encoding="utf-8") as file:
+        file.write(f"#include <stdio.h>\n#include <weft.h>\n{example[1]}int main(void) {{\n"
+                   f'struct weft_options options = {{.servers = "{node.clients}"}};\n'
+                   f"struct weft_client *client = weft_new(&options);\n{example[2]}}}\n")
+    worker = mesh.run("example", [build(mesh, source)], env=ENVIRONMENT)
+    check(mesh.ctl(node, "req", "--wait", "20s", "jobs", "7")[0] == "7\n", "it serves")
+    worker.signal(signal.SIGTERM)
+    check(worker.wait_exit() == 0 and worker.log() == "", f"it stops: {worker.log()}")
+
+
+if __name__ == "__main__":
+    run_tests([
+        expired_requests_are_dropped_and_responses_leave_during_a_burst,
+        hung_requests_do_not_fill_the_window,
+        replacing_workers_under_load_fails_no_request,
+        a_handler_returns_with_its_permission,
+        the_example_of_the_guide_stops_on_sigterm,
+    ])
