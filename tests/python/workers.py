@@ -195,7 +195,7 @@ class Waiting(WorkerTest):
                 await self.gate.wait()
 
         await self.client.close()
-        self.client = self.new_client(window=16)
+        self.client = self.new_client(window=300)
         await self.client.open()
         self.window = self.client._session.window
         await self.client.handle("job", hang)
