@@ -105,6 +105,7 @@ static void on_move(struct weft_client *client, struct span addresses)
 static bool prepare_handler(struct weft_client *client, struct connection *connection)
 {
     uint64_t now_ns = reactor_callback_ns(client->context);
+    connection_flush_eagerly(connection);
     if (now_ns < connection->caught_up_ns + REACTOR_STALL_NS)
         return true;
     connection_catch_up(client, connection, reader_rest(client->unread));

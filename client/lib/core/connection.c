@@ -13,6 +13,10 @@ enum {
     /* Read ahead beyond the window's bytes, for each of its messages: the overhead of a frame, and
      * control messages, which use no credit. */
     AHEAD_SPARE_BYTES = 256,
+    /* A callback this long counts as blocking. Fast ones reach a tick of the coarse clock. */
+    BLOCKED_NS = 12000000,
+    /* Few enough that a process which was merely preempted soon batches its responses again. */
+    EAGER_FLUSHES = 32,
 };
 
 /* Sends GRANT: the last message received, and how much more may come. Not inlined, because its
@@ -60,6 +64,9 @@ void connection_catch_up(struct weft_client *client, struct connection *connecti
     struct transport *transport = &connection->transport;
     uint64_t now_ns = reactor_callback_ns(client->context);
     bool was_stalled = client->context->stalled_ns > connection->caught_up_ns;
+    if ((was_stalled || now_ns > transport->frame_ns + REACTOR_STALL_NS) &&
+        now_ns > connection->caught_up_ns + BLOCKED_NS)
+        connection->eager_flushes = EAGER_FLUSHES;
     connection->caught_up_ns = now_ns;
     if (now_ns == transport->frame_ns && !transport_may_have_more(transport, was_stalled))
         return;

@@ -24,7 +24,8 @@ struct connection {
     struct transport transport;
     struct send_buffer buffer;
     struct client_credit credit;
-    uint64_t caught_up_ns; /* when all that had arrived was last known to be read */
+    uint64_t caught_up_ns;  /* when all that had arrived was last known to be read */
+    uint32_t eager_flushes; /* so many more responses leave before the next handler starts */
 };
 
 /* Counts a received message if it uses credit. */
@@ -47,6 +48,16 @@ void connection_grant(struct weft_client *client, struct connection *connection)
  * frame. `unread` is the rest of that frame. Runs no callback. */
 void connection_catch_up(struct weft_client *client, struct connection *connection,
                          struct span unread);
+
+/* Sends the finished responses before a handler starts, if one has blocked recently. Otherwise the
+ * response of a fast handler would wait in its batch while the next one blocks. */
+static inline void connection_flush_eagerly(struct connection *connection)
+{
+    if (connection->eager_flushes == 0 || send_buffer_is_empty(&connection->buffer))
+        return;
+    connection->eager_flushes--;
+    (void)send_buffer_flush(&connection->buffer, &connection->transport);
+}
 
 /* Returns the buffer for a write or a command by ID, which a migration may hold back to keep them
  * in order. */

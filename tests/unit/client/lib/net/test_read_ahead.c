@@ -156,3 +156,37 @@ Test(read_ahead, messages_keep_their_order_and_the_rest_is_freed_with_the_connec
     scene_until(scene.closed != 0);
     cr_assert_str_eq(scene.log, "first;second;third;");
 }
+
+/* Blocks on the first request, answers the second at once, and awaits both responses in the
+ * third. */
+static void work_unevenly(struct weft_client *client, const struct weft_incoming *incoming,
+                          void *user)
+{
+    int call = ++*(int *)user;
+    if (call == 1)
+        block();
+    for (int i = 0; call == 3 && i < 5000 && scene.first.responses < 2; i++) {
+        node_step(&scene.first);
+        (void)usleep(1000);
+    }
+    if (call == 3)
+        scene_log("%d responses;", scene.first.responses);
+    (void)weft_respond(client, incoming->responder, NULL);
+}
+
+static void send_two(void)
+{
+    send_request(2, "fast", LONG_MS);
+    send_request(3, "slow", LONG_MS);
+}
+
+Test(read_ahead, a_fast_response_between_blocking_handlers_leaves_at_once)
+{
+    static int calls;
+    calls = 0;
+    cr_assert_eq(weft_handle(scene.client, "a", work_unevenly, NULL, &calls), WEFT_OK);
+    scene_until(scene.first.registrations == 1);
+    while_blocked = send_two;
+    send_request(1, "first", LONG_MS);
+    scene_expect(scene.log, "2 responses;");
+}
