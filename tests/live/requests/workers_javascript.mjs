@@ -79,6 +79,9 @@ async function replacingWorkersFailsNoRequest(mesh, nodes) {
         return worker;
     };
     const workers = await Promise.all(nodes.map(start)), outcomes = new Set();
+    for (const { weft } of workers)
+        await until(async () => (await weft.control.handlers())
+            .filter(({ path }) => path === 'deployed').length === 2, 'each node knows both');
     let isLoading = true;
     const load = nodes.map(async node => {
         const caller = await mesh.connect(node);
