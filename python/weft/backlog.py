@@ -34,6 +34,9 @@ if TYPE_CHECKING:
     from .channel import Channel
 
 SLICE_S = 0.002
+# After a slice this long, so many replies leave singly, or a fast handler's would wait while the
+# next one blocks. They are few, so that a process which was merely preempted soon batches again.
+BLOCKED_S, EAGER_REPLIES = 0.012, 32
 READ_TURNS_MAX = 64  # asyncio reads 256 KiB in a turn, so these cover a default window
 WAKE_MAX = 64  # tasks per turn; if the first one blocks, the others have woken in vain
 WORK = frozenset({Kind.REQUEST, Kind.AUTHENTICATE})  # the messages that start a handler
@@ -57,6 +60,7 @@ class Backlog:
         # Callbacks must not inherit the context of whichever handler happened to schedule them.
         self._soon = partial(loop.call_soon, context=copy_context())
         self.is_active = False  # something waits, so later messages must wait too
+        self.eager_replies = 0  # that are still to be sent singly
         self._window, self._grant = window, grant
         self._waiting: OrderedDict[Hashable, _Waiting] = OrderedDict()
         self._parked: dict[Hashable, _Waiting] = {}
@@ -101,7 +105,10 @@ class Backlog:
 
     def _end_slice(self, began: float) -> None:
         self._slice_began = None
-        if self.clock() - began > SLICE_S:
+        length = self.clock() - began
+        if length > BLOCKED_S:
+            self.eager_replies = EAGER_REPLIES
+        if length > SLICE_S:
             self._begin_reading()
 
     def _begin_reading(self) -> None:

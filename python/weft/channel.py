@@ -95,9 +95,11 @@ class Channel:
 
     def reply(self, kind: int, fields: bytes, body: bytes, number: int) -> None:
         """Queues a response or decision. Further handlers may block the loop before its turn ends,
-        so this sends at once unless a frame has just left."""
+        so this sends at once unless a frame has just left and no handler has blocked lately."""
         self.say(kind, fields, body, number)
-        if self._backlog.clock() - self._flushed_at > SLICE_S:
+        backlog = self._backlog
+        if backlog.eager_replies or backlog.clock() - self._flushed_at > SLICE_S:
+            backlog.eager_replies = max(backlog.eager_replies - 1, 0)
             self.flush()
 
     def flush(self) -> None:

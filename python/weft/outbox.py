@@ -82,6 +82,10 @@ class Outbox:
         """Returns the messages of this kind that the node may lack."""
         return [message for message in (*self._sent, *self._waiting) if message[0] == kind]
 
+    def has_unconfirmed_answers(self) -> bool:
+        """Returns whether a response or decision was sent, but not acknowledged."""
+        return any(message[0] in _ANSWERS for message in self._sent)
+
     def _sift(self) -> None:
         """Drops the ended calls that wait, and what was said about them."""
         if not self._ended:

@@ -19,6 +19,7 @@ class Shutdown:
         self.confirmations: list[asyncio.Future[Message]] = []  # the replies to UNREGISTER
         self.is_complete = True  # no work has been cut off
         self._session, self._jobs, self._stopping = session, jobs, stopping
+        self._was_open = False  # there has been a connection during the shutdown
         self._callers: set[Job] = set()  # handlers that have called shutdown() themselves
         session.leaving.insert(0, self._note_close)  # both run before the work is dropped
         session.left.insert(0, self._note_loss)
@@ -41,17 +42,21 @@ class Shutdown:
                 any(not (is_handler and job in self._callers) for job in self._all_jobs()) or
                 any(each.outbox.answer_bytes for each in (session.here, session.former) if each))
 
-    def _is_withdrawn(self) -> bool:
-        """Returns whether no further request can arrive."""
-        return not self._session.here.is_open or (
-            not self._stopping and all(each.done() for each in self.confirmations))
+    def _is_settled(self) -> bool:
+        """Returns whether no further request can arrive, and no response needs to be resent."""
+        here = self._session.here
+        if here.is_open:
+            self._was_open = True
+            return not self._stopping and all(each.done() for each in self.confirmations)
+        # Nodes acknowledge late, so responses from before the shutdown are presumed delivered.
+        return not (self._was_open and here.outbox.has_unconfirmed_answers())
 
     async def wait(self, deadline: float, is_handler: bool) -> bool:
         """Waits until all work has finished, the client closes or the deadline passes. Returns
         whether nothing is left or was lost."""
         session = self._session
         while not session.is_leaving:
-            is_done = self._is_withdrawn() and not self._has_work(is_handler)
+            is_done = self._is_settled() and not self._has_work(is_handler)
             # Closing at the new node could overtake the responses that were sent to the former one.
             if (is_done and session.former is None) or session.loop.time() >= deadline:
                 self.is_complete &= is_done

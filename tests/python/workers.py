@@ -82,6 +82,15 @@ class BlockingHandlers(WorkerTest):
         await asyncio.sleep(30)
         self.assertEqual(delivered, list(range(100)))
 
+    async def test_a_fast_response_does_not_wait_for_the_next_slow_handler(self):
+        sent, link = [], self.node.links[-1]
+        link.send = lambda frame, send=link.send: (sent.append(len(self.seen)), send(frame))[1]
+        await self.serve(lambda each: self.seen.append(2) if each.value == "2" else
+                         self.block(each))
+        self.arrive(request(1), request(2), request(3))
+        await until(lambda: 3 in self.answered())
+        self.assertIn(2, sent)
+
     async def test_waiting_requests_are_dropped_with_their_node(self):
         def work(incoming):
             self.block(incoming)
@@ -289,6 +298,15 @@ class Shutdown(WorkerTest):
         await asyncio.sleep(0.02)
         self.nodes[1].is_down = self.nodes[2].is_down = True
         self.mesh.is_down = False
+        self.assertTrue(await task)
+        self.assertEqual(self.answered(), [1])
+
+    async def test_a_response_that_is_lost_with_the_connection_is_resent(self):
+        task, link = await self.begin(), self.node.links[-1]
+        link.send = lambda _: self.loop.call_soon(link.cut) is not None
+        self.node.handshake_s = 0.05
+        self.nodes[1].is_down = self.nodes[2].is_down = True
+        self.gate.set()
         self.assertTrue(await task)
         self.assertEqual(self.answered(), [1])
 
