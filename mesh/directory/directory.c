@@ -211,13 +211,15 @@ static const struct handler *handler_of(const struct directory *directory, enum 
     return handler_index_find(directory->own, (uint8_t)kind, path, session);
 }
 
+/* Counts the session's registrations at this node. Those at a node that it has left stay in the
+ * index for minutes, and its client repeats them here, so they must not count toward its limit. */
 static uint32_t handlers_of(const struct directory *directory, struct session_id session)
 {
     const struct handler *handler =
         handler_index_of_session(&directory->index.handlers, directory->own, session);
     uint32_t count = 0;
     for (; handler != NULL; handler = handler_index_next_of_session(handler))
-        count++;
+        count += handler->shard == directory->own;
     return count;
 }
 

@@ -223,6 +223,28 @@ Test(directory, gives_one_session_a_bounded_number_of_handlers)
     directory_check(at(0));
 }
 
+Test(directory, counts_the_handlers_of_a_session_that_has_moved_only_at_its_new_node)
+{
+    enum { PATHS = 1024 };
+    mesh_of(2);
+    struct session_id id = network_open(network, 0);
+    char path[16];
+    for (uint32_t node = 0; node < 2; node++) {
+        for (int i = 0; i <= PATHS; i++) {
+            snprintf(path, sizeof path, "p%d", i);
+            cr_assert_eq(directory_handler_registered(at(node), HANDLER_REQUEST, span_text(path),
+                                                      id, (struct span){0}),
+                         i < PATHS ? ERROR_OK : ERROR_LIMIT_REACHED, "%s at node %u", path, node);
+        }
+        cr_assert_eq(directory_count_own(at(node), &id), PATHS);
+        if (node == 0) { /* it crashes, and node 1 keeps its entries in case it returns */
+            network_run(network, 1000);
+            directory_member_failed(at(1), instance_of(0));
+            cr_assert_eq(directory_session_claimed(at(1), id, 1), ERROR_OK);
+        }
+    }
+}
+
 Test(directory, of_a_lost_node_is_in_the_shade_and_back_without_a_transfer)
 {
     mesh_of(3);
