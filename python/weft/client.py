@@ -50,7 +50,7 @@ class Client(Logins, Messages, Emitter, Rooms, Grants):
         self._init_rooms()
         self._task: asyncio.Task[None] | None = None
         self._shutdown = Shutdown(self._session, [self._at_work, self._deciding], self._stopping)
-        self._closer: asyncio.Task[bool] | None = None  # completes a shutdown that a handler began
+        self._closer: asyncio.Task[None] | None = None  # of shutdown(), which may be cancelled
 
     async def open(self) -> None:
         """Opens the session. Raises Closed if a node refuses it permanently, and Error TIMEOUT if
@@ -103,28 +103,30 @@ class Client(Logins, Messages, Emitter, Rooms, Grants):
         fails with SESSION_CLOSED. Returns True if all work has finished, and False if some was
         cancelled, as it is after `timeout` seconds.
 
-        In a handler, it returns when the other work has finished, and the client closes once that
-        handler has responded."""
-        session = self._session
+        It waits for every running handler, so a handler starts it with asyncio.create_task(),
+        without awaiting it. One that awaits it is cancelled at the time limit. Cancelling the call
+        does not stop the shutdown."""
+        session, shutdown = self._session, self._shutdown
         deadline = session.loop.time() + seconds(timeout)
         if session.is_abandoned or self._task is None or session.closed.done():
             await self.close()
-            return self._shutdown.is_complete
+            return shutdown.is_complete
         session.check_loop()
-        if not session.is_shutting_down and not session.is_leaving:
-            self._shutdown.confirmations = self._withdraw_handlers()
-        if not self._shutdown.enlist_caller():
-            return await self._close_when_idle(deadline)
-        self._closer = self._closer or session.loop.create_task(self._close_when_idle(deadline))
-        return await self._shutdown.wait(deadline, is_handler=True)
+        shutdown.deadline = min(shutdown.deadline, deadline)
+        if self._closer is None:
+            if not session.is_leaving:
+                shutdown.confirmations = self._withdraw_handlers()
+            self._closer = session.loop.create_task(self._close_when_idle())
+        await asyncio.shield(self._closer)
+        return shutdown.is_complete
 
-    async def _close_when_idle(self, deadline: float) -> bool:
+    async def _close_when_idle(self) -> None:
         session = self._session
-        await self._shutdown.wait(deadline, is_handler=False)
+        await self._shutdown.wait()
         if session.is_leaving:  # a second GOODBYE could turn a detach() into a close()
-            await asyncio.wait([session.closed], timeout=max(deadline - session.loop.time(), 0))
+            await asyncio.wait([session.closed],
+                               timeout=max(self._shutdown.deadline - session.loop.time(), 0))
         await self.close()
-        return self._shutdown.is_complete
 
     async def detach(self) -> None:
         """Like close(), but a durable session remains. Messages whose callbacks have not finished

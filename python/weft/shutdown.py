@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import asyncio
+import math
 from collections.abc import Sized
 
 from .channel import Channel
-from .jobs import CURRENT, Job, Jobs
+from .jobs import Jobs
 from .session import POLL_S, Session
 from .wire import Message
 
@@ -17,29 +18,16 @@ class Shutdown:
 
     def __init__(self, session: Session, jobs: list[Jobs], stopping: Sized) -> None:
         self.confirmations: list[asyncio.Future[Message]] = []  # the replies to UNREGISTER
+        self.deadline = math.inf  # the earliest of all calls
         self.is_complete = True  # no work has been cut off
         self._session, self._jobs, self._stopping = session, jobs, stopping
         self._was_open = False  # there has been a connection during the shutdown
-        self._callers: set[Job] = set()  # handlers that have called shutdown() themselves
         session.leaving.insert(0, self._note_close)  # both run before the work is dropped
         session.left.insert(0, self._note_loss)
 
-    def _all_jobs(self) -> list[Job]:
-        return [job for jobs in self._jobs for job in jobs.values()]
-
-    def enlist_caller(self) -> bool:
-        """Returns whether the caller is a handler of this client. Such handlers do not wait for
-        themselves or for each other."""
-        job = CURRENT.get()
-        if job is None or not any(jobs.is_wanted(job) for jobs in self._jobs):
-            return False
-        self._callers.add(job)
-        return True
-
-    def _has_work(self, is_handler: bool = False) -> bool:
+    def _has_work(self) -> bool:
         session = self._session
-        return (session.backlog.has_work() or
-                any(not (is_handler and job in self._callers) for job in self._all_jobs()) or
+        return (session.backlog.has_work() or any(self._jobs) or
                 any(each.outbox.answer_bytes for each in (session.here, session.former) if each))
 
     def _is_settled(self) -> bool:
@@ -51,18 +39,16 @@ class Shutdown:
         # Nodes acknowledge late, so responses from before the shutdown are presumed delivered.
         return not (self._was_open and here.outbox.has_unconfirmed_answers())
 
-    async def wait(self, deadline: float, is_handler: bool) -> bool:
-        """Waits until all work has finished, the client closes or the deadline passes. Returns
-        whether nothing is left or was lost."""
+    async def wait(self) -> None:
+        """Waits until all work has finished, the client closes or the deadline passes."""
         session = self._session
         while not session.is_leaving:
-            is_done = self._is_settled() and not self._has_work(is_handler)
+            is_done = self._is_settled() and not self._has_work()
             # Closing at the new node could overtake the responses that were sent to the former one.
-            if (is_done and session.former is None) or session.loop.time() >= deadline:
+            if (is_done and session.former is None) or session.loop.time() >= self.deadline:
                 self.is_complete &= is_done
                 break
             await asyncio.sleep(POLL_S)
-        return self.is_complete
 
     def _note_close(self) -> None:
         if self._session.is_shutting_down and self._has_work():
@@ -71,5 +57,5 @@ class Shutdown:
     def _note_loss(self, channel: Channel) -> None:
         if self._session.is_shutting_down and (
                 self._session.backlog.has_work(channel) or
-                any(job.work[0] is channel for job in self._all_jobs())):
+                any(job.work[0] is channel for jobs in self._jobs for job in jobs.values())):
             self.is_complete = False

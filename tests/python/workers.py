@@ -2,7 +2,6 @@
 process. A handler blocks by advancing the virtual clock."""
 
 import asyncio
-import contextvars
 import unittest
 
 from _client import ClientTest, until
@@ -36,7 +35,7 @@ class WorkerTest(ClientTest):
     def arrive(self, *messages, node=None):
         """Delivers one frame when the client next reads its socket."""
         self.loop.call_later(0, (node or self.node).links[-1].hear,
-                             wire.ENVELOPE + b"".join(messages), context=contextvars.Context())
+                             wire.ENVELOPE + b"".join(messages))
 
     def answered(self, kind=Kind.RESPONSE):
         return [each.correlation for each in self.node.heard if each.kind == kind]
@@ -272,16 +271,44 @@ class Shutdown(WorkerTest):
         await self.client.close()
         self.assertFalse(await asyncio.wait_for(task, 1))
 
-    async def test_a_handler_may_call_it(self):
+    async def test_a_handler_starts_it(self):
         async def stop(_):
-            return await asyncio.wait_for(self.client.shutdown(1000), 5)
+            self.seen.append(asyncio.create_task(self.client.shutdown(1000)))
+            await asyncio.sleep(1)
 
-        await self.client.handle("stop", stop)
-        await self.client.handle("job", lambda _: asyncio.sleep(1))
-        self.arrive(request(1), request(2, path="stop"), request(3, path="stop"))
+        await self.client.handle("job", stop)
+        self.arrive(request(1), request(2))
         await asyncio.wait_for(self.client.wait_closed(), 2)
-        self.assertEqual([each.body for each in self.node.heard if each.kind == Kind.RESPONSE],
-                         [b"", b"true", b"true"])
+        self.assertCountEqual(self.answered(), [1, 2])
+        self.assertEqual(await asyncio.gather(*self.seen), [True, True])
+
+    async def test_a_handler_that_awaits_it_is_cancelled_at_the_limit(self):
+        async def stop(_):
+            try:
+                await self.client.shutdown(3)
+            except asyncio.CancelledError:
+                self.seen.append(round(self.loop.time() - began))
+                raise
+
+        await self.client.handle("job", stop)
+        began, tasks = self.loop.time(), len(asyncio.all_tasks())
+        self.client._session.stops.add(lambda: self.seen.append("stopped"))
+        self.arrive(request(1))
+        await asyncio.sleep(4)
+        self.assertCountEqual(self.seen, [3, "stopped"])
+        self.assertEqual((self.answered(), self.node.count(Kind.GOODBYE)), ([], 1))
+        self.assertLess(len(asyncio.all_tasks()), tasks)
+
+    async def test_it_continues_if_its_call_is_cancelled(self):
+        (await self.begin()).cancel()
+        self.gate.set()
+        await asyncio.wait_for(self.client.wait_closed(), 1)
+        self.assertEqual(self.answered(), [1])
+
+    async def test_the_earliest_limit_applies(self):
+        task = await self.begin(timeout=1000)
+        self.assertEqual(await asyncio.wait_for(asyncio.gather(task, self.client.shutdown(1)), 2),
+                         [False, False])
 
     async def test_it_needs_no_connection(self):
         self.assertTrue(await self.new_client().shutdown())
