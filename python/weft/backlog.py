@@ -33,7 +33,7 @@ from .wire import Message
 if TYPE_CHECKING:
     from .channel import Channel
 
-SLICE_S = 0.002
+SLICE_S = 0.005  # as Python's thread switch interval; enough for a window of trivial handlers
 # After a slice this long, so many replies leave singly, or a fast handler's would wait while the
 # next one blocks. They are few, so that a process which was merely preempted soon batches again.
 BLOCKED_S, EAGER_REPLIES = 0.012, 32
@@ -57,6 +57,7 @@ class Backlog:
         self._loop = loop = asyncio.get_running_loop()
         # The clock of other loops, such as uvloop, stands still while a callback runs.
         self.clock = loop.time if isinstance(loop, asyncio.BaseEventLoop) else time.monotonic
+        self.now = 0.0  # when may_start() last read the clock
         # Callbacks must not inherit the context of whichever handler happened to schedule them.
         self._soon = partial(loop.call_soon, context=copy_context())
         self.is_active = False  # something waits, so later messages must wait too
@@ -76,10 +77,11 @@ class Backlog:
         """Returns whether a handler may start now. If not, the queue advances after reading."""
         if self._is_reading:
             return False
+        self.now = now = self.clock()
         if self._slice_began is None:
-            self._slice_began = now = self.clock()
+            self._slice_began = now
             self._soon(self._end_slice, now)
-        elif self.clock() - self._slice_began > SLICE_S:
+        elif now - self._slice_began > SLICE_S:
             self._begin_reading()
             return False
         return True

@@ -42,7 +42,7 @@ class Channel:
         self._receive, self._lost = receive, lost
         self._link = Link(self._frame, self.flush, self._ended)
         self._urgent: list[bytes] = []  # frames of the connection that it could not take yet
-        self._is_flushing = False
+        self.is_flushing = False  # flush() is scheduled
         self._backlog = backlog
         self._flushed_at = 0.0
 
@@ -89,8 +89,8 @@ class Channel:
         """Queues a numbered message. All that is said in one turn of the loop shares a frame."""
         self.outbox.put(wire.HEADER.pack(kind, flags, len(fields), len(body), number) + fields +
                         body)
-        if not self._is_flushing:
-            self._is_flushing = True
+        if not self.is_flushing:
+            self.is_flushing = True
             self.loop.call_soon(self.flush)
 
     def reply(self, kind: int, fields: bytes, body: bytes, number: int) -> None:
@@ -104,7 +104,7 @@ class Channel:
 
     def flush(self) -> None:
         """Sends what waits."""
-        self._is_flushing, self._flushed_at = False, self._backlog.clock()
+        self.is_flushing, self._flushed_at = False, self._backlog.clock()
         self._flush_urgent()
         if self.is_open:
             self.outbox.flush(self._link.send)

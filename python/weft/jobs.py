@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 import asyncio
-import inspect
-from collections.abc import Awaitable, Callable, Coroutine
-from contextvars import ContextVar
+from collections.abc import Awaitable, Coroutine
 from dataclasses import dataclass
+from types import CoroutineType
 from typing import Any
 
 from .channel import Channel
@@ -25,24 +24,20 @@ class Job:
     task: asyncio.Task[None] | None = None
 
 
-CURRENT: ContextVar[Job | None] = ContextVar("weft_job", default=None)  # also in a handler's tasks
-
-
 class Jobs(dict[Work, Job]):
     """The jobs whose node still waits for a result."""
 
     def __init__(self, session: Session) -> None:
         super().__init__()
-        self._session = session
+        self._session, self._backlog = session, session.backlog
         self._holding: set[Job] = set()  # including cancelled ones that have not ended yet
         self._is_sweeping = False
 
-    def start(self, job: Job, run: Callable[..., Coroutine[Any, Any, None]], *arguments: Any
-              ) -> None:
-        """Creates the task run(job, *arguments), which must call begin() and finally end()."""
+    def start(self, job: Job, run: Coroutine[Any, Any, None]) -> None:
+        """Creates the job's task, which must ask may_begin(), and finally call end()."""
         session = self._session
         self[job.work] = job
-        job.task = session.loop.create_task(run(job, *arguments))
+        job.task = session.loop.create_task(run)
         if job.size is not None:
             session.window.hold(job.size)
             self._holding.add(job)
@@ -50,22 +45,26 @@ class Jobs(dict[Work, Job]):
                 self._is_sweeping = True
                 session.call_later(SWEEP_S, self._sweep)
 
-    async def begin(self, job: Job, result: Awaitable[Any]) -> bool:
-        """Waits until the handler may run. Returns False if its result is no longer wanted."""
-        CURRENT.set(job)
-        if not inspect.iscoroutine(result):  # a future, whose work has begun
+    def may_begin(self, job: Job, result: Awaitable[Any]) -> bool:
+        """Returns whether the handler may run now. If not, the task must await wait_to_begin()."""
+        if not isinstance(result, CoroutineType):  # a future, whose work has begun
             return True
-        backlog, is_wanted = self._session.backlog, False
+        return self._backlog.may_start_task() and self._is_live(job)
+
+    async def wait_to_begin(self, job: Job, result: Any) -> bool:
+        """Waits until the handler may run. Returns False if its result is no longer wanted."""
+        is_live = False
         try:
-            if not backlog.may_start_task():
-                await backlog.its_turn(job.work[0])
-                if self._session.is_leaving:
-                    return False
-            is_wanted = self.is_wanted(job) and backlog.clock() < job.deadline
-            return is_wanted
+            if self._is_live(job):
+                await self._backlog.its_turn(job.work[0])
+                is_live = self._is_live(job) and not self._session.is_leaving
+            return is_live
         finally:
-            if not is_wanted:
+            if not is_live:
                 result.close()
+
+    def _is_live(self, job: Job) -> bool:
+        return self.get(job.work) is job and self._backlog.now < job.deadline
 
     def is_wanted(self, job: Job) -> bool:
         """Returns whether the job has not been cancelled."""
@@ -78,7 +77,10 @@ class Jobs(dict[Work, Job]):
         if job.size is not None:
             size, job.size = job.size, None
             self._holding.remove(job)
-            self._session.release(size)
+            session = self._session
+            session.window.release(size)
+            if session.former is not None or not session.here.is_flushing:  # a flush grants too
+                session.grant()
 
     def cancel(self, work: Work) -> None:
         """Cancels a job, if there is one."""
@@ -94,7 +96,7 @@ class Jobs(dict[Work, Job]):
     def _sweep(self) -> None:
         """Ends expired jobs. If they fill the window, the node has no credit to send their CANCEL,
         and a handler may also ignore its cancellation."""
-        now = self._session.backlog.clock()
+        now = self._backlog.clock()
         for job in [job for job in self._holding if job.deadline <= now]:
             if self.is_wanted(job):
                 self.cancel(job.work)

@@ -191,7 +191,7 @@ class Logins(Requests):
 
     def _authenticate(self, channel: Channel, message: Message) -> None:
         work = channel, message.correlation
-        now = self._session.backlog.clock()
+        now = self._session.backlog.now
         try:
             fields = wire.decode("authenticate", message.fields)
             login = Login(
@@ -211,18 +211,20 @@ class Logins(Requests):
             LOG.exception("the login handler %s failed", login.name)
             decision = _FAILED
         if inspect.isawaitable(decision):
-            self._deciding.start(Job(work, now + login.timeout, None), self._wait, login, decision)
+            job = Job(work, now + login.timeout, None)
+            self._deciding.start(job, self._wait(job, login, decision))
         else:
             self._decide(work, decision)
 
     async def _wait(self, job: Job, login: Login, waits_for: Awaitable[Any]) -> None:
+        jobs = self._deciding
         try:
-            if await self._deciding.begin(job, waits_for):
+            if jobs.may_begin(job, waits_for) or await jobs.wait_to_begin(job, waits_for):
                 # The handler has the login already, but has not run yet.
                 object.__setattr__(login, "timeout", job.deadline - self._session.backlog.clock())
                 await self._decide_in_time(job, login, waits_for)
         finally:
-            self._deciding.end(job)
+            jobs.end(job)
 
     async def _decide_in_time(self, job: Job, login: Login, waits_for: Awaitable[Any]) -> None:
         decision, deadline = _FAILED, asyncio.timeout(login.timeout)

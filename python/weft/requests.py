@@ -29,6 +29,7 @@ TO_PATH, TO_SESSION = 1, 4  # kinds of handlers, as REGISTER has them
 TEXT_BYTES = 1024  # of what a handler says to a refused caller
 WAIT_PAUSE_S = 0.05  # between two attempts to find a handler
 _SHUTTING_DOWN = "the client is shutting down, and registers no handlers"
+_PLAIN = {str, bytes, int, float, bool, dict, list, type(None)}  # isawaitable() is slow for these
 _NOT_SERVED = {Code.NO_HANDLER, Code.UNHANDLED, Code.OFFLINE}
 
 
@@ -88,7 +89,8 @@ def _request_fields(path: str, kind: int, timeout: float, is_idempotent: bool,
                       "is_idempotent": is_idempotent, "to": to}, "request")
 
 
-_OK_FIELDS = {kind: wire.encode("response", {"outcome": Code.OK, "type": kind}) for kind in Type}
+_OK_FIELDS = {kind.value: wire.encode("response", {"outcome": Code.OK, "type": kind})
+              for kind in Type}
 
 
 class Requests:
@@ -305,7 +307,7 @@ class Requests:
         deadline = math.inf
         if request.timeout:
             deadline = channel.read_at + request.timeout
-            request.timeout -= self._session.backlog.clock() - channel.read_at
+            request.timeout -= self._session.backlog.now - channel.read_at
             if request.timeout <= 0:  # the node reports the timeout
                 return
         handler = self._find_handler(TO_SESSION if request.is_direct else TO_PATH, request.path,
@@ -315,22 +317,22 @@ class Requests:
             return
         try:
             answer = handler(request)
-            if not inspect.isawaitable(answer):
+            if type(answer) in _PLAIN or not inspect.isawaitable(answer):
                 self._answer(work, answer)
                 return
         except FAILURES as why:
             self._failed(work, request.path, why)
             return
-        self._at_work.start(Job(work, deadline, len(message.body) + len(message.fields)),
-                            self._finish, request, answer)
+        job = Job(work, deadline, len(message.body) + len(message.fields))
+        self._at_work.start(job, self._finish(job, request, answer))
 
     async def _finish(self, job: Job, request: Request, answer: Awaitable[Any]) -> None:
         """Answers when the handler has finished, unless nobody waits any more."""
         jobs, path = self._at_work, request.path
         try:
-            if await jobs.begin(job, answer):
+            if jobs.may_begin(job, answer) or await jobs.wait_to_begin(job, answer):
                 if job.deadline < math.inf:
-                    request.timeout = max(job.deadline - self._session.backlog.clock(), 0)
+                    request.timeout = max(job.deadline - self._session.backlog.now, 0)
                 value = await answer
                 if jobs.is_wanted(job):
                     self._answer(job.work, value)
@@ -345,7 +347,7 @@ class Requests:
     def _answer(self, work: Work, value: Any) -> None:
         kind, body = value_encode(b"" if value is None else value)
         self._session.check_size(len(body) + TEXT_BYTES)
-        work[0].reply(Kind.RESPONSE, _OK_FIELDS[Type(kind)], body, work[1])
+        work[0].reply(Kind.RESPONSE, _OK_FIELDS[kind], body, work[1])
 
     def _failed(self, work: Work, path: str, why: BaseException) -> None:
         if isinstance(why, Reject):
