@@ -175,6 +175,30 @@ test('a hung request leaves the window at its deadline, without a CANCEL', async
     assert.ok(signal.aborted);
 });
 
+test('a pending call adds no credit while requests wait, but does afterwards', async context => {
+    const limits = async () => (await mesh.all('GRANT')).map(each => each.fields.messages_limit);
+    const started = [], { mesh, client } = await start(context, value => {
+        blocking(started)(value);
+        return never();
+    }, { window: 4 });
+    client.request('x', 1, { timeout: 60000 }).catch(() => {});
+    await limits();
+    mesh.say(request(1), request(2), request(3), request(4));
+    assert.deepEqual([started, sent(mesh, 'GRANT')], [['1'], []]);
+    assert.deepEqual([await limits(), started.length], [[1], 4]);
+});
+
+test('no request of a pack starts after a handler has closed the client', async context => {
+    const started = [], { mesh, client } = await start(context, value => {
+        blocking(started)(value);
+        void client.close();
+    });
+    const body = Uint8Array.of(1, 0, 0, 0, ...text(1), 1, 0, 0, 0, ...text(2));
+    mesh.say({ ...request(1), kind: 'REQUESTS', body });
+    await sleep(1000);
+    assert.deepEqual(started, ['1']);
+});
+
 // ---- shutdown ----
 
 test('shutdown serves until the node confirms, and finishes what it holds', async context => {
@@ -235,22 +259,46 @@ for (const epoch of [0, 1])
         assert.deepEqual([sent(mesh, 'RESPONSE').length, sent(mesh, 'REGISTER')], [1 - epoch, []]);
     });
 
-for (const isLate of [false, true])
-    for (const awaits of [true, false])
-        test(`a handler ${awaits ? 'awaits' : 'starts'} the shutdown (${isLate})`, async t => {
-            const result = gate(), { mesh, client } = await start(t, async value => {
-                if (value === '1') return sleep(500);
-                if (isLate) await sleep(10);
-                const stopping = client.shutdown().then(result.open);
-                return await (awaits ? stopping : sleep(1000));
-            });
-            const began = Date.now();
-            mesh.say(request(1), request(2));
-            await mesh.done('UNREGISTER');
-            assert.equal(await result, true);
-            assert.deepEqual(numbers(sent(mesh, 'RESPONSE')), awaits ? [1] : [1, 2]);
-            assert.ok(Date.now() - began < 2000);
+for (const awaits of [true, false])
+    test(`a handler ${awaits ? 'awaits' : 'starts'} the shutdown`, async context => {
+        let signal;
+        const result = gate(), { mesh, client } = await start(context, async (value, each) => {
+            if (value === '1') return sleep(500);
+            signal = each.signal;
+            const stopping = client.shutdown({ timeout: 3000 }).then(result.open);
+            return await (awaits ? stopping : sleep(1000));
         });
+        const began = Date.now();
+        mesh.say(request(1), request(2));
+        await mesh.done('UNREGISTER');
+        assert.deepEqual([await result, signal.aborted, client.state], [!awaits, awaits, 'closed']);
+        assert.deepEqual(numbers(sent(mesh, 'RESPONSE')), awaits ? [1] : [1, 2]);
+        assert.ok(Math.abs(Date.now() - began - (awaits ? 3000 : 1000)) < 100);
+    });
+
+test('work that is lost with its node has not finished', async context => {
+    const { mesh, client } = await start(context, never);
+    mesh.say(request(1));
+    const result = client.shutdown();
+    await mesh.done('UNREGISTER');
+    Object.assign(mesh, { welcome: { ...mesh.welcome, epoch: 1 } }).cut();
+    assert.equal(await result, false);
+});
+
+test('in a move, shutdown closes only after the former node has the responses', async context => {
+    const work = gate(), { mesh, client } = await start(context, () => work), former = mesh.socket;
+    mesh.say(request(1));
+    const result = client.shutdown(), began = Date.now();
+    await mesh.done('UNREGISTER');
+    mesh.welcome = { ...mesh.welcome, epoch: 1, node: 'b' };
+    mesh.say({ kind: 'MOVE' });
+    await until(() => client.node === 'b', 'the move');
+    work.open();
+    await mesh.heard('RESPONSE');
+    assert.deepEqual(await mesh.all('GOODBYE'), []);
+    mesh.sayTo(former, { kind: 'GOODBYE', fields: { reason: 1, is_drained: true } });
+    assert.deepEqual([await result, Date.now() - began < 2000], [true, true]);
+});
 
 // ---- withdrawn handlers ----
 
@@ -307,10 +355,19 @@ for (const state of ['absent', 'pending', 'restored'])
         await assert.rejects(client.handle('a/b', never), { code: 'HANDLER_CONFLICT' });
     });
 
-test('the attempts survive a denied replacement, and other options take effect', async context => {
+test('a failed replacement ends the attempts, and leaves no registration', async context => {
     const { mesh, client } = await start(context, never);
     mesh.say(WITHDRAWAL);
+    await mesh.done('REGISTER');
     await Promise.all([assert.rejects(client.handle('a/b', never)), refuse(mesh, DENIED)]);
+    await mesh.done('UNREGISTER');
+    await sleep(20000);
+    assert.deepEqual(await mesh.all('REGISTER'), []);
+});
+
+test('the options of a replacement take effect', async context => {
+    const { mesh, client } = await start(context, never);
+    mesh.say(WITHDRAWAL);
     await mesh.done('REGISTER');
     const replacing = client.handle('a/b', never, { shared: true });
     await mesh.done('UNREGISTER');

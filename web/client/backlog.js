@@ -39,7 +39,13 @@ export class Backlog {
     #first = 0; // earlier entries have started
     #busyMs = 0; // spent in callbacks since the socket was last drained
     #isScheduled = false;
+    #drained;
     /** Set for each message that is read. */ hasInput = false;
+
+    /** @param {() => void} drained called when the last entry has started, as credit may be due */
+    constructor(drained) {
+        this.#drained = drained;
+    }
 
     get isEmpty() {
         return this.#first === this.#entries.length;
@@ -115,6 +121,7 @@ export class Backlog {
             now = this.#start(this.#entries[this.#first++], now);
         this.#entries.splice(0, this.#first);
         this.#first = 0;
-        if (!this.isEmpty) this.#schedule();
+        if (this.isEmpty) queueMicrotask(this.#drained);
+        else this.#schedule();
     }
 }

@@ -115,7 +115,8 @@ export class Client {
         this.control = new Control(wire);
         this.#session = new Session(urls, options, {
             received: (message, connection) => this.#receive(message, connection),
-            isWaiting: () => this.#calls.size > 0,
+            // Extra credit for answers would only lengthen the backlog, behind which they wait.
+            isWaiting: () => this.#calls.size > 0 && this.#session.backlog.isEmpty,
             patience: () => this.#retries?.patience() ?? Infinity,
             leave: (connection, isOver) => this.#leave(connection, isOver),
             parted: (connection, isDrained) => {
@@ -129,6 +130,7 @@ export class Client {
                     rosters.pause();
                     if (this.#session.isDurable) this.#inbox.acks?.suspend();
                 }
+                this.#shutdown?.checkSoon();
                 this.#emit('state', state);
             },
             closed: error => {
@@ -417,17 +419,12 @@ export class Client {
         return this.#session.close(false, this.#inbox.acks);
     }
 
-    /** Not async, because Shutdown must see who awaits its promise.
-     *  @param {import('./weft.js').ShutdownOptions} [options] */
-    shutdown(options) {
-        let ms;
-        try {
-            warnOptions('shutdown()', options, ['timeout']);
-            ms = milliseconds(options?.timeout ?? SHUTDOWN_MS, 'timeout');
-        } catch (error) {
-            return Promise.reject(error);
-        }
-        this.#shutdown ??= new Shutdown(this, this.#jobs, this.#handlers.withdrawAll());
+    /** @param {import('./weft.js').ShutdownOptions} [options] */
+    async shutdown(options) {
+        warnOptions('shutdown()', options, ['timeout']);
+        const ms = milliseconds(options?.timeout ?? SHUTDOWN_MS, 'timeout');
+        this.#shutdown ??= new Shutdown(this.#session, this.#jobs, this.#handlers.withdrawAll(),
+            () => this.close());
         return this.#shutdown.wait(ms);
     }
 
@@ -521,7 +518,10 @@ export class Client {
 
     /** @param {Connection} connection @param {boolean} isOver */
     #leave(connection, isOver) {
-        if (isOver) connection.cancelRequests();
+        if (isOver) {
+            this.#shutdown?.lose(connection);
+            connection.cancelRequests();
+        }
         return this.#calls.leave(connection, isOver);
     }
 

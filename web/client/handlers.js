@@ -16,18 +16,18 @@ const RETRY_MS = 1000, RETRY_MAX_MS = 4000;
  * @typedef {import('./weft.js').Answer} Answer
  * @typedef {import('./connection.js').Connection} Connection
  * @typedef {{ fields: import('./codec.js').Fields, answer: (...words: any[]) => any,
- *             isReady: boolean, blocks?: boolean, isStopped?: boolean,
+ *             isReady: boolean, blocks?: boolean,
  *             withdrawal?: { state: 'absent' | 'pending' | 'restored' } }} Handler
  *     withdrawal: the node has ended it, and the library registers it again. It is pending while
  *     the node may have accepted that.
  */
 
-/** Returns the answer of a handler that has thrown. @param {unknown} error */
-function failed(error) {
+/** Returns the response fields for a handler that has thrown. @param {unknown} error */
+function failure(error) {
     const { code, message = String(error) } = /** @type {any} */ (error ?? {});
     const outcome = code === 'REJECTED' ? REJECTED : HANDLER_ERROR;
     const text = String(message).replaceAll('\0', ' ').slice(0, MESSAGE_CHARACTERS);
-    return { fields: { outcome, message: text } };
+    return { outcome, message: text };
 }
 
 /** @param {Handler} handler */
@@ -57,6 +57,51 @@ class Request {
     cancel() {
         this.#isCancelled = true;
         this.#controller?.abort();
+    }
+}
+
+/** Calls the handler of a request, and responds. It is a Task of Jobs. */
+class RequestTask {
+    /** @param {Handlers} handlers @param {import('./client.js').Wire} wire
+     *  @param {Connection} connection @param {number | bigint} correlation
+     *  @param {import('./codec.js').Fields} fields @param {Uint8Array} body */
+    constructor(handlers, wire, connection, correlation, fields, body) {
+        this.handlers = handlers;
+        this.wire = wire;
+        this.connection = connection;
+        this.correlation = correlation;
+        this.fields = fields;
+        this.body = body;
+        this.request = new Request(fields);
+        this.handler = handlers.choose(fields);
+    }
+
+    /** @param {number} _ @param {boolean} hasWaited */
+    call(_, hasWaited) {
+        const handler = hasWaited ? this.handlers.choose(this.fields) : this.handler;
+        if (handler) return handler.answer(fromWire(this.fields.type, this.body), this.request);
+        throw new WeftError('REJECTED', 'this client has no handler for the path any more');
+    }
+
+    /** @param {any} result */
+    respond(result) {
+        try {
+            const { type, body } = toWire(result), { correlation } = this;
+            this.wire.reply(this.connection,
+                { kind: 'RESPONSE', correlation, fields: { outcome: 0, type }, body });
+        } catch (error) { // the response is too large, for example
+            this.fail(error);
+        }
+    }
+
+    /** @param {unknown} error */
+    fail(error) {
+        this.wire.reply(this.connection,
+            { kind: 'RESPONSE', correlation: this.correlation, fields: failure(error) });
+    }
+
+    abort() {
+        this.request.cancel();
     }
 }
 
@@ -106,26 +151,14 @@ export class Handlers {
         this.#handlers.set(key, handler);
         return stand(this.#wire, {
             begin: attempt => this.#register(handler, attempt),
-            forget: () => {
-                handler.isStopped = true;
-                return this.#handlers.get(key) === handler && this.#handlers.delete(key);
-            },
+            forget: () => this.#handlers.get(key) === handler && this.#handlers.delete(key),
             end: () => this.#unregister(key, handler),
         }, options).catch(error => {
-            if (replaced && !this.#handlers.has(key)) this.#reinstate(key, replaced);
+            // The node may still have the library's registration.
+            if (replaced && !this.#handlers.has(key))
+                this.#unregister(key, replaced).catch(() => {});
             throw error;
         });
-    }
-
-    /** Continues with a withdrawn handler whose replacement has failed.
-     *  @param {string} key @param {Handler} handler */
-    #reinstate(key, handler) {
-        if (handler.isStopped || this.#isShuttingDown) {
-            this.#unregister(key, handler).catch(() => {});
-        } else {
-            this.#handlers.set(key, handler);
-            void this.#retry(key, handler, isAbsent(handler) ? 'absent' : 'pending');
-        }
     }
 
     #refuseIfShuttingDown() {
@@ -181,7 +214,7 @@ export class Handlers {
             const isWanted = () => this.#handlers.get(key) === handler && isServing(handler);
             if (handler.isReady && isWanted())
                 restore(handler, isWanted, () => this.#register(handler)).catch(error => {
-                    if (isWanted()) void this.#retry(key, handler, 'absent');
+                    if (isWanted()) void this.#retry(key, handler);
                     if (!this.#isShuttingDown)
                         this.#wire.ended('handler', handler.fields.path, error);
                 });
@@ -194,15 +227,15 @@ export class Handlers {
         const key = `${fields.kind} ${trimmed(fields.path)}`, handler = this.#handlers.get(key);
         if (!handler) return;
         const isNews = isServing(handler);
-        void this.#retry(key, handler, 'absent');
+        void this.#retry(key, handler);
         if (isNews) this.#wire.ended('handler', fields.path);
     }
 
     /** Registers a withdrawn handler until the node accepts it, or the program ends or replaces it.
-     *  @param {string} key @param {Handler} handler @param {'absent' | 'pending'} state */
-    async #retry(key, handler, state) {
+     *  @param {string} key @param {Handler} handler */
+    async #retry(key, handler) {
         /** @type {NonNullable<Handler['withdrawal']>} */
-        const withdrawal = handler.withdrawal = { state };
+        const withdrawal = handler.withdrawal = { state: 'absent' };
         const done = () => void (withdrawal.state = 'restored');
         for (let pause = RETRY_MS; ; pause = Math.min(2 * pause, RETRY_MAX_MS)) {
             await sleep(pause * (1 + Math.random() / 4));
@@ -240,33 +273,14 @@ export class Handlers {
     }
 
     /** @param {import('./codec.js').Fields} fields of a request */
-    #choose({ path, to }) {
+    choose({ path, to }) {
         return (to && this.#get(`${DIRECT_HANDLER} ${path}`)) || this.find(PATH_HANDLER, path);
     }
 
     /** @param {Connection} connection @param {number | bigint} correlation
      *  @param {import('./codec.js').Fields} fields @param {Uint8Array} body */
     #serve(connection, correlation, fields, body) {
-        const request = new Request(fields);
-        const reply = (/** @type {Partial<import('./codec.js').Outgoing>} */ said) =>
-            this.#wire.reply(connection, { kind: 'RESPONSE', correlation, ...said });
-        this.#jobs.add(connection, correlation, fields.timeout_ms, {
-            handler: this.#choose(fields),
-            call: () => {
-                const handler = this.#choose(fields); // it may have changed during the wait
-                if (handler) return handler.answer(fromWire(fields.type, body), request);
-                throw new WeftError('REJECTED', 'this client has no handler for the path any more');
-            },
-            respond: result => {
-                try {
-                    const { type, body: value } = toWire(result);
-                    reply({ fields: { outcome: 0, type }, body: value });
-                } catch (error) { // the answer is too large, for example
-                    reply(failed(error));
-                }
-            },
-            fail: error => reply(failed(error)),
-            abort: () => request.cancel(),
-        });
+        this.#jobs.add(connection, correlation, fields.timeout_ms,
+            new RequestTask(this, this.#wire, connection, correlation, fields, body));
     }
 }

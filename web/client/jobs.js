@@ -14,7 +14,7 @@ const STALL_MS = 100;
  * @typedef {import('./connection.js').Connection} Connection
  * @typedef {object} Task
  * @property {{ blocks?: boolean } | undefined} handler as for Backlog
- * @property {(leftMs: number) => unknown} call calls the handler
+ * @property {(leftMs: number, hasWaited: boolean) => unknown} call calls the handler
  * @property {(result: any) => void} respond
  * @property {(error: unknown) => void} fail responds for a handler that has thrown
  * @property {() => void} [abort] notifies the handler of a cancellation
@@ -23,6 +23,7 @@ const STALL_MS = 100;
 
 class Job {
     isJob = true;
+    hasWaited = false;
     /** @type {'waiting' | 'running' | 'done' | 'cancelled'} */ state = 'waiting';
     /** @type {(() => void) | undefined} */ release;
 
@@ -54,40 +55,26 @@ class Job {
     }
 }
 
-let clients = 0;
-
 export class Jobs {
     /** Those that are waiting or running. @type {Set<Job>} */ held = new Set();
-    /** The job whose handler is on the call stack. @type {Job | undefined} */ current;
     /** Called when a job is no longer held. @type {((job: Job) => void) | undefined} */ onEnd;
     /** A response may need another connection to reach the node. */ hasUnsent = false;
     /** @type {ReturnType<typeof setTimeout> | undefined} */ #timer;
     #arrivedAt = 0;
-    #frameName = `weftHandler${++clients}_`;
     #wire;
     #backlog;
-    #run;
 
     /** @param {import('./client.js').Wire} wire @param {import('./backlog.js').Backlog} backlog */
     constructor(wire, backlog) {
         this.#wire = wire;
         this.#backlog = backlog;
-        // The computed key names the function in stack traces, also after minification.
-        this.#run = { [this.#frameName]: async (/** @type {Job} */ job, leftMs = 0) => {
-            let result;
-            try {
-                result = await job.task.call(leftMs);
-            } catch (error) {
-                return this.#finish(job, job.task.fail, error);
-            }
-            return this.#finish(job, job.task.respond, result);
-        } }[this.#frameName];
     }
 
     /** Takes a request or a login that has just been read. @param {Connection} connection
      *  @param {number | bigint | string} key @param {number | undefined} timeoutMs
      *  @param {Task} task */
     add(connection, key, timeoutMs, task) {
+        if (this.#wire.isClosed()) return; // by the handler of an earlier request of the pack
         this.#arrivedAt = connection.link?.readAt ?? performance.now();
         const job = new Job(this, connection, key, this.#arrivedAt + (timeoutMs || Infinity), task);
         job.release = this.#wire.reserve();
@@ -95,6 +82,7 @@ export class Jobs {
         this.held.add(job);
         this.#timer ??= setTimeout(() => this.#sweep(), SWEEP_MS);
         this.#backlog.add(job);
+        job.hasWaited = true;
     }
 
     /** Calls the handler, unless the job is cancelled or has expired. @param {Job} job
@@ -105,9 +93,7 @@ export class Jobs {
         if (job.state !== 'waiting' || job.task.isLogin) job.leaveWindow();
         if (job.state !== 'waiting') return;
         job.state = 'running';
-        this.current = job;
         void this.#run(job, leftMs);
-        this.current = undefined;
     }
 
     /** @param {Job} job */
@@ -117,16 +103,6 @@ export class Jobs {
         queueMicrotask(() => job.leaveWindow()); // the connection may be in the middle of closing
     }
 
-    /** Returns whether a handler of this client awaits the calling code. Only V8 shows that, in its
-     *  asynchronous stack traces. AsyncLocalStorage would slow down every promise of a program. */
-    isAwaitedByHandler() {
-        const limit = Reflect.get(Error, 'stackTraceLimit');
-        Reflect.set(Error, 'stackTraceLimit', Infinity);
-        const { stack } = new Error();
-        Reflect.set(Error, 'stackTraceLimit', limit);
-        return String(stack).includes(this.#frameName);
-    }
-
     /** Drops the waiting jobs, and forgets the running ones. */
     closed() {
         clearTimeout(this.#timer);
@@ -134,11 +110,21 @@ export class Jobs {
         this.held.clear();
     }
 
-    /** @param {Job} job @param {(outcome: any) => void} respond @param {unknown} outcome */
-    #finish(job, respond, outcome) {
+    /** @param {Job} job @param {number} leftMs */
+    async #run(job, leftMs) {
+        const { task } = job;
+        let outcome, hasFailed = false;
+        try {
+            outcome = await task.call(leftMs, job.hasWaited);
+        } catch (error) {
+            outcome = error;
+            hasFailed = true;
+        }
         if (performance.now() - this.#arrivedAt > STALL_MS) this.#backlog.endSlice();
         try {
-            if (job.requests === job.connection.requests) respond(outcome);
+            if (job.requests !== job.connection.requests) return; // cancelled with its node
+            if (hasFailed) task.fail(outcome);
+            else task.respond(outcome);
         } catch (error) {
             if (/** @type {any} */ (error)?.code !== 'SESSION_CLOSED') reportError(error);
         }

@@ -89,7 +89,7 @@ export class Session {
     resumed = false;
     keyEpoch = 0; // changes when the node lacks the keys of earlier level 2 messages
     failure = '';
-    backlog = new Backlog();
+    backlog = new Backlog(() => this.#flush());
     /** @type {string[]} */ dropped = [];
     /** @type {import('./weft.js').Options} */ #options;
     /** @type {SessionOwner} */ #owner;

@@ -210,7 +210,9 @@ export interface Client {
      *  responding. */
     close(): Promise<void>;
     /** Unregisters all handlers, finishes the requests and logins that it holds, and closes, at the
-     *  latest after `timeout` (default: 10 s). Resolves with whether all of them finished. */
+     *  latest after `timeout` (default: 10 s). Resolves with whether all of them finished. It waits
+     *  for every running handler, so a handler starts it without awaiting it. One that awaits it is
+     *  cancelled at the time limit. */
     shutdown(options?: ShutdownOptions): Promise<boolean>;
     /** Like `close`, but a durable session remains. Messages whose callbacks have not finished
      *  are delivered again. */
