@@ -110,6 +110,7 @@ Test(job, a_stopped_one_may_tidy_up)
     struct job job;
     cr_assert_null(
         job_start(&job, "trap 'echo tidy; exit 3' TERM; echo; sleep 60 & wait", NULL, 0));
+    pid_t group = job.pid;
     while (job.output_bytes == 0) /* the trap is set */
         cr_assert_not(job_progress(&job));
     job_stop(&job);
@@ -117,6 +118,7 @@ Test(job, a_stopped_one_may_tidy_up)
     cr_assert_eq(WEXITSTATUS(job.status), 3);
     cr_assert_eq(memcmp(job.output, "\ntidy\n", 6), 0);
     job_clear(&job);
+    (void)kill(-group, SIGKILL); /* a sleep that began after the signal would keep ctest waiting */
 }
 
 Test(job, one_that_ignores_term_is_killed)
