@@ -62,6 +62,8 @@ static const struct notice_form forms[] = {
 #define NOTICES_VALUE_WITHHELD .texts = {"node", "path"}, .is_rate_limited = true
 #define NOTICES_QUEUE_CONGESTED .texts = {"principal", "address", "why"}, .is_rate_limited = true
 #define NOTICES_HANDLER_UNRESPONSIVE .texts = {"node", "path", "why"}, .is_rate_limited = true
+#define NOTICES_HANDLER_FAILING NOTICES_HANDLER_UNRESPONSIVE
+#define NOTICES_HANDLERS_OVERLOADED .texts = {"path", "why"}, .is_rate_limited = true
 #define NOTICES_HANDLER_MOVE_TIMEOUT .texts = {"kind", "path"}, .is_rate_limited = true
 #define NOTICES_HANDLER_RECOVERED .texts = {"node", "path"}, .is_rate_limited = true
 #define NOTICES_OVER_LIMIT .texts = {"principal", "address", "why"}, .is_rate_limited = true
@@ -185,6 +187,7 @@ static bool has_session(enum mesh_notice_code code)
     case NOTICE_MESSAGE_TOO_LARGE:
     case NOTICE_QUEUE_CONGESTED:
     case NOTICE_HANDLER_UNRESPONSIVE:
+    case NOTICE_HANDLER_FAILING:
     case NOTICE_HANDLER_RECOVERED:
     case NOTICE_INBOX_FULL:
     case NOTICE_INBOX_NEARLY_FULL:

@@ -145,6 +145,10 @@
     X(requests_rerouted,                                                                           \
       "Requests routed again because their handler or session had moved or gone.")                 \
     X(handlers_unresponsive, "Times that this node found a handler session unresponsive.")         \
+    X(handlers_failing, "Times that this node found a handler failing far more than others.")      \
+    X(requests_queued, "Requests that waited on this node because all their handlers were busy.")  \
+    X(requests_shed, "Requests refused with OVERLOADED because all their handlers were busy.")     \
+    X(requests_handed_back, "Requests returned to their caller's node by a busy handler here.")    \
     X(responses_late, "Responses that arrived when their request was no longer in flight.")        \
     X(requests_withdrawn,                                                                          \
       "Requests withdrawn from their handler, or expired on arrival from a peer.")                 \

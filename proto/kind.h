@@ -64,6 +64,8 @@
     X(58, LOG_GATHER, "node to node, forward")                                                     \
     X(59, LINK_TEST, "node to node, forward")                                                      \
     X(60, LINK_SURVEY, "node to node, gossip")                                                     \
+    X(61, OFFER, "node to node, forward")                                                          \
+    X(62, OFFER_DECLINED, "node to node, forward")                                                 \
     X(64, SUBSCRIBE, "client to node")                                                             \
     X(65, UNSUBSCRIBE, "client to node")                                                           \
     X(66, UPDATE, "node to client")                                                                \
@@ -126,6 +128,8 @@ enum kind {
     case KIND_LOG_COLLECT:                                                                         \
     case KIND_LOG_COLLECTED:                                                                       \
     case KIND_LOG_GATHER:                                                                          \
+    case KIND_OFFER:                                                                               \
+    case KIND_OFFER_DECLINED:                                                                      \
     case KIND_LINK_TEST:                                                                           \
     case KIND_LOG_VIEW:                                                                            \
     case KIND_TAKE:                                                                                \

@@ -45,6 +45,8 @@ enum feature {
     FEATURE_FOLLOWED_PARTS = 7, /* lists moving sessions in SPREAD, and counts again */
     FEATURE_LINK_CHECKS = 7,    /* confirms frames, and reads LINK_TEST and LINK_SURVEY */
     FEATURE_RESERVATIONS = 7,   /* its logins treat a reserved session name as taken */
+
+    FEATURE_HAND_BACK = 8, /* queues the requests that a busy handler returns, and reads OFFER */
 };
 
 /* This build's release. Later ones count as this one, because it knows no later feature. */

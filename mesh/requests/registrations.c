@@ -43,6 +43,9 @@ static enum error add_handler(struct requests *requests, struct session *session
         return ERROR_LIMIT_REACHED;
     enum error error =
         local_handlers_add(requests->local_handlers, session->slot, kind, path, registration->keys);
+    if (error == ERROR_OK)
+        local_handlers_find(requests->local_handlers, session->slot, kind, path)->concurrency =
+            registration->concurrency;
     session->has_served = session->has_served || error == ERROR_OK;
     if (error == ERROR_OK && kind == HANDLER_DIRECT)
         moving_handlers_registered_direct(&requests->moving, session, path);

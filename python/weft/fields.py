@@ -116,7 +116,8 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
         (2, "path", "text", True, False, 1024),
         (3, "keys", "text", False, False, 512),
         (4, "is_shared", "bool", False, False, 0),
-        (5, "type", "uint", False, False, 255)],
+        (5, "type", "uint", False, False, 255),
+        (6, "concurrency", "uint", False, False, 65535)],
     "spread": [
         (3, "sent", "uint", False, False, 4294967295),
         (5, "nodes_asked", "uint", False, False, 4294967295),

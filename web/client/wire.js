@@ -178,6 +178,7 @@ export const TABLES = {
         '3 keys text 512',
         '4 is_shared bool',
         '5 type uint 255',
+        '6 concurrency uint 65535',
     ],
     spread: [
         '3 sent uint 4294967295',
