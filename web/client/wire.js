@@ -162,6 +162,9 @@ export const TABLES = {
         '7 to? id',
         '8 filter? text 16384',
         '9 properties groups 32768',
+        '13 affinity? text 256',
+        '14 affinity_used text 256',
+        '15 headers groups 65535',
     ],
     response: [
         '1 outcome! uint 65535',
@@ -171,6 +174,7 @@ export const TABLES = {
         '6 answered uint 4294967295',
         '7 nodes_asked uint 4294967295',
         '8 nodes_answered uint 4294967295',
+        '10 headers groups 65535',
     ],
     registration: [
         '1 kind! uint 255',
@@ -179,6 +183,7 @@ export const TABLES = {
         '4 is_shared bool',
         '5 type uint 255',
         '6 concurrency uint 65535',
+        '7 is_sticky bool',
     ],
     spread: [
         '3 sent uint 4294967295',
@@ -191,6 +196,7 @@ export const TABLES = {
         '3 type uint 255',
         '4 message text 1024',
         '6 name text 256',
+        '7 headers groups 65535',
     ],
     subscription: [
         '1 selector! text 1024',
