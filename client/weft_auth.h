@@ -19,6 +19,7 @@
 #define WEFT_AUTH_H
 
 #include "weft.h"
+#include "weft_requests.h"
 
 #ifdef __cplusplus
 extern "C" {
@@ -58,6 +59,13 @@ typedef void weft_authenticate_fn(struct weft_client *client, const struct weft_
 WEFT_EXPORT enum weft_error weft_authenticate_handler(struct weft_client *client, const char *name,
                                                       weft_authenticate_fn *callback,
                                                       weft_registered_fn *registered, void *user);
+
+/* Like weft_authenticate_handler, with options (NULL: none). Only `concurrency` applies to logins,
+ * so any other option is WEFT_INVALID_ARGUMENT. */
+WEFT_EXPORT enum weft_error weft_serve_logins(struct weft_client *client, const char *name,
+                                              const struct weft_serve_options *options,
+                                              weft_authenticate_fn *callback,
+                                              weft_registered_fn *registered, void *user);
 
 /* Unregisters that handler. Returns the same as weft_unhandle. */
 WEFT_EXPORT enum weft_error weft_authenticate_unhandle(struct weft_client *client,

@@ -1,5 +1,6 @@
-/* weft_requests.h - requests to sessions by id or by filter (scatter-gather), retries, and handler
- * options. See weft.h for the rules on threads, memory, callbacks and errors.
+/* weft_requests.h - requests to sessions by id or by filter (scatter-gather), retries, affinity
+ * keys, headers, and handler options. See weft.h for the rules on threads, memory, callbacks and
+ * errors.
  *
  *     static void on_part(struct weft_client *client, const struct weft_part *part, void *user) ..
  *     static void on_end(struct weft_client *client, const struct weft_end *end, void *user) ..
@@ -11,6 +12,7 @@
 #define WEFT_REQUESTS_H
 
 #include "weft.h"
+#include "weft_emit.h" /* struct weft_header, weft_header_of and weft_next_header */
 
 #ifdef __cplusplus
 extern "C" {
@@ -105,7 +107,90 @@ WEFT_EXPORT enum weft_error weft_request_matching(struct weft_client *client, co
                                                   const struct weft_matching_calls *calls,
                                                   void *user, uint64_t *request);
 
+/* ---- requests and responses with affinity keys and headers ----
+ * Headers are those of emitted messages, at most 32 KiB. Names that begin with ':' or "weft-", in
+ * any case, are reserved and WEFT_INVALID_ARGUMENT. Nodes and libraries up to 0.7.0 drop them. */
+
+/* All zero means the defaults. */
+struct weft_call_options {
+    uint32_t timeout_ms;       /* 0: the client's request_timeout_ms; at most 300000 */
+    bool is_idempotent;        /* as in weft_request_options */
+    uint32_t wait_ms;          /* as in weft_request_when_handled */
+    struct weft_session_id to; /* as in weft_request_to; all zero: the path's handler */
+    /* Requests with the same key and path reach the same handler while the path's handlers stay the
+     * same. At most 256 bytes, and not with `to` or a filter. NULL or "": none. At a node up to
+     * 0.7.0 the outcome is WEFT_VERSION_MISMATCH, and the request is not executed. */
+    const char *affinity;
+    const struct weft_header *headers;
+    size_t headers_count;
+    uint64_t reserved[6]; /* must be 0 */
+};
+
+/* Like weft_request, weft_request_wait and weft_request_matching, with all options (NULL: the
+ * defaults). A request to a filter cannot have wait_ms, `to` or `affinity`. */
+WEFT_EXPORT enum weft_error weft_request_with(struct weft_client *client, const char *path,
+                                              const struct weft_value *value,
+                                              const struct weft_call_options *options,
+                                              weft_response_fn *callback, void *user,
+                                              uint64_t *request);
+WEFT_EXPORT const struct weft_response *
+weft_request_with_wait(struct weft_client *client, const char *path, const struct weft_value *value,
+                       const struct weft_call_options *options);
+WEFT_EXPORT enum weft_error
+weft_request_matching_with(struct weft_client *client, const char *filter, const char *path,
+                           const struct weft_value *value, const struct weft_call_options *options,
+                           const struct weft_matching_calls *calls, void *user, uint64_t *request);
+
+/* All zero is equivalent to weft_respond. */
+struct weft_response_options {
+    enum weft_error outcome; /* WEFT_OK, or WEFT_REJECTED or WEFT_HANDLER_ERROR without the value */
+    const char *message;     /* with those two: the text of weft_reject and weft_fail */
+    const struct weft_header *headers;
+    size_t headers_count;
+    uint64_t reserved[4]; /* must be 0 */
+};
+
+/* Like weft_respond, weft_reject or weft_fail, with options (NULL: none). Invalid options have the
+ * same effect as an invalid value in weft_respond. */
+WEFT_EXPORT enum weft_error weft_respond_with(struct weft_client *client, uint64_t responder,
+                                              const struct weft_value *value,
+                                              const struct weft_response_options *options);
+
+/* Returns headers, for weft_next_header. In a callback, they are those of the request, response or
+ * part that it has received. Outside of callbacks, they are those of the response that the client's
+ * last *_wait call returned. They are valid for as long as that request, response or part. */
+WEFT_EXPORT struct weft_rows weft_received_headers(const struct weft_client *client);
+
+/* Returns the affinity key of the request, inside a handler's callback; empty if it has none. The
+ * key is the caller's claim, and never an identity. */
+WEFT_EXPORT struct weft_text weft_received_affinity(const struct weft_client *client);
+
 /* ---- handlers ---- */
+
+/* All zero is equivalent to weft_handle. */
+struct weft_serve_options {
+    /* How many requests the handler serves at once, up to 65535; 0: no limit. Further requests go
+     * to other handlers or wait, at a node or in the library. A request counts from its callback
+     * until you answer it. Answer it even after it was cancelled (weft_watch_cancelled): the call
+     * then returns WEFT_CANCELLED, and frees its place. Otherwise that takes 30 s. */
+    uint32_t concurrency;
+    bool is_direct; /* as in weft_handler_options; excludes is_shared and is_sticky */
+    bool is_shared; /* as with weft_handle_shared */
+    /* Keeps each caller with one handler, by making its session id the default affinity key. If one
+     * handler is sticky, that applies to all of the path. Nodes up to 0.7.0 ignore it. */
+    bool is_sticky;
+    const char *keys;     /* as in weft_handler_options; at most 496 bytes with is_sticky */
+    uint64_t reserved[6]; /* must be 0 */
+};
+
+/* Like weft_handle_with and weft_handle_with_wait, with all options (NULL: none). */
+WEFT_EXPORT enum weft_error weft_serve(struct weft_client *client, const char *path,
+                                       const struct weft_serve_options *options,
+                                       weft_request_fn *callback, weft_registered_fn *registered,
+                                       void *user);
+WEFT_EXPORT enum weft_error weft_serve_wait(struct weft_client *client, const char *path,
+                                            const struct weft_serve_options *options,
+                                            weft_request_fn *callback, void *user);
 
 /* All zero is equivalent to weft_handle. */
 struct weft_handler_options {

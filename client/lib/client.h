@@ -66,6 +66,7 @@ struct wait_result {
     bool is_complete;
     void *memory;
     struct weft_response response;
+    struct weft_rows headers; /* of the response */
     struct weft_result result;
     struct weft_topic_result topic;
     struct weft_topics topics;

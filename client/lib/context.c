@@ -195,6 +195,7 @@ static void unwind_progress(struct run *run)
         context->polling->is_woken = true;
         reactor_make_ready(context, context->polling);
     }
+    context->received = (struct received){0};
     end_progress(context);
 }
 

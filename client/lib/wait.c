@@ -131,10 +131,11 @@ static void on_response(struct weft_client *client, const struct weft_response *
 {
     (void)user;
     struct wait_result *answer = &client->wait_result;
+    struct weft_rows headers = weft_received_headers(client);
     size_t used = 0;
     answer->is_complete = true;
     answer->response = *response;
-    answer->memory = malloc(response->value.bytes + response->message.bytes + 1);
+    answer->memory = malloc(response->value.bytes + response->message.bytes + headers.bytes + 1);
     if (answer->memory == NULL) {
         answer->response = (struct weft_response){.outcome = WEFT_INTERNAL};
         return;
@@ -142,6 +143,7 @@ static void on_response(struct weft_client *client, const struct weft_response *
     answer->response.value.data =
         copy_bytes(answer, &used, response->value.data, response->value.bytes);
     answer->response.message = copy_text(answer, &used, response->message);
+    answer->headers = copy_rows(answer, &used, headers);
 }
 
 static const struct weft_response response_in_callback = {.outcome = WEFT_INVALID_ARGUMENT,
@@ -175,6 +177,14 @@ const struct weft_response *weft_request_to_wait(struct weft_client *client,
     return WAIT_FOR(
         response, client,
         weft_request_to(client, session, path, value, options, on_response, NULL, NULL));
+}
+
+const struct weft_response *weft_request_with_wait(struct weft_client *client, const char *path,
+                                                   const struct weft_value *value,
+                                                   const struct weft_call_options *options)
+{
+    return WAIT_FOR(response, client,
+                    weft_request_with(client, path, value, options, on_response, NULL, NULL));
 }
 
 static void on_result(struct weft_client *client, const struct weft_result *result, void *user)
@@ -686,14 +696,14 @@ static enum weft_error wait_for_subscription(struct weft_client *client, const c
     return error;
 }
 
-enum weft_error weft_handle_with_wait(struct weft_client *client, const char *path,
-                                      const struct weft_handler_options *options,
-                                      weft_request_fn *callback, void *user)
+enum weft_error weft_serve_wait(struct weft_client *client, const char *path,
+                                const struct weft_serve_options *options, weft_request_fn *callback,
+                                void *user)
 {
     bool is_direct = options != NULL && options->is_direct;
     if (!may_wait(client))
         return WEFT_INVALID_ARGUMENT;
-    enum weft_error error = weft_handle_with(client, path, options, callback, NULL, user);
+    enum weft_error error = weft_serve(client, path, options, callback, NULL, user);
     if (error != WEFT_OK)
         return error;
     uint64_t end_ns = reactor_now_ns() + client_ms_to_ns(client->options.request_timeout_ms);
@@ -710,6 +720,14 @@ enum weft_error weft_handle_with_wait(struct weft_client *client, const char *pa
     if (error != WEFT_OK)
         (void)(is_direct ? weft_unhandle_direct(client, path) : weft_unhandle(client, path));
     return error;
+}
+
+enum weft_error weft_handle_with_wait(struct weft_client *client, const char *path,
+                                      const struct weft_handler_options *options,
+                                      weft_request_fn *callback, void *user)
+{
+    const struct weft_serve_options all = handlers_serve_options(options);
+    return weft_serve_wait(client, path, &all, callback, user);
 }
 
 enum weft_error weft_handle_wait(struct weft_client *client, const char *path,

@@ -11,65 +11,29 @@
 #include "client/lib/api/topics.h"
 #include "client/lib/client.h"
 #include "client/lib/core/arguments.h"
+#include "client/lib/core/headers.h"
 #include "client/lib/core/last_error.h"
 
 static const char OLD_NODE[] = "emitted messages need a node of 0.4.0 or later";
-
-/* ---- headers ---- */
-
-struct weft_header weft_header_of(const char *name, const char *value)
-{
-    return (struct weft_header){client_text(span_text(name)), client_text(span_text(value))};
-}
-
-bool weft_next_header(struct weft_rows *rows, struct weft_header *header)
-{
-    struct emit_header row;
-    if (!query_next_row(&emit_header_schema, rows, &row))
-        return false;
-    *header = (struct weft_header){client_text(row.name), client_text(row.value)};
-    return true;
-}
-
-static struct emit_header wire_header(const struct weft_header *header)
-{
-    return (struct emit_header){span_of(header->name.data, header->name.bytes),
-                                span_of(header->value.data, header->value.bytes)};
-}
-
-static bool is_valid_header(struct emit_header header)
-{
-    if (header.name.data == NULL || (header.value.data == NULL && header.value.bytes > 0))
-        return false;
-    return span_is_text(header.name) &&
-           (span_is_text(header.value) || span_equal(header.name, span_text(":correlation")));
-}
 
 static enum weft_error encode_headers(const struct weft_client *client, struct emit_draft *draft,
                                       const struct weft_emit_options *options)
 {
     size_t bytes = 0;
     size_t limit = options->retain ? EMIT_RETAINED_HEADERS_BYTES_MAX : EMIT_HEADERS_BYTES_MAX;
-    for (size_t i = 0; i < options->headers_count; i++) {
-        if (options->headers == NULL || !is_valid_header(wire_header(&options->headers[i])))
-            return last_error_set(client, WEFT_INVALID_ARGUMENT,
-                                  "header %zu is NULL, has a NUL, or is not valid UTF-8", i);
-        const struct emit_header header = wire_header(&options->headers[i]);
-        bytes += 4 + schema_measure(&emit_header_schema, &header);
-        if (bytes > limit)
-            return last_error_set(client, WEFT_INVALID_ARGUMENT,
-                                  "the headers exceed %zu KiB, the limit %s retain", limit / 1024,
-                                  options->retain ? "with" : "without");
-    }
+    enum weft_error error =
+        headers_measure(client, options->headers, options->headers_count, &bytes);
+    if (error != WEFT_OK)
+        return error;
+    if (bytes > limit)
+        return last_error_set(client, WEFT_INVALID_ARGUMENT,
+                              "the headers exceed %zu KiB, the limit %s retain", limit / 1024,
+                              options->retain ? "with" : "without");
     if (bytes > sizeof draft->headers && (draft->memory = malloc(bytes)) == NULL)
         return WEFT_OVERLOADED;
-    struct writer writer;
-    writer_init(&writer, draft->memory == NULL ? draft->headers : draft->memory, bytes);
-    draft->fields.headers = span_of(writer.next, bytes);
-    for (size_t i = 0; i < options->headers_count; i++) {
-        const struct emit_header header = wire_header(&options->headers[i]);
-        schema_group_encode(&emit_header_schema, &header, &writer);
-    }
+    draft->fields.headers =
+        headers_write(options->headers, options->headers_count,
+                      draft->memory == NULL ? draft->headers : draft->memory, bytes);
     return WEFT_OK;
 }
 

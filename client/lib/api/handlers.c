@@ -9,6 +9,7 @@
 #include "client/lib/client.h"
 #include "client/lib/core/arguments.h"
 #include "client/lib/core/calls.h"
+#include "client/lib/core/headers.h"
 #include "client/lib/core/last_error.h"
 #include "client/lib/core/reactor.h"
 #include "client/lib/core/send_buffer.h"
@@ -171,6 +172,8 @@ static bool send_for(struct weft_client *client, enum kind kind, struct handler 
         .keys = span_text(handler->keys),
         .is_shared = handler->is_shared,
         .type = handler->data.type,
+        .concurrency = handler->kind == HANDLER_DIRECT ? 0 : handler->concurrency,
+        .is_sticky = handler->is_sticky,
     };
     bool is_new = kind == KIND_REGISTER;
     struct span data = span_of(handler->data.bytes, is_new ? handler->data.length : 0);
@@ -379,36 +382,64 @@ enum weft_error handlers_update(struct weft_client *client, const char *room, st
     return WEFT_OK;
 }
 
-static enum weft_error add_request_handler(struct weft_client *client, const char *path,
-                                           bool is_shared,
-                                           const struct weft_handler_options *options,
-                                           weft_request_fn *callback,
-                                           weft_registered_fn *registered, void *user)
+static const struct weft_serve_options serve_defaults;
+
+struct weft_serve_options handlers_serve_options(const struct weft_handler_options *options)
 {
-    bool is_direct = options != NULL && options->is_direct;
-    const char *keys = options == NULL ? NULL : options->keys;
+    if (options == NULL)
+        return serve_defaults;
+    return (struct weft_serve_options){.is_direct = options->is_direct, .keys = options->keys};
+}
+
+enum weft_error handlers_check_options(const struct weft_client *client,
+                                       const struct weft_serve_options *options)
+{
+    int most = options->is_sticky   ? REGISTRATION_STICKY_KEYS_BYTES_MAX
+               : options->is_shared ? REGISTRATION_SHARED_KEYS_BYTES_MAX
+                                    : REGISTRATION_KEYS_BYTES_MAX;
+    struct span keys = span_text(options->keys);
+    if (memcmp(options->reserved, serve_defaults.reserved, sizeof serve_defaults.reserved) != 0)
+        return last_error_set(client, WEFT_INVALID_ARGUMENT,
+                              "the reserved handler options are not 0; zero the struct first");
+    if (options->concurrency > REGISTRATION_CONCURRENCY_MAX)
+        return last_error_set(client, WEFT_INVALID_ARGUMENT,
+                              "`concurrency` is %" PRIu32 "; the maximum is %d",
+                              options->concurrency, REGISTRATION_CONCURRENCY_MAX);
+    if (keys.bytes > (size_t)most || !span_is_text(keys))
+        return last_error_set(
+            client, WEFT_INVALID_ARGUMENT,
+            "the list of property keys is not valid UTF-8, or has more than %d bytes", most);
+    if (options->is_direct && (options->is_shared || options->is_sticky))
+        return last_error_set(
+            client, WEFT_INVALID_ARGUMENT,
+            "a direct handler can't be %s: its requests are addressed to this session",
+            options->is_shared ? "shared" : "sticky");
+    return WEFT_OK;
+}
+
+enum weft_error weft_serve(struct weft_client *client, const char *path,
+                           const struct weft_serve_options *options, weft_request_fn *callback,
+                           weft_registered_fn *registered, void *user)
+{
     struct span normal;
+    options = options == NULL ? &serve_defaults : options;
     if (!arguments_normalize_path(path, &normal))
         return last_error_path(client, path);
     if (callback == NULL)
         return last_error_callback(client);
-    int most = is_shared ? REGISTRATION_SHARED_KEYS_BYTES_MAX : REGISTRATION_KEYS_BYTES_MAX;
-    if (span_text(keys).bytes > (size_t)most || !span_is_text(span_text(keys)))
-        return last_error_set(
-            client, WEFT_INVALID_ARGUMENT,
-            "the list of property keys is not valid UTF-8, or has more than %d bytes", most);
-    if (is_shared && is_direct)
-        return last_error_set(
-            client, WEFT_INVALID_ARGUMENT,
-            "a direct handler can't be shared: its requests are addressed to this session");
+    enum weft_error error = handlers_check_options(client, options);
+    if (error != WEFT_OK)
+        return error;
     const struct handler handler = {
-        .kind = is_direct ? HANDLER_DIRECT : HANDLER_REQUEST,
-        .is_shared = is_shared,
+        .kind = options->is_direct ? HANDLER_DIRECT : HANDLER_REQUEST,
+        .is_shared = options->is_shared,
+        .is_sticky = options->is_sticky,
+        .concurrency = (uint16_t)options->concurrency,
         .of.request = callback,
         .registered = registered,
         .user = user,
     };
-    return handlers_add(client, path, keys, handler);
+    return handlers_add(client, path, options->keys, handler);
 }
 
 enum weft_error weft_handle_with(struct weft_client *client, const char *path,
@@ -416,7 +447,8 @@ enum weft_error weft_handle_with(struct weft_client *client, const char *path,
                                  weft_request_fn *callback, weft_registered_fn *registered,
                                  void *user)
 {
-    return add_request_handler(client, path, false, options, callback, registered, user);
+    const struct weft_serve_options all = handlers_serve_options(options);
+    return weft_serve(client, path, &all, callback, registered, user);
 }
 
 enum weft_error weft_handle_shared(struct weft_client *client, const char *path,
@@ -424,7 +456,9 @@ enum weft_error weft_handle_shared(struct weft_client *client, const char *path,
                                    weft_request_fn *callback, weft_registered_fn *registered,
                                    void *user)
 {
-    return add_request_handler(client, path, true, options, callback, registered, user);
+    struct weft_serve_options all = handlers_serve_options(options);
+    all.is_shared = true;
+    return weft_serve(client, path, &all, callback, registered, user);
 }
 
 enum weft_error weft_handle(struct weft_client *client, const char *path, weft_request_fn *callback,
@@ -594,7 +628,10 @@ void handlers_on_request(struct weft_client *client, const struct message *messa
         .properties = {.data = decoded->properties.data, .bytes = decoded->properties.bytes},
     };
     calls_value_decode(&incoming.value, decoded->type, message->body);
+    struct weft_context *context = client->context;
+    context->received = (struct received){decoded->headers, decoded->affinity_used};
     handler->of.request(client, &incoming, handler->user);
+    context->received = (struct received){0};
     if (client->is_destroyed)
         return;
     if (slot->kind != SLOT_INCOMING || slot_table_number(slot) != responder)
@@ -603,6 +640,11 @@ void handlers_on_request(struct weft_client *client, const struct message *messa
     uint64_t time_ms = timeout_ms == 0 ? REQUEST_TIMEOUT_MS_MAX : timeout_ms;
     reactor_set_timer(client->context, &slot->timer,
                       reactor_now_ns() + client_ms_to_ns(time_ms + CLIENT_GRACE_MS));
+}
+
+struct weft_text weft_received_affinity(const struct weft_client *client)
+{
+    return client_text(client->context->received.affinity);
 }
 
 /* Finds a request by the node's number, for which there is no index. Bulk cancellations arrive in
@@ -645,8 +687,9 @@ static enum weft_error complete_request(struct weft_client *client, uint64_t res
         return WEFT_CANCELLED;
     const struct response *last = field_cache_last(&client->context->sent_response, schema);
     bool is_last = last != NULL && response->outcome == last->outcome &&
-                   response->type == last->type && response->message.bytes == 0 &&
-                   last->message.bytes == 0;
+                   response->type == last->type &&
+                   (response->message.bytes | response->headers.bytes | last->message.bytes |
+                    last->headers.bytes) == 0;
     field_cache_encode(&client->context->sent_response, &schema, &fields, is_last);
     if (message_measure(schema, fields) + body.bytes > client->message_bytes_max)
         return WEFT_LIMIT_REACHED;
@@ -666,6 +709,17 @@ static enum weft_error decline_request(struct weft_client *client, uint64_t resp
     return complete_request(client, responder, &response, (struct span){0});
 }
 
+/* Fails a request whose response is invalid, with the last error as the reason. Many handlers
+ * ignore the result of their call, which would leave their callers waiting. */
+static enum weft_error fail_invalid(struct weft_client *client, uint64_t responder)
+{
+    char errmsg[LAST_ERROR_BYTES + 32];
+    (void)snprintf(errmsg, sizeof errmsg, "the handler's response: %s",
+                   client->context->last_error);
+    enum weft_error error = decline_request(client, responder, ERROR_HANDLER_ERROR, errmsg);
+    return error == WEFT_OK ? WEFT_INVALID_ARGUMENT : error;
+}
+
 enum weft_error weft_respond(struct weft_client *client, uint64_t responder,
                              const struct weft_value *value)
 {
@@ -677,15 +731,54 @@ enum weft_error weft_respond(struct weft_client *client, uint64_t responder,
     };
     struct span body;
     uint8_t scratch[8], type;
-    if (calls_value_check(client, value, scratch, &type, &body) != WEFT_OK) {
-        /* Many handlers ignore the result, which would leave their callers waiting. */
-        char errmsg[LAST_ERROR_BYTES + 32];
-        (void)snprintf(errmsg, sizeof errmsg, "the handler's response: %s",
-                       client->context->last_error);
-        enum weft_error error = decline_request(client, responder, ERROR_HANDLER_ERROR, errmsg);
-        return error == WEFT_OK ? WEFT_INVALID_ARGUMENT : error;
-    }
+    if (calls_value_check(client, value, scratch, &type, &body) != WEFT_OK)
+        return fail_invalid(client, responder);
     return complete_request(client, responder, &of_type[type], body);
+}
+
+static const struct weft_response_options response_defaults;
+
+/* Sets the outcome of a response, and its message if it has one. Sets the last error on failure. */
+static enum weft_error set_outcome(const struct weft_client *client, struct response *response,
+                                   const struct weft_response_options *options)
+{
+    if (memcmp(options->reserved, response_defaults.reserved, sizeof options->reserved) != 0)
+        return last_error_set(client, WEFT_INVALID_ARGUMENT,
+                              "the reserved response options are not 0; zero the struct first");
+    if (options->outcome == WEFT_OK)
+        return WEFT_OK;
+    if (options->outcome != WEFT_REJECTED && options->outcome != WEFT_HANDLER_ERROR)
+        return last_error_set(client, WEFT_INVALID_ARGUMENT,
+                              "the outcome must be WEFT_OK, WEFT_REJECTED or WEFT_HANDLER_ERROR");
+    response->outcome = (uint16_t)options->outcome;
+    response->message = span_truncated(span_text(options->message), TEXT_BYTES_MAX);
+    if (!span_is_text(response->message))
+        return last_error_set(client, WEFT_INVALID_ARGUMENT, "the message is not valid UTF-8");
+    return WEFT_OK;
+}
+
+enum weft_error weft_respond_with(struct weft_client *client, uint64_t responder,
+                                  const struct weft_value *value,
+                                  const struct weft_response_options *options)
+{
+    struct response response = {0};
+    struct header_block headers;
+    struct span body = {0};
+    uint8_t scratch[8];
+    options = options == NULL ? &response_defaults : options;
+    if (set_outcome(client, &response, options) != WEFT_OK ||
+        (options->outcome == WEFT_OK &&
+         calls_value_check(client, value, scratch, &response.type, &body) != WEFT_OK))
+        return fail_invalid(client, responder);
+    enum weft_error error =
+        headers_encode(client, &headers, options->headers, options->headers_count);
+    if (error != WEFT_OK)
+        return error == WEFT_INVALID_ARGUMENT ? fail_invalid(client, responder)
+                                              : WEFT_LIMIT_REACHED;
+    response.headers = headers.groups;
+    error = complete_request(client, responder, &response, body);
+    headers_clear(&headers);
+    return error;
 }
 
 enum weft_error weft_reject(struct weft_client *client, uint64_t responder, const char *text)

@@ -32,11 +32,12 @@ enum withdrawal {
 /* A registration, which is sent to each new node. Room membership is one, too. */
 struct handler {
     enum handler_kind kind;
-    char *path;            /* normalized, NUL-terminated; a name for AUTHENTICATION */
-    char *keys;            /* sender properties to include; may be empty */
-    bool is_shared;        /* see weft_handle_shared */
-    struct room_data data; /* of kind ROOM */
-    uint64_t number;       /* identifies it while the list changes */
+    char *path;                /* normalized, NUL-terminated; a name for AUTHENTICATION */
+    char *keys;                /* sender properties to include; may be empty */
+    bool is_shared, is_sticky; /* see struct weft_serve_options */
+    uint16_t concurrency;      /* 0: no limit */
+    struct room_data data;     /* of kind ROOM */
+    uint64_t number;           /* identifies it while the list changes */
     union {
         weft_request_fn *request; /* of kind REQUEST, DIRECT */
         weft_authenticate_fn *authenticate;
@@ -67,6 +68,13 @@ struct handlers {
 };
 
 void handlers_clear(struct handlers *handlers);
+
+/* Converts the options of weft_handle_with, which may be NULL. */
+struct weft_serve_options handlers_serve_options(const struct weft_handler_options *options);
+
+/* Validates the options that all kinds of handlers have. Sets the last error on failure. */
+enum weft_error handlers_check_options(const struct weft_client *client,
+                                       const struct weft_serve_options *options);
 
 /* Add a handler at a path, or remove one. keys may be NULL. The caller sets the handler's kind,
  * callbacks, data and user. They return the errors of weft_handle and weft_unhandle. After an error

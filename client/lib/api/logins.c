@@ -238,12 +238,16 @@ enum weft_error weft_allow_claims(struct weft_client *client, uint64_t responder
 
 /* ---- registrations ---- */
 
-enum weft_error weft_authenticate_handler(struct weft_client *client, const char *name,
-                                          weft_authenticate_fn *callback,
-                                          weft_registered_fn *registered, void *user)
+enum weft_error weft_serve_logins(struct weft_client *client, const char *name,
+                                  const struct weft_serve_options *options,
+                                  weft_authenticate_fn *callback, weft_registered_fn *registered,
+                                  void *user)
 {
+    static const struct weft_serve_options defaults;
+    options = options == NULL ? &defaults : options;
     const struct handler handler = {
         .kind = HANDLER_AUTHENTICATION,
+        .concurrency = (uint16_t)options->concurrency,
         .of.authenticate = callback,
         .registered = registered,
         .user = user,
@@ -254,7 +258,18 @@ enum weft_error weft_authenticate_handler(struct weft_client *client, const char
         return last_error_set(client, WEFT_INVALID_ARGUMENT,
                               "the handler's name is missing, contains '/', or exceeds %d bytes",
                               NAME_BYTES_MAX);
-    return handlers_add(client, name, NULL, handler);
+    if (options->is_direct || options->is_shared || options->is_sticky || options->keys != NULL)
+        return last_error_set(client, WEFT_INVALID_ARGUMENT,
+                              "an authentication handler has no option but `concurrency`");
+    enum weft_error error = handlers_check_options(client, options);
+    return error != WEFT_OK ? error : handlers_add(client, name, NULL, handler);
+}
+
+enum weft_error weft_authenticate_handler(struct weft_client *client, const char *name,
+                                          weft_authenticate_fn *callback,
+                                          weft_registered_fn *registered, void *user)
+{
+    return weft_serve_logins(client, name, NULL, callback, registered, user);
 }
 
 enum weft_error weft_authenticate_unhandle(struct weft_client *client, const char *name)

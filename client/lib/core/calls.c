@@ -7,6 +7,7 @@
 
 #include "client/lib/client.h"
 #include "client/lib/core/arguments.h"
+#include "client/lib/core/headers.h"
 #include "client/lib/core/last_error.h"
 #include "client/lib/core/reactor.h"
 #include "client/lib/core/timer_heap.h"
@@ -198,8 +199,23 @@ static void on_reply(struct slot *slot, const struct client_error *reply)
     end_request(slot, &response, now_ns != 0 ? now_ns : reactor_now_ns());
 }
 
-/* Sends a REQUEST. The caller sets the target in `fields`, and slot_kind, on_reply and user in
- * `call`. Returns the errors of weft_request. */
+/* Handles the error of a request with an affinity key, which an older node does not understand. */
+static void on_keyed_reply(struct slot *slot, const struct client_error *reply)
+{
+    struct client_error explained = *reply;
+    if (reply->code == ERROR_VERSION_MISMATCH)
+        explained.text = span_text("an affinity key needs a node of 0.8.0 or later; not executed");
+    on_reply(slot, &explained);
+}
+
+/* Returns whether a request has none of the fields that calls_request does not compare. */
+static bool is_plain(const struct request *request)
+{
+    return (request->filter.bytes | request->affinity.bytes | request->headers.bytes) == 0;
+}
+
+/* Sends a REQUEST. The caller sets the target, affinity key and headers in `fields`, and slot_kind,
+ * on_reply and user in `call`. Returns the errors of weft_request. */
 static enum weft_error calls_request(struct weft_client *client, const char *path,
                                      const struct weft_value *value,
                                      const struct weft_request_options *options,
@@ -225,8 +241,7 @@ static enum weft_error calls_request(struct weft_client *client, const char *pat
     /* Compares the arguments, not `fields`: reading what was just written is slow. */
     bool is_last = last != NULL && normal.data == last->path.data && type == last->type &&
                    call->timeout_ms == last->timeout_ms && is_idempotent == last->is_idempotent &&
-                   session_id_equal(fields->to, last->to) && fields->filter.bytes == 0 &&
-                   last->filter.bytes == 0;
+                   session_id_equal(fields->to, last->to) && is_plain(fields) && is_plain(last);
     if (!is_last) {
         fields->path = normal;
         fields->type = type;
@@ -243,7 +258,11 @@ static enum weft_error send_request(struct weft_client *client, struct request *
                                     const struct weft_request_options *options,
                                     weft_response_fn *callback, void *user, uint64_t *request)
 {
-    struct call call = {.slot_kind = SLOT_REQUEST, .on_reply = on_reply, .user = user};
+    struct call call = {
+        .slot_kind = SLOT_REQUEST,
+        .on_reply = fields->affinity.bytes == 0 ? on_reply : on_keyed_reply,
+        .user = user,
+    };
     struct slot *slot = NULL;
     if (callback == NULL)
         return last_error_callback(client);
@@ -291,7 +310,8 @@ struct retry {
     weft_response_fn *callback;
     void *user;
     const char *path;
-    char memory[]; /* the value's data, then the path */
+    struct span affinity, headers;
+    char memory[]; /* the value's data, the path, the affinity key and the headers */
 };
 
 /* Cancels the request with this number. Returns false if there is none. Sets *attempt to the number
@@ -341,7 +361,10 @@ bool calls_on_response(struct weft_client *client, const struct message *message
     };
     if (decoded->outcome == ERROR_OK)
         calls_value_decode(&response.value, decoded->type, message->body);
+    struct weft_context *context = client->context;
+    context->received.headers = decoded->headers;
     end_request(slot, &response, client->last_seen_ns);
+    context->received.headers = (struct span){0};
     return true;
 }
 
@@ -424,7 +447,9 @@ void calls_scatter_on_part(struct weft_client *client, const struct message *mes
     if (decoded.outcome == ERROR_OK)
         calls_value_decode(&what.value, decoded.type, message->body);
     client->part_name = decoded.name;
+    client->context->received.headers = decoded.headers;
     slot->of.matching->part(client, &what, slot->user);
+    client->context->received.headers = (struct span){0};
     client->part_name = (struct span){0};
 }
 
@@ -433,13 +458,12 @@ struct weft_text weft_part_name(const struct weft_client *client)
     return client_text(client->part_name);
 }
 
-enum weft_error weft_request_matching(struct weft_client *client, const char *filter,
-                                      const char *path, const struct weft_value *value,
-                                      const struct weft_request_options *options,
-                                      const struct weft_matching_calls *calls, void *user,
-                                      uint64_t *request)
+static enum weft_error
+send_scatter(struct weft_client *client, const char *filter, struct span headers, const char *path,
+             const struct weft_value *value, const struct weft_request_options *options,
+             const struct weft_matching_calls *calls, void *user, uint64_t *request)
 {
-    struct request fields = {.filter = span_text(filter)};
+    struct request fields = {.filter = span_text(filter), .headers = headers};
     if (fields.filter.bytes == 0) /* on the wire, it would mean a request to a path */
         return last_error_filter(client, WEFT_INVALID_ARGUMENT);
     if (fields.filter.bytes > FILTER_BYTES_MAX || !span_is_text(fields.filter))
@@ -456,6 +480,16 @@ enum weft_error weft_request_matching(struct weft_client *client, const char *fi
     if (request != NULL)
         *request = slot_table_number(slot);
     return WEFT_OK;
+}
+
+enum weft_error weft_request_matching(struct weft_client *client, const char *filter,
+                                      const char *path, const struct weft_value *value,
+                                      const struct weft_request_options *options,
+                                      const struct weft_matching_calls *calls, void *user,
+                                      uint64_t *request)
+{
+    return send_scatter(client, filter, (struct span){0}, path, value, options, calls, user,
+                        request);
 }
 
 enum {
@@ -515,7 +549,8 @@ static void on_retry_response(struct weft_client *client, const struct weft_resp
 
 static enum weft_error send_attempt(struct retry *retry)
 {
-    return weft_request(retry->client, retry->path, &retry->value, &retry->options,
+    struct request fields = {.affinity = retry->affinity, .headers = retry->headers};
+    return send_request(retry->client, &fields, retry->path, &retry->value, &retry->options,
                         on_retry_response, retry, &retry->attempt);
 }
 
@@ -528,19 +563,30 @@ static void on_retry_timer(struct timer *timer, uint64_t now_ns)
         fail_retry(retry, error);
 }
 
-enum weft_error weft_request_when_handled(struct weft_client *client, const char *path,
-                                          const struct weft_value *value,
-                                          const struct weft_request_options *options,
-                                          uint32_t wait_ms, weft_response_fn *callback, void *user,
-                                          uint64_t *request)
+/* Copies bytes to *to, advances it, and returns the copy. */
+static struct span append_copy(char **to, struct span from)
+{
+    struct span copy = span_of(*to, from.bytes);
+    if (from.bytes > 0)
+        memcpy(*to, from.data, from.bytes);
+    *to += from.bytes;
+    return copy;
+}
+
+/* Like send_request, but retries for up to wait_ms while the path has no handler. */
+static enum weft_error send_retried(struct weft_client *client, struct request *fields,
+                                    const char *path, const struct weft_value *value,
+                                    const struct weft_request_options *options, uint32_t wait_ms,
+                                    weft_response_fn *callback, void *user, uint64_t *request)
 {
     static const struct weft_value nothing = {.type = WEFT_BINARY};
     value = value == NULL ? &nothing : value;
-    if (wait_ms == 0 || callback == NULL || path == NULL)
-        return weft_request(client, path, value, options, callback, user, request);
+    if (wait_ms == 0 || callback == NULL || path == NULL || !session_id_is_none(fields->to))
+        return send_request(client, fields, path, value, options, callback, user, request);
     bool has_data = value->type != WEFT_INT64 && value->type != WEFT_DOUBLE && value->data != NULL;
     size_t bytes = has_data ? value->bytes : 0, path_bytes = strlen(path) + 1;
-    struct retry *retry = malloc(sizeof *retry + bytes + path_bytes);
+    struct retry *retry =
+        malloc(sizeof *retry + bytes + path_bytes + fields->affinity.bytes + fields->headers.bytes);
     if (retry == NULL || !timer_heap_reserve(&client->context->timers, 1)) {
         free(retry);
         return WEFT_OVERLOADED;
@@ -558,14 +604,14 @@ enum weft_error weft_request_when_handled(struct weft_client *client, const char
         .options = options == NULL ? defaults : *options,
         .callback = callback,
         .user = user,
-        .path = retry->memory + bytes,
     };
     client->retries = retry;
-    if (has_data) {
-        memcpy(retry->memory, value->data, bytes);
-        retry->value.data = retry->memory;
-    }
-    memcpy(retry->memory + bytes, path, path_bytes);
+    char *to = retry->memory;
+    if (has_data)
+        retry->value.data = append_copy(&to, span_of(value->data, bytes)).data;
+    retry->path = (const char *)append_copy(&to, span_of(path, path_bytes)).data;
+    retry->affinity = append_copy(&to, fields->affinity);
+    retry->headers = append_copy(&to, fields->headers);
     enum weft_error error = send_attempt(retry);
     if (error != WEFT_OK) {
         free_retry(retry);
@@ -575,6 +621,16 @@ enum weft_error weft_request_when_handled(struct weft_client *client, const char
     if (request != NULL)
         *request = retry->request;
     return WEFT_OK;
+}
+
+enum weft_error weft_request_when_handled(struct weft_client *client, const char *path,
+                                          const struct weft_value *value,
+                                          const struct weft_request_options *options,
+                                          uint32_t wait_ms, weft_response_fn *callback, void *user,
+                                          uint64_t *request)
+{
+    struct request fields = {0};
+    return send_retried(client, &fields, path, value, options, wait_ms, callback, user, request);
 }
 
 void calls_retry_end_all(struct weft_client *client, enum weft_error outcome)
@@ -595,4 +651,72 @@ void calls_retry_clear(struct weft_client *client)
         next = retry->next;
         free_retry(retry);
     }
+}
+
+/* ---- requests with all options ---- */
+
+static const struct weft_call_options call_defaults;
+
+/* Validates the options, and encodes their headers as headers_encode does. */
+static enum weft_error prepare_call(const struct weft_client *client,
+                                    const struct weft_call_options *options, bool is_scatter,
+                                    struct header_block *headers)
+{
+    struct span affinity = span_text(options->affinity);
+    bool has_session = options->to.instance != 0 || options->to.serial != 0;
+    headers->groups = (struct span){0};
+    headers->memory = NULL;
+    if (memcmp(options->reserved, call_defaults.reserved, sizeof call_defaults.reserved) != 0)
+        return last_error_set(client, WEFT_INVALID_ARGUMENT,
+                              "the reserved call options are not 0; zero the struct first");
+    if (is_scatter && (has_session || options->wait_ms > 0))
+        return last_error_set(client, WEFT_INVALID_ARGUMENT,
+                              "a request to a filter can't have the options `to` and wait_ms");
+    if (affinity.bytes > 0 && (is_scatter || has_session))
+        return last_error_set(client, WEFT_INVALID_ARGUMENT,
+                              "a request to a session or a filter can't have an affinity key");
+    if (affinity.bytes > REQUEST_AFFINITY_BYTES_MAX || !span_is_text(affinity))
+        return last_error_set(client, WEFT_INVALID_ARGUMENT,
+                              "the affinity key is not valid UTF-8, or has more than %d bytes",
+                              REQUEST_AFFINITY_BYTES_MAX);
+    return headers_encode(client, headers, options->headers, options->headers_count);
+}
+
+enum weft_error weft_request_with(struct weft_client *client, const char *path,
+                                  const struct weft_value *value,
+                                  const struct weft_call_options *options,
+                                  weft_response_fn *callback, void *user, uint64_t *request)
+{
+    struct header_block headers;
+    options = options == NULL ? &call_defaults : options;
+    enum weft_error error = prepare_call(client, options, false, &headers);
+    if (error != WEFT_OK)
+        return error;
+    const struct weft_request_options basic = {options->timeout_ms, options->is_idempotent};
+    struct request fields = {
+        .to = {.instance = options->to.instance, .serial = options->to.serial},
+        .affinity = span_text(options->affinity),
+        .headers = headers.groups,
+    };
+    error = send_retried(client, &fields, path, value, &basic, options->wait_ms, callback, user,
+                         request);
+    headers_clear(&headers);
+    return error;
+}
+
+enum weft_error weft_request_matching_with(struct weft_client *client, const char *filter,
+                                           const char *path, const struct weft_value *value,
+                                           const struct weft_call_options *options,
+                                           const struct weft_matching_calls *calls, void *user,
+                                           uint64_t *request)
+{
+    struct header_block headers;
+    options = options == NULL ? &call_defaults : options;
+    enum weft_error error = prepare_call(client, options, true, &headers);
+    if (error != WEFT_OK)
+        return error;
+    const struct weft_request_options basic = {options->timeout_ms, options->is_idempotent};
+    error = send_scatter(client, filter, headers.groups, path, value, &basic, calls, user, request);
+    headers_clear(&headers);
+    return error;
 }

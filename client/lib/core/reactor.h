@@ -24,6 +24,11 @@ struct node_liveness {
     uint64_t pinged_ns;    /* last PING sent by any client */
 };
 
+/* What the running callback's request, response or part has beyond its public struct. */
+struct received {
+    struct span headers, affinity;
+};
+
 struct weft_context {
     struct ownership ownership;
     void *zmq;                 /* NULL until a client dials with CURVE keys */
@@ -49,9 +54,10 @@ struct weft_context {
      * their value, so their fields are encoded and decoded once. Shared, as they take 1.6 KiB. */
     struct field_cache sent_request, received_response;
     struct field_cache received_request, sent_response;
-    uint64_t hold_until_ns; /* messages are batched until then; 0: none wait */
-    uint64_t delay_ns;      /* how long callbacks have delayed the current frame */
-    uint64_t stalled_ns;    /* when a frame or task last took over REACTOR_STALL_NS */
+    struct received received; /* empty between callbacks */
+    uint64_t hold_until_ns;   /* messages are batched until then; 0: none wait */
+    uint64_t delay_ns;        /* how long callbacks have delayed the current frame */
+    uint64_t stalled_ns;      /* when a frame or task last took over REACTOR_STALL_NS */
     struct task_queue tasks;
     struct bases_scratch scratch;
     struct tls_ca *cas;                /* loaded for wss:// */
