@@ -14,7 +14,7 @@ from .numbers import (VERSION, Code, Ended, MemberEvent, MemberState, Policy, Re
 from .options import Opened, Options, Withdrawn
 from .records import (CounterRow, HandlerRow, LogRow, MemberRow, NodeAnswer, Previous, Result,
                       RoomRow, SessionRow, StatusRow, TopicRow, VerdictRow, Version)
-from .requests import Part, Parts, Request
+from .requests import Part, Parts, Request, Response
 from .room_users import RoomEvent, User
 from .rooms import Room
 from .updates import Update
@@ -26,8 +26,8 @@ __all__ = [
     "Client", "Closed", "Code", "CounterRow", "Decision", "Ended", "Error", "GrantRecord",
     "GrantsPage", "GrantsResult", "HandlerRow", "Json", "LogRow", "Login", "Matching",
     "MemberEvent", "MemberHappened", "MemberRow", "MemberState", "Missing", "NodeAnswer", "Opened",
-    "Options", "Part", "Parts", "Policy", "Previous", "Reason", "Reject", "Request", "Result",
-    "Room", "RoomEvent", "RoomRow", "Rule", "SessionEvent", "SessionHappened", "SessionId",
-    "SessionRow", "SessionState", "StaleGrant", "StatusRow", "Subscription", "Target", "TopicRow",
-    "Type", "Update", "User", "Value", "VerdictRow", "Version", "Will", "Withdrawn",
+    "Options", "Part", "Parts", "Policy", "Previous", "Reason", "Reject", "Request", "Response",
+    "Result", "Room", "RoomEvent", "RoomRow", "Rule", "SessionEvent", "SessionHappened",
+    "SessionId", "SessionRow", "SessionState", "StaleGrant", "StatusRow", "Subscription", "Target",
+    "TopicRow", "Type", "Update", "User", "Value", "VerdictRow", "Version", "Will", "Withdrawn",
 ]

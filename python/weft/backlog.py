@@ -93,9 +93,10 @@ class Backlog:
     async def its_turn(self, channel: Channel) -> None:
         """Waits until the current task may start its handler for this channel."""
         while True:
-            key, self.is_active = object(), True
+            key = object()
             try:
                 while channel.is_open:
+                    self.is_active = True
                     self._tasks[key] = woken = self._loop.create_future()
                     await woken
                     if channel.is_open and self.may_start():
@@ -174,11 +175,12 @@ class Backlog:
                                       channel.is_unconflated)
         self.is_active = True
 
-    def cancel(self, work: tuple[Channel, int]) -> None:
-        """Drops a request if it waits."""
+    def cancel(self, work: tuple[Channel, int]) -> bool:
+        """Drops a request if it waits, and returns whether it did."""
         waiting = self._waiting.pop(work, None)
         if waiting is not None:
             self._window.release(waiting.size)
+        return waiting is not None
 
     def lag(self) -> float:
         """Returns how long the oldest message has waited."""

@@ -3,7 +3,7 @@ It checks what the node would, because level 0 gets no answer."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from enum import Enum
 from math import ceil, inf
@@ -59,10 +59,19 @@ def _header_row(pair: object) -> dict[str, Any]:
     raise ValueError("headers takes a dict, or (name, value) pairs, of strings")
 
 
-def _headers_encode(headers: Headers, bytes_max: int) -> bytes:
+def _request_header_row(pair: object) -> dict[str, Any]:
+    row = _header_row(pair)
+    if row["name"][:5].lower().startswith((":", "weft-")):
+        raise ValueError(f"{row['name']!r:.60} is reserved, as are all names that begin with : or "
+                         "weft-")
+    return row
+
+
+def _headers_encode(headers: Headers, bytes_max: int,
+                    row_of: Callable[[object], dict[str, Any]] = _header_row) -> bytes:
     try:
         pairs = headers.items() if isinstance(headers, Mapping) else headers
-        rows = [_header_row(pair) for pair in pairs]
+        rows = [row_of(pair) for pair in pairs]
         if all(len(row["name"]) + len(row["value"]) <= bytes_max for row in rows):
             encoded = wire.groups_encode("emit_header", rows)
             if len(encoded) <= bytes_max:
@@ -72,8 +81,13 @@ def _headers_encode(headers: Headers, bytes_max: int) -> bytes:
     raise Error(Code.LIMIT_REACHED, f"the headers have more than {bytes_max} bytes")
 
 
+def request_headers_encode(headers: Headers) -> bytes:
+    """Encodes the headers of a request or response. Raises Error."""
+    return _headers_encode(headers, HEADERS_BYTES_MAX, _request_header_row) if headers else b""
+
+
 def headers_decode(encoded: bytes) -> tuple[Header, ...]:
-    """Decodes the headers of a DELIVER."""
+    """Decodes the headers of a message, request or response."""
     pairs = ((row.get("name", ""), row.get("value", b""))
              for row in wire.groups_decode("emit_header", encoded))
     return tuple((name, value if name == BINARY_HEADER else value.decode(errors="replace"))

@@ -31,7 +31,10 @@ class Error(Exception):
     code, text: the error code, and a readable explanation
     may_have_run: the call may have been executed, so a retry could execute it twice
     retry_after: seconds until a retry may succeed, if the session exceeded its rate limit or no
-        handler could decide its login; otherwise None"""
+        handler could decide its login; otherwise None
+    headers: the (name, value) pairs that the handler set before it rejected a request or failed"""
+
+    headers: tuple[tuple[str, Any], ...] = ()
 
     def __new__(cls, code: int, *_: Any, **__: Any) -> Error:
         if cls is Error and code == Code.TIMEOUT:

@@ -1,36 +1,53 @@
-"""jobs.py - the tasks of async request and login handlers, from their call to their end."""
+"""jobs.py - the tasks of async request and login handlers, from their call to their end.
+
+A node frees a slot of a handler with `concurrency` only when it receives an answer. So once the
+client has registered such a handler, it answers all work exactly once, even after its cancellation
+or deadline. That includes the work of its other handlers, because a request does not show which
+registration the node has counted it for. The node drops the answers that it does not need."""
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Coroutine
+import math
+from collections.abc import Awaitable, Callable, Coroutine
 from dataclasses import dataclass
 from types import CoroutineType
 from typing import Any
 
 from .channel import Channel
 from .session import SWEEP_S, Session
+from .slots import Slots
 
 Work = tuple[Channel, int]  # a request or login: which node waits for it, under which number
+
+SLOT_GRACE_S = 30.0  # for which a cancelled or expired job keeps its slot, as at the node
+# Expired work is answered so long after its deadline. The node's timer may fire after the client's,
+# and the answer would then replace TIMEOUT or auth.on_timeout.
+LATE_S = 0.05
 
 
 @dataclass(slots=True, eq=False)
 class Job:
-    """A call of an async handler."""
+    """A call of an async handler, or of one with `concurrency`."""
 
     work: Work
     deadline: float  # by the backlog's clock
     size: int | None  # what it holds of the window; None: no place
+    slots: Slots | None = None  # of which it needs one
     task: asyncio.Task[None] | None = None
+    is_queued: bool = False  # it waits for a slot, or for its turn
+    cancelled_at: float = math.inf
 
 
 class Jobs(dict[Work, Job]):
-    """The jobs whose node still waits for a result."""
+    """The jobs whose node still waits for a result. Calls give_up(work) to answer without one."""
 
-    def __init__(self, session: Session) -> None:
+    def __init__(self, session: Session, give_up: Callable[[Work], None]) -> None:
         super().__init__()
-        self._session, self._backlog = session, session.backlog
+        self.answers_all = False
+        self._session, self._backlog, self._give_up = session, session.backlog, give_up
         self._holding: set[Job] = set()  # including cancelled ones that have not ended yet
+        self._unanswered: set[Job] = set()  # only with answers_all
         self._is_sweeping = False
 
     def start(self, job: Job, run: Coroutine[Any, Any, None]) -> None:
@@ -38,58 +55,98 @@ class Jobs(dict[Work, Job]):
         session = self._session
         self[job.work] = job
         job.task = session.loop.create_task(run)
+        if self.answers_all:
+            self._unanswered.add(job)
         if job.size is not None:
             session.window.hold(job.size)
+        if job.size is not None or self.answers_all:
             self._holding.add(job)
             if not self._is_sweeping:
                 self._is_sweeping = True
                 session.call_later(SWEEP_S, self._sweep)
 
+    def skip(self, work: Work, deadline: float = math.inf) -> None:
+        """Drops work that has expired or was cancelled before it had a job."""
+        if self.answers_all:
+            job = Job(work, deadline, None)
+            self._unanswered.add(job)
+            self._settle(job)
+
     def may_begin(self, job: Job, result: Awaitable[Any]) -> bool:
         """Returns whether the handler may run now. If not, the task must await wait_to_begin()."""
         if not isinstance(result, CoroutineType):  # a future, whose work has begun
             return True
-        return self._backlog.may_start_task() and self._is_live(job)
+        return job.slots is None and self._backlog.may_start_task() and self._is_live(job)
 
     async def wait_to_begin(self, job: Job, result: Any) -> bool:
         """Waits until the handler may run. Returns False if its result is no longer wanted."""
-        is_live = False
+        is_live, job.is_queued = False, True
         try:
             if self._is_live(job):
-                await self._backlog.its_turn(job.work[0])
+                if job.slots is None or not await self._take_slot(job, job.slots):
+                    await self._backlog.its_turn(job.work[0])
                 is_live = self._is_live(job) and not self._session.is_leaving
             return is_live
         finally:
+            job.is_queued = False
             if not is_live:
                 result.close()
+
+    async def _take_slot(self, job: Job, slots: Slots) -> bool:
+        """Waits for a slot. Returns whether the job may run without waiting for its turn."""
+        await slots.acquire(job)
+        return job.work[0].is_open and self._backlog.may_start_task()
 
     def _is_live(self, job: Job) -> bool:
         return self.get(job.work) is job and self._backlog.now < job.deadline
 
-    def is_wanted(self, job: Job) -> bool:
-        """Returns whether the job has not been cancelled."""
-        return self.get(job.work) is job
+    def claim_answer(self, job: Job) -> bool:
+        """Returns whether the job has not been cancelled, in which case the caller must answer."""
+        if self.get(job.work) is not job:
+            return False
+        self._unanswered.discard(job)
+        return True
 
     def end(self, job: Job) -> None:
-        """Forgets a job, and frees its place in the window."""
+        """Forgets a job, and frees its slot and its place in the window."""
         if self.get(job.work) is job:
             del self[job.work]
+        self._holding.discard(job)
+        if job in self._unanswered:
+            self._settle(job)
+        if job.slots is not None:
+            job.slots.release(job)
+        self._leave_window(job)
+
+    def _leave_window(self, job: Job) -> None:
         if job.size is not None:
             size, job.size = job.size, None
-            self._holding.remove(job)
             session = self._session
             session.window.release(size)
             if session.former is not None or not session.here.is_flushing:  # a flush grants too
                 session.grant()
 
+    def _settle(self, job: Job) -> None:
+        """Answers work that has no result, unless that is done or impossible."""
+        left = job.deadline - self._backlog.clock()
+        if abs(left) < LATE_S and not self._session.is_leaving:
+            job.deadline = -math.inf
+            self._session.call_later(left + LATE_S, self._settle, job)
+        elif job in self._unanswered:
+            self._unanswered.remove(job)
+            if not self._session.is_leaving:  # the node may retry the work of a closed session
+                self._give_up(job.work)
+
     def cancel(self, work: Work) -> None:
         """Cancels a job, if there is one."""
         job = self.pop(work, None)
         if job is not None and job.task is not None:
+            job.cancelled_at = self._backlog.clock()
             self._session.cancel(job.task)
 
     def cancel_all(self, channel: Channel) -> None:
-        """Cancels the jobs of a node that is gone."""
+        """Cancels the jobs of a node that is gone. The channel's next node reuses their numbers."""
+        self._unanswered = {job for job in self._unanswered if job.work[0] is not channel}
         for work in [work for work in self if work[0] is channel]:
             self.cancel(work)
 
@@ -97,10 +154,17 @@ class Jobs(dict[Work, Job]):
         """Ends expired jobs. If they fill the window, the node has no credit to send their CANCEL,
         and a handler may also ignore its cancellation."""
         now = self._backlog.clock()
-        for job in [job for job in self._holding if job.deadline <= now]:
-            if self.is_wanted(job):
+        overdue = now + SWEEP_S - SLOT_GRACE_S
+        for job in [job for job in self._holding
+                    if job.deadline <= now or job.cancelled_at <= overdue]:
+            # A login that has begun has a timer of its own.
+            if self.get(job.work) is job and (job.size is not None or job.is_queued):
                 self.cancel(job.work)
-            self.end(job)
+            keeps_slot = job.slots is not None or job in self._unanswered
+            if keeps_slot and min(job.deadline, job.cancelled_at) > overdue:
+                self._leave_window(job)
+            else:
+                self.end(job)
         self._is_sweeping = bool(self._holding) and not self._session.closed.done()
         if self._is_sweeping:
             self._session.call_later(SWEEP_S, self._sweep)

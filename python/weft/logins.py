@@ -22,6 +22,7 @@ from .numbers import Code, Kind
 from .paths import normal_path
 from .records import NOBODY
 from .requests import Requests
+from .slots import Limited, check_concurrency
 from .wire import Message, SessionId
 
 TO_LOGIN, TO_MISSING = 2, 3  # kinds of handlers, as REGISTER has them
@@ -132,19 +133,23 @@ class Logins(Requests):
     """Authentication and missing-topic handlers."""
 
     def _init_logins(self) -> None:
-        self._deciding = Jobs(self._session)
+        self._deciding = Jobs(self._session, lambda work: self._decide(work, _UNAVAILABLE))
         self._session.receivers[Kind.AUTHENTICATE] = self._authenticate
         self._session.receivers[Kind.MISSING_TOPIC] = self._missing
         self._session.left.append(self._deciding.cancel_all)
 
-    async def handle_logins(self, name: str, decide: Callable[[Login], Any]) -> Stop:
+    async def handle_logins(self, name: str, decide: Callable[[Login], Any], *,
+                            concurrency: int = 0) -> Stop:
         """Registers an authentication handler for the step `handler:NAME` of auth.chain.
         decide(login) may be async, and returns login.allow(..), deny(), abstain() or retry_later().
         Any other result denies the login. An exception refuses it temporarily, and counts toward
         auth.failures_per_address. After login.timeout, the call is cancelled and auth.on_timeout
-        applies. Returns an async function that unregisters the handler."""
+        applies. Returns an async function that unregisters the handler.
+        concurrency: how many logins it decides at once, up to 65,535; 0 means no limit"""
         must_be_callable(decide)
-        return await self._serve(TO_LOGIN, name, decide)
+        check_concurrency(concurrency)
+        self._deciding.answers_all |= concurrency > 0
+        return await self._serve(TO_LOGIN, name, decide, concurrency, concurrency=concurrency)
 
     async def handle_missing(self, path: str, callback: Callable[[Missing], Any], *,
                              concurrency: int = 1) -> Stop:
@@ -203,6 +208,7 @@ class Logins(Requests):
             self._decide(work, None)
             return
         if login.timeout <= 0:  # auth.on_timeout applies
+            self._deciding.skip(work, now + login.timeout)
             return
         decide = self._find_handler(TO_LOGIN, login.name, is_exact=True)
         try:
@@ -211,7 +217,8 @@ class Logins(Requests):
             LOG.exception("the login handler %s failed", login.name)
             decision = _FAILED
         if inspect.isawaitable(decision):
-            job = Job(work, now + login.timeout, None)
+            job = Job(work, now + login.timeout, None,
+                      decide.slots if type(decide) is Limited else None)
             self._deciding.start(job, self._wait(job, login, decision))
         else:
             self._decide(work, decision)
@@ -236,7 +243,7 @@ class Logins(Requests):
                 raise
             LOG.exception("the login handler %s failed", login.name)
         # The node's timer may fire after this one, so a reply could preempt auth.on_timeout.
-        if self._deciding.is_wanted(job) and not deadline.expired():
+        if not deadline.expired() and self._deciding.claim_answer(job):
             self._decide(job.work, decision)
 
     def _decide(self, work: Work, decision: Any) -> None:

@@ -9,11 +9,13 @@ from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, field
 from functools import lru_cache
 from typing import Any
+from weakref import WeakValueDictionary
 
 from . import wire
 from .callbacks import FAILURES, LOG, Stop, is_own_cancellation, must_be_callable
 from .channel import Channel
 from .durations import Duration, seconds
+from .emit_fields import Header, Headers, headers_decode, request_headers_encode
 from .errors import Error, Reject, code_of, error_of
 from .feed import Feed
 from .jobs import Job, Jobs, Work
@@ -21,6 +23,7 @@ from .numbers import Code, Kind, Type
 from .paths import normal_path
 from .records import NOBODY, NodeAnswer, Previous, answers_of
 from .session import Session, check_target, fields_of
+from .slots import Limited, Slots, check_concurrency
 from .standing import Standing
 from .values import Value, value_decode, value_encode
 from .wire import Message, SessionId
@@ -44,11 +47,34 @@ class Request:
     timeout: float  # seconds left to answer
     is_direct: bool = False  # sent to this session itself
     properties: dict[str, str] = field(default_factory=dict)  # of the sender, if asked for
+    affinity: str = ""  # the caller's key, which is no identity; at a sticky path, its session ID
+    headers: tuple[Header, ...] = ()
+    _response_headers: Any = field(default=None, repr=False, compare=False)
+
+    @property
+    def response_headers(self) -> Any:
+        """The headers of the response, also if the handler raises. It is a dict to fill in, unless
+        the handler assigns another dict or (name, value) pairs."""
+        if self._response_headers is None:
+            self._response_headers = {}
+        return self._response_headers
+
+    @response_headers.setter
+    def response_headers(self, headers: Any) -> None:
+        self._response_headers = headers
 
     @property
     def direct(self) -> bool:
         """Alias of is_direct."""
         return self.is_direct
+
+
+@dataclass(frozen=True)
+class Response:
+    """The result of call()."""
+
+    value: Any
+    headers: tuple[Header, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -60,6 +86,7 @@ class Part:
     value: Any = None
     text: str = ""
     name: str = field(default="", compare=False)  # of a named session; needs view_session
+    headers: tuple[Header, ...] = field(default=(), compare=False)
 
 
 @dataclass(frozen=True)
@@ -79,15 +106,24 @@ class Parts:
 RequestHandler = Callable[[Request], Any]
 
 
-@lru_cache(maxsize=1024)
 def _request_fields(path: str, kind: int, timeout: float, is_idempotent: bool,
-                    to: SessionId | None) -> bytes:
-    """The fields of a request. A program sends the same ones again and again."""
+                    to: SessionId | None, affinity: str | None = None, headers: Headers = ()
+                    ) -> bytes:
+    """Encodes the fields of a request to a path or session. Raises Error."""
     if to is not None:
         check_target(to)
+    if affinity is not None and not isinstance(affinity, str):
+        raise Error(Code.INVALID_ARGUMENT, f"affinity is {affinity!r:.60}, and must be a string")
+    if affinity and to is not None:
+        raise Error(Code.INVALID_ARGUMENT, "affinity selects one of a path's handlers, so it can't "
+                    "be combined with `to`")
     return fields_of({"path": normal_path(path), "type": kind, "timeout_ms": int(timeout * 1000),
-                      "is_idempotent": is_idempotent, "to": to}, "request")
+                      "is_idempotent": is_idempotent, "to": to, "affinity": affinity,
+                      "headers": request_headers_encode(headers)}, "request")
 
+
+# Without a key or headers, a program sends the same fields again and again.
+_plain_request_fields = lru_cache(maxsize=1024)(_request_fields)
 
 _OK_FIELDS = {kind.value: wire.encode("response", {"outcome": Code.OK, "type": kind})
               for kind in Type}
@@ -103,7 +139,9 @@ class Requests:
         self._handlers: dict[tuple[int, str], tuple[Any, Standing]] = {}
         # Handlers that serve what is in transit, until the node has confirmed their end.
         self._stopping: dict[tuple[int, str], tuple[Any, Standing]] = {}
-        self._at_work = Jobs(self._session)
+        # A path's next registration shares the slots with the calls that still run or wait.
+        self._slots: WeakValueDictionary[tuple[int, str], Slots] = WeakValueDictionary()
+        self._at_work = Jobs(self._session, self._give_up)
         receivers = self._session.receivers
         receivers[Kind.REQUEST] = self._requested
         receivers[Kind.CANCEL] = self._cancelled
@@ -116,37 +154,68 @@ class Requests:
     # ---- asking ----
 
     async def request(self, path: str, value: Value = b"", *, to: SessionId | None = None,
-                      timeout: Duration = 0, is_idempotent: bool = False, wait: Duration = 0
-                      ) -> Any:
+                      timeout: Duration = 0, is_idempotent: bool = False, wait: Duration = 0,
+                      affinity: str | None = None, headers: Headers = ()) -> Any:
         """Sends a request and returns the response's value. Raises Error, whose may_have_run shows
         whether the request may have been executed. Cancelling the call cancels the request.
         to: send it to this session instead of the path's handlers
         timeout: in seconds, at most 300; 0 means the client's timeout
         is_idempotent: it is safe to execute twice, so it is retried if a node is lost
-        wait: seconds to wait for a handler to register, before `timeout` starts"""
+        wait: seconds to wait for a handler to register, before `timeout` starts
+        affinity: a key of at most 256 bytes. Requests with the same key and path reach the same
+            handler while the path's handlers stay the same. Requires weft 0.8.0; not with `to`
+        headers: a dict or (name, value) pairs of strings, at most 32 KiB. Names that begin with `:`
+            or `weft-` are reserved. Nodes and handlers up to 0.7.0 drop headers"""
+        answer = await self._send(path, value, to, timeout, is_idempotent, wait, affinity, headers)
+        return value_decode(_success_of(answer).get("type", 0), answer.body)
+
+    async def call(self, path: str, value: Value = b"", *, to: SessionId | None = None,
+                   timeout: Duration = 0, is_idempotent: bool = False, wait: Duration = 0,
+                   affinity: str | None = None, headers: Headers = ()) -> Response:
+        """Like request(), but returns the response's value together with its headers."""
+        answer = await self._send(path, value, to, timeout, is_idempotent, wait, affinity, headers)
+        fields = _success_of(answer)
+        return Response(value_decode(fields.get("type", 0), answer.body), _headers_of(fields))
+
+    def _send(self, path: str, value: Value, to: SessionId | None, timeout: Duration,
+              is_idempotent: bool, wait: Duration, affinity: str | None, headers: Headers
+              ) -> Awaitable[Message]:
+        """Encodes a request, and returns the coroutine that sends it and returns its answer."""
         timeout = seconds(timeout) or self._session.options.timeout
         kind, body = value_encode(value)
-        fields = _request_fields(path, kind, timeout, is_idempotent, to)
-        until = self._session.loop.time() + seconds(wait) if wait else 0
+        if affinity is None and not headers:
+            fields = _plain_request_fields(path, kind, timeout, is_idempotent, to)
+        else:
+            fields = _request_fields(path, kind, timeout, is_idempotent, to, affinity, headers)
+        if wait or affinity:
+            return self._send_until_served(fields, body, timeout, wait, bool(affinity))
+        return self._session.call(Kind.REQUEST, fields, body, timeout)
+
+    async def _send_until_served(self, fields: bytes, body: bytes, timeout: float, wait: Duration,
+                                 has_key: bool) -> Message:
+        session = self._session
+        until = session.loop.time() + seconds(wait) if wait else 0
         while True:
-            answer = await self._session.call(Kind.REQUEST, fields, body, timeout)
+            answer = await session.call(Kind.REQUEST, fields, body, timeout)
             if answer.kind != Kind.RESPONSE:
-                raise error_of(answer)
-            said = wire.decode_known("response", answer.fields)
-            if said["outcome"] == Code.OK:
-                return value_decode(said.get("type", 0), answer.body)
-            if said["outcome"] not in _NOT_SERVED or self._session.loop.time() >= until:
-                raise Error(said["outcome"], said.get("message", ""))
+                if has_key and error_of(answer).code == Code.VERSION_MISMATCH:
+                    raise Error(Code.VERSION_MISMATCH, "the request was not executed: affinity "
+                                f"requires weft 0.8.0, and the node {session.here.node} is older")
+                return answer
+            outcome = wire.decode_known("response", answer.fields)["outcome"]
+            if outcome not in _NOT_SERVED or session.loop.time() >= until:
+                return answer
             await asyncio.sleep(WAIT_PAUSE_S)
 
     async def request_matching(self, matching: str = "", path: str = "", value: Value = b"", *,
                                filter: str = "", part: Callable[[Part], Any] | None = None,
-                               timeout: Duration = 0) -> Parts:
+                               timeout: Duration = 0, headers: Headers = ()) -> Parts:
         """Sends a request to every session that matches a filter, including this one. Check the
         result's `code`, which shows whether it was denied, or responses are missing.
         matching, or filter: the session filter
         part: receives each response as it arrives, instead of the result. If it is async, it
-            applies backpressure to the responders"""
+            applies backpressure to the responders
+        headers: as in request()"""
         session = self._session
         timeout = seconds(timeout) or session.options.timeout
         kind, body = value_encode(value)
@@ -154,7 +223,8 @@ class Requests:
         if not matching:  # on the wire that is a request to the path's handler
             raise Error(Code.INVALID_FILTER, "the filter is empty; `all` matches every session")
         fields = fields_of({"path": normal_path(path), "type": kind, "filter": matching,
-                            "timeout_ms": int(timeout * 1000)}, "request")
+                            "timeout_ms": int(timeout * 1000),
+                            "headers": request_headers_encode(headers)}, "request")
         session.check(len(fields) + len(body))
         parts: list[Part] = []
         feed = Feed(session, part or parts.append, f"the request to {matching}")
@@ -189,7 +259,7 @@ class Requests:
 
     async def handle(self, path: str, handler: RequestHandler, *, is_direct: bool = False,
                      direct: bool = False, is_shared: bool = False, keys: str = "",
-                     properties: str = "") -> Stop:
+                     properties: str = "", concurrency: int = 0, is_sticky: bool = False) -> Stop:
         """Registers a cluster-wide handler for the path and its descendants. Returns an async
         function that unregisters it, as unhandle() does.
 
@@ -200,20 +270,34 @@ class Requests:
         is_direct, or direct: handle only requests addressed to this session and exactly this path
         is_shared: distribute requests evenly among the path's handlers on all nodes
         keys, or properties: the sender's properties to include, separated by commas. *F selects all
-            fixed properties and *U all others"""
+            fixed properties and *U all others
+        concurrency: how many requests it serves at once, up to 65,535; 0 means no limit. Further
+            ones wait or go to other workers, or fail with OVERLOADED if they cannot finish in time
+        is_sticky: a request without `affinity` has its caller's session as the key"""
         must_be_callable(handler)
-        return await self._serve(TO_SESSION if is_direct or direct else TO_PATH, normal_path(path),
-                                 handler, keys=keys or properties, is_shared=is_shared)
+        check_concurrency(concurrency)
+        path, fields = normal_path(path), {"keys": keys or properties, "is_shared": is_shared}
+        if is_direct or direct:
+            if is_sticky:
+                raise Error(Code.INVALID_ARGUMENT, "is_sticky does not apply to a direct handler")
+            return await self._serve(TO_SESSION, path, handler, concurrency, **fields)
+        self._at_work.answers_all |= concurrency > 0
+        return await self._serve(TO_PATH, path, handler, concurrency, concurrency=concurrency,
+                                 is_sticky=is_sticky, **fields)
 
-    async def _serve(self, kind: int, path: str, handler: Callable[..., Any], **fields: Any
-                     ) -> Stop:
-        """Registers a handler of any kind."""
+    async def _serve(self, kind: int, path: str, handler: Callable[..., Any], limit: int = 0, /,
+                     **fields: Any) -> Stop:
+        """Registers a handler of any kind. limit: how many of its calls may run at once"""
         if self._session.is_shutting_down:
             self._session.check()
             raise Error(Code.SESSION_CLOSED, _SHUTTING_DOWN, is_sent=False)
         former = self._handlers.get((kind, path))
         if former is not None and not former[1].was_withdrawn:
             raise Error(Code.HANDLER_CONFLICT, f"this client already serves {path}")
+        if limit:
+            slots = self._slots.setdefault((kind, path), Slots())
+            slots.resize(limit)
+            handler = Limited(handler, slots)
         return await self._register(kind, handler, Standing(Kind.REGISTER, fields_of(
             {"kind": kind, "path": path, **fields}, "registration"), path))
 
@@ -300,7 +384,9 @@ class Requests:
             request = Request(
                 fields["path"], value_decode(fields["type"], message.body), fields["type"],
                 fields.get("sender", NOBODY), fields.get("timeout_ms", 0) / 1000, "to" in fields,
-                wire.properties_decode(fields["properties"]) if "properties" in fields else {})
+                wire.properties_decode(fields["properties"]) if "properties" in fields else {},
+                fields.get("affinity_used", ""),
+                headers_decode(fields["headers"]) if "headers" in fields else ())
         except wire.Malformed as why:
             self._respond(work, Code.REJECTED, f"the client can't read the request: {why}")
             return
@@ -309,6 +395,7 @@ class Requests:
             deadline = channel.read_at + request.timeout
             request.timeout -= self._session.backlog.now - channel.read_at
             if request.timeout <= 0:  # the node reports the timeout
+                self._at_work.skip(work, deadline)
                 return
         handler = self._find_handler(TO_SESSION if request.is_direct else TO_PATH, request.path,
                                      request.is_direct)
@@ -318,52 +405,73 @@ class Requests:
         try:
             answer = handler(request)
             if type(answer) in _PLAIN or not inspect.isawaitable(answer):
-                self._answer(work, answer)
+                self._answer(work, request, answer)
                 return
         except FAILURES as why:
-            self._failed(work, request.path, why)
+            self._failed(work, request, why)
             return
-        job = Job(work, deadline, len(message.body) + len(message.fields))
+        job = Job(work, deadline, len(message.body) + len(message.fields),
+                  handler.slots if type(handler) is Limited else None)
         self._at_work.start(job, self._finish(job, request, answer))
 
     async def _finish(self, job: Job, request: Request, answer: Awaitable[Any]) -> None:
         """Answers when the handler has finished, unless nobody waits any more."""
-        jobs, path = self._at_work, request.path
+        jobs = self._at_work
         try:
             if jobs.may_begin(job, answer) or await jobs.wait_to_begin(job, answer):
                 if job.deadline < math.inf:
                     request.timeout = max(job.deadline - self._session.backlog.now, 0)
                 value = await answer
-                if jobs.is_wanted(job):
-                    self._answer(job.work, value)
+                if jobs.claim_answer(job):
+                    self._answer(job.work, request, value)
         except FAILURES as why:
             if is_own_cancellation(why):
                 raise
-            if jobs.is_wanted(job):
-                self._failed(job.work, path, why)
+            if jobs.claim_answer(job):
+                self._failed(job.work, request, why)
         finally:
             jobs.end(job)
 
-    def _answer(self, work: Work, value: Any) -> None:
+    def _answer(self, work: Work, request: Request, value: Any) -> None:
         kind, body = value_encode(b"" if value is None else value)
+        fields = _OK_FIELDS[kind]
+        if request._response_headers:
+            fields = wire.encode("response", {"outcome": Code.OK, "type": kind,
+                                              "headers": self._response_headers(request, body)})
         self._session.check_size(len(body) + TEXT_BYTES)
-        work[0].reply(Kind.RESPONSE, _OK_FIELDS[kind], body, work[1])
+        work[0].reply(Kind.RESPONSE, fields, body, work[1])
 
-    def _failed(self, work: Work, path: str, why: BaseException) -> None:
+    def _response_headers(self, request: Request, body: bytes = b"") -> bytes:
+        """Encodes them. Raises Error if they are invalid, or too large together with the body."""
+        headers = request_headers_encode(request._response_headers)
+        self._session.check_size(len(body) + len(headers) + TEXT_BYTES)
+        return headers
+
+    def _failed(self, work: Work, request: Request, why: BaseException) -> None:
+        headers = b""
+        try:
+            headers = self._response_headers(request)
+        except Exception as invalid:  # an iterable of the program's can raise anything
+            if isinstance(why, Reject):
+                why = invalid
         if isinstance(why, Reject):
-            self._respond(work, Code.REJECTED, str(why))
+            self._respond(work, Code.REJECTED, str(why), headers)
             return
-        LOG.error("the handler of %s failed", path, exc_info=why)
-        self._respond(work, Code.HANDLER_ERROR, f"{type(why).__name__}: {why}")
+        LOG.error("the handler of %s failed", request.path, exc_info=why)
+        self._respond(work, Code.HANDLER_ERROR, f"{type(why).__name__}: {why}", headers)
 
-    def _respond(self, work: Work, code: Code, text: str) -> None:
+    def _give_up(self, work: Work) -> None:
+        self._respond(work, Code.HANDLER_ERROR, "the request has expired or was cancelled")
+
+    def _respond(self, work: Work, code: Code, text: str, headers: bytes = b"") -> None:
         text = text.replace("\0", " ").encode(errors="replace")[:TEXT_BYTES].decode(errors="ignore")
-        work[0].reply(Kind.RESPONSE, wire.encode("response", {"outcome": code, "message": text}),
-                      b"", work[1])
+        fields = wire.encode("response", {"outcome": code, "message": text, "headers": headers})
+        work[0].reply(Kind.RESPONSE, fields, b"", work[1])
 
     def _cancelled(self, channel: Channel, message: Message) -> None:
         work = channel, message.correlation
-        self._session.backlog.cancel(work)
+        if self._session.backlog.cancel(work):
+            self._at_work.skip(work)
         self._at_work.cancel(work)
 
     def _unregistered(self, _: Channel, message: Message) -> None:
@@ -376,11 +484,28 @@ class Requests:
             self._session.standings.withdrawn(found[1])
 
 
+def _headers_of(fields: Mapping[str, Any]) -> tuple[Header, ...]:
+    return headers_decode(fields["headers"]) if "headers" in fields else ()
+
+
+def _success_of(answer: Message) -> Mapping[str, Any]:
+    """Returns the fields of a response with the outcome OK. Raises Error for any other answer."""
+    if answer.kind != Kind.RESPONSE:
+        raise error_of(answer)
+    fields = wire.decode_known("response", answer.fields)
+    if fields["outcome"] != Code.OK:
+        error = Error(fields["outcome"], fields.get("message", ""))
+        error.headers = _headers_of(fields)
+        raise error
+    return fields
+
+
 def _part_of(message: Message) -> Part:
     fields = wire.decode("part", message.fields)
     code = code_of(fields["outcome"])
     value = value_decode(fields.get("type", 0), message.body) if code == Code.OK else None
-    return Part(fields["session"], code, value, fields.get("message", ""), fields.get("name", ""))
+    return Part(fields["session"], code, value, fields.get("message", ""), fields.get("name", ""),
+                _headers_of(fields))
 
 
 def _parts_of(message: Message, parts: list[Part]) -> Parts:

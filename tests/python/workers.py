@@ -1,5 +1,6 @@
-"""workers.py - handlers that are slow, hang, stop or lose their permission, against nodes in this
-process. A handler blocks by advancing the virtual clock."""
+"""workers.py - handlers that are slow, limited, hang, stop or lose their permission, and requests
+with keys and headers, against nodes in this process. A handler blocks by advancing the virtual
+clock."""
 
 import asyncio
 import unittest
@@ -11,8 +12,9 @@ from weft import wire
 from weft.numbers import Code, Kind, Reason, Type
 
 
-def request(number, timeout_ms=10000, path="job"):
-    fields = wire.encode("request", {"path": path, "type": Type.STRING, "timeout_ms": timeout_ms})
+def request(number, timeout_ms=10000, path="job", **more):
+    fields = wire.encode("request", {"path": path, "type": Type.STRING, "timeout_ms": timeout_ms,
+                                     **more})
     return wire.message(Kind.REQUEST, fields, str(number).encode(), number)
 
 
@@ -421,6 +423,281 @@ class Withdrawal(WorkerTest):
                 await self.client.handle("job", print)
             self.node.heard.clear()
             self.withdraw()
+
+
+class Concurrency(WorkerTest):
+    def outcomes(self, node=None):
+        return [(each.correlation, wire.decode("response", each.fields)["outcome"])
+                for each in (node or self.node).heard if each.kind == Kind.RESPONSE]
+
+    async def stubborn(self, incoming):
+        """Ignores its cancellation."""
+        try:
+            await self.gated(incoming)
+        except asyncio.CancelledError:
+            await self.gate.wait()
+
+    async def test_the_options_are_registered(self):
+        await self.client.handle("job", print, concurrency=3, is_sticky=True)
+        await self.client.handle("job", print, concurrency=4, direct=True)
+        await self.client.handle_logins("shop", print, concurrency=65535)
+        self.assertEqual([wire.decode("registration", each.fields)
+                          for each in await self.taken(self.node, Kind.REGISTER)], [
+            {"kind": 1, "path": "job", "concurrency": 3, "is_sticky": True},
+            {"kind": 4, "path": "job"}, {"kind": 2, "path": "shop", "concurrency": 65535}])
+
+    async def test_invalid_options_are_refused(self):
+        calls = [register("job", print, concurrency=bad) for bad in (-1, 65536, 1.5, "2", True)
+                 for register in (self.client.handle, self.client.handle_logins)]
+        for call in *calls, self.client.handle("job", print, direct=True, is_sticky=True):
+            with self.assertRaisesRegex(weft.Error, "INVALID_ARGUMENT: (concurrency|is_sticky)"):
+                await call
+
+    async def test_the_rest_waits_in_order_without_blocking_other_paths(self):
+        left = []
+        await self.client.handle("job", lambda each: (
+            left.append(round(each.timeout)), asyncio.ensure_future(self.gated(each)))[1],
+            concurrency=2)
+        await self.client.handle("other", lambda _: "x", concurrency=1)
+        self.arrive(*map(request, range(1, 6)), request(6, path="other"))
+        await asyncio.sleep(2)
+        self.assertEqual((self.seen, self.answered(), left), ([1, 2], [6], [10, 10]))
+        self.gate.set()
+        await asyncio.sleep(0.1)
+        self.assertEqual((self.seen, self.answered()), ([1, 2, 3, 4, 5], [6, 1, 2, 3, 4, 5]))
+        self.assertEqual((left, self.window.held), ([10, 10, 8, 8, 8], 0))
+
+    async def test_direct_requests_are_limited(self):
+        await self.client.handle("job", self.gated, direct=True, concurrency=1)
+        self.arrive(*(request(n, to=self.client.session) for n in (1, 2)))
+        await asyncio.sleep(1)
+        self.assertEqual(self.seen, [1])
+        self.gate.set()
+        await until(lambda: self.answered() == [1, 2])
+
+    async def test_cancelled_and_expired_requests_are_answered_once(self):
+        await self.client.handle("job", self.gated, concurrency=1)
+        self.arrive(request(1), request(2), request(3, 300), request(4), request(5), cancel(5))
+        await asyncio.sleep(0.1)
+        self.arrive(cancel(2), cancel(2))
+        await asyncio.sleep(1)
+        self.assertEqual((self.seen, self.answered()), ([1], [5, 2, 3]))
+        self.arrive(cancel(1), cancel(3))
+        await until(lambda: 4 in self.seen)
+        self.gate.set()
+        await asyncio.sleep(60)
+        self.assertEqual(self.outcomes(),
+                         [(n, Code.HANDLER_ERROR) for n in (5, 2, 3, 1)] + [(4, Code.OK)])
+        self.assertEqual((self.seen, self.window.held), ([1, 4], 0))
+
+    async def test_requests_that_end_behind_a_blocking_handler_are_answered(self):
+        await self.client.handle("job", self.block, concurrency=1)
+        await self.client.handle("other", self.block)
+        self.arrive(request(1, path="other"), request(2, 20), request(3), cancel(3), request(4),
+                    request(5, 150), request(6))
+        await asyncio.sleep(1)
+        self.assertEqual((self.seen, self.window.held), ([1, 4, 6], 0))
+        self.assertCountEqual(self.answered(), range(1, 7))
+
+    async def test_a_cancelled_handler_keeps_its_slot_until_it_returns(self):
+        await self.client.handle("job", self.stubborn, concurrency=1)
+        self.arrive(request(1, 500), request(2))
+        await asyncio.sleep(5)
+        self.assertEqual((self.seen, self.answered()), ([1], []))
+        self.gate.set()
+        await until(lambda: self.answered() == [1, 2])
+
+    async def test_a_hung_handler_loses_its_slot_after_30_s(self):
+        await self.client.handle("job", self.stubborn, concurrency=2)
+        self.arrive(request(1, 1000), *(request(n, 100000) for n in (2, 3, 4)))
+        await asyncio.sleep(1)
+        self.arrive(cancel(2))
+        await asyncio.sleep(29.5)
+        self.assertEqual((self.seen, self.answered()), ([1, 2], []))
+        await asyncio.sleep(0.55)
+        self.assertEqual((self.seen, sorted(self.answered())), ([1, 2, 3, 4], [1, 2]))
+        self.gate.set()
+        await asyncio.sleep(1)
+        self.assertEqual((sorted(self.answered()), self.window.held), ([1, 2, 3, 4], 0))
+
+    async def test_an_unregistered_handler_answers_and_its_successor_shares_the_slots(self):
+        stop = await self.client.handle("job", self.gated, concurrency=1)
+        self.arrive(request(1), request(2))
+        await until(lambda: self.seen)
+        await stop()
+        self.arrive(request(3))
+        await until(self.answered)
+        await self.client.handle("job", self.gated, concurrency=2)
+        self.arrive(request(4))
+        await asyncio.sleep(1)
+        self.assertEqual((self.seen, self.outcomes()), ([1, 2], [(3, Code.REJECTED)]))
+        self.gate.set()
+        await until(lambda: self.answered() == [3, 1, 2, 4])
+
+    async def test_the_limit_covers_both_nodes_of_a_move(self):
+        await self.client.handle("job", self.gated, concurrency=1)
+        self.arrive(request(1))
+        await self.drain()
+        self.arrive(request(2), node=self.nodes[1])
+        await asyncio.sleep(1)
+        self.assertEqual(self.seen, [1])
+        self.gate.set()
+        await until(lambda: self.outcomes(self.nodes[1]) == [(2, Code.OK)])
+        self.assertEqual(self.answered(), [1])
+        self.end_former()
+
+    async def lose_connection(self):
+        """Frees the slot while a request waits for it and no node can be reached."""
+        await self.client.handle("job", self.gated, concurrency=1)
+        self.arrive(request(1), request(2))
+        await until(lambda: self.seen)
+        self.mesh.is_down = True
+        self.node.links[-1].cut()
+        self.gate.set()
+        await asyncio.sleep(0.02)
+        self.assertEqual(self.seen, [1])
+        self.mesh.is_down = False
+
+    async def test_waiting_requests_continue_after_a_resumption(self):
+        await self.lose_connection()
+        self.nodes[1].is_down = self.nodes[2].is_down = True
+        await until(lambda: self.answered() == [1, 2])
+
+    async def test_another_node_gets_no_answers_for_the_lost_one(self):
+        await self.lose_connection()
+        self.node.is_down = self.nodes[2].is_down = True
+        await until(lambda: len(self.opened) == 2)
+        self.arrive(request(7), node=self.nodes[1])
+        await asyncio.sleep(40)
+        self.assertEqual((self.seen, self.outcomes(self.nodes[1])), ([1, 7], [(7, Code.OK)]))
+
+    async def test_shutdown_finishes_the_waiting_requests(self):
+        await self.client.handle("job", self.gated, concurrency=1)
+        self.arrive(request(1), request(2))
+        await until(lambda: self.seen)
+        self.loop.call_later(1, self.gate.set)
+        self.assertTrue(await self.client.shutdown())
+        self.assertEqual(self.outcomes(), [(1, Code.OK), (2, Code.OK)])
+
+    async def test_close_starts_and_answers_nothing(self):
+        await self.client.handle("job", self.gated, concurrency=1)
+        self.arrive(request(1), request(2))
+        await until(lambda: self.seen)
+        await self.client.close()
+        await asyncio.sleep(1)
+        self.assertEqual((self.seen, self.answered(), self.window.held), ([1], [], 0))
+
+    async def test_logins_are_limited_and_all_are_answered(self):
+        async def decide(attempt):
+            self.seen.append(int(attempt.principal))
+            await self.gate.wait()
+            return attempt.allow()
+
+        await self.client.handle_logins("shop", decide, concurrency=1)
+        self.arrive(login(1, 1100), login(2, 300), login(3))
+        await asyncio.sleep(1)
+        self.assertEqual((self.seen, self.answered(Kind.DECISION)), ([1], [2]))
+        await asyncio.sleep(0.12)  # the node's timer has precedence
+        self.assertEqual((self.seen, self.answered(Kind.DECISION)), ([1, 3], [2]))
+        await asyncio.sleep(1)
+        self.gate.set()
+        await asyncio.sleep(60)
+        self.assertEqual([(each.correlation, wire.decode("decision", each.fields))
+                          for each in await self.taken(self.node, Kind.DECISION)], [
+            (2, {"code": 2, "retry": 1}), (1, {"code": 2, "retry": 1}), (3, {"code": 1})])
+
+
+class KeysAndHeaders(WorkerTest):
+    PAIRS = ("trace", "é"), ("twice", "1"), ("twice", "")
+    ENCODED = wire.groups_encode("emit_header", ({"name": n, "value": v} for n, v in PAIRS))
+
+    async def sent(self, call):
+        """Starts a call. Returns its task, and the correlation and fields of its request."""
+        self.node.is_slow = True
+        task = asyncio.create_task(call)
+        message, = await self.taken(self.node, Kind.REQUEST)
+        return task, message.correlation, wire.decode("request", message.fields)
+
+    async def response_of(self, handler):
+        stop = await self.client.handle("job", handler)
+        self.arrive(request(1, affinity_used="key", headers=self.ENCODED))
+        message, = await self.taken(self.node, Kind.RESPONSE)
+        await stop()
+        return wire.decode("response", message.fields)
+
+    async def test_a_caller_sends_and_receives_them(self):
+        for call, expected in ((self.client.request, b"x"),
+                               (self.client.call, weft.Response(b"x", self.PAIRS))):
+            task, number, fields = await self.sent(call("job", affinity="key", headers=self.PAIRS))
+            self.assertEqual((fields["affinity"], fields["headers"]), ("key", self.ENCODED))
+            self.node.say(Kind.RESPONSE, "response", b"x", number, outcome=Code.OK,
+                          type=Type.BINARY, headers=self.ENCODED)
+            self.assertEqual(await task, expected)
+
+    async def test_a_rejection_has_its_headers(self):
+        task, number, fields = await self.sent(self.client.request("job", affinity=""))
+        self.assertFalse({"affinity", "headers"} & set(fields))
+        self.node.say(Kind.RESPONSE, "response", b"", number, outcome=Code.REJECTED,
+                      headers=self.ENCODED)
+        with self.assertRaises(weft.Error) as refused:
+            await task
+        self.assertEqual(refused.exception.headers, self.PAIRS)
+
+    async def test_parts_have_headers(self):
+        task, number, fields = await self.sent(
+            self.client.request_matching("all", "job", headers=self.PAIRS))
+        self.assertEqual(fields["headers"], self.ENCODED)
+        self.node.say(Kind.PART, "part", b"", number, session=self.client.session,
+                      outcome=Code.REJECTED, headers=self.ENCODED)
+        self.node.say(Kind.RESPONSE, "response", b"", number, outcome=Code.OK)
+        self.assertEqual((await task).parts[0].headers, self.PAIRS)
+
+    async def test_an_older_node_refuses_a_key(self):
+        task, number, _ = await self.sent(self.client.request("job", affinity="key"))
+        self.node.say(Kind.ERROR, "client_error", b"", number, code=Code.VERSION_MISMATCH)
+        with self.assertRaisesRegex(weft.Error, "not executed: affinity requires") as refused:
+            await task
+        self.assertFalse(refused.exception.may_have_run)
+
+    async def test_invalid_ones_are_not_sent(self):
+        for options, text in (
+                ({"affinity": 0}, "affinity is 0"), ({"affinity": "é" * 129}, "258 bytes"),
+                ({"affinity": "k", "to": self.client.session}, "combined"),
+                ({"headers": {"WeFt-x": ""}}, "reserved"), ({"headers": {"a": 1}}, "strings"),
+                ({"headers": {":correlation": b"x"}}, "reserved"),
+                ({"headers": {"a": "x" * 32768}}, "LIMIT_REACHED")):
+            with self.assertRaisesRegex(weft.Error, text) as refused:
+                await self.client.call("job", **options)
+            self.assertFalse(refused.exception.may_have_run)
+        self.assertEqual(await self.taken(self.node, Kind.REQUEST), [])
+
+    async def test_a_handler_reads_and_sets_them(self):
+        def echo(incoming):
+            self.seen.append(incoming.affinity)
+            incoming.response_headers = incoming.headers
+            if error is not None:
+                raise error
+
+        async def echo_later(incoming):
+            echo(incoming)
+
+        for error, code in ((None, Code.OK), (weft.Reject("no"), Code.REJECTED),
+                            (KeyError(), Code.HANDLER_ERROR)):
+            for handler in echo, echo_later:
+                fields = await self.response_of(handler)
+                self.assertEqual((fields["outcome"], fields["headers"]), (code, self.ENCODED))
+        self.assertEqual(self.seen, ["key"] * 6)
+
+    async def test_invalid_response_headers_fail_the_handler(self):
+        def work(incoming):
+            incoming.response_headers["weft-x"] = "1"
+            if rejects:
+                raise weft.Reject("no")
+
+        for rejects in False, True:
+            fields = await self.response_of(work)
+            self.assertEqual((fields["outcome"], "headers" in fields), (Code.HANDLER_ERROR, False))
+            self.assertIn("'weft-x' is reserved", fields["message"])
 
 
 if __name__ == "__main__":
