@@ -1,6 +1,8 @@
 // types.ts - what the client's declarations accept and refuse. It is compiled, never run.
 import { useRoom } from '../../web/client/react.js';
-import { connect, type Client, type Options, type Version } from '../../web/client/weft.js';
+import {
+    connect, type Client, type HandleOptions, type Options, type Version,
+} from '../../web/client/weft.js';
 
 interface Message { text: string; tags?: readonly string[]; replies: Message[] }
 interface Desk { desk: string; floor?: string }
@@ -45,6 +47,23 @@ export function refused(weft: Client, message: Promise<Message>, version: Versio
     weft.control.setGrants([{ principal: 'ada', revision: 1, grants: { channel: '7' } }]);
     // @ts-expect-error: properties are strings
     weft.control.setProperties(weft.id, { floor: 3 });
+}
+
+export async function workers(weft: Client): Promise<string | undefined> {
+    const options: HandleOptions = { concurrency: 4, sticky: true };
+    await weft.handle('carts', (_, request) => {
+        request.responseHeaders = { cart: request.affinity };
+        request.responseHeaders.push(...request.headers);
+    }, options);
+    await weft.handleLogins('shop', login => login.deny(), { concurrency: 8 });
+    const { parts } = await weft.requestMatching('all', 'a', 1, { headers: [['trace', '7']] });
+    // @ts-expect-error: a filter chooses the handlers
+    await weft.requestMatching('all', 'a', 1, { affinity: 'ada' });
+    // @ts-expect-error: values are strings
+    await weft.request('carts', 1, { headers: { trace: new Uint8Array(1) } });
+    const { value, headers } = await weft.call<string>('carts', 1,
+        { affinity: 'ada', headers: parts[0].headers });
+    return new Map(headers).get(value);
 }
 
 export async function emitted(): Promise<number> {

@@ -3,6 +3,7 @@
 import { WANTS_ANSWER } from './codec.js';
 import { after, milliseconds } from './durations.js';
 import { errorName, mistake, WeftError } from './errors.js';
+import { readRequestHeaders } from './headers.js';
 
 export const TIMEOUT_MS = 10000;
 export const GRACE_MS = 2000; // a node reports a timeout itself, unless its connection is lost
@@ -132,9 +133,11 @@ export class Calls {
         if (code === 0) {
             call?.done?.(answer);
             call?.resolve(answer);
-        } else {
-            call?.reject(new WeftError(errorName(code), fields.text ?? fields.message,
-                { ...fields, mayHaveRun: call.wasCutOff || undefined }));
+        } else if (call) {
+            const error = new WeftError(errorName(code), fields.text ?? fields.message,
+                { ...fields, mayHaveRun: call.wasCutOff || undefined });
+            const headers = fields.headers && { headers: readRequestHeaders(fields.headers) };
+            call.reject(Object.assign(error, headers));
         }
         return call !== undefined;
     }

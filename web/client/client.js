@@ -7,6 +7,7 @@ import { after, milliseconds, pause } from './durations.js';
 import { Emitter, reportRefusal } from './emitter.js';
 import { errorName, mistake, WeftError } from './errors.js';
 import { Handlers } from './handlers.js';
+import { readRequestHeaders, writeRequestHeaders } from './headers.js';
 import { checkEvent, checkSelector } from './hints.js';
 import { Inbox } from './inbox.js';
 import { Jobs } from './jobs.js';
@@ -35,9 +36,10 @@ const STATES = /** @type {Record<string, string | undefined>} */ (
     { connect: 'open', disconnect: 'disconnected', close: 'closed' });
 const SUBSCRIBE_OPTIONS = ['last', 'late', 'amendments', 'emitted', 'delivery', 'group', 'skipOwn',
     'replay', 'manualAck', 'maxAttempts', 'deadLetter', ...CALL_OPTIONS];
-const REQUEST_OPTIONS = ['wait', 'idempotent', 'isIdempotent', 'to', 'onPart', ...CALL_OPTIONS];
-const HANDLE_OPTIONS = ['direct', 'isDirect', 'shared', 'isShared', 'properties', 'keys',
-    ...CALL_OPTIONS];
+const REQUEST_OPTIONS = ['wait', 'idempotent', 'isIdempotent', 'to', 'affinity', 'headers',
+    'onPart', ...CALL_OPTIONS];
+const HANDLE_OPTIONS = ['direct', 'isDirect', 'shared', 'isShared', 'sticky', 'isSticky',
+    'concurrency', 'properties', 'keys', ...CALL_OPTIONS];
 const UNSERVED = new Set(['NO_HANDLER', 'UNHANDLED', 'OFFLINE']);
 // Nothing was there to end, or it went with its node.
 const ENDED = new Set(['NO_HANDLER', 'NO_SUCH_TOPIC', 'OUTCOME_UNKNOWN', 'SESSION_CLOSED']);
@@ -79,6 +81,32 @@ const ENDED = new Set(['NO_HANDLER', 'NO_SUCH_TOPIC', 'OUTCOME_UNKNOWN', 'SESSIO
  * @property {(selector: string) => (() => void) | undefined} probe calls probeEmitted() if the
  *     client debugs, except in a durable session, which would keep that subscription
  */
+
+/** @param {WireAnswer} response */
+const valueOf = ({ fields, body }) => fromWire(fields.type, body);
+/** @param {WireAnswer} response */
+const responseOf = response =>
+    ({ value: valueOf(response), headers: readRequestHeaders(response.fields.headers) });
+
+/** Throws unless the key is absent or valid. The codec checks its length.
+ *  @param {unknown} affinity @param {Fields} target */
+function checkAffinity(affinity, { to, filter }) {
+    if (affinity === undefined || affinity === null || affinity === '') return;
+    if (typeof affinity !== 'string')
+        throw mistake(`affinity is a ${typeof affinity}, and must be a string`);
+    if (to || filter)
+        throw mistake("affinity chooses among a path's handlers; omit it in a request to a session "
+            + 'or a filter');
+}
+
+/** Explains why a node has refused a request with a key. @param {WeftError} cause */
+function affinityUnsupported(cause) {
+    const { code, mayHaveRun } = cause;
+    // An idempotent request may have reached an earlier node.
+    return new WeftError(code, 'affinity requires weft 0.8.0, and the node is older, so '
+        + (mayHaveRun ? 'the request was not repeated' : 'the request was not executed'),
+    { mayHaveRun, cause });
+}
 
 /** @typedef {import('./weft.js').Client} ClientApi */
 /** @implements {ClientApi} */
@@ -239,7 +267,19 @@ export class Client {
 
     /** @param {string} path @param {any} [value] @param {import('./weft.js').RequestOptions}
      *  [options] @returns {Promise<any>} */
-    async request(path, value, options = {}) {
+    request(path, value, options) {
+        return this.#request(valueOf, path, value, options);
+    }
+
+    /** @param {string} path @param {any} [value] @param {import('./weft.js').RequestOptions}
+     *  [options] @returns {Promise<import('./weft.js').CallResult<any>>} */
+    call(path, value, options) {
+        return this.#request(responseOf, path, value, options);
+    }
+
+    /** @param {(response: WireAnswer) => any} read @param {string} path @param {any} value
+     *  @param {import('./weft.js').RequestOptions} [options] */
+    async #request(read, path, value, options = {}) {
         const { to, signal, wait } = options;
         // The wire cannot carry an empty target, so the path's handler would get the request.
         if (to === '' || to === ID_ZERO)
@@ -247,11 +287,12 @@ export class Client {
         const end = wait ? Date.now() + milliseconds(wait, 'wait') : 0;
         for (let ms = RETRY_MS; ; ms = Math.min(ms * 2, RETRY_MAX_MS)) {
             try {
-                const { fields, body } = await this.#ask(path, value, options, { to });
-                return fromWire(fields.type, body);
-            } catch (error) {
-                const isLast = Date.now() >= end;
-                if (isLast || !UNSERVED.has(/** @type {WeftError} */ (error).code)) throw error;
+                return read(await this.#ask(path, value, options, { to }));
+            } catch (cause) {
+                const error = /** @type {WeftError} */ (cause);
+                if (options.affinity && error.code === 'VERSION_MISMATCH')
+                    throw affinityUnsupported(error);
+                if (Date.now() >= end || !UNSERVED.has(error.code)) throw error;
                 await pause(Math.min(ms, end - Date.now()), signal);
             }
         }
@@ -272,6 +313,7 @@ export class Client {
                 session: fields.session, outcome: errorName(fields.outcome),
                 value: isOk ? fromWire(fields.type, body) : undefined,
                 message: fields.message ?? '', ...(fields.name && { name: fields.name }),
+                ...(fields.headers && { headers: readRequestHeaders(fields.headers) }),
             };
             if (options.onPart) this.#wire.tell(options.onPart, one);
             else parts.push(one);
@@ -287,11 +329,13 @@ export class Client {
     #ask(path, value, options, to, part) {
         if (typeof path !== 'string') throw mistake('the path must be a string');
         warnOptions('request()', options, REQUEST_OPTIONS);
-        const { signal, idempotent = options.isIdempotent ?? false } = options;
+        const { signal, affinity, headers, idempotent = options.isIdempotent ?? false } = options;
+        checkAffinity(affinity, to);
         const timeout = milliseconds(options.timeout ?? REQUEST_MS, 'timeout');
         const wire = toWire(value);
         const fields = {
-            path, type: wire.type, timeout_ms: Math.ceil(timeout), is_idempotent: idempotent, ...to,
+            path, type: wire.type, timeout_ms: Math.ceil(timeout), is_idempotent: idempotent,
+            affinity, headers: headers && writeRequestHeaders(headers), ...to,
         };
         return this.#calls.call('REQUEST', fields, wire.body,
             { timeout, signal, part, isRepeatable: idempotent });
@@ -304,7 +348,8 @@ export class Client {
         return this.#handlers.handle(path, answer, options);
     }
 
-    /** @param {string} name @param {(login: any) => any} decide @param {CallOptions} [options] */
+    /** @param {string} name @param {(login: any) => any} decide
+     *  @param {import('./weft.js').HandleLoginsOptions} [options] */
     handleLogins(name, decide, options) {
         return this.#logins.handleLogins(name, decide, options);
     }

@@ -30,7 +30,8 @@ export class Connection {
 
     /** Nobody waits for the answers any more. */
     cancelRequests() {
-        for (const request of this.requests.values()) request.cancel();
-        this.requests = new Map();
+        const { requests } = this;
+        this.requests = new Map(); // first, so that none of them is answered at the next node
+        for (const request of requests.values()) request.cancel();
     }
 }

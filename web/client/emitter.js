@@ -3,9 +3,10 @@
 // Level 0 is not answered, so a round trip follows each burst, and emit() waits for that of the
 // burst before. This paces the program by what the node has processed.
 import { cancelled, checkSignal } from './calls.js';
-import { EMPTY, writeGroups } from './codec.js';
+import { EMPTY } from './codec.js';
 import { milliseconds } from './durations.js';
 import { mistake, WeftError } from './errors.js';
+import { headerPairs, HEADERS_BYTES_MAX, writeHeaders } from './headers.js';
 import { hint } from './hints.js';
 import { CALL_OPTIONS, checkOptions } from './options.js';
 import { trimmed } from './updates.js';
@@ -14,7 +15,7 @@ import { toWire } from './values.js';
 export const EMIT_OPTIONS = ['headers', 'delivery', 'retain', 'ttl', 'withSender'];
 const OPTIONS = [...EMIT_OPTIONS, ...CALL_OPTIONS];
 const BINARY = 3;
-const HEADERS_BYTES_MAX = 32 * 1024, RETAINED_HEADERS_BYTES_MAX = 3 * 1024;
+const RETAINED_HEADERS_BYTES_MAX = 3 * 1024;
 const TTL_MS_MIN = 1000, TTL_MS_MAX = 3653 * 86400000;
 // A message counts for at least 256 bytes, so that a loop yields after 2,048 of them.
 const BURST_BYTES = 256 * 1024, MESSAGE_BYTES = 256;
@@ -40,25 +41,6 @@ export function readDelivery(given = 0) {
     return given;
 }
 
-/** @param {NonNullable<EmitOptions['headers']>} headers @param {number} bytesMax */
-function writeHeaders(headers, bytesMax) {
-    const bad = () => mistake('headers takes an object, or [name, value] pairs, of strings');
-    if (typeof headers !== 'object') throw bad();
-    const pairs = Symbol.iterator in headers ? [...headers] : Object.entries(headers);
-    const rows = pairs.map(pair => {
-        const [name, value] = Array.isArray(pair) && pair.length === 2 ? pair : [];
-        const isValue = typeof value === 'string' ? !value.includes('\0') || name === ':correlation'
-            : value instanceof Uint8Array && name === ':correlation';
-        if (typeof name !== 'string' || !isValue) throw bad();
-        return { name, value: /** @type {string | Uint8Array} */ (value) };
-    });
-    const isLong = rows.some(({ name, value }) => name.length + value.length > bytesMax);
-    const bytes = isLong ? undefined : writeGroups(rows, 'emit_header');
-    if (!bytes || bytes.length > bytesMax)
-        throw new WeftError('LIMIT_REACHED', `the headers have more than ${bytesMax} bytes`);
-    return bytes;
-}
-
 /** Returns the fields and body of an EMIT or a will. It checks what the node would, because level 0
  *  gets no answer. @param {string} given the path @param {any} value @param {EmitOptions} options
  *  @returns {{ fields: Fields, body: Uint8Array }} */
@@ -74,8 +56,8 @@ export function writeEmit(given, value, { headers, delivery, retain, ttl, withSe
     const fields = {
         path, type, delivery: readDelivery(delivery), ttl_ms: ms, retain: !!retain, clears,
         with_sender: !!withSender,
-        headers: headers
-            && writeHeaders(headers, retain ? RETAINED_HEADERS_BYTES_MAX : HEADERS_BYTES_MAX),
+        headers: headers && writeHeaders(headerPairs(headers),
+            retain ? RETAINED_HEADERS_BYTES_MAX : HEADERS_BYTES_MAX),
     };
     return { fields, body };
 }

@@ -1,13 +1,16 @@
 // handlers.js - which function answers a request. Registers them again at each new node.
 import { readPack } from './codec.js';
 import { mistake, WeftError } from './errors.js';
+import { headerPairs, readRequestHeaders, writeRequestHeaders } from './headers.js';
+import { hint } from './hints.js';
 import { keysOf, readProperties } from './properties.js';
+import { readConcurrency } from './slots.js';
 import { restore, sleep, stand } from './standing.js';
 import { trimmed } from './updates.js';
 import { fromWire, toWire, typeName } from './values.js';
 
 const PATH_HANDLER = 1, DIRECT_HANDLER = 4;
-const REJECTED = 1, HANDLER_ERROR = 2, MESSAGE_CHARACTERS = 300;
+const OK = 0, REJECTED = 1, HANDLER_ERROR = 2, MESSAGE_CHARACTERS = 300;
 // Pauses before a withdrawn handler is registered again. Jitter adds up to a quarter.
 const RETRY_MS = 1000, RETRY_MAX_MS = 4000;
 
@@ -16,7 +19,7 @@ const RETRY_MS = 1000, RETRY_MAX_MS = 4000;
  * @typedef {import('./weft.js').Answer} Answer
  * @typedef {import('./connection.js').Connection} Connection
  * @typedef {{ fields: import('./codec.js').Fields, answer: (...words: any[]) => any,
- *             isReady: boolean, blocks?: boolean,
+ *             key: string, concurrency: number, isReady: boolean, blocks?: boolean,
  *             withdrawal?: { state: 'absent' | 'pending' | 'restored' } }} Handler
  *     withdrawal: the node has ended it, and the library registers it again. It is pending while
  *     the node may have accepted that.
@@ -38,7 +41,10 @@ const isServing = ({ withdrawal }) => !withdrawal || withdrawal.state === 'resto
 /** A request that is being answered. */
 class Request {
     /** @type {AbortController | undefined} */ #controller;
+    /** @type {import('./weft.js').RequestHeader[] | undefined} */ #headers;
+    /** @type {import('./weft.js').Header[] | undefined} */ #responseHeaders;
     #isCancelled = false;
+    #fields;
 
     /** @param {import('./codec.js').Fields} fields */
     constructor(fields) {
@@ -46,6 +52,36 @@ class Request {
         this.type = typeName(fields.type);
         this.sender = fields.sender ?? '';
         this.properties = readProperties(fields.properties);
+        this.affinity = fields.affinity_used ?? '';
+        this.#fields = fields;
+    }
+
+    get headers() {
+        return this.#headers ??= readRequestHeaders(this.#fields.headers);
+    }
+
+    /** Programs may keep their own data under this name. */
+    set headers(headers) {
+        this.#headers = headers;
+    }
+
+    /** @returns {import('./weft.js').Header[]} */
+    get responseHeaders() {
+        return this.#responseHeaders ??= [];
+    }
+
+    /** @param {import('./weft.js').RequestHeaders | undefined} headers */
+    set responseHeaders(headers) {
+        this.#responseHeaders = headers ? headerPairs(headers) : undefined;
+    }
+
+    /** Encodes the response's headers, if it has any. Throws if they are invalid.
+     *  @param {Request} request */
+    static writeHeaders(request) {
+        const pairs = request.#responseHeaders;
+        if (pairs && Object.keys(pairs).length > pairs.length)
+            throw mistake('responseHeaders is a list: push [name, value], or assign an object');
+        return pairs && writeRequestHeaders(pairs);
     }
 
     get signal() {
@@ -76,9 +112,12 @@ class RequestTask {
         this.handler = handlers.choose(fields);
     }
 
-    /** @param {number} _ @param {boolean} hasWaited */
-    call(_, hasWaited) {
-        const handler = hasWaited ? this.handlers.choose(this.fields) : this.handler;
+    choose() {
+        return this.handlers.choose(this.fields);
+    }
+
+    call() {
+        const { handler } = this;
         if (handler) return handler.answer(fromWire(this.fields.type, this.body), this.request);
         throw new WeftError('REJECTED', 'this client has no handler for the path any more');
     }
@@ -86,9 +125,8 @@ class RequestTask {
     /** @param {any} result */
     respond(result) {
         try {
-            const { type, body } = toWire(result), { correlation } = this;
-            this.wire.reply(this.connection,
-                { kind: 'RESPONSE', correlation, fields: { outcome: 0, type }, body });
+            const { type, body } = toWire(result);
+            this.#reply({ outcome: OK, type, headers: Request.writeHeaders(this.request) }, body);
         } catch (error) { // the response is too large, for example
             this.fail(error);
         }
@@ -96,8 +134,23 @@ class RequestTask {
 
     /** @param {unknown} error */
     fail(error) {
+        const fields = failure(error);
+        try {
+            this.#reply({ ...fields, headers: Request.writeHeaders(this.request) });
+        } catch (cause) {
+            hint(`a response is sent without its headers: ${/** @type {Error} */ (cause).message}`);
+            this.#reply(fields);
+        }
+    }
+
+    decline() {
+        this.#reply({ outcome: HANDLER_ERROR, message: 'the request ended before it was started' });
+    }
+
+    /** @param {import('./codec.js').Fields} fields @param {Uint8Array} [body] */
+    #reply(fields, body) {
         this.wire.reply(this.connection,
-            { kind: 'RESPONSE', correlation: this.correlation, fields: failure(error) });
+            { kind: 'RESPONSE', correlation: this.correlation, fields, body });
     }
 
     abort() {
@@ -127,6 +180,7 @@ export class Handlers {
         return this.add({
             kind: isDirect ? DIRECT_HANDLER : PATH_HANDLER, path,
             is_shared: options.shared ?? options.isShared, keys: keysOf(options),
+            is_sticky: options.sticky ?? options.isSticky, concurrency: options.concurrency,
         }, answer, options);
     }
 
@@ -135,8 +189,14 @@ export class Handlers {
      *  @param {import('./weft.js').CallOptions} [options] */
     async add(wanted, answer, options = {}) {
         if (typeof answer !== 'function') throw mistake('the second argument must be a function');
+        const isDirect = wanted.kind === DIRECT_HANDLER;
+        if (isDirect && wanted.is_sticky)
+            throw mistake('a direct handler cannot be sticky, because its callers choose it');
+        const concurrency = readConcurrency(wanted.concurrency);
         /** @type {import('./codec.js').Fields} */
-        const fields = { ...wanted, path: trimmed(wanted.path) };
+        const fields = {
+            ...wanted, path: trimmed(wanted.path), concurrency: isDirect ? 0 : concurrency,
+        };
         const key = `${fields.kind} ${fields.path}`;
         const replaced = this.#handlers.get(key);
         this.#refuseIfShuttingDown();
@@ -147,7 +207,8 @@ export class Handlers {
         if (replaced && JSON.stringify(replaced.fields) !== JSON.stringify(fields))
             this.#unregister(key, replaced).catch(() => {});
         /** @type {Handler} */
-        const handler = { fields, answer, isReady: false };
+        const handler = { fields, answer, key, concurrency, isReady: false };
+        if (concurrency > 0) this.#jobs.answersAll = true;
         this.#handlers.set(key, handler);
         return stand(this.#wire, {
             begin: attempt => this.#register(handler, attempt),

@@ -4,28 +4,37 @@
 //
 // A job is cancelled by CANCEL, by the loss of its node, or at its deadline. It then leaves the
 // window, because its handler may never finish, and CANCEL may be stuck behind a full window.
+//
+// A job whose handler has the option `concurrency` also waits for a slot (slots.js). It keeps that
+// until the handler returns, but for at most SLOT_GRACE_MS after it was cancelled.
 import { reportError } from './session.js';
+import { Slots } from './slots.js';
 
 const SWEEP_MS = 250; // how late a running job may be cancelled; one timer serves all
 // A handler that ends so long after the last arrival may have blocked after an `await`.
 const STALL_MS = 100;
+const SLOT_GRACE_MS = 30000; // as REGISTRATION_SLOT_GRACE_MS in proto/request.h
 
 /**
  * @typedef {import('./connection.js').Connection} Connection
  * @typedef {object} Task
- * @property {{ blocks?: boolean } | undefined} handler as for Backlog
- * @property {(leftMs: number, hasWaited: boolean) => unknown} call calls the handler
+ * @property {import('./handlers.js').Handler | undefined} handler
+ * @property {Uint8Array} body
+ * @property {() => import('./handlers.js').Handler | undefined} choose finds the present handler
+ * @property {(leftMs: number) => unknown} call calls the handler
  * @property {(result: any) => void} respond
  * @property {(error: unknown) => void} fail responds for a handler that has thrown
+ * @property {() => void} decline responds for a job that will never start
  * @property {() => void} [abort] notifies the handler of a cancellation
  * @property {boolean} [isLogin] it counts against the window only while it waits
  */
 
-class Job {
+export class Job {
     isJob = true;
     hasWaited = false;
     /** @type {'waiting' | 'running' | 'done' | 'cancelled'} */ state = 'waiting';
     /** @type {(() => void) | undefined} */ release;
+    /** @type {Slots | undefined} */ slots;
 
     /** @param {Jobs} jobs @param {Connection} connection @param {number | bigint | string} key
      *  @param {number} deadline @param {Task} task */
@@ -36,6 +45,7 @@ class Job {
         this.key = key;
         this.deadline = deadline;
         this.task = task;
+        /** As for Backlog. @type {{ blocks?: boolean } | undefined} */
         this.handler = task.handler;
     }
 
@@ -59,6 +69,13 @@ export class Jobs {
     /** Those that are waiting or running. @type {Set<Job>} */ held = new Set();
     /** Called when a job is no longer held. @type {((job: Job) => void) | undefined} */ onEnd;
     /** A response may need another connection to reach the node. */ hasUnsent = false;
+    /** Whether jobs that never start are answered too, which frees their slots at the node. It
+     *  holds for all handlers once one has had `concurrency`, because a request does not show
+     *  which registration the node has counted it for. */
+    answersAll = false;
+    /** Those in use, by the key of their handler. @type {Map<string, Slots>} */ #slots = new Map();
+    /** When each cancelled job that still runs loses its slot. @type {Map<Job, number>} */
+    #overdue = new Map();
     /** @type {ReturnType<typeof setTimeout> | undefined} */ #timer;
     #arrivedAt = 0;
     #wire;
@@ -85,20 +102,35 @@ export class Jobs {
         job.hasWaited = true;
     }
 
-    /** Calls the handler, unless the job is cancelled or has expired. @param {Job} job
-     *  @param {number} now */
+    /** Runs a job or lets it wait for a slot, unless it is cancelled or has expired.
+     *  @param {Job} job @param {number} now */
     start(job, now) {
-        const leftMs = job.deadline - now;
-        if (leftMs <= 0) this.cancel(job);
-        if (job.state !== 'waiting' || job.task.isLogin) job.leaveWindow();
-        if (job.state !== 'waiting') return;
+        const { task } = job;
+        if (job.deadline <= now) this.cancel(job);
+        if (job.state !== 'waiting') return job.leaveWindow();
+        if (job.hasWaited) task.handler = task.choose();
+        if (!task.handler?.concurrency) return this.run(job, now);
+        job.slots = this.#slotsOf(task.handler.key);
+        return job.slots.enter(job, now);
+    }
+
+    /** Calls the handler. @param {Job} job @param {number} now */
+    run(job, now) {
+        if (job.task.isLogin) job.leaveWindow();
         job.state = 'running';
-        void this.#run(job, leftMs);
+        void this.#complete(job, job.deadline - now);
     }
 
     /** @param {Job} job */
     cancel(job) {
+        const wasWaiting = job.state === 'waiting';
         if (!this.#end(job, 'cancelled')) return;
+        if (wasWaiting) {
+            if (this.answersAll && job.requests === job.connection.requests) job.task.decline();
+            job.slots?.leave(job);
+        } else if (job.slots) {
+            this.#overdue.set(job, Math.min(performance.now(), job.deadline) + SLOT_GRACE_MS);
+        }
         job.task.abort?.();
         queueMicrotask(() => job.leaveWindow()); // the connection may be in the middle of closing
     }
@@ -108,14 +140,30 @@ export class Jobs {
         clearTimeout(this.#timer);
         for (const job of this.held) job.state = 'cancelled';
         this.held.clear();
+        for (const slots of this.#slots.values()) slots.clear();
+        this.#overdue.clear();
+    }
+
+    /** A handler shares its slots with the one that it has replaced. @param {string} key */
+    #slotsOf(key) {
+        let slots = this.#slots.get(key);
+        if (!slots) this.#slots.set(key, slots = new Slots(this.#backlog,
+            () => void this.#slots.delete(key)));
+        return slots;
+    }
+
+    /** @param {Job} job */
+    #freeSlot(job) {
+        this.#overdue.delete(job);
+        job.slots?.leave(job);
     }
 
     /** @param {Job} job @param {number} leftMs */
-    async #run(job, leftMs) {
+    async #complete(job, leftMs) {
         const { task } = job;
         let outcome, hasFailed = false;
         try {
-            outcome = await task.call(leftMs, job.hasWaited);
+            outcome = await task.call(leftMs);
         } catch (error) {
             outcome = error;
             hasFailed = true;
@@ -127,6 +175,8 @@ export class Jobs {
             else task.respond(outcome);
         } catch (error) {
             if (/** @type {any} */ (error)?.code !== 'SESSION_CLOSED') reportError(error);
+        } finally {
+            if (job.slots) this.#freeSlot(job);
         }
         if (job.state === 'running' && !this.#wire.sessionId()) this.hasUnsent = true;
         this.#end(job, 'done');
@@ -146,6 +196,8 @@ export class Jobs {
     #sweep() {
         const now = performance.now();
         for (const job of this.held) if (job.deadline <= now) this.cancel(job);
-        this.#timer = this.held.size > 0 ? setTimeout(() => this.#sweep(), SWEEP_MS) : undefined;
+        for (const [job, end] of this.#overdue) if (end <= now) this.#freeSlot(job);
+        const isNeeded = this.held.size + this.#overdue.size > 0;
+        this.#timer = isNeeded ? setTimeout(() => this.#sweep(), SWEEP_MS) : undefined;
     }
 }

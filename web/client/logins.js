@@ -99,9 +99,11 @@ export class Logins {
         this.#jobs = jobs;
     }
 
-    /** @param {string} name @param {(login: any) => any} decide @param {CallOptions} [options] */
+    /** @param {string} name @param {(login: any) => any} decide
+     *  @param {import('./weft.js').HandleLoginsOptions} [options] */
     handleLogins(name, decide, options) {
-        return this.#handlers.add({ kind: TO_LOGIN, path: name }, decide, options);
+        return this.#handlers.add(
+            { kind: TO_LOGIN, path: name, concurrency: options?.concurrency }, decide, options);
     }
 
     /** @param {string} path @param {(missing: any) => unknown} then
@@ -114,14 +116,14 @@ export class Logins {
      *  @param {Incoming} message @param {import('./connection.js').Connection} connection */
     decide(message, connection) {
         const { correlation, fields, body } = message;
-        const find = () => this.#handlers.find(TO_LOGIN, fields.name); // it may just have stopped
+        const choose = () => this.#handlers.find(TO_LOGIN, fields.name); // it may have stopped
         this.#jobs.add(connection, `login ${correlation}`, fields.timeout_ms, {
-            handler: find(), isLogin: true,
-            call: leftMs => {
-                const handler = find();
-                return handler ? handler.answer(new Login(fields, body, leftMs))
+            handler: choose(), choose, body, isLogin: true,
+            call(leftMs) {
+                return this.handler ? this.handler.answer(new Login(fields, body, leftMs))
                     : temporaryDenial(RETRY_LATER);
             },
+            decline: () => this.#respond(message, connection, temporaryDenial(RETRY_LATER)),
             respond: decision => this.#respond(message, connection, decision),
             fail: error => {
                 console.error(`weft: the login handler "${fields.name}" failed:`, error);

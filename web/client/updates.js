@@ -1,7 +1,7 @@
 // updates.js - what a program gets of a topic: as an object, and one after the other in a loop.
 import { cancelled } from './calls.js';
-import { readGroups } from './codec.js';
 import { mistake } from './errors.js';
+import { readHeaders } from './headers.js';
 import { Whole } from './texts.js';
 import { fromWire, typeName } from './values.js';
 import { versionOf } from './versions.js';
@@ -55,17 +55,12 @@ export function emittedUpdateOf(fields, body, isRetry) {
         value: type === 'binary' ? body.slice() : type && fromWire(fields.type, body), path, type,
         isEmitted: true, delivery: fields.delivery ?? 0, isSnapshot: !!fields.is_replay,
         isRetained: !!fields.is_retained, isRedelivery: isRetry || !!fields.is_redelivery,
-        headers: fields.headers ? readGroups(fields.headers, 'emit_header').map(headerOf) : [],
+        headers: readHeaders(fields.headers),
     };
     if (type === 'json') update.text = decoder.decode(body);
     if (fields.principal) update.principal = fields.principal;
     if (clears) update.gone = 'removed';
     return update;
-}
-
-/** @param {import('./codec.js').Fields} fields @returns {import('./weft.js').Header} */
-function headerOf({ name = '', value = new Uint8Array() }) {
-    return [name, name === ':correlation' ? value.slice() : decoder.decode(value)];
 }
 
 /** Returns the options of a call that has no function, and so is for a loop. Undefined: it has one,

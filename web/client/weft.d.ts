@@ -1,16 +1,22 @@
 // weft.d.ts - the public API of the JavaScript client.
+import type {
+    Answer, CallResult, HandleLoginsOptions, HandleOptions, Matched, Part, RequestHeader,
+    RequestMatchingOptions, RequestOptions,
+} from './weft.requests.js';
+
+export * from './weft.requests.js';
 
 export type Json = null | boolean | number | string | Json[] | { [key: string]: Json };
 /** What can be sent as JSON. Unlike `Json` it accepts interfaces, classes and readonly arrays. */
 export type JsonInput = Json | readonly JsonInput[] | JsonObject;
 /** Any object except a function, a promise, a Map, a Set or bytes. */
-interface JsonObject {
+export interface JsonObject {
     readonly [key: string]: any; // only with `any` does an index signature accept an interface
     readonly [Symbol.hasInstance]?: never;
     readonly [Symbol.toStringTag]?: never;
 }
 /** An object of type P whose fields all have type T. Unlike `Record` it accepts interfaces. */
-type FieldsOf<P, T> = object & { [K in keyof P]: T };
+export type FieldsOf<P, T> = object & { [K in keyof P]: T };
 /** Strings, bigints (int64) and bytes (binary) have their own wire types; anything else is JSON. */
 export type Value = JsonInput | bigint | Bytes | Typed;
 export type Bytes = ArrayBuffer | ArrayBufferView;
@@ -23,7 +29,7 @@ export interface Typed {
 export function typed(type: Type, value: any): Typed;
 export type SessionId = string;
 /** Ends a handler, subscription or listener. Resolves when the node has confirmed it; a handler
- *  serves until then. */
+ *  serves the requests that have arrived until then. */
 export type Stop = () => Promise<void>;
 /** Milliseconds, or a string such as '500ms', '5s', '2m', '1h' or '1d'. */
 export type Duration = number | string;
@@ -141,6 +147,8 @@ export interface Client {
 
     /** Sends a request to the handler of a path, and resolves with the response. */
     request<T = any>(path: string, value?: Value, options?: RequestOptions): Promise<T>;
+    /** Like `request`, but resolves with the response's value and headers. */
+    call<T = any>(path: string, value?: Value, options?: RequestOptions): Promise<CallResult<T>>;
     /** Sends a request to all sessions that match a filter. If responses are missing, it rejects,
      *  and the error's `parts` has the others. */
     requestMatching(filter: string, path: string, value?: Value,
@@ -153,7 +161,7 @@ export interface Client {
      *  is denied if `decide` returns anything but a Decision. If it throws, the login is refused
      *  temporarily, and counts toward `auth.failures_per_address`. */
     handleLogins(name: string, decide: (login: Login) => Decision | Promise<Decision>,
-        options?: CallOptions): Promise<Stop>;
+        options?: HandleLoginsOptions): Promise<Stop>;
     /** Calls `then` for each subscription at or below the path that matches no topic. If the
      *  callback creates the topic, the subscriber receives it. If it throws, it is retried for
      *  31 s. */
@@ -258,62 +266,10 @@ export class WeftError extends Error {
     reason: string | undefined;
     /** Of `requestMatching()`: the responses that had arrived. */
     parts?: Part[];
+    /** With REJECTED or HANDLER_ERROR: the response's headers, if it has any. */
+    headers?: RequestHeader[];
 }
 
-export interface RequestOptions extends CallOptions {
-    /** Default: 10 s; at most 5 minutes. */
-    timeout?: Duration;
-    /** How long to retry while the path has no handler. `timeout` applies to each attempt. Default:
-     *  0. */
-    wait?: Duration;
-    /** The request is safe to execute twice, so it is retried elsewhere if a node is lost. */
-    idempotent?: boolean;
-    isIdempotent?: boolean;
-    /** Sends the request to this session instead of the path's handlers. */
-    to?: SessionId;
-}
-export interface RequestMatchingOptions extends Omit<RequestOptions, 'to' | 'wait'> {
-    /** Receives each response as it arrives; `parts` then stays empty. */
-    onPart?: (part: Part) => unknown;
-}
-export interface Matched {
-    sent: number;
-    answered: number;
-    parts: Part[];
-}
-export interface Part {
-    session: SessionId;
-    /** The name of a named session, such as an MQTT client identifier. Needs view_session. */
-    name?: string;
-    /** OK, or the error code for this session. */
-    outcome: string;
-    value?: any;
-    message: string;
-}
-
-/** A request handler, whose result is the response. A WeftError with the code REJECTED is passed to
- *  the caller; any other exception becomes HANDLER_ERROR. */
-export type Answer = (value: any, request: IncomingRequest) => unknown;
-export interface IncomingRequest {
-    path: string;
-    /** The value's wire type. */
-    type: Type;
-    sender: SessionId;
-    /** The sender's properties that were requested in `handle`. */
-    properties: Record<string, string>;
-    /** Aborted when the caller no longer waits for the response. */
-    signal: AbortSignal;
-}
-export interface HandleOptions extends KeysOptions {
-    /** Handles only requests addressed to this session and exactly this path. Requires no
-     *  permission. */
-    direct?: boolean;
-    isDirect?: boolean;
-    /** Distributes requests round-robin among the path's handlers, instead of preferring the
-     *  nearest. */
-    shared?: boolean;
-    isShared?: boolean;
-}
 /** Selects the session properties to return. The default is all, or none for handlers. */
 export interface KeysOptions extends CallOptions {
     properties?: string[];

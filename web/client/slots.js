@@ -1,0 +1,108 @@
+// slots.js - enforces the option `concurrency` of one handler.
+//
+// A node enforces it too, but not for direct requests, not before 0.8.0, and not for the jobs that
+// came from the session's previous node. So the excess waits here, in the order of arrival.
+//
+// Jobs that have a slot or wait for one leave the window, because they would otherwise block the
+// client's other paths.
+import { mistake } from './errors.js';
+import { readCount } from './options.js';
+
+const CONCURRENCY_MAX = 65535;
+// Further waiting jobs stay in the window, which bounds the memory.
+const WAITING_BYTES_MAX = 16 * 1024 * 1024, JOB_BYTES = 1024;
+
+/** @typedef {import('./jobs.js').Job} Job */
+
+/** Validates the option `concurrency`. Returns 0 for no limit. @param {unknown} given */
+export function readConcurrency(given) {
+    const count = readCount(given, 'concurrency') ?? 0;
+    if (count > CONCURRENCY_MAX)
+        throw mistake(`concurrency is ${count}, and can be at most ${CONCURRENCY_MAX}`);
+    return count;
+}
+
+/** It is an Entry of the backlog while a waiting job can start. */
+export class Slots {
+    isJob = true;
+    /** @type {{ blocks?: boolean } | undefined} */ handler;
+    /** @type {Set<Job>} */ #running = new Set();
+    /** @type {Set<Job>} */ #waiting = new Set();
+    #waitingBytes = 0;
+    #isScheduled = false;
+    #backlog;
+    #onIdle;
+
+    /** @param {import('./backlog.js').Backlog} backlog
+     *  @param {() => void} onIdle called when it is no longer needed */
+    constructor(backlog, onIdle) {
+        this.#backlog = backlog;
+        this.#onIdle = onIdle;
+    }
+
+    /** Runs a job now, or when it is its turn. @param {Job} job @param {number} now */
+    enter(job, now) {
+        if (this.#waiting.size === 0 && this.#hasRoom(job)) return this.#run(job, now);
+        job.handler = undefined; // or the backlog would conclude that the handler does not block
+        this.#waiting.add(job);
+        this.#waitingBytes += JOB_BYTES + job.task.body.length;
+        if (this.#waitingBytes <= WAITING_BYTES_MAX) job.leaveWindow();
+    }
+
+    /** Frees a job's slot, or its place in the queue. @param {Job} job */
+    leave(job) {
+        if (this.#running.delete(job) || this.#dequeue(job)) this.#schedule();
+    }
+
+    /** Runs the first waiting job that has not expired. @param {number} now */
+    start(now) {
+        for (const job of this.#waiting) {
+            if (job.deadline > now) {
+                if (this.#hasRoom(job)) this.#run(job, now);
+                break;
+            }
+            job.cancel();
+        }
+        this.#isScheduled = false;
+        this.#schedule();
+    }
+
+    clear() {
+        this.#running.clear();
+        this.#waiting.clear();
+    }
+
+    /** The limit is the job's own, because its handler may have been replaced. @param {Job} job */
+    #hasRoom(job) {
+        return this.#running.size < (job.task.handler?.concurrency ?? 0);
+    }
+
+    /** @param {Job} job @param {number} now */
+    #run(job, now) {
+        this.#dequeue(job);
+        this.#running.add(job);
+        job.leaveWindow();
+        job.jobs.run(job, now);
+    }
+
+    /** Returns false if the job was not waiting. @param {Job} job */
+    #dequeue(job) {
+        if (!this.#waiting.delete(job)) return false;
+        this.#waitingBytes -= JOB_BYTES + job.task.body.length;
+        return true;
+    }
+
+    /** The next job starts after the response that freed its slot has been flushed, and through the
+     *  backlog, so that a blocking handler does not hide the job's CANCEL. */
+    #schedule() {
+        if (this.#isScheduled) return;
+        const [next] = this.#waiting;
+        if (next && this.#hasRoom(next)) {
+            this.#isScheduled = true;
+            this.handler = next.task.handler;
+            queueMicrotask(() => this.#backlog.add(this));
+        } else if (!next && this.#running.size === 0) {
+            this.#onIdle();
+        }
+    }
+}

@@ -1,0 +1,90 @@
+// weft.requests.d.ts - the types of requests and their handlers. weft.d.ts exports them.
+import type { CallOptions, Duration, KeysOptions, SessionId, Type } from './weft.js';
+
+export type RequestHeader = [name: string, value: string];
+/** The headers of a request or a response, at most 32 KiB. Pairs may repeat a name. Names that
+ *  begin with `:` or `weft-` are reserved. Nodes and libraries before 0.8.0 may drop them. */
+export type RequestHeaders = Readonly<Record<string, string>> | Iterable<Readonly<RequestHeader>>;
+
+export interface RequestOptions extends CallOptions {
+    /** Default: 10 s; at most 5 minutes. */
+    timeout?: Duration;
+    /** How long to retry while the path has no handler. `timeout` applies to each attempt. Default:
+     *  0. */
+    wait?: Duration;
+    /** The request is safe to execute twice, so it is retried elsewhere if a node is lost. */
+    idempotent?: boolean;
+    isIdempotent?: boolean;
+    /** Sends the request to this session instead of the path's handlers. */
+    to?: SessionId;
+    /** Requests with the same key and path reach the same handler while the path's handlers stay
+     *  the same. At most 256 bytes; not with `to`. At a node before 0.8.0, the request fails with
+     *  VERSION_MISMATCH, and is not executed. */
+    affinity?: string;
+    headers?: RequestHeaders;
+}
+export interface CallResult<T = any> {
+    value: T;
+    headers: RequestHeader[];
+}
+export interface RequestMatchingOptions extends Omit<RequestOptions, 'to' | 'wait' | 'affinity'> {
+    /** Receives each response as it arrives; `parts` then stays empty. */
+    onPart?: (part: Part) => unknown;
+}
+export interface Matched {
+    sent: number;
+    answered: number;
+    parts: Part[];
+}
+export interface Part {
+    session: SessionId;
+    /** The name of a named session, such as an MQTT client identifier. Needs view_session. */
+    name?: string;
+    /** OK, or the error code for this session. */
+    outcome: string;
+    value?: any;
+    message: string;
+    /** Absent if the response has none. */
+    headers?: RequestHeader[];
+}
+
+/** A request handler, whose result is the response. A WeftError with the code REJECTED is passed to
+ *  the caller; any other exception becomes HANDLER_ERROR. */
+export type Answer = (value: any, request: IncomingRequest) => unknown;
+export interface IncomingRequest {
+    path: string;
+    /** The value's wire type. */
+    type: Type;
+    sender: SessionId;
+    /** The sender's properties that were requested in `handle`. */
+    properties: Record<string, string>;
+    /** The caller's affinity key, or else its session ID if the path is sticky; '' if there is
+     *  none. The caller chooses it, so it proves no identity. */
+    affinity: string;
+    headers: RequestHeader[];
+    /** The headers of the response, also if the handler throws. Push pairs, or assign. */
+    get responseHeaders(): RequestHeader[];
+    set responseHeaders(headers: RequestHeaders);
+    /** Aborted when the caller no longer waits for the response. */
+    signal: AbortSignal;
+}
+export interface HandleLoginsOptions extends CallOptions {
+    /** How many calls of this handler may run at once, up to 65535. Further ones wait, or go to
+     *  another handler. A cancelled call counts until it ends, for at most 30 s. Default: 0, which
+     *  means no limit. */
+    concurrency?: number;
+}
+export interface HandleOptions extends KeysOptions, HandleLoginsOptions {
+    /** Handles only requests addressed to this session and exactly this path. Requires no
+     *  permission. */
+    direct?: boolean;
+    isDirect?: boolean;
+    /** Distributes requests round-robin among the path's handlers, instead of preferring the
+     *  nearest. */
+    shared?: boolean;
+    isShared?: boolean;
+    /** Keeps each caller with one of the path's handlers, by making its session ID the default
+     *  `affinity`. It applies if any handler of the path sets it. Not with `direct`. */
+    sticky?: boolean;
+    isSticky?: boolean;
+}
