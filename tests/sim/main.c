@@ -118,6 +118,8 @@ static const struct argp_option options[] = {
      "gossip and forward links fail separately under writes, instead of --faults and --minutes", 0},
     {"bursts", KEY_SUBJECT + SUBJECT_BURSTS, NULL, 0,
      "slow clients receive more than their queues hold, and handlers hang", 0},
+    {"workers", KEY_SUBJECT + SUBJECT_WORKERS, NULL, 0,
+     "callers overload pools of limited, slow and failing workers, with keys and headers", 0},
     {"traces", KEY_SUBJECT + SUBJECT_TRACES, NULL, 0, "an operator traces other clients", 0},
     {"tenants", KEY_SUBJECT + SUBJECT_TENANTS, NULL, 0,
      "one tenant exhausts small limits and quotas, and another must not notice", 0},

@@ -236,9 +236,15 @@ void sim_clients_vanish(struct sim_clients *clients, struct world *world, uint32
 void sim_clients_register(struct sim_clients *clients, struct world *world, uint32_t client,
                           enum kind kind, uint32_t path)
 {
+    const struct registration registration = {.kind = HANDLER_REQUEST,
+                                              .path = span_text(sim_clients_paths[path])};
+    sim_clients_register_as(clients, world, client, kind, path, &registration);
+}
+
+void sim_clients_register_as(struct sim_clients *clients, struct world *world, uint32_t client,
+                             enum kind kind, uint32_t path, const struct registration *registration)
+{
     struct sim_client *record = &clients->all[client];
-    struct registration registration = {.kind = HANDLER_REQUEST,
-                                        .path = span_text(sim_clients_paths[path])};
     if (record->asked != 0 || record->state != CLIENT_OPEN)
         return;
     world_note(world, "client %u asks %s of %s", client, kind_name(kind), sim_clients_paths[path]);
@@ -246,7 +252,7 @@ void sim_clients_register(struct sim_clients *clients, struct world *world, uint
     record->asked_path = path;
     record->asked_number = sim_clients_correlation(MATTER_REGISTRATION, ++record->registrations);
     sim_clients_say(clients, world, client, kind, record->asked_number, &registration_schema,
-                    &registration, (struct span){0});
+                    registration, (struct span){0});
 }
 
 static void burst_write(struct writer *writer, struct sim_client *record, uint32_t number)

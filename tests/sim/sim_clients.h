@@ -68,6 +68,7 @@ enum sim_clients_matter {
     MATTER_TTLS,
     MATTER_AMENDMENTS,
     MATTER_DEVICES,
+    MATTER_JOB,
 };
 
 static inline uint64_t sim_clients_correlation(enum sim_clients_matter matter, uint32_t number)
@@ -123,6 +124,7 @@ struct sim_client {
     bool takes_packs;  /* reads and says them */
 };
 
+struct registration;
 struct speech;
 
 struct sim_clients_watcher {
@@ -210,6 +212,11 @@ void sim_clients_ask(struct sim_clients *clients, struct world *world, uint32_t 
 /* Registers or unregisters a path. The next call must wait for the answer. */
 void sim_clients_register(struct sim_clients *clients, struct world *world, uint32_t client,
                           enum kind kind, uint32_t path);
+
+/* The same with options. `registration` names that path. */
+void sim_clients_register_as(struct sim_clients *clients, struct world *world, uint32_t client,
+                             enum kind kind, uint32_t path,
+                             const struct registration *registration);
 
 /* Sets for how many messages at a time the client gives credit; 0: none. */
 void sim_clients_take(struct sim_clients *clients, struct world *world, uint32_t client,

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "mesh/base/require.h"
+#include "tests/sim/workers/sim_workers.h"
 
 enum {
     VISITORS_MAX = 10,
@@ -24,13 +25,14 @@ static const struct concern *const concerns[] = {
     &workload_takeovers, &workload_shared,   &workload_messages,     &workload_rooms,
     &workload_texts,     &workload_limits,   &workload_retries,      &workload_grants,
     &workload_expiry,    &workload_devices,  &workload_lost_handler, &workload_bursts,
-    &workload_tenants,   &workload_traces};
+    &workload_tenants,   &workload_traces,   &workload_workers};
 enum { CONCERNS = sizeof concerns / sizeof concerns[0] };
 
 /* In these, visitors come back at any node. */
 #define SUBJECTS_OF_MOVERS                                                                         \
     (SUBJECT_BIT(SUBJECT_MOVERS) | SUBJECT_BIT(SUBJECT_MESSAGES) | SUBJECT_BIT(SUBJECT_TEXTS) |    \
-     SUBJECT_BIT(SUBJECT_ROOMS) | SUBJECT_BIT(SUBJECT_LIMITS) | SUBJECT_BIT(SUBJECT_GRANTS))
+     SUBJECT_BIT(SUBJECT_ROOMS) | SUBJECT_BIT(SUBJECT_LIMITS) | SUBJECT_BIT(SUBJECT_GRANTS) |      \
+     SUBJECT_BIT(SUBJECT_WORKERS))
 
 struct workload {
     struct sim_clients *clients;
@@ -84,6 +86,8 @@ struct workload *workload_new(struct world *world, const struct faults *faults)
         has_readers = world->subject == SUBJECT_DISKS;
         world->topic_memory = 0;
     }
+    if (world->subject == SUBJECT_WORKERS)
+        visitors = WORKERS_VISITORS;
     workload->clients = sim_clients_new(world, is_empty ? 0 : visitors, has_readers ? readers : 0);
     workload->clients->are_movers = (SUBJECT_BIT(world->subject) & SUBJECTS_OF_MOVERS) != 0;
     for (size_t i = 0; i < CONCERNS; i++)

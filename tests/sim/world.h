@@ -120,6 +120,7 @@ enum world_subject {
     SUBJECT_EMIT,
     SUBJECT_MQTT,
     SUBJECT_LINKS,
+    SUBJECT_WORKERS,
     SUBJECTS
 };
 
