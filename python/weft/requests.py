@@ -165,7 +165,7 @@ class Requests:
         affinity: a key of at most 256 bytes. Requests with the same key and path reach the same
             handler while the path's handlers stay the same. Requires weft 0.8.0; not with `to`
         headers: a dict or (name, value) pairs of strings, at most 32 KiB. Names that begin with `:`
-            or `weft-` are reserved. Nodes and handlers up to 0.7.0 drop headers"""
+            or `weft-` are reserved. Nodes and handlers up to 0.7.0 may drop them"""
         answer = await self._send(path, value, to, timeout, is_idempotent, wait, affinity, headers)
         return value_decode(_success_of(answer).get("type", 0), answer.body)
 
@@ -485,7 +485,11 @@ class Requests:
 
 
 def _headers_of(fields: Mapping[str, Any]) -> tuple[Header, ...]:
-    return headers_decode(fields["headers"]) if "headers" in fields else ()
+    """Decodes the headers of a response or part."""
+    try:
+        return headers_decode(fields["headers"]) if "headers" in fields else ()
+    except wire.Malformed:  # nodes up to 0.7.0 relay them without validation
+        return ()
 
 
 def _success_of(answer: Message) -> Mapping[str, Any]:

@@ -643,6 +643,12 @@ class KeysAndHeaders(WorkerTest):
             await task
         self.assertEqual(refused.exception.headers, self.PAIRS)
 
+    async def test_malformed_headers_from_an_older_node_are_dropped(self):
+        task, number, _ = await self.sent(self.client.call("job"))
+        self.node.say(Kind.RESPONSE, "response", b"x", number, outcome=Code.OK, type=Type.BINARY,
+                      headers=b"\xff")
+        self.assertEqual(await task, weft.Response(b"x"))
+
     async def test_parts_have_headers(self):
         task, number, fields = await self.sent(
             self.client.request_matching("all", "job", headers=self.PAIRS))
