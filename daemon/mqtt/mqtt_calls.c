@@ -11,6 +11,9 @@
 /* The Correlation Data, an error's text, and the names of the three headers. */
 enum { HEADERS_BYTES_MAX = EMIT_HEADERS_BYTES_MAX + TEXT_BYTES_MAX + 256 };
 
+_Static_assert((int)EMIT_HEADERS_BYTES_MAX <= (int)REQUEST_HEADERS_BYTES_MAX,
+               "the core accepts the user properties of any valid PUBLISH");
+
 /* Where a response goes. */
 struct return_address {
     struct span path, data;
@@ -102,19 +105,20 @@ static bool write_response(struct mqtt_session *session, const struct return_add
         .type = response->type,
         .headers = span_of(headers, sizeof(headers) - writer.left),
     };
-    return mqtt_outbound_write(session, &delivery, value);
+    return mqtt_outbound_write(session, &delivery, response->headers, value);
 }
 
 /* Publishes an error, without its text if the device could not receive it otherwise. */
 static void write_error(struct mqtt_session *session, const struct return_address *address,
-                        uint16_t outcome, struct span text)
+                        struct response error)
 {
     const struct span none = {0};
     uint8_t copy[TEXT_BYTES_MAX];
-    text = mqtt_message_clean_text(text, copy);
-    if (!write_response(session, address, &(struct response){.outcome = outcome, .message = text},
-                        none))
-        (void)write_response(session, address, &(struct response){.outcome = outcome}, none);
+    error.message = mqtt_message_clean_text(error.message, copy);
+    if (write_response(session, address, &error, none))
+        return;
+    error.message = none;
+    (void)write_response(session, address, &error, none);
 }
 
 const char *mqtt_calls_begin(struct mqtt_session *session, const struct emit *emit,
@@ -127,20 +131,23 @@ const char *mqtt_calls_begin(struct mqtt_session *session, const struct emit *em
     struct return_address address;
     (void)mqtt_message_find_header(headers, MQTT_MESSAGE_REPLY, &address.path);
     address.has_data = mqtt_message_find_header(headers, MQTT_MESSAGE_CORRELATION, &address.data);
+    const struct open_call *call = add_call(session, &address, reply);
+    if (call == NULL) {
+        const char *why = "a connection can have 1,024 open calls, with 256 KiB of response topics "
+                          "and correlation data";
+        write_error(session, &address,
+                    (struct response){.outcome = ERROR_OVERLOADED, .message = span_text(why)});
+        return why;
+    }
     const struct request request = {
         .path = emit->path,
         .type = emit->type,
         .timeout_ms =
             emit->ttl_ms < REQUEST_TIMEOUT_MS_MAX ? (uint32_t)emit->ttl_ms : REQUEST_TIMEOUT_MS_MAX,
-        .response_path = address.path,
+        .response_path = call->address.path,
+        .headers =
+            mqtt_message_user_headers(headers, payload, session->settings.packet_bytes_max, copy),
     };
-    const struct open_call *call = add_call(session, &address, reply);
-    if (call == NULL) {
-        const char *why = "a connection can have 1,024 open calls, with 256 KiB of response topics "
-                          "and correlation data";
-        write_error(session, &address, ERROR_OVERLOADED, span_text(why));
-        return why;
-    }
     session->context->counters[MQTT_COUNT_CALLS]++;
     /* It always fits, because MQTT_RESERVED_BYTES leaves space for both paths. */
     (void)mqtt_output_to_core(session, &(struct mqtt_native){.kind = KIND_REQUEST,
@@ -160,12 +167,16 @@ void mqtt_calls_on_response(struct mqtt_session *session, const struct message *
         return;
     if (schema_decode(&response_schema, message->fields, &response) != ERROR_OK)
         response = (struct response){.outcome = ERROR_INTERNAL};
+    const struct response error = {
+        .outcome = response.outcome, .message = response.message, .headers = response.headers};
+    const struct response success = {.type = response.type, .headers = response.headers};
     if (response.outcome != ERROR_OK)
-        write_error(session, &call->address, response.outcome, response.message);
-    else if (!write_response(session, &call->address, &(struct response){.type = response.type},
-                             message->body))
-        write_error(session, &call->address, ERROR_OUTCOME_UNKNOWN,
-                    span_text("the response exceeds your Maximum Packet Size"));
+        write_error(session, &call->address, error);
+    else if (!write_response(session, &call->address, &success, message->body))
+        write_error(session, &call->address,
+                    (struct response){
+                        .outcome = ERROR_OUTCOME_UNKNOWN,
+                        .message = span_text("the response exceeds your Maximum Packet Size")});
     remove_call(session->calls, call);
 }
 

@@ -1,6 +1,7 @@
 #include "daemon/mqtt/mqtt_message.h"
 
 #include "daemon/mqtt/mqtt_topic.h"
+#include "proto/request.h"
 #include "proto/value.h"
 
 #include <ctype.h>
@@ -182,6 +183,22 @@ bool mqtt_message_find_header(struct span headers, const char *name, struct span
     return false;
 }
 
+struct span mqtt_message_user_headers(struct span headers, struct span payload, size_t bytes_max,
+                                      uint8_t *copy)
+{
+    struct emit_header header;
+    enum error error;
+    size_t bytes = 0;
+    for (struct span rest = headers; schema_group_next(&emit_header_schema, &rest, &header, &error);
+         headers = rest) {
+        if (request_is_reserved_header(header.name))
+            continue;
+        memmove(copy + bytes, headers.data, headers.bytes - rest.bytes);
+        bytes += headers.bytes - rest.bytes;
+    }
+    return span_of(copy, bytes + payload.bytes <= bytes_max ? bytes : 0);
+}
+
 /* ---- to a client ---- */
 
 void mqtt_message_add_header(struct writer *writer, const char *name, struct span value)
@@ -196,15 +213,31 @@ static bool is_disallowed(uint32_t point)
     return is_control || (point >= 0xfdd0 && point <= 0xfdef) || (point & 0xfffe) == 0xfffe;
 }
 
+/* Decodes the character of valid UTF-8 at *at, and advances past it. */
+static uint32_t next_point(struct span text, size_t *at)
+{
+    uint32_t point = text.data[*at];
+    point &= point >= 0xf0 ? 0x07u : point >= 0xe0 ? 0x0fu : point >= 0xc0 ? 0x1fu : 0x7fu;
+    for (++*at; *at < text.bytes && (text.data[*at] & 0xc0) == 0x80; ++*at)
+        point = point << 6 | (text.data[*at] & 0x3fu);
+    return point;
+}
+
+static bool is_clean_text(struct span text)
+{
+    for (size_t at = 0; at < text.bytes;) {
+        if (is_disallowed(next_point(text, &at)))
+            return false;
+    }
+    return span_is_text(text);
+}
+
 struct span mqtt_message_clean_text(struct span text, uint8_t copy[TEXT_BYTES_MAX])
 {
     struct writer writer;
     writer_init(&writer, copy, TEXT_BYTES_MAX);
-    for (size_t at = 0, end; at < text.bytes; at = end) {
-        uint32_t point = text.data[at];
-        point &= point >= 0xf0 ? 0x07u : point >= 0xe0 ? 0x0fu : point >= 0xc0 ? 0x1fu : 0x7fu;
-        for (end = at + 1; end < text.bytes && (text.data[end] & 0xc0) == 0x80; end++)
-            point = point << 6 | (text.data[end] & 0x3fu);
+    for (size_t at = 0, end = 0; at < text.bytes; at = end) {
+        uint32_t point = next_point(text, &end);
         writer_span(&writer,
                     is_disallowed(point) ? span_text(" ") : span_of(text.data + at, end - at));
     }
@@ -258,6 +291,19 @@ void mqtt_message_put_properties(const struct emit_delivery *delivery, struct wr
             continue;
         written.present |= UINT64_C(1) << property.id;
         mqtt_packet_put_property(writer, &property);
+    }
+}
+
+void mqtt_message_put_user_properties(struct span headers, struct writer *writer)
+{
+    struct emit_header header;
+    enum error error;
+    while (schema_group_next(&emit_header_schema, &headers, &header, &error)) {
+        const struct mqtt_property property = {
+            .id = MQTT_USER_PROPERTY, .name = header.name, .value = header.value};
+        if (!request_is_reserved_header(header.name) && is_clean_text(header.name) &&
+            is_clean_text(header.value))
+            mqtt_packet_put_property(writer, &property);
     }
 }
 

@@ -39,6 +39,12 @@ enum mqtt_reason mqtt_message_to_emit(const struct mqtt_publish *publish,
 bool mqtt_message_find_header(struct span headers, const char *name, struct span *value);
 void mqtt_message_add_header(struct writer *writer, const char *name, struct span value);
 
+/* Copies the headers that a request or a response can have, which are the user properties without
+ * a reserved name. Returns none if they and the payload exceed bytes_max.
+ *   copy  has space for all headers, and may be where they are */
+struct span mqtt_message_user_headers(struct span headers, struct span payload, size_t bytes_max,
+                                      uint8_t *copy);
+
 /* Copies UTF-8 text of at most TEXT_BYTES_MAX bytes, with a space for each control character and
  * noncharacter. Clients such as libmosquitto disconnect if a string has one, even a line break. */
 struct span mqtt_message_clean_text(struct span text, uint8_t copy[TEXT_BYTES_MAX]);
@@ -46,6 +52,10 @@ struct span mqtt_message_clean_text(struct span text, uint8_t copy[TEXT_BYTES_MA
 /* Appends the properties for a delivery's headers and expiry, at most 5 bytes more than twice its
  * headers. Headers that MQTT cannot represent are omitted. */
 void mqtt_message_put_properties(const struct emit_delivery *delivery, struct writer *writer);
+
+/* Appends the headers of a request or a response as user properties, at most twice their size. It
+ * omits reserved names, and text that mqtt_message_clean_text would change. */
+void mqtt_message_put_user_properties(struct span headers, struct writer *writer);
 
 /* Returns the payload of a value: numbers as decimal text in `text`, all else unchanged. */
 struct span mqtt_message_payload(unsigned type, struct span value,

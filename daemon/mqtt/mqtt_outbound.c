@@ -75,23 +75,28 @@ static void apply_alias(struct mqtt_session *session, struct mqtt_publish *publi
 /* Adds RETAIN and the properties, which point into the scratch buffer. False: out of memory. */
 static __attribute__((noinline)) bool apply_options(struct mqtt_session *session,
                                                     const struct emit_delivery *delivery,
+                                                    struct span headers,
                                                     struct mqtt_publish *publish)
 {
     struct bytebuf *scratch = &session->context->scratch;
-    size_t bytes_max =
-        2 * delivery->headers.bytes + ((size_t)session->filters.count + 3) * NUMBER_PROPERTY_BYTES;
+    size_t bytes_max = 2 * (delivery->headers.bytes + headers.bytes) +
+                       ((size_t)session->filters.count + 3) * NUMBER_PROPERTY_BYTES;
     struct writer properties = mqtt_output_begin(scratch, bytes_max);
     apply_tags(session, delivery, publish, &properties);
     if (session->version == MQTT_V5)
         mqtt_message_put_properties(delivery, &properties);
+    if (headers.bytes > 0)
+        mqtt_message_put_user_properties(headers, &properties);
     publish->properties.encoded = span_of(scratch->data, bytes_max - properties.left);
     if (!properties.is_bad && session->aliases_out.max > 0)
         apply_alias(session, publish, &properties);
     return !properties.is_bad;
 }
 
-bool mqtt_outbound_write(struct mqtt_session *session, const struct emit_delivery *delivery,
-                         struct span value)
+/* Returns false if the client cannot receive the message.
+ *   headers  of a request or a response; with them, the caller tries again, so nothing is lost */
+static bool write_publish(struct mqtt_session *session, const struct emit_delivery *delivery,
+                          struct span headers, struct span value)
 {
     struct mqtt_context *context = session->context;
     char number[MQTT_MESSAGE_NUMBER_BYTES];
@@ -106,13 +111,15 @@ bool mqtt_outbound_write(struct mqtt_session *session, const struct emit_deliver
     if (!mqtt_topic_of_path(delivery->path, &buffer, &publish.topic))
         return false;
     bool has_options = !mqtt_outbound_is_plain(session) || delivery->headers.bytes > 0 ||
-                       delivery->ttl_ms > 0 || delivery->tag != 0;
-    if (has_options && !apply_options(session, delivery, &publish)) {
+                       delivery->ttl_ms > 0 || delivery->tag != 0 || headers.bytes > 0;
+    if (has_options && !apply_options(session, delivery, headers, &publish)) {
         context->to_client.has_failed = true;
         return true;
     }
     size_t bytes = mqtt_packet_measure_publish(&publish, session->version);
     if (bytes > session->packet_bytes_max) {
+        if (headers.bytes > 0)
+            return false;
         context->counters[MQTT_COUNT_OVERSIZED]++;
         mqtt_output_trace(session, TRACE_DROPPED, delivery->path, "too_large",
                           "the message exceeds the client's Maximum Packet Size");
@@ -123,6 +130,13 @@ bool mqtt_outbound_write(struct mqtt_session *session, const struct emit_deliver
     mqtt_output_commit(&context->to_client, &writer);
     context->counters[MQTT_COUNT_SENT]++;
     return true;
+}
+
+bool mqtt_outbound_write(struct mqtt_session *session, const struct emit_delivery *delivery,
+                         struct span headers, struct span value)
+{
+    return (headers.bytes > 0 && write_publish(session, delivery, headers, value)) ||
+           write_publish(session, delivery, (struct span){0}, value);
 }
 
 static __attribute__((noinline)) void report_withheld(struct mqtt_session *session,
@@ -147,7 +161,7 @@ __attribute__((flatten)) void mqtt_outbound_publish(struct mqtt_session *session
     if (delivery->path.bytes > 0 && context->may_be_request[delivery->path.data[0]] &&
         selector_list_matches(context->request_selectors, delivery->path))
         report_withheld(session, delivery->path);
-    else if (mqtt_outbound_write(session, delivery, value))
+    else if (write_publish(session, delivery, (struct span){0}, value))
         return;
     if (delivery->position != 0)
         mqtt_output_settle(session, delivery->position); /* [MQTT-3.1.2-25] */

@@ -25,8 +25,9 @@ static inline bool mqtt_outbound_is_plain(const struct mqtt_session *session)
     return session->filters.count == 0 && session->aliases_out.max == 0;
 }
 
-/* Writes a PUBLISH on any topic. Returns false if the client cannot receive it. */
+/* Writes a PUBLISH on any topic. Returns false if the client cannot receive it.
+ *   headers  of a request or a response; omitted if the packet would be too large with them */
 bool mqtt_outbound_write(struct mqtt_session *session, const struct emit_delivery *delivery,
-                         struct span value);
+                         struct span headers, struct span value);
 
 #endif

@@ -78,7 +78,7 @@ void mqtt_requests_on_request(struct mqtt_session *session, const struct message
         .outcome = ERROR_UNHANDLED,
         .message = span_text("the request exceeds the device's Maximum Packet Size, or its path is "
                              "not a valid topic name")};
-    if (mqtt_outbound_write(session, &delivery, message->body))
+    if (mqtt_outbound_write(session, &delivery, request.headers, message->body))
         session->context->counters[MQTT_COUNT_REQUESTS]++;
     else
         (void)send_response(session, message->correlation, refusal, (struct span){0});
@@ -102,6 +102,7 @@ const char *mqtt_requests_on_answer(struct mqtt_session *session, const struct e
 {
     struct span data, error;
     char text[TEXT_BYTES_MAX];
+    uint8_t headers[EMIT_HEADERS_BYTES_MAX] __attribute__((uninitialized));
     struct response response = {.type = emit->type};
     if (!mqtt_message_find_header(emit->headers, MQTT_MESSAGE_CORRELATION, &data) ||
         data.bytes != CORRELATION_BYTES)
@@ -111,6 +112,8 @@ const char *mqtt_requests_on_answer(struct mqtt_session *session, const struct e
                                      .message = format_error(error, emit->headers, text)};
         payload = (struct span){0};
     }
+    response.headers = mqtt_message_user_headers(emit->headers, payload,
+                                                 session->settings.packet_bytes_max, headers);
     /* No request has the number 0, so the core counts such an answer as late. */
     bool is_sent = send_response(session, parse_correlation(session, data), response, payload);
     return is_sent ? NULL : "the answer exceeds messages.max_bytes";

@@ -95,8 +95,11 @@ static void on_request(struct core *core, const struct message *message)
     struct request request;
     ensure(schema_decode(&request_schema, message->fields, &request) == ERROR_OK);
     ensure(selector_is_path(request.path) && selector_is_path(request.response_path));
-    const struct response response = {
-        .outcome = core->failures % 2, .type = request.type, .message = request.path};
+    ensure(request_validate_headers(request.headers) == NULL);
+    const struct response response = {.outcome = core->failures % 2,
+                                      .type = request.type,
+                                      .message = request.path,
+                                      .headers = request.headers};
     reply(core, KIND_REQUEST, 1, &request_schema, &request, message->body);
     if (core->failures % 4 == 3)
         reply(core, KIND_ERROR, message->correlation, &client_error_schema,
@@ -119,6 +122,7 @@ static void on_message(struct core *core, const struct message *message)
     } else if (message->kind == KIND_RESPONSE) {
         struct response response;
         ensure(schema_decode(&response_schema, message->fields, &response) == ERROR_OK);
+        ensure(request_validate_headers(response.headers) == NULL);
         ensure(response.outcome != ERROR_OK ||
                value_validate(response.type, message->body) == NULL);
     } else if (message->kind == KIND_PING) {
