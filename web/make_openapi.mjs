@@ -29,6 +29,8 @@ const duration = (/** @type {string} */ description) => ({
 const pairs = { type: 'array',
     items: { type: 'array', items: { type: 'string' }, minItems: 2, maxItems: 2 } };
 
+const responseHeaders = { ...pairs, description: "The headers of the handler's response." };
+
 /** Fields of calls. @type {Schema} */
 const FIELDS = {
     path: text('A path, such as shop/tea.'),
@@ -64,9 +66,12 @@ const FIELDS = {
     version: text('The version of a stored message.'),
     principal: text('Only the record of this principal.'),
     records: { ...listOf('GrantRecord'), minItems: 1, maxItems: 1000 },
-    headers: { description: 'Names and values; a list of pairs allows repeated names. The value ' +
-        'of :correlation is base64.',
+    headers: { description: 'Names and values; a list of pairs allows repeated names. In emit, ' +
+        'the value of :correlation is base64. In request, names that begin with : or weft- are ' +
+        'reserved.',
     oneOf: [{ type: 'object', additionalProperties: { type: 'string' } }, pairs] },
+    affinity: text('Requests with the same key and path reach the same worker. At most 256 ' +
+        'bytes; not with session or filter.'),
     delivery: { type: 'integer', minimum: 0, maximum: 2, default: 1,
         description: '0: at most once. 1: at least once. 2: subscribers deduplicate it.' },
     retain: flag("Also stores the value as the path's topic value; without a value, removes it."),
@@ -98,7 +103,7 @@ const SCHEMAS = {
         line: number('With INVALID_FILTER: the line of the syntax error, from 1.'),
         column: number('With INVALID_FILTER: the column of the syntax error, from 1.'),
     }, ['code', 'message', 'mayHaveRun']),
-    Error: object({ error: ref('Reason') }),
+    Error: object({ error: ref('Reason'), headers: responseHeaders }, ['error']),
     Update: object({
         path: text('The path.'), value: anything, type: text('binary: the value is in base64.'),
         version, number: number('The sequence number of a message within its path.'),
@@ -139,7 +144,8 @@ const SCHEMAS = {
         revision: number('The stored revision, which is higher.') }),
     Part: object({ session: text('The responding session.'), value: anything,
         name: text('Its name, such as an MQTT client identifier. Needs view_session.'),
-        type: text('binary: the value is in base64.'), error: ref('Reason') }, ['session']),
+        type: text('binary: the value is in base64.'), error: ref('Reason'),
+        headers: responseHeaders }, ['session']),
     Rule: object({ selector: text('The paths that the rule covers.'),
         last: number('The number of messages retained per path.'),
         age: number('The maximum age in ms.'), authors: flag('Authors are recorded.') },
@@ -212,9 +218,10 @@ const CALLS = [
     ['history', 'Reads stored messages, the oldest first.', 'path', 'before limit',
         { path: 'chat/7', limit: 50 }, object({ updates: listOf('Update') }), true],
     ['request', 'Sends a request to a handler, a session, or all matching sessions.', 'path',
-        'value type timeout wait session filter',
+        'value type timeout wait session filter affinity headers',
         { path: 'echo', value: 'hello', timeout: '5s' },
         object({ value: anything, type: text('binary: the value is in base64.'),
+            headers: responseHeaders,
             sent: number('With a filter: sessions that were sent the request.'),
             answered: number('Sessions that responded.'), isComplete: flag('No node was lost.'),
             answers: listOf('Part') }, [])],

@@ -59,7 +59,7 @@ static void free_call(struct http_call *call)
     api_routes_clear(&call->request.message);
     api_params_clear(&call->request.params);
     bytebuf_clear(&call->request.response);
-    bytebuf_clear(&call->request.parts);
+    bytebuf_clear(&call->request.parts.json);
     free(reassembly_take(&http->bodies, &call->unfinished));
     free(call->body);
     sodium_memzero(call->text, call->text_bytes);

@@ -1,82 +1,9 @@
 #include "daemon/http/api_emit.h"
 
-#include <sodium.h>
-#include <stdlib.h>
-
-#include "common/base64.h"
+#include "daemon/http/api_headers.h"
 #include "daemon/http/api_values.h"
-#include "daemon/http/json_slice.h"
 #include "daemon/http/json_write.h"
 #include "proto/value.h"
-
-/* The only header whose value is binary. In JSON it is base64. */
-static const char correlation[] = ":correlation";
-
-static const char malformed_headers[] =
-    "headers must be an object of strings, or a list of [name, value] pairs";
-
-/* Reads the next header of an object or a list of pairs, as two JSON values. In a malformed pair,
- * the value is left empty. Returns false at the end. */
-static bool next_header(struct span *rest, bool is_object, struct span *name, struct span *value)
-{
-    struct span pair, excess;
-    if (is_object) {
-        if (!json_slice_next_member(rest, name, value))
-            return false;
-        *name = span_of(name->data - 1, name->bytes + 2);
-        return true;
-    }
-    if (!json_slice_next_element(rest, &pair))
-        return false;
-    if (*pair.data != '[' || !json_slice_next_element(&pair, name) ||
-        !json_slice_next_element(&pair, value) || json_slice_next_element(&pair, &excess))
-        *value = (struct span){0};
-    return true;
-}
-
-/* Encodes one header. texts: scratch space, twice as large as the header's JSON. */
-static const char *encode_header(struct span name, struct span value, uint8_t *texts,
-                                 struct writer *writer)
-{
-    struct emit_header header;
-    if (value.bytes == 0 || !json_slice_take_text(name, &texts, &header.name) ||
-        !json_slice_take_text(value, &texts, &header.value))
-        return malformed_headers;
-    if (span_equal(header.name, span_text(correlation))) {
-        size_t bytes = 0;
-        if (base64_decode(texts, header.value.bytes, (const char *)header.value.data,
-                          header.value.bytes, NULL, &bytes, NULL,
-                          sodium_base64_VARIANT_ORIGINAL) != 0)
-            return "the header :correlation must be base64";
-        header.value = span_of(texts, bytes);
-    }
-    if (header.name.bytes + header.value.bytes > writer->left ||
-        sizeof(uint32_t) + schema_measure(&emit_header_schema, &header) > writer->left)
-        return "headers are limited to 32 KiB, or 3 KiB with retain";
-    schema_group_encode(&emit_header_schema, &header, writer);
-    return NULL;
-}
-
-static const char *encode_headers(const struct api_params *params, struct api_message *message)
-{
-    struct span rest = params->headers, name = {0}, value = {0};
-    char first = json_slice_first_char(rest);
-    if (first != '{' && first != '[')
-        return malformed_headers;
-    /* A group is less than three times as large as its JSON, `"":"",` at the least. */
-    size_t limit = params->retain ? EMIT_RETAINED_HEADERS_BYTES_MAX : EMIT_HEADERS_BYTES_MAX;
-    size_t capacity = 3 * rest.bytes < limit ? 3 * rest.bytes : limit;
-    struct writer writer;
-    message->headers = malloc(capacity + 2 * rest.bytes);
-    if (message->headers == NULL)
-        return "the node has no memory for the headers";
-    writer_init(&writer, message->headers, capacity);
-    const char *problem = NULL;
-    while (problem == NULL && next_header(&rest, first == '{', &name, &value))
-        problem = encode_header(name, value, message->headers + capacity, &writer);
-    message->of.emit.headers = span_of(message->headers, capacity - writer.left);
-    return problem;
-}
 
 const char *api_emit_encode(const struct api_params *params, struct api_message *message)
 {
@@ -94,8 +21,7 @@ const char *api_emit_encode(const struct api_params *params, struct api_message 
         return "delivery must be 0, 1 or 2";
     if (api_params_have(params, PARAM_DELIVERY))
         emit->delivery = (uint8_t)params->delivery;
-    const char *problem =
-        api_params_have(params, PARAM_HEADERS) ? encode_headers(params, message) : NULL;
+    const char *problem = api_headers_encode(params, message, &emit->headers);
     emit->with_sender = params->with_sender;
     return problem != NULL ? problem : api_values_encode(params, &emit->type, message);
 }
@@ -109,23 +35,6 @@ void api_emit_render(struct bytebuf *out, const struct message *reply,
         json_write_number(out, "dropped", result.dropped);
 }
 
-static void add_headers(struct bytebuf *out, struct span groups)
-{
-    struct emit_header header;
-    enum error error;
-    json_write_open(out, "headers", '[');
-    while (schema_group_next(&emit_header_schema, &groups, &header, &error)) {
-        json_write_open(out, NULL, '[');
-        json_write_text(out, NULL, header.name);
-        if (span_equal(header.name, span_text(correlation)) || !span_is_text(header.value))
-            api_values_add_base64(out, header.value);
-        else
-            json_write_text(out, NULL, header.value);
-        json_write_close(out, "]");
-    }
-    json_write_close(out, "]");
-}
-
 void api_emit_add_delivery(struct bytebuf *out, const struct emit_delivery *delivery,
                            struct span value)
 {
@@ -133,8 +42,7 @@ void api_emit_add_delivery(struct bytebuf *out, const struct emit_delivery *deli
     json_write_text(out, "path", delivery->path);
     if (!delivery->clears)
         api_values_add(out, "value", delivery->type, value);
-    if (delivery->headers.bytes > 0)
-        add_headers(out, delivery->headers);
+    api_headers_add(out, delivery->headers);
     if (delivery->principal.bytes > 0)
         json_write_text(out, "principal", delivery->principal);
     if (delivery->is_retained)

@@ -1,5 +1,4 @@
-/* api_emit.h - emitted messages in the HTTP API: the call `emit`, and their JSON in streams.
- * Memory: encoded headers are in the message's `headers`, which api_routes_clear frees. */
+/* api_emit.h - emitted messages in the HTTP API: the call `emit`, and their JSON in streams. */
 #ifndef WEFT_DAEMON_HTTP_API_EMIT_H
 #define WEFT_DAEMON_HTTP_API_EMIT_H
 

@@ -60,7 +60,8 @@ enum param_type {
     X(NOTIFY, "notify", SWITCH, notify)                                                            \
     X(WITH_SENDER, "withSender", SWITCH, with_sender)                                              \
     X(WRITES, "writes", JSON, writes)                                                              \
-    X(OP, "op", TEXT, op)
+    X(OP, "op", TEXT, op)                                                                          \
+    X(AFFINITY, "affinity", TEXT, affinity)
 
 enum param {
 #define PARAMS_ENUM(NAME, name, kind, member) PARAM_##NAME,
@@ -77,6 +78,7 @@ struct api_params {
     uint64_t names; /* a bit for each enum param */
     struct span path, value, type, selector, filter, room, properties, keys, sort, reason, after;
     struct span add, remove, last_event_id, principal, records, headers, writes, op, author;
+    struct span affinity;
     uint64_t limit, last, expect_max, age_ms, timeout_ms, wait_ms, ttl_ms, delivery;
     struct session_id session;
     struct topic_version if_version, before, version;

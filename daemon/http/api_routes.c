@@ -8,6 +8,7 @@
 #include "daemon/http/api_admin.h"
 #include "daemon/http/api_emit.h"
 #include "daemon/http/api_grants.h"
+#include "daemon/http/api_headers.h"
 #include "daemon/http/api_values.h"
 #include "daemon/http/json_slice.h"
 #include "daemon/http/json_write.h"
@@ -329,6 +330,7 @@ static const char *encode_request(const struct api_params *params, struct api_me
     request->path = params->path;
     request->to = params->session;
     request->filter = params->filter;
+    request->affinity = params->affinity;
     request->timeout_ms = (uint32_t)params->timeout_ms;
     if (api_params_have(params, PARAM_SESSION) && api_params_have(params, PARAM_FILTER))
         return "give session or filter, not both";
@@ -340,7 +342,13 @@ static const char *encode_request(const struct api_params *params, struct api_me
         return "the filter is empty; `all` matches all sessions";
     if (api_params_have(params, PARAM_FILTER) && params->wait_ms > 0)
         return "a request to a filter does not wait for a handler; omit `wait`";
-    return api_values_encode(params, &request->type, message);
+    if (params->affinity.bytes > 0 &&
+        (api_params_have(params, PARAM_SESSION) || api_params_have(params, PARAM_FILTER)))
+        return "affinity chooses among the handlers of a path; omit it with session or filter";
+    const char *problem = api_headers_encode(params, message, &request->headers);
+    if (problem == NULL && request->headers.bytes > 0)
+        problem = request_validate_headers(request->headers);
+    return problem != NULL ? problem : api_values_encode(params, &request->type, message);
 }
 
 static void render_response(struct bytebuf *out, const struct message *reply,
@@ -351,6 +359,7 @@ static void render_response(struct bytebuf *out, const struct message *reply,
         return;
     if (!api_params_have(params, PARAM_FILTER)) {
         api_values_add(out, "value", response.type, reply->body);
+        api_headers_add(out, response.headers);
     } else {
         json_write_number(out, "sent", response.sent);
         json_write_number(out, "answered", response.answered);
@@ -358,40 +367,47 @@ static void render_response(struct bytebuf *out, const struct message *reply,
     }
 }
 
-enum { PARTS_BYTES_MAX = 16 * 1024 * 1024 };
+/* Headers have a limit of their own, beyond which they are omitted, so they displace no value. */
+enum { PARTS_BYTES_MAX = 16 * 1024 * 1024, PARTS_HEADERS_BYTES_MAX = 16 * 1024 * 1024 };
 
 _Static_assert(PARTS_BYTES_MAX >= (int)SETTING_MESSAGE_BYTES_MAX, "the largest response fits");
 
-void api_routes_collect_part(struct bytebuf *parts, const struct message *message)
+void api_routes_collect_part(struct api_parts *parts, const struct message *message)
 {
+    struct bytebuf *out = &parts->json;
     struct part part;
     if (schema_decode(&part_schema, message->fields, &part) != ERROR_OK)
         return;
-    if (parts->data == NULL)
-        bytebuf_reset(parts);
-    json_write_open(parts, NULL, '{');
-    api_values_add_session(parts, "session", part.session);
+    if (out->data == NULL)
+        bytebuf_reset(out);
+    json_write_open(out, NULL, '{');
+    api_values_add_session(out, "session", part.session);
     if (part.name.bytes > 0)
-        json_write_text(parts, "name", part.name);
+        json_write_text(out, "name", part.name);
     bool may_have_run = error_may_have_run(part.outcome);
-    if (part.outcome == ERROR_OK && message->body.bytes > PARTS_BYTES_MAX - parts->bytes)
+    if (part.outcome == ERROR_OK &&
+        out->bytes - parts->headers_bytes + message->body.bytes > PARTS_BYTES_MAX)
         part = (struct part){.outcome = ERROR_LIMIT_REACHED,
                              .message = span_text("the responses exceed 16 MiB in total")};
     struct api_error failure = api_routes_error(part.outcome, part.message);
     failure.may_have_run = may_have_run;
     if (part.outcome == ERROR_OK)
-        api_values_add(parts, "value", part.type, message->body);
+        api_values_add(out, "value", part.type, message->body);
     else
-        add_error(parts, &failure);
-    json_write_close(parts, "}");
+        add_error(out, &failure);
+    size_t before = out->bytes;
+    if (parts->headers_bytes < PARTS_HEADERS_BYTES_MAX)
+        api_headers_add(out, part.headers);
+    parts->headers_bytes += out->bytes - before;
+    json_write_close(out, "}");
 }
 
-void api_routes_add_parts(struct bytebuf *out, const struct bytebuf *parts)
+void api_routes_add_parts(struct bytebuf *out, const struct api_parts *parts)
 {
-    out->has_failed = out->has_failed || parts->has_failed;
+    out->has_failed = out->has_failed || parts->json.has_failed;
     json_write_open(out, "answers", '[');
-    if (parts->bytes > 0)
-        bytebuf_append(out, parts->data, parts->bytes);
+    if (parts->json.bytes > 0)
+        bytebuf_append(out, parts->json.data, parts->json.bytes);
     json_write_close(out, "]");
 }
 
@@ -567,7 +583,9 @@ struct api_error api_routes_error_of(const struct message *reply)
     case KIND_RESPONSE:
         if (schema_decode(&response_schema, reply->fields, &of.response) != ERROR_OK)
             break;
-        return api_routes_error(of.response.outcome, of.response.message);
+        failure = api_routes_error(of.response.outcome, of.response.message);
+        failure.headers = of.response.headers;
+        return failure;
     case KIND_RESULT:
         if (schema_decode(&result_schema, reply->fields, &of.result) != ERROR_OK)
             break;
@@ -582,6 +600,7 @@ void api_routes_add_error(struct bytebuf *out, const struct api_error *failure)
 {
     json_write_open(out, NULL, '{');
     add_error(out, failure);
+    api_headers_add(out, failure->headers);
     json_write_close(out, "}");
 }
 
@@ -619,7 +638,8 @@ static const struct api_route routes[] = {
     {"history", true, BIT(PATH), BIT(PATH) | BIT(BEFORE) | BIT(LIMIT), encode_history,
      render_history},
     {"request", false, BIT(PATH),
-     BIT(PATH) | BIT(VALUE) | BIT(TYPE) | BIT(TIMEOUT) | BIT(WAIT) | BIT(SESSION) | BIT(FILTER),
+     BIT(PATH) | BIT(VALUE) | BIT(TYPE) | BIT(TIMEOUT) | BIT(WAIT) | BIT(SESSION) | BIT(FILTER) |
+         BIT(AFFINITY) | BIT(HEADERS),
      encode_request, render_response},
     {"members", true, 0, 0, api_admin_encode_members, api_admin_render_members},
     {"sessions", true, 0, BIT(FILTER) | BIT(KEYS) | BIT(SORT) | BIT(AFTER) | BIT(LIMIT),

@@ -27,7 +27,7 @@ struct api_message {
     struct span body;
     uint8_t number[8];  /* the body of a number */
     uint8_t *memory;    /* an allocated body, or NULL */
-    uint8_t *headers;   /* the allocated headers of an EMIT, or NULL */
+    uint8_t *headers;   /* the allocated headers, or NULL */
     bool is_repeatable; /* a retry must run again, even with an Idempotency-Key */
 };
 
@@ -51,6 +51,13 @@ struct api_error {
     bool is_final;           /* no retry can resolve this OUTCOME_UNKNOWN */
     uint32_t retry_after_ms; /* 0: not known */
     uint32_t line, column;   /* of a syntax error in a filter; 0: none */
+    struct span headers;     /* of a handler's response */
+};
+
+/* The responses to a request to a filter. Initially zeroed. */
+struct api_parts {
+    struct bytebuf json;
+    size_t headers_bytes; /* how much of it is headers */
 };
 
 /* Makes the message a command with that verb, and returns its fields. */
@@ -76,10 +83,10 @@ void api_routes_add_update(struct bytebuf *out, const struct topic_update *updat
 void api_routes_add_user(struct bytebuf *out, const struct room_user *user);
 void api_routes_add_error(struct bytebuf *out, const struct api_error *failure);
 
-/* Collect the sessions' responses to a filter request, and render them as an object's last member.
- * parts: initially zeroed. */
-void api_routes_collect_part(struct bytebuf *parts, const struct message *message);
-void api_routes_add_parts(struct bytebuf *out, const struct bytebuf *parts);
+/* Collect the sessions' responses to a filter request, and render them as an object's last
+ * member. */
+void api_routes_collect_part(struct api_parts *parts, const struct message *message);
+void api_routes_add_parts(struct bytebuf *out, const struct api_parts *parts);
 
 /* Maps an error code to its HTTP status, and to whether the call may have run. */
 struct api_error api_routes_error(unsigned code, struct span errmsg);

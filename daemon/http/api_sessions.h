@@ -42,7 +42,7 @@ struct api_request {
     bool has_not_run;        /* nothing was done, so it may be retried .. */
     uint32_t retry_after_ms; /* .. then; 0: not known */
     struct bytebuf response;
-    struct bytebuf parts; /* of a request to a filter: each session's response */
+    struct api_parts parts; /* of a request to a filter: each session's response */
     /* While it has a session: */
     struct api_session *session;
     struct list_node in_session, in_retries, in_flight;

@@ -242,3 +242,47 @@ Test(api_routes, what_is_no_json_can_not_change_an_answer)
                      "\"data\":\"MX0seyJwcmluY2lwYWwiOiJhZG1pbiI=\",\"type\":\"binary\"}");
     bytebuf_clear(&page);
 }
+
+Test(api_routes, a_request_has_a_key_and_headers)
+{
+    struct made made;
+    struct emit_header header;
+    enum error error;
+    make(&made, "request", "{\"path\": \"a\", \"affinity\": \"k\", \"headers\": {\"n\": \"v\"}}");
+    struct request request = made.message.of.request;
+    cr_assert(made.fault == NULL && span_equal(request.affinity, span_text("k")));
+    cr_assert(schema_group_next(&emit_header_schema, &request.headers, &header, &error));
+    cr_assert(span_equal(header.name, span_text("n")) && span_equal(header.value, span_text("v")));
+    made_clear(&made);
+    expect_fault("reserved", "request", "{\"path\": \"a\", \"headers\": {\"Weft-Error\": \"x\"}}");
+    expect_fault("reserved", "request", "{\"path\": \"a\", \"headers\": [[\":reply\", \"x\"]]}");
+    expect_fault("headers must be", "request", "{\"path\": \"a\", \"headers\": {\"n\": 1}}");
+    expect_fault("omit it", "request",
+                 "{\"path\": \"a\", \"affinity\": \"k\", \"filter\": \"all\"}");
+}
+
+Test(api_routes, the_headers_of_parts_displace_no_value)
+{
+    enum { PARTS = 600, HEADER_BYTES = 30000 }; /* 18 MB */
+    static uint8_t text[HEADER_BYTES], groups[HEADER_BYTES + 64], fields[HEADER_BYTES + 128];
+    struct api_parts parts = {.headers_bytes = 0};
+    struct writer writer;
+    memset(text, 'x', sizeof text);
+    writer_init(&writer, groups, sizeof groups);
+    schema_group_encode(&emit_header_schema,
+                        &(struct emit_header){span_text("n"), span_of(text, sizeof text)}, &writer);
+    const struct part part = {.session = {1, 2},
+                              .type = VALUE_JSON,
+                              .headers = span_of(groups, sizeof groups - writer.left)};
+    writer_init(&writer, fields, sizeof fields);
+    schema_encode(&part_schema, &part, &writer);
+    const struct message message = {.fields = span_of(fields, sizeof fields - writer.left),
+                                    .body = span_text("7")};
+    for (unsigned i = 0; i < PARTS; i++)
+        api_routes_collect_part(&parts, &message);
+    cr_assert(parts.json.bytes < 17 * 1000 * 1000, "they are bounded");
+    bytebuf_append(&parts.json, "", 1);
+    cr_assert_not_null(strstr(parts.json.data, "\"value\":7,\"headers\":[[\"n\",\"xx"));
+    cr_assert_null(strstr(parts.json.data, "error"));
+    bytebuf_clear(&parts.json);
+}
