@@ -52,7 +52,11 @@ async def serve(store: Store, args: argparse.Namespace) -> None:
         async with client:
             await client.handle_logins("accounts", handler.decide)
             log.info("serving logins from %s at node %s", store.label, client.node)
-            raise await client.wait_closed()
+            try:
+                raise await client.wait_closed()
+            except asyncio.CancelledError:
+                await client.shutdown()  # decides the logins that it has received
+                raise
     except asyncio.CancelledError:
         log.info("stopped")
     except weft.Error as error:
