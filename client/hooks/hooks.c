@@ -13,30 +13,36 @@
 #include "client/weft_auth.h"
 #include "client/weft_requests.h"
 #include "common/list.h"
+#include "proto/request.h"
 
 enum {
     EVENT_TIMEOUT_MS = 10000,        /* timeout of one post of a missing topic */
     EVENT_LIFETIME_MS = 3600 * 1000, /* retries end this long after the first post */
+    REGISTER_PAUSE_MS_MAX = 5000, /* between the attempts of a hook that has lost its permission */
 };
 
 struct hook {
-    bool is_stopping; /* the node has not confirmed its end */
     struct hooks *hooks;
     const struct hook_setting *setting;
     struct http_target target;
     struct failure_log failures;
     struct presence_webhook presence; /* of a room */
+    bool has_served;
+    enum weft_error logged; /* the latest reply to its registration */
+    uint64_t register_ms;   /* when it is registered again; 0: not planned */
+    uint32_t pause_ms;
 };
 
 /* One request, login or missing-topic event on its way to the server. */
 struct delivery {
     struct hook *hook;
     struct list_node node;
-    struct post *post;  /* NULL: an event that waits for its retry */
+    struct post *post;  /* NULL: an event waits for its retry, or a request for its cancellation */
     uint64_t responder; /* of a request or a login */
     char *body;         /* of an event, for retries; else NULL */
     uint64_t begin_ms, retry_ms;
     uint32_t backoff_ms;
+    bool is_cancelled;
     char id[64];
 };
 
@@ -73,46 +79,53 @@ static void delivery_free(struct delivery *delivery)
     free(delivery);
 }
 
-/* ---- requests ---- */
-
-static void forward_response(struct delivery *delivery, const struct http_response *response)
+/* Ends a request or a login that must get the node's own TIMEOUT, or auth.on_timeout, with which an
+ * answer would race. A hook with `concurrency` still owes an answer, because that frees the slot.
+ * It is sent after the cancellation, when it no longer reaches anybody. */
+static void leave_to_node(struct delivery *delivery)
 {
+    const struct hook_setting *setting = delivery->hook->setting;
     struct weft_client *client = delivery->hook->hooks->client;
-    char reason[RESPONSE_REASON_BYTES];
-    struct weft_value value = webhook_body_response_value(response);
-    enum weft_error error = weft_respond(client, delivery->responder, &value);
-    if (error == WEFT_OK || error == WEFT_CANCELLED)
+    uint64_t responder = delivery->responder;
+    delivery->post = NULL;
+    if (setting->concurrency > 0 && !delivery->is_cancelled)
         return;
-    (void)snprintf(reason, sizeof reason, "its response is invalid: %s",
-                   error == WEFT_LIMIT_REACHED ? "it exceeds the node's size limit"
-                                               : weft_last_mistake(client));
-    (void)weft_fail(client, delivery->responder, reason);
-    failure_log_record(&delivery->hook->failures, reason);
+    delivery_free(delivery);
+    if (setting->concurrency > 0 && setting->kind == HOOK_LOGIN)
+        (void)weft_retry_later(client, responder);
+    else if (setting->concurrency > 0)
+        (void)weft_fail(client, responder, "it was cancelled");
 }
+
+/* ---- requests ---- */
 
 static void on_request_response(const struct http_response *response, void *user)
 {
     struct delivery *delivery = user;
     struct weft_client *client = delivery->hook->hooks->client;
-    char reason[RESPONSE_REASON_BYTES];
+    char reason[RESPONSE_REASON_BYTES] = "";
     long status = response->outcome == HTTP_RESPONDED ? response->status : 0;
-    if (status >= 200 && status <= 299) {
-        forward_response(delivery, response);
-    } else if (status >= 400 && status <= 499) {
-        if (weft_reject(client, delivery->responder,
-                        webhook_body_response_reason(response, reason)) == WEFT_INVALID_ARGUMENT)
-            (void)weft_reject(client, delivery->responder, "");
+    if (status / 100 == 2 || status / 100 == 4) {
+        const char *errmsg = webhook_body_response_request(client, delivery->responder, response);
+        if (errmsg != NULL)
+            (void)snprintf(reason, sizeof reason, "its response is invalid: %s", errmsg);
+    } else if (status != 0) {
+        (void)snprintf(reason, sizeof reason, "it responded with status %ld", status);
     } else {
-        if (status != 0)
-            (void)snprintf(reason, sizeof reason, "it responded with status %ld", status);
-        else
-            (void)snprintf(reason, sizeof reason, "%s%s", response->errmsg,
-                           response->outcome == HTTP_NOT_SENT ? "; the request was not sent" : "");
-        /* The node has the same deadline and returns TIMEOUT; a failure would race with it. */
-        if (!response->is_timed_out)
-            (void)weft_fail(client, delivery->responder, reason);
-        failure_log_record(&delivery->hook->failures, reason);
+        (void)snprintf(reason, sizeof reason, "%s%s", response->errmsg,
+                       response->outcome == HTTP_NOT_SENT ? "; the request was not sent" : "");
     }
+    if (reason[0] != '\0')
+        failure_log_record(&delivery->hook->failures, reason);
+    if (response->is_timed_out) {
+        leave_to_node(delivery);
+        return;
+    }
+    if (response->is_shed)
+        (void)weft_reject(client, delivery->responder,
+                          "busy: the service cannot respond in the time that is left");
+    else if (reason[0] != '\0')
+        (void)weft_fail(client, delivery->responder, reason);
     delivery_free(delivery);
 }
 
@@ -120,13 +133,18 @@ static void on_request(struct weft_client *client, const struct weft_incoming *i
 {
     struct hook *hook = user;
     struct delivery *delivery = delivery_new(hook, incoming->responder);
-    char *body = delivery == NULL ? NULL : webhook_body_of_request(incoming);
+    struct weft_rows headers = weft_received_headers(client);
+    char *body = delivery == NULL
+                     ? NULL
+                     : webhook_body_of_request(incoming, weft_received_affinity(client), headers);
     if (body != NULL)
         delivery->post = http_client_send(hook->hooks->http, &hook->target, delivery->id, body,
                                           incoming->timeout_ms, on_request_response, delivery);
     free(body);
-    if (delivery != NULL && delivery->post != NULL)
+    if (delivery != NULL && delivery->post != NULL) {
+        http_client_set_trace(delivery->post, span_of(headers.data, headers.bytes));
         return;
+    }
     (void)weft_reject(client, incoming->responder,
                       "busy: too many requests are queued for the service");
     failure_log_record(&hook->failures, "too many requests are queued for it");
@@ -146,7 +164,10 @@ static void on_login_response(const struct http_response *response, void *user)
                              : response->errmsg;
     if (errmsg != NULL)
         failure_log_record(&delivery->hook->failures, errmsg);
-    delivery_free(delivery);
+    if (response->outcome == HTTP_RESPONDED)
+        delivery_free(delivery);
+    else
+        leave_to_node(delivery);
 }
 
 static void on_login(struct weft_client *client, const struct weft_login *login, void *user)
@@ -203,16 +224,29 @@ static void on_missing(struct weft_client *client, const struct weft_missing *mi
 
 /* ---- all hooks ---- */
 
+/* The library would register a withdrawn hook again by itself, but without reporting its success,
+ * so that the last line of the log would stay "is not served". */
 static void on_registered(struct weft_client *client, enum weft_error error, struct weft_text text,
                           void *user)
 {
-    const struct hook_setting *hook = ((const struct hook *)user)->setting;
+    struct hook *hook = user;
+    const char *kind = settings_kind(hook->setting->kind), *name = hook->setting->name;
     (void)client;
     if (error == WEFT_OK)
-        fprintf(stderr, "weft-hooks: serves %s%s\n", settings_kind(hook->kind), hook->name);
-    else
-        fprintf(stderr, "weft-hooks: %s%s is not served: %s: %.*s\n", settings_kind(hook->kind),
-                hook->name, weft_error_name(error), (int)text.bytes, text.data);
+        fprintf(stderr, "weft-hooks: serves %s%s\n", kind, name);
+    else if (error != hook->logged)
+        fprintf(stderr, "weft-hooks: %s%s is not served: %s: %.*s\n", kind, name,
+                weft_error_name(error), (int)text.bytes, text.data);
+    hook->logged = error;
+    hook->has_served |= error == WEFT_OK;
+    if (error == WEFT_OK || !hook->has_served) {
+        hook->register_ms = hook->pause_ms = 0;
+        return;
+    }
+    hook->register_ms = timing_now_ms() + hook->pause_ms;
+    hook->pause_ms = timing_next_backoff_ms(hook->pause_ms);
+    if (hook->pause_ms > REGISTER_PAUSE_MS_MAX)
+        hook->pause_ms = REGISTER_PAUSE_MS_MAX;
 }
 
 /* Cancels only a queued post: once it has started, the server may be working on it. */
@@ -222,25 +256,31 @@ static void on_cancelled(struct weft_client *client, uint64_t responder, void *u
     (void)client;
     for (struct list_node *node = hooks->deliveries.first; node != NULL; node = node->next) {
         struct delivery *delivery = CONTAINER_OF(node, struct delivery, node);
-        if (delivery->responder != responder || delivery->post == NULL ||
-            !http_client_is_queued(delivery->post))
+        if (delivery->responder != responder)
             continue;
-        http_client_cancel(delivery->post);
-        delivery_free(delivery);
+        delivery->is_cancelled = true;
+        if (delivery->post != NULL && !http_client_is_queued(delivery->post))
+            return;
+        if (delivery->post != NULL)
+            http_client_cancel(delivery->post);
+        leave_to_node(delivery);
         return;
     }
 }
 
 static enum weft_error register_hook(struct hook *hook)
 {
-    static const struct weft_handler_options with_identity = {.keys = "$Principal,$Roles,$Claims"};
+    struct weft_serve_options options = {.concurrency = hook->setting->concurrency};
     struct weft_client *client = hook->hooks->client;
     const char *name = hook->setting->name;
     switch (hook->setting->kind) {
     case HOOK_REQUEST:
-        return weft_handle_shared(client, name, &with_identity, on_request, on_registered, hook);
+        options.is_shared = true;
+        options.is_sticky = hook->setting->is_sticky;
+        options.keys = "$Principal,$Roles,$Claims";
+        return weft_serve(client, name, &options, on_request, on_registered, hook);
     case HOOK_LOGIN:
-        return weft_authenticate_handler(client, name, on_login, on_registered, hook);
+        return weft_serve_logins(client, name, &options, on_login, on_registered, hook);
     case HOOK_MISSING:
         return weft_missing_handler(client, name, on_missing, on_registered, hook);
     case HOOK_ROOM:
@@ -262,10 +302,16 @@ struct hooks *hooks_new(const struct settings *settings, struct weft_client *cli
     weft_watch_cancelled(client, on_cancelled, hooks);
     for (size_t i = 0; i < settings->hooks_count; i++) {
         struct hook *hook = &hooks->list[hooks->count++];
-        *hook = (struct hook){.hooks = hooks,
-                              .setting = &settings->hooks[i],
-                              .failures = {.hook = &settings->hooks[i]},
-                              .target = {.url = settings->hooks[i].url}};
+        *hook = (struct hook){
+            .hooks = hooks,
+            .setting = &settings->hooks[i],
+            .failures = {.hook = &settings->hooks[i]},
+            .target = {.url = settings->hooks[i].url, .concurrency = HTTP_CONCURRENCY_DEFAULT}};
+        /* A server keeps working on an aborted post, so only its response frees the slot. */
+        if (hook->setting->concurrency > 0) {
+            hook->target.concurrency = hook->setting->concurrency;
+            hook->target.grace_ms = REGISTRATION_SLOT_GRACE_MS;
+        }
         enum weft_error error = register_hook(hook);
         if (error == WEFT_OK)
             continue;
@@ -299,49 +345,25 @@ void hooks_progress(struct hooks *hooks)
     uint64_t now = timing_now_ms();
     for (struct list_node *node = hooks->deliveries.first; node != NULL; node = node->next) {
         struct delivery *delivery = CONTAINER_OF(node, struct delivery, node);
-        if (delivery->post == NULL && delivery->retry_ms <= now)
+        if (delivery->body != NULL && delivery->post == NULL && delivery->retry_ms <= now)
             delivery->post =
                 http_client_send(hooks->http, &delivery->hook->target, delivery->id, delivery->body,
                                  EVENT_TIMEOUT_MS, on_event_response, delivery);
     }
     for (size_t i = 0; i < hooks->count; i++) {
-        if (hooks->list[i].setting->kind == HOOK_ROOM)
-            presence_webhook_progress(&hooks->list[i].presence);
-    }
-}
-
-static void on_stopped(struct weft_client *client, enum weft_error error, struct weft_text text,
-                       void *user)
-{
-    struct hook *hook = user;
-    (void)client;
-    (void)error;
-    (void)text;
-    hook->is_stopping = false;
-}
-
-void hooks_stop(struct hooks *hooks)
-{
-    static const enum weft_handler_kind kinds[] = {
-        [HOOK_REQUEST] = WEFT_HANDLER_REQUEST,
-        [HOOK_LOGIN] = WEFT_HANDLER_AUTHENTICATION,
-        [HOOK_MISSING] = WEFT_HANDLER_MISSING_TOPIC,
-    };
-    for (size_t i = 0; i < hooks->count; i++) {
         struct hook *hook = &hooks->list[i];
         if (hook->setting->kind == HOOK_ROOM)
-            presence_webhook_end(&hook->presence);
-        else
-            hook->is_stopping = weft_stop_handler(hooks->client, kinds[hook->setting->kind],
-                                                  hook->setting->name, on_stopped) == WEFT_OK;
+            presence_webhook_progress(&hook->presence);
+        else if (hook->register_ms != 0 && hook->register_ms <= now)
+            hook->register_ms = register_hook(hook) == WEFT_OK ? 0 : now + REGISTER_PAUSE_MS_MAX;
     }
 }
 
-bool hooks_are_stopping(const struct hooks *hooks)
+void hooks_stop(struct hooks *hooks, int timeout_ms)
 {
     for (size_t i = 0; i < hooks->count; i++) {
-        if (hooks->list[i].is_stopping)
-            return weft_is_open(hooks->client);
+        if (hooks->list[i].setting->kind == HOOK_ROOM)
+            presence_webhook_end(&hooks->list[i].presence);
     }
-    return false;
+    weft_shutdown(hooks->client, timeout_ms);
 }

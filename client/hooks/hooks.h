@@ -16,14 +16,11 @@ struct hooks *hooks_new(const struct settings *settings, struct weft_client *cli
                         struct http_client *http);
 void hooks_destroy(struct hooks **hooks);
 
-/* Retries the events that the server has not accepted. Call it in each loop iteration. */
+/* Retries the events that the server has not accepted, and the registrations that the node has
+ * withdrawn. Call it in each loop iteration. */
 void hooks_progress(struct hooks *hooks);
 
-/* Unregisters the hooks. They serve until the node has confirmed it, and deliveries in flight
- * continue. */
-void hooks_stop(struct hooks *hooks);
-
-/* Returns whether such a confirmation is still expected. */
-bool hooks_are_stopping(const struct hooks *hooks);
+/* Releases the leases of rooms, and begins weft_shutdown. Deliveries in flight continue. */
+void hooks_stop(struct hooks *hooks, int timeout_ms);
 
 #endif

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "client/hooks/timing.h"
+#include "client/hooks/trace_context.h"
 
 enum {
     RECONNECT_MS = 250,
@@ -27,8 +28,11 @@ struct http_client {
     CURLM *multi;
     const struct http_options *options;
     struct list all, abandoned;
-    bool has_new; /* posts that http_client_progress has not seen */
+    bool has_new; /* posts or free slots that http_client_progress has not seen */
 };
+
+/* QUEUED -> RUNNING, which holds a slot of the target, or -> SHED until its callback has run. */
+enum post_state { POST_QUEUED, POST_RUNNING, POST_SHED };
 
 struct post {
     struct http_client *http;
@@ -39,10 +43,13 @@ struct post {
     CURL *easy; /* NULL: queued, or waiting to reconnect */
     struct curl_slist *headers;
     uint64_t end_ms, retry_ms; /* retry_ms: when to reconnect; 0: not planned */
-    long timeout_ms;           /* of the transfer */
+    uint64_t begin_ms;         /* of the transfer */
     char *response;
     size_t response_bytes, sent, bytes;
+    enum post_state state;
     bool is_too_large, is_resolving;
+    bool has_waited; /* it found no free slot */
+    struct trace_context trace;
     char id[ID_BYTES], refused[HTTP_ERRMSG_BYTES], error[CURL_ERROR_SIZE];
     char body[];
 };
@@ -78,8 +85,11 @@ static size_t on_write(char *data, size_t size, size_t count, void *user)
 
 static void set_resolving(struct post *post, bool is_resolving)
 {
+    long left_ms = (long)(post->end_ms - post->begin_ms), grace_ms = (long)post->target->grace_ms;
     post->is_resolving = is_resolving;
-    curl_easy_setopt(post->easy, CURLOPT_TIMEOUT_MS, is_resolving ? 0L : post->timeout_ms);
+    curl_easy_setopt(post->easy, CURLOPT_TIMEOUT_MS, is_resolving ? 0L : left_ms + grace_ms);
+    if (grace_ms > 0)
+        curl_easy_setopt(post->easy, CURLOPT_CONNECTTIMEOUT_MS, is_resolving ? 0L : left_ms);
 }
 
 static int on_resolve(void *resolver, void *reserved, void *post)
@@ -136,6 +146,13 @@ static bool add_header(struct post *post, const char *text)
     return headers != NULL;
 }
 
+static bool add_trace_header(struct post *post, const char *name, const char *value)
+{
+    char line[sizeof "tracestate: " + TRACE_CONTEXT_STATE_BYTES_MAX];
+    (void)snprintf(line, sizeof line, "%s: %s", name, value);
+    return *value == '\0' || add_header(post, line);
+}
+
 /* Signs at send time, because servers reject old timestamps. */
 static bool add_headers(struct post *post)
 {
@@ -149,6 +166,8 @@ static bool add_headers(struct post *post)
     is_added = is_added && add_header(post, line);
     (void)snprintf(line, sizeof line, "webhook-signature: %s", signature);
     return is_added && add_header(post, line) &&
+           add_trace_header(post, "traceparent", post->trace.parent) &&
+           add_trace_header(post, "tracestate", post->trace.state) &&
            add_header(post, "Content-Type: application/json") && add_header(post, "Expect:");
 }
 
@@ -206,7 +225,7 @@ static void start_transfer(struct post *post, uint64_t now)
     post->retry_ms = 0;
     post->easy = curl_easy_init();
     if (post->easy != NULL && add_headers(post)) {
-        post->timeout_ms = (long)(post->end_ms - now);
+        post->begin_ms = now;
         set_options(post);
         if (curl_multi_add_handle(post->http->multi, post->easy) == CURLM_OK)
             return;
@@ -218,10 +237,11 @@ static void start_transfer(struct post *post, uint64_t now)
 /* Takes a post out of all lists, and frees or abandons it. */
 void http_client_cancel(struct post *post)
 {
-    if (http_client_is_queued(post))
-        list_remove(&post->target->queue, &post->queue_node);
-    else
+    list_remove(&post->target->queue, &post->queue_node);
+    if (post->state == POST_RUNNING) {
         post->target->running--;
+        post->http->has_new |= post->target->queue.count > 0;
+    }
     list_remove(&post->http->all, &post->node);
     post->callback = NULL;
     if (post->is_resolving) {
@@ -243,8 +263,11 @@ static void complete_post(struct post *post, struct http_response *response)
 static void fail_post(struct post *post, enum http_outcome outcome, bool is_timed_out,
                       const char *errmsg)
 {
-    struct http_response failed = {
-        .outcome = outcome, .type = "", .errmsg = errmsg, .is_timed_out = is_timed_out};
+    struct http_response failed = {.outcome = outcome,
+                                   .type = "",
+                                   .errmsg = errmsg,
+                                   .is_timed_out = is_timed_out,
+                                   .is_shed = post->state == POST_SHED};
     complete_post(post, &failed);
 }
 
@@ -259,6 +282,8 @@ static void finish_transfer(struct post *post, CURLcode code, uint64_t now)
     char *type = NULL;
     curl_off_t retry_after_s = 0;
     post->is_resolving = false;
+    if (post->callback != NULL && post->sent > 0 && (code == CURLE_OK || is_timed_out))
+        service_time_record(&post->target->service_time, now - post->begin_ms);
     if (post->callback == NULL) {
         list_remove(&post->http->abandoned, &post->node);
         stop_transfer(post);
@@ -329,6 +354,7 @@ struct post *http_client_send(struct http_client *http, struct http_target *targ
     post->callback = callback;
     post->user = user;
     post->end_ms = timing_now_ms() + timeout_ms;
+    post->has_waited = target->running + target->queue.count >= target->concurrency;
     post->bytes = bytes;
     memcpy(post->body, body, bytes + 1);
     (void)snprintf(post->id, sizeof post->id, "%s", id);
@@ -338,9 +364,36 @@ struct post *http_client_send(struct http_client *http, struct http_target *targ
     return post;
 }
 
+void http_client_set_trace(struct post *post, struct span headers)
+{
+    trace_context_read(&post->trace, headers);
+}
+
 bool http_client_is_queued(const struct post *post)
 {
-    return list_has(&post->target->queue, &post->queue_node);
+    return post->state == POST_QUEUED;
+}
+
+static uint64_t time_left_ms(const struct post *post, uint64_t now)
+{
+    return post->end_ms > now ? post->end_ms - now : 0;
+}
+
+/* Gives the free slots to the oldest posts that can finish in time. One that found a free slot is
+ * always sent, because only its response can show that a slow server has recovered. */
+static void assign_slots(struct http_target *target, uint64_t now)
+{
+    while (target->queue.first != NULL && target->running < target->concurrency) {
+        struct post *post = CONTAINER_OF(target->queue.first, struct post, queue_node);
+        const struct post *newest = CONTAINER_OF(target->queue.last, struct post, queue_node);
+        bool is_late = post->has_waited &&
+                       service_time_is_too_late(&target->service_time, time_left_ms(post, now),
+                                                time_left_ms(newest, now));
+        list_remove(&target->queue, &post->queue_node);
+        post->state = is_late ? POST_SHED : POST_RUNNING;
+        post->retry_ms = now;
+        target->running += !is_late;
+    }
 }
 
 /* Starts queued posts as concurrency allows, and fails those that expired unsent. */
@@ -350,16 +403,13 @@ static void start_due_posts(struct http_client *http)
     http->has_new = false;
     for (struct list_node *node = http->all.first, *next; node != NULL; node = next) {
         struct post *post = CONTAINER_OF(node, struct post, node);
-        struct http_target *target = post->target;
         next = node->next;
-        while (target->queue.first != NULL && target->running < HTTP_CONCURRENCY_MAX) {
-            struct post *first = CONTAINER_OF(target->queue.first, struct post, queue_node);
-            list_remove(&target->queue, &first->queue_node);
-            target->running++;
-            first->retry_ms = now;
-        }
+        assign_slots(post->target, now);
         if (post->easy == NULL && post->end_ms <= now)
             fail_post(post, HTTP_NOT_SENT, true, "the deadline has expired");
+        else if (post->state == POST_SHED)
+            fail_post(post, HTTP_NOT_SENT, false,
+                      "it is overloaded: a queued post had too little time left");
         else if (post->is_resolving && post->end_ms <= now)
             fail_post(post, HTTP_NOT_SENT, true, "the DNS lookup timed out");
         else if (post->retry_ms != 0 && post->retry_ms <= now)

@@ -1,6 +1,7 @@
 /* http_client.h - concurrent, at-most-once HTTP POST on libcurl.
  *
- *     http_client_send -> queued while HTTP_CONCURRENCY_MAX posts to the URL are running
+ *     http_client_send -> queued while all slots of its target are in use; dropped if that leaves
+ *                         it too little time
  *                      -> connects, retrying until the deadline -> sent once -> callback
  *
  * If a reused connection breaks while a body is sent, libcurl would resend the body. It cannot,
@@ -16,12 +17,14 @@
 #include <stdint.h>
 
 #include "client/hooks/egress_filter.h"
+#include "client/hooks/service_time.h"
 #include "client/hooks/signature.h"
 #include "common/list.h"
+#include "proto/span.h"
 
 enum {
-    HTTP_CONCURRENCY_MAX = 64, /* to one URL */
-    HTTP_QUEUE_MAX = 1024,     /* for one URL */
+    HTTP_CONCURRENCY_DEFAULT = 64, /* to one URL */
+    HTTP_QUEUE_MAX = 1024,         /* for one URL */
     HTTP_RESPONSE_BYTES_MAX = 1024 * 1024,
     HTTP_ERRMSG_BYTES = 320,
 };
@@ -43,15 +46,19 @@ struct http_response {
     size_t bytes;
     const char *errmsg;    /* if there was no response */
     bool is_timed_out;     /* the deadline ended it: in the queue, while connecting, or later */
+    bool is_shed;          /* it was dropped from the queue, because too little time was left */
     int64_t retry_after_s; /* from the header Retry-After; 0 or less: none, or in the past */
 };
 
 typedef void http_response_fn(const struct http_response *response, void *user);
 
-/* A URL and its queue. Owned by the caller, who zeroes it and sets the URL. */
+/* A URL and its queue. Owned by the caller, who zeroes it and sets the first three. */
 struct http_target {
     const char *url;
+    unsigned concurrency;
+    uint32_t grace_ms; /* how long after its deadline a post that was sent awaits the response */
     unsigned running;
+    struct service_time service_time;
     struct list queue; /* posts that have not started */
 };
 
@@ -73,6 +80,10 @@ void http_client_destroy(struct http_client **http);
 struct post *http_client_send(struct http_client *http, struct http_target *target, const char *id,
                               const char *body, uint32_t timeout_ms, http_response_fn *callback,
                               void *user);
+
+/* Adds the trace context among a request's headers to a post that http_client_send has just
+ * returned. */
+void http_client_set_trace(struct post *post, struct span headers);
 
 /* Returns whether the post is still queued. */
 bool http_client_is_queued(const struct post *post);

@@ -6,17 +6,17 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "client/hooks/hooks.h"
 #include "client/hooks/http_client.h"
 #include "client/hooks/settings.h"
+#include "client/hooks/timing.h"
 #include "client/weft_auth.h"
 #include "proto/client.h"
 
 enum {
     POLL_MS = 1000,      /* the longest wait, and so the granularity of retries */
-    STOP_S = 10,         /* grace period for posts in flight at shutdown */
+    STOP_MS = 10000,     /* grace period for posts in flight at shutdown */
     RECONNECT_MS = 5000, /* then others get the requests that a lost process has not answered */
     EXIT_USAGE = 2,      /* the configuration, or the command line */
     PASSWORD_FILE_BYTES = CREDENTIALS_BYTES_MAX + 8, /* with a byte-order mark and a line end */
@@ -155,10 +155,10 @@ static int serve_hooks(struct weft_client *client, struct http_client *http, str
         run_iteration(client, http, hooks);
     if (!is_stopped)
         return EXIT_FAILURE;
-    hooks_stop(hooks);
-    time_t end = time(NULL) + STOP_S;
-    while ((hooks_are_stopping(hooks) || http_client_count(http) > 0) && time(NULL) < end &&
-           !weft_is_closed(client))
+    uint64_t end_ms = timing_now_ms() + STOP_MS;
+    hooks_stop(hooks, STOP_MS);
+    /* The library does not wait for the posts of events, which need no answer. */
+    while ((!weft_is_closed(client) || http_client_count(http) > 0) && timing_now_ms() < end_ms)
         run_iteration(client, http, hooks);
     (void)weft_close_wait(client, POLL_MS);
     return EXIT_SUCCESS;

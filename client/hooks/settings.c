@@ -97,29 +97,71 @@ static const char *validate_url(const char *url)
     return url_error;
 }
 
+/* Reads a member of the object that a hook can have in place of its URL. */
+static bool read_hook_option(struct parser *parser, const char *key, const cJSON *item,
+                             struct hook_setting *hook)
+{
+    if (strcmp(item->string, "url") == 0) {
+        hook->url = cJSON_GetStringValue(item);
+    } else if (strcmp(item->string, "concurrency") == 0) {
+        double number = cJSON_IsNumber(item) ? item->valuedouble : 0;
+        if (hook->kind != HOOK_REQUEST && hook->kind != HOOK_LOGIN)
+            return fail(parser, key, "only request and login hooks have 'concurrency'");
+        if (number < 1 || number > SETTINGS_CONCURRENCY_MAX || number > (uint16_t)number)
+            return fail(parser, key, "'concurrency' must be an integer from 1 to %d",
+                        SETTINGS_CONCURRENCY_MAX);
+        hook->concurrency = (uint16_t)number;
+    } else if (strcmp(item->string, "sticky") == 0) {
+        if (hook->kind != HOOK_REQUEST)
+            return fail(parser, key, "only request hooks have 'sticky'");
+        if (!cJSON_IsBool(item))
+            return fail(parser, key, "'sticky' must be true or false");
+        hook->is_sticky = cJSON_IsTrue(item);
+    } else {
+        return fail(parser, key, "unknown key '%s' in a hook; valid keys: url, concurrency, sticky",
+                    item->string);
+    }
+    return true;
+}
+
+/* Reads a hook's key, such as "request cart". */
+static bool read_hook_key(const char *key, struct hook_setting *hook)
+{
+    for (size_t kind = 0; kind < sizeof kinds / sizeof kinds[0]; kind++) {
+        size_t bytes = strlen(kinds[kind]);
+        if (strncmp(key, kinds[kind], bytes) != 0 || key[bytes] == '\0' || key[bytes] == ' ')
+            continue;
+        hook->kind = (enum hook_kind)kind;
+        hook->name = key + bytes;
+        return true;
+    }
+    return false;
+}
+
 static bool read_hook(struct parser *parser, const cJSON *item)
 {
     struct settings *settings = parser->settings;
-    const char *url = cJSON_GetStringValue(item), *url_error = url == NULL ? "" : validate_url(url);
+    struct hook_setting hook = {.url = cJSON_GetStringValue(item)};
+    const char *key = item->string;
     if (settings->hooks_count == SETTINGS_HOOKS_MAX)
-        return fail(parser, item->string, "at most %d hooks", SETTINGS_HOOKS_MAX);
-    if (url == NULL)
-        return fail(parser, item->string, "a hook needs a URL in quotes");
-    if (url_error != NULL)
-        return fail(parser, item->string, "'%s' %s", url, url_error);
-    for (size_t kind = 0; kind < sizeof kinds / sizeof kinds[0]; kind++) {
-        size_t bytes = strlen(kinds[kind]);
-        const char *name = item->string + bytes;
-        if (strncmp(item->string, kinds[kind], bytes) != 0 || *name == '\0' || *name == ' ')
-            continue;
-        settings->hooks[settings->hooks_count++] =
-            (struct hook_setting){.kind = (enum hook_kind)kind, .name = name, .url = url};
-        return true;
+        return fail(parser, key, "at most %d hooks", SETTINGS_HOOKS_MAX);
+    if (!read_hook_key(key, &hook))
+        return fail(parser, key,
+                    "unknown hook '%s': valid ones are \"request PATH\", \"login NAME\", \"missing "
+                    "PATH\" and \"room PATH\"",
+                    key);
+    for (const cJSON *option = cJSON_IsObject(item) ? item->child : NULL; option != NULL;
+         option = option->next) {
+        if (!read_hook_option(parser, key, option, &hook))
+            return false;
     }
-    return fail(parser, item->string,
-                "unknown hook '%s': valid ones are \"request PATH\", \"login NAME\", \"missing "
-                "PATH\" and \"room PATH\"",
-                item->string);
+    if (hook.url == NULL)
+        return fail(parser, key, "a hook needs a URL in quotes, or { \"url\": \"URL\", .. }");
+    const char *url_error = validate_url(hook.url);
+    if (url_error != NULL)
+        return fail(parser, key, "'%s' %s", hook.url, url_error);
+    settings->hooks[settings->hooks_count++] = hook;
+    return true;
 }
 
 static bool read_each(struct parser *parser, const cJSON *list, bool is_valid, const char *form,

@@ -11,7 +11,11 @@
 #include "client/hooks/signature.h"
 #include "common/text_file.h"
 
-enum { SETTINGS_NETWORKS_MAX = 64, SETTINGS_HOOKS_MAX = 256 };
+enum {
+    SETTINGS_NETWORKS_MAX = 64,
+    SETTINGS_HOOKS_MAX = 256,
+    SETTINGS_CONCURRENCY_MAX = 1024, /* each post takes a file descriptor */
+};
 
 enum hook_kind { HOOK_REQUEST, HOOK_LOGIN, HOOK_MISSING, HOOK_ROOM };
 
@@ -19,6 +23,8 @@ struct hook_setting {
     enum hook_kind kind;
     const char *name; /* the path, or the name of a step */
     const char *url;
+    uint16_t concurrency; /* of a request or login hook; 0: not set */
+    bool is_sticky;       /* of a request hook */
 };
 
 struct settings {

@@ -8,6 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/hooks/envelope_body.h"
+#include "client/weft_requests.h"
 #include "common/units.h"
 #include "proto/value.h"
 
@@ -139,6 +141,28 @@ static void add_claims(cJSON *object, struct weft_rows rows)
         cJSON_Delete(claims);
 }
 
+static void append_text(cJSON *list, struct weft_text text)
+{
+    char *copied = copy_string(text.data, text.bytes);
+    cJSON *item = cJSON_CreateString(copied == NULL ? "" : copied);
+    if (!cJSON_AddItemToArray(list, item))
+        cJSON_Delete(item);
+    free(copied);
+}
+
+/* Adds the headers as a list of pairs, as the HTTP API returns them. */
+static void add_headers(cJSON *object, struct weft_rows rows)
+{
+    struct weft_header header;
+    cJSON *list = cJSON_AddArrayToObject(object, "headers");
+    while (list != NULL && weft_next_header(&rows, &header)) {
+        cJSON *pair = cJSON_CreateArray();
+        append_text(pair, header.name);
+        append_text(pair, header.value);
+        cJSON_AddItemToArray(list, pair);
+    }
+}
+
 static cJSON *begin_body(const char *hook)
 {
     cJSON *object = cJSON_CreateObject();
@@ -153,7 +177,8 @@ static char *finish_body(cJSON *object)
     return text;
 }
 
-char *webhook_body_of_request(const struct weft_incoming *incoming)
+char *webhook_body_of_request(const struct weft_incoming *incoming, struct weft_text affinity,
+                              struct weft_rows headers)
 {
     cJSON *object = begin_body("request");
     add_text(object, "path", incoming->path);
@@ -162,6 +187,10 @@ char *webhook_body_of_request(const struct weft_incoming *incoming)
     add_session(object, incoming->sender);
     add_roles(object, incoming->properties);
     add_claims(object, incoming->properties);
+    if (affinity.bytes > 0)
+        add_text(object, "affinity", affinity);
+    if (headers.bytes > 0)
+        add_headers(object, headers);
     return finish_body(object);
 }
 
@@ -279,6 +308,57 @@ const char *webhook_body_response_reason(const struct http_response *response,
     return text;
 }
 
+/* Returns NULL if an answer was sent or is no longer needed, or else why it failed. */
+static const char *explain_answer(struct weft_client *client, enum weft_error error)
+{
+    if (error == WEFT_OK || error == WEFT_CANCELLED)
+        return NULL;
+    return error == WEFT_LIMIT_REACHED ? "it exceeds the node's size limit"
+                                       : weft_last_mistake(client);
+}
+
+static const char *answer_with_envelope(struct weft_client *client, uint64_t responder,
+                                        const struct http_response *response)
+{
+    struct envelope_body envelope;
+    char reason[RESPONSE_REASON_BYTES];
+    const char *text = text_of(response);
+    const char *errmsg = envelope_body_parse(
+        &envelope, span_of(text, response->bytes - (size_t)(text - response->body)));
+    struct weft_response_options options = {.headers = envelope.headers,
+                                            .headers_count = envelope.headers_count};
+    if (response->status >= 400) {
+        const struct http_response rejection = {
+            .status = response->status,
+            .type = "",
+            .body = envelope.value.type == WEFT_STRING ? envelope.value.data : ""};
+        options.outcome = WEFT_REJECTED;
+        options.message = webhook_body_response_reason(&rejection, reason);
+    }
+    if (errmsg == NULL)
+        errmsg = explain_answer(
+            client, weft_respond_with(client, responder,
+                                      response->status >= 400 ? NULL : &envelope.value, &options));
+    envelope_body_clear(&envelope);
+    return errmsg;
+}
+
+const char *webhook_body_response_request(struct weft_client *client, uint64_t responder,
+                                          const struct http_response *response)
+{
+    char reason[RESPONSE_REASON_BYTES];
+    if (envelope_body_has_type(response->type))
+        return answer_with_envelope(client, responder, response);
+    if (response->status < 400) {
+        struct weft_value value = webhook_body_response_value(response);
+        return explain_answer(client, weft_respond(client, responder, &value));
+    }
+    if (weft_reject(client, responder, webhook_body_response_reason(response, reason)) ==
+        WEFT_INVALID_ARGUMENT)
+        (void)weft_reject(client, responder, "");
+    return NULL;
+}
+
 /* Returns an optional field, or NULL if it is absent or null. */
 static const cJSON *get_optional(const cJSON *object, const char *name)
 {
@@ -375,17 +455,6 @@ static bool read_duration(const cJSON *item, uint64_t *ms)
     return true;
 }
 
-/* Returns whether valid JSON has an escaped NUL, at which cJSON would cut its string short. */
-static bool has_escaped_nul(const char *json)
-{
-    for (const char *at = strchr(json, '\\'); at != NULL && at[1] != '\0';
-         at = strchr(at + 2, '\\')) {
-        if (strncmp(at + 1, "u0000", 5) == 0)
-            return true;
-    }
-    return false;
-}
-
 static const char *allow_login(struct weft_client *client, uint64_t responder,
                                const cJSON *decision, const char *json)
 {
@@ -407,7 +476,7 @@ static const char *allow_login(struct weft_client *client, uint64_t responder,
     const char *errmsg = read_claims(get_optional(decision, "claims"), &claims);
     if (errmsg != NULL)
         return errmsg;
-    if (claims.count > 0 && has_escaped_nul(json))
+    if (claims.count > 0 && envelope_body_has_escaped_nul(span_text(json)))
         return "a response with claims must not contain \\u0000";
     if (lasts != NULL && !read_duration(lasts, &lasts_ms))
         return "\"lasts\" must be a time such as \"1h\", or a number of milliseconds";

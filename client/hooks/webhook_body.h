@@ -9,7 +9,8 @@
 
 /* These return JSON that the caller frees, or NULL if out of memory. */
 
-char *webhook_body_of_request(const struct weft_incoming *incoming);
+char *webhook_body_of_request(const struct weft_incoming *incoming, struct weft_text affinity,
+                              struct weft_rows headers);
 char *webhook_body_of_login(const struct weft_login *login);
 char *webhook_body_of_missing(const struct weft_missing *missing);
 char *webhook_body_of_user(const struct weft_user_row *user);
@@ -39,6 +40,11 @@ uint32_t webhook_body_response_retry_ms(const struct http_response *response, ui
 
 /* Returns a 2xx response's body as a value that points into it: JSON, unless typed otherwise. */
 struct weft_value webhook_body_response_value(const struct http_response *response);
+
+/* Answers a request with a response whose status is 2xx, or 4xx for a rejection. Returns NULL, or
+ * why the response is invalid; the caller must then fail the request. */
+const char *webhook_body_response_request(struct weft_client *client, uint64_t responder,
+                                          const struct http_response *response);
 
 /* Formats the reason for a rejected request: the response's text, or its status. */
 enum { RESPONSE_REASON_BYTES = 1025 };

@@ -47,6 +47,11 @@ foreach(source IN LISTS sources)
     weft_existing(more weft_ctl weft_daemon)
   elseif(name STREQUAL "websocket")
     weft_existing(more weft_inside)
+  elseif(name STREQUAL "hooks_headers")
+    if(NOT TARGET weft_hooks) # it needs libcurl
+      continue()
+    endif()
+    weft_existing(more weft_hooks weft_inside)
   endif()
 
   if(NOT WEFT_PROFILE STREQUAL "fuzz")

@@ -124,9 +124,13 @@ def open_shop(mesh, program=HOOKS, starts_late=False):
 
 def serve(mesh, shop, node, hooks, program=HOOKS, env=None, **keys):
     """Starts weft-hooks and waits until it is connected, and the node has its handlers."""
+    def complete(hook):
+        if isinstance(hook, dict):
+            return hook | {"url": complete(hook["url"])}
+        return hook if "://" in hook else shop.url(hook)
+
     config = {"servers": node.clients, "sign_file": os.path.join(mesh.folder, "sign"),
-              "hooks": {name: url if "://" in url else shop.url(url)
-                        for name, url in hooks.items()}, **keys}
+              "hooks": {name: complete(hook) for name, hook in hooks.items()}, **keys}
     path = write(mesh, f"hooks{len(mesh.processes)}.json",
                  "// the shop's\n" + json.dumps(config, indent=2))
     process = mesh.run("weft-hooks", [program, path], env=env)

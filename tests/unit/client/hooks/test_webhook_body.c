@@ -26,7 +26,8 @@ Test(webhook_body, a_value_that_is_no_json_is_bytes)
     const struct weft_incoming incoming = {
         .path = {"cart", 4},
         .value = {.type = WEFT_JSON, .data = value, .bytes = sizeof value - 1}};
-    expect(webhook_body_of_request(&incoming), "value", "MSwicHJpbmNpcGFsIjoiYWRtaW4i");
+    expect(webhook_body_of_request(&incoming, (struct weft_text){0}, (struct weft_rows){0}),
+           "value", "MSwicHJpbmNpcGFsIjoiYWRtaW4i");
 }
 
 Test(webhook_body, a_secret_is_not_cut)
@@ -104,7 +105,7 @@ static void expect_identity(const char *roles, const char *claims, const char *w
     for (size_t i = claims == NULL; i < 2; i++)
         schema_group_encode(&property_schema, &properties[i], &writer);
     const struct weft_incoming incoming = {.properties = {groups, sizeof groups - writer.left}};
-    char *body = webhook_body_of_request(&incoming);
+    char *body = webhook_body_of_request(&incoming, (struct weft_text){0}, (struct weft_rows){0});
     const char *identity = strstr(body, "\"roles\"");
     cr_assert_not_null(identity);
     cr_assert_str_eq(identity, wanted);

@@ -1,0 +1,105 @@
+#include "client/hooks/trace_context.h"
+
+#include <string.h>
+#include <strings.h>
+
+#include "proto/emit.h"
+
+enum { STATE_MEMBERS_MAX = 32, STATE_KEY_BYTES_MAX = 256, STATE_VALUE_BYTES_MAX = 256 };
+
+static bool is_named(const struct emit_header *header, const char *name)
+{
+    return header->name.bytes == strlen(name) &&
+           strncasecmp((const char *)header->name.data, name, header->name.bytes) == 0;
+}
+
+static bool is_one_of(uint8_t byte, const char *set)
+{
+    return byte != 0 && strchr(set, byte) != NULL;
+}
+
+static bool is_valid_parent(struct span text)
+{
+    /* Version, trace ID, parent ID and flags. An ID must not be zero. */
+    static const char form[] = "xx-tttttttttttttttttttttttttttttttt-pppppppppppppppp-xx";
+    _Static_assert(sizeof form == TRACE_CONTEXT_PARENT_BYTES + 1, "it has the standard's length");
+    bool has_trace = false, has_parent = false;
+    if (text.bytes != TRACE_CONTEXT_PARENT_BYTES || memcmp(text.data, "ff", 2) == 0)
+        return false;
+    for (size_t i = 0; i < text.bytes; i++) {
+        if (!is_one_of(text.data[i], form[i] == '-' ? "-" : "0123456789abcdef"))
+            return false;
+        has_trace |= form[i] == 't' && text.data[i] != '0';
+        has_parent |= form[i] == 'p' && text.data[i] != '0';
+    }
+    return has_trace && has_parent;
+}
+
+/* Returns whether a member of tracestate is KEY=VALUE. */
+static bool is_valid_member(struct span value)
+{
+    struct span key = span_split(&value, '=');
+    if (key.bytes == 0 || key.bytes > STATE_KEY_BYTES_MAX || value.bytes == 0 ||
+        value.bytes > STATE_VALUE_BYTES_MAX)
+        return false;
+    for (size_t i = 0; i < key.bytes; i++) {
+        if (!is_one_of(key.data[i], "abcdefghijklmnopqrstuvwxyz0123456789") &&
+            (i == 0 || !is_one_of(key.data[i], "_-*/@")))
+            return false;
+    }
+    for (size_t i = 0; i < value.bytes; i++) {
+        if (value.data[i] < ' ' || value.data[i] > '~' || value.data[i] == '=')
+            return false;
+    }
+    return true;
+}
+
+/* Unlike span_trimmed, this leaves line breaks, which make a member invalid. */
+static struct span trim_spaces(struct span text)
+{
+    while (text.bytes > 0 && is_one_of(text.data[0], " \t"))
+        text = span_of(text.data + 1, text.bytes - 1);
+    while (text.bytes > 0 && is_one_of(text.data[text.bytes - 1], " \t"))
+        text.bytes--;
+    return text;
+}
+
+/* Appends the members of one tracestate header. Returns false if the result would be invalid. */
+static bool append_state(struct trace_context *trace, struct span list, unsigned *members)
+{
+    while (list.bytes > 0) {
+        struct span member = trim_spaces(span_split(&list, ','));
+        size_t used = strlen(trace->state);
+        if (member.bytes == 0)
+            continue;
+        if (!is_valid_member(member) || ++*members > STATE_MEMBERS_MAX ||
+            used + (used > 0) + member.bytes > TRACE_CONTEXT_STATE_BYTES_MAX)
+            return false;
+        if (used > 0)
+            trace->state[used++] = ',';
+        memcpy(trace->state + used, member.data, member.bytes);
+        trace->state[used + member.bytes] = '\0';
+    }
+    return true;
+}
+
+void trace_context_read(struct trace_context *trace, struct span headers)
+{
+    struct emit_header header;
+    struct span parent = {0};
+    unsigned parents = 0, members = 0;
+    bool has_valid_state = true;
+    enum error error;
+    *trace = (struct trace_context){.parent = ""};
+    while (schema_group_next(&emit_header_schema, &headers, &header, &error)) {
+        if (is_named(&header, "traceparent") && parents++ == 0)
+            parent = header.value;
+        else if (is_named(&header, "tracestate") && has_valid_state)
+            has_valid_state = append_state(trace, header.value, &members);
+    }
+    bool has_parent = parents == 1 && is_valid_parent(parent);
+    if (has_parent)
+        memcpy(trace->parent, parent.data, TRACE_CONTEXT_PARENT_BYTES);
+    if (!has_parent || !has_valid_state)
+        trace->state[0] = '\0';
+}
