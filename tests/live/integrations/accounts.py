@@ -2,12 +2,14 @@
 for 15 s, so they run side by side, and long_accounts.py has the cases that need several in turn."""
 
 import json
+import signal
 import subprocess
 import sys
+import time
 from pathlib import Path
 
 import _mqtt
-from _mesh import Mesh, Process, check, run_tests
+from _mesh import Mesh, Process, check, run_tests, wait_until
 from _accounts import (ALLOWED, COMMAND_S, DENIED, LATER, PROGRAM, Site, attempt, begin_login,
                        expect, outcome, run_ctl)
 from _postgres import Postgres
@@ -130,6 +132,25 @@ def changes_and_removals_end_sessions(mesh: Mesh) -> None:
     check("gone" not in site.run("list")[0], "the account is deleted")
 
 
+def sigterm_lets_a_login_finish(mesh: Mesh) -> None:
+    """If a busy machine holds the login for seconds, the node may refuse it itself."""
+    site = Site(mesh, 1)
+    node, key = site.nodes[0], site.add("pump", "other")["pump"]
+    program = str(Path(__file__).resolve().with_name("_accounts_gate.py"))
+    handler = mesh.run("gate", [sys.executable, "-B", program, PROGRAM[-1], "serve"],
+                       **site.options)
+    expect(node, "pump", key, ALLOWED)
+    gate = site.folder / "pump.gate"
+    gate.touch()
+    began, login = time.monotonic(), begin_login(node, "pump", key)
+    handler.wait_log("holding pump")
+    handler.signal(signal.SIGTERM)
+    wait_until(lambda: attempt(node, "nobody", "x") == LATER, "the handler is withdrawn")
+    gate.unlink()
+    check(outcome(login) == ALLOWED or time.monotonic() - began > 2, "its decision arrives")
+    check(handler.wait_exit() == 0, handler.log())
+
+
 if __name__ == "__main__":
-    run_tests([outages_refuse_logins_temporarily, changes_and_removals_end_sessions],
-              needs=["python3"])
+    run_tests([outages_refuse_logins_temporarily, changes_and_removals_end_sessions,
+               sigterm_lets_a_login_finish], needs=["python3"])
