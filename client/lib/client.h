@@ -11,6 +11,7 @@
 #define WEFT_CLIENT_LIB_CLIENT_H
 
 #include "client/lib/api/backlog.h"
+#include "client/lib/api/concurrency.h"
 #include "client/lib/api/credentials.h"
 #include "client/lib/api/deltas.h"
 #include "client/lib/api/emit_subscriptions.h"
@@ -106,6 +107,7 @@ struct weft_client {
     struct write_retry *write_retry; /* NULL: weft_set_retry was never on */
     struct until_complete until_complete;
     struct handlers handlers;
+    struct concurrency concurrency;
     struct listening listening[LISTENINGS];
     struct known_sessions known_sessions;
     struct subscriptions subscriptions;

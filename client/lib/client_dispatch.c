@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/lib/api/concurrency.h"
 #include "client/lib/api/credentials.h"
 #include "client/lib/api/emit.h"
 #include "client/lib/api/events.h"
@@ -117,8 +118,11 @@ static bool prepare_handler(struct weft_client *client, struct connection *conne
 static void dispatch_request(struct weft_client *client, const struct message *message)
 {
     struct connection *connection = client_connection(client, client->reading_from);
-    if (prepare_handler(client, connection) &&
-        !read_ahead_is_cancelled(&connection->transport.ahead, message->correlation))
+    if (!prepare_handler(client, connection))
+        return;
+    if (read_ahead_is_cancelled(&connection->transport.ahead, message->correlation))
+        concurrency_drop(client, SLOT_INCOMING, message->correlation);
+    else
         handlers_on_request(client, message);
 }
 
@@ -528,6 +532,37 @@ static void poll_attempts(struct weft_client *client)
     }
 }
 
+/* Starts the next request or login that waits in a limiter. Returns false if there is none. */
+static bool start_turn(struct weft_client *client, uint64_t now_ns)
+{
+    __attribute__((cleanup(concurrency_end_turn))) struct turn turn = {0};
+    shutdown_check_limit(client, now_ns);
+    if (!client_accepts_calls(client) || !concurrency_next(client, now_ns, &turn))
+        return false;
+    if (turn.kind == HANDLER_AUTHENTICATION)
+        logins_start_turn(client, &turn);
+    else
+        handlers_start_turn(client, &turn);
+    return !client->is_destroyed;
+}
+
+/* Starts waiting requests and logins. If their callbacks take long, the rest follows in the next
+ * poll, which first sends the responses and reads the CANCELs. */
+static void start_waiting(struct weft_client *client)
+{
+    uint64_t now_ns = reactor_now_ns(), until_ns = now_ns + REACTOR_STALL_NS;
+    reactor_before_callbacks(client->context, now_ns);
+    while (start_turn(client, now_ns)) {
+        reactor_after_callback(client->context);
+        now_ns = reactor_now_ns();
+        if (now_ns >= until_ns) {
+            client->is_woken = true;
+            reactor_make_ready(client->context, client);
+            return;
+        }
+    }
+}
+
 void client_dispatch_poll(struct weft_client *client)
 {
     reactor_claim(client->context);
@@ -553,6 +588,10 @@ void client_dispatch_poll(struct weft_client *client)
     poll_attempts(client);
     if (client->state == CLIENT_GREETING || client->state == CLIENT_OPEN)
         exchange_frames(client);
+    if (client->concurrency.ready.first != NULL && !client->is_destroyed)
+        start_waiting(client);
+    if (client->handlers.has_stopped && !client->is_destroyed && client_accepts_calls(client))
+        handlers_end_stopped(client);
     if (client->shutdown.state == SHUTDOWN_DRAINING && !client->is_destroyed)
         shutdown_advance(client);
     if (client->is_closing && !client->is_destroyed && client->state != CLIENT_CLOSED)

@@ -19,13 +19,18 @@
 /* The pause before a withdrawn handler is registered again. It doubles up to the maximum. */
 enum { WITHDRAWN_PAUSE_MS = 1000, WITHDRAWN_PAUSE_MAX_MS = 5000 };
 
+static void clear_handler(struct handler *handler)
+{
+    concurrency_detach(handler->limiter);
+    free(handler->path);
+    free(handler->keys);
+    free(handler->data.bytes);
+}
+
 void handlers_clear(struct handlers *handlers)
 {
-    for (uint32_t i = 0; i < handlers->count; i++) {
-        free(handlers->items[i].path);
-        free(handlers->items[i].keys);
-        free(handlers->items[i].data.bytes);
-    }
+    for (uint32_t i = 0; i < handlers->count; i++)
+        clear_handler(&handlers->items[i]);
     free(handlers->items);
     *handlers = (struct handlers){0};
 }
@@ -98,9 +103,7 @@ static struct handler *handler_numbered(const struct handlers *handlers, uint64_
 
 static void remove_handler(struct handlers *handlers, uint32_t at)
 {
-    free(handlers->items[at].path);
-    free(handlers->items[at].keys);
-    free(handlers->items[at].data.bytes);
+    clear_handler(&handlers->items[at]);
     handlers->count--;
     handlers->cached_fields = 0;
     memmove(&handlers->items[at], &handlers->items[at + 1],
@@ -127,6 +130,35 @@ static void on_retry(struct timer *timer, uint64_t now_ns)
         (void)send_registration(client, KIND_REGISTER, handler);
 }
 
+/* Completes weft_stop_handler, unless requests that the handler must serve still wait. */
+static void end_stop(struct weft_client *client, struct handler *handler)
+{
+    const struct handler stopped = *handler;
+    if (concurrency_has_waiting(handler->limiter)) {
+        handler->is_answered = handler->is_stopped = client->handlers.has_stopped = true;
+        return;
+    }
+    remove_handler(&client->handlers, (uint32_t)(handler - client->handlers.items));
+    if (stopped.registered != NULL)
+        stopped.registered(client, WEFT_OK, client_text(span_text("")), stopped.user);
+}
+
+void handlers_end_stopped(struct weft_client *client)
+{
+    struct handlers *handlers = &client->handlers;
+    bool has_stopped = false;
+    for (uint32_t i = 0; i < handlers->count; i++) {
+        struct handler *handler = &handlers->items[i];
+        if (handler->is_stopped && !concurrency_has_waiting(handler->limiter)) {
+            reactor_make_ready(client->context, client); /* for others: the list changes now */
+            end_stop(client, handler);
+            return;
+        }
+        has_stopped = has_stopped || handler->is_stopped;
+    }
+    handlers->has_stopped = has_stopped;
+}
+
 /* Handles the reply to REGISTER or UNREGISTER. */
 static void on_reply(struct slot *slot, const struct client_error *reply)
 {
@@ -146,10 +178,7 @@ static void on_reply(struct slot *slot, const struct client_error *reply)
         return;
     }
     if (handler->is_stopping) { /* an error means that the node did not have it */
-        const struct handler stopped = *handler;
-        remove_handler(&client->handlers, (uint32_t)(handler - client->handlers.items));
-        if (stopped.registered != NULL)
-            stopped.registered(client, WEFT_OK, client_text(span_text("")), stopped.user);
+        end_stop(client, handler);
         return;
     }
     handler->is_answered = true;
@@ -346,9 +375,14 @@ enum weft_error handlers_add(struct weft_client *client, const char *path, const
     handler.path = strndup((const char *)normal.data, normal.bytes);
     handler.keys = strdup(keys == NULL ? "" : keys);
     handler.number = ++handlers->last_number;
-    if (handler.path == NULL || handler.keys == NULL || !insert_handler(handlers, at, handler)) {
-        free(handler.path);
-        free(handler.keys);
+    if (handler.concurrency > 0 && handler.path != NULL)
+        handler.limiter =
+            concurrency_attach(client, handler.kind, handler.path, handler.concurrency);
+    if (handler.path == NULL || handler.keys == NULL ||
+        (handler.concurrency > 0 && handler.limiter == NULL) ||
+        !insert_handler(handlers, at, handler)) {
+        handler.data.bytes = NULL; /* the caller's */
+        clear_handler(&handler);
         return WEFT_LIMIT_REACHED;
     }
     if (client_is_in_session(client) &&
@@ -571,24 +605,77 @@ void handlers_cancel_slot(struct slot *slot)
 {
     struct weft_client *client = slot->client;
     uint64_t responder = slot_table_number(slot);
-    slot_table_release(&client->slots, slot);
+    bool is_held = concurrency_cancel(slot);
     if (client->shutdown.state == SHUTDOWN_DRAINING && !client->is_destroyed)
         reactor_make_ready(client->context, client); /* it may have been the last one */
-    if (client->handlers.cancelled != NULL && !client->is_destroyed)
+    if (is_held && client->handlers.cancelled != NULL && !client->is_destroyed)
         client->handlers.cancelled(client, responder, client->handlers.cancelled_user);
 }
 
-void handlers_on_deadline(struct timer *timer, uint64_t now_ns)
+static void on_deadline(struct timer *timer, uint64_t now_ns)
 {
     (void)now_ns;
     handlers_cancel_slot((struct slot *)timer);
+}
+
+void handlers_set_deadline(struct slot *slot, uint64_t timeout_ms)
+{
+    if (slot->timer.is_set)
+        return;
+    slot->timer.fire = on_deadline;
+    reactor_set_timer(slot->client->context, &slot->timer,
+                      reactor_now_ns() + client_ms_to_ns(timeout_ms));
 }
 
 struct slot *handlers_slot(const struct weft_client *client, uint64_t responder,
                            enum slot_kind kind)
 {
     struct slot *slot = slot_table_find(&client->slots, responder, kind);
-    return slot == NULL || slot->route == SLOT_LOST ? NULL : slot;
+    if (slot == NULL || slot->route != SLOT_LOST)
+        return slot;
+    if (slot->user != NULL)
+        (void)concurrency_finish(slot);
+    return NULL;
+}
+
+static void set_request_deadline(struct slot *slot, uint32_t timeout_ms)
+{
+    uint64_t time_ms = timeout_ms == 0 ? REQUEST_TIMEOUT_MS_MAX : timeout_ms;
+    handlers_set_deadline(slot, time_ms + CLIENT_GRACE_MS);
+}
+
+/* Calls the handler. Inlined, because every request passes through it. */
+__attribute__((always_inline)) static inline void
+start_request(struct weft_client *client, const struct handler *handler, struct slot *slot,
+              const struct request *request, struct span body, uint32_t timeout_ms)
+{
+    uint64_t responder = slot_table_number(slot);
+    struct weft_incoming incoming = {
+        .responder = responder,
+        .path = client_text(request->path),
+        .sender = client_id(request->sender),
+        .timeout_ms = timeout_ms,
+        .is_direct = !session_id_is_none(request->to),
+        .properties = {.data = request->properties.data, .bytes = request->properties.bytes},
+    };
+    calls_value_decode(&incoming.value, request->type, body);
+    struct weft_context *context = client->context;
+    context->received = (struct received){request->headers, request->affinity_used};
+    handler->of.request(client, &incoming, handler->user);
+    context->received = (struct received){0};
+    /* Most are answered in the callback, and need no timer. */
+    if (!client->is_destroyed && slot->kind == SLOT_INCOMING &&
+        slot_table_number(slot) == responder)
+        set_request_deadline(slot, timeout_ms);
+}
+
+void handlers_start_turn(struct weft_client *client, const struct turn *turn)
+{
+    struct request request;
+    if (schema_decode(&request_schema, turn->fields, &request) != ERROR_OK)
+        return; /* impossible: it was decoded on arrival */
+    start_request(client, handlers_find(&client->handlers, turn->kind, turn->path), turn->slot,
+                  &request, turn->body, turn->timeout_ms);
 }
 
 void handlers_on_request(struct weft_client *client, const struct message *message)
@@ -601,8 +688,10 @@ void handlers_on_request(struct weft_client *client, const struct message *messa
         return;
     }
     uint32_t timeout_ms = decoded->timeout_ms;
-    if (!client_time_left(client, &timeout_ms))
-        return; /* it timed out while earlier callbacks ran */
+    if (!client_time_left(client, &timeout_ms)) { /* it timed out while earlier callbacks ran */
+        concurrency_drop(client, SLOT_INCOMING, message->correlation);
+        return;
+    }
     const struct handler *handler = handler_cached(&client->handlers, decoded, cache->number);
     if (handler == NULL) {
         reject_request(client, message->correlation,
@@ -618,28 +707,13 @@ void handlers_on_request(struct weft_client *client, const struct message *messa
     }
     slot->route = client->reading_from;
     slot->of.correlation = message->correlation;
-    uint64_t responder = slot_table_number(slot);
-    struct weft_incoming incoming = {
-        .responder = responder,
-        .path = client_text(decoded->path),
-        .sender = client_id(decoded->sender),
-        .timeout_ms = timeout_ms,
-        .is_direct = !session_id_is_none(decoded->to),
-        .properties = {.data = decoded->properties.data, .bytes = decoded->properties.bytes},
-    };
-    calls_value_decode(&incoming.value, decoded->type, message->body);
-    struct weft_context *context = client->context;
-    context->received = (struct received){decoded->headers, decoded->affinity_used};
-    handler->of.request(client, &incoming, handler->user);
-    context->received = (struct received){0};
-    if (client->is_destroyed)
-        return;
-    if (slot->kind != SLOT_INCOMING || slot_table_number(slot) != responder)
-        return; /* answered in the callback, as most are: it needs no timer */
-    slot->timer.fire = handlers_on_deadline;
-    uint64_t time_ms = timeout_ms == 0 ? REQUEST_TIMEOUT_MS_MAX : timeout_ms;
-    reactor_set_timer(client->context, &slot->timer,
-                      reactor_now_ns() + client_ms_to_ns(time_ms + CLIENT_GRACE_MS));
+    slot->user = NULL;
+    if (handler->limiter != NULL) {
+        set_request_deadline(slot, timeout_ms);
+        if (!concurrency_admit(handler->limiter, slot, message, timeout_ms))
+            return;
+    }
+    start_request(client, handler, slot, decoded, message->body, timeout_ms);
 }
 
 struct weft_text weft_received_affinity(const struct weft_client *client)
@@ -695,8 +769,7 @@ static enum weft_error complete_request(struct weft_client *client, uint64_t res
         return WEFT_LIMIT_REACHED;
     if (!send_response(client, slot->route, slot->of.correlation, schema, fields, body))
         return WEFT_LIMIT_REACHED;
-    slot_table_release(&client->slots, slot);
-    return WEFT_OK;
+    return handlers_answered(&client->slots, slot);
 }
 
 static enum weft_error decline_request(struct weft_client *client, uint64_t responder,

@@ -4,6 +4,7 @@
 #ifndef WEFT_CLIENT_LIB_API_HANDLERS_H
 #define WEFT_CLIENT_LIB_API_HANDLERS_H
 
+#include "client/lib/api/concurrency.h"
 #include "client/lib/core/restoration.h"
 #include "client/lib/core/slot_table.h"
 #include "client/lib/core/timer_heap.h"
@@ -36,6 +37,7 @@ struct handler {
     char *keys;                /* sender properties to include; may be empty */
     bool is_shared, is_sticky; /* see struct weft_serve_options */
     uint16_t concurrency;      /* 0: no limit */
+    struct limiter *limiter;   /* enforces it; otherwise NULL */
     struct room_data data;     /* of kind ROOM */
     uint64_t number;           /* identifies it while the list changes */
     union {
@@ -46,6 +48,7 @@ struct handler {
     weft_registered_fn *registered;
     void *user;
     bool is_stopping;  /* it serves until UNREGISTER is answered; `registered` reports that */
+    bool is_stopped;   /* UNREGISTER is answered, but requests still wait in its limiter */
     bool is_draining;  /* stopped by a shutdown: it stays in the list, and reports nothing */
     bool is_at_former; /* during a move, it stops at the former node first */
     bool is_answered;  /* the current node has answered the registration */
@@ -62,6 +65,7 @@ struct handlers {
     uint64_t cached_fields;
     uint32_t cached_index;
     uint64_t last_number;
+    bool has_stopped;             /* one of them may be is_stopped */
     weft_cancelled_fn *cancelled; /* of weft_watch_cancelled */
     void *cancelled_user;
     uint32_t cancelled_at; /* slot index after the last cancelled request */
@@ -116,14 +120,30 @@ bool handlers_is_answered(const struct weft_client *client, const char *path, bo
 void handlers_on_request(struct weft_client *client, const struct message *message);
 void handlers_on_cancel(struct weft_client *client, uint64_t correlation);
 
-/* Releases a request or login that no longer needs an answer, and notifies the program. */
+/* Passes a request that has waited in a limiter to its handler. */
+void handlers_start_turn(struct weft_client *client, const struct turn *turn);
+
+/* Removes the stopped handlers whose last waiting request has left, and notifies the program. */
+void handlers_end_stopped(struct weft_client *client);
+
+/* Cancels a request or login that no longer needs an answer, and notifies the program. */
 void handlers_cancel_slot(struct slot *slot);
 
-/* Timer callback of such a slot: does the same at its deadline. */
-void handlers_on_deadline(struct timer *timer, uint64_t now_ns);
+/* Schedules that for the deadline, unless the slot's timer is already set. */
+void handlers_set_deadline(struct slot *slot, uint64_t timeout_ms);
 
-/* Returns the slot of a request or login that still needs an answer, or NULL. */
+/* Returns the slot of a request or login that the program is answering, or NULL if no answer can be
+ * sent. In that case it no longer counts against its handler's concurrency. */
 struct slot *handlers_slot(const struct weft_client *client, uint64_t responder,
                            enum slot_kind kind);
+
+/* Releases that slot once its answer is queued. Returns the result of weft_respond. */
+static inline enum weft_error handlers_answered(struct slot_table *slots, struct slot *slot)
+{
+    if (slot->user != NULL)
+        return concurrency_finish(slot);
+    slot_table_release(slots, slot);
+    return WEFT_OK;
+}
 
 #endif

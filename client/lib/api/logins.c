@@ -28,13 +28,47 @@ static bool send_decision(struct weft_client *client, enum slot_route route, uin
                            KIND_DECISION, correlation, properties);
 }
 
+static void start_login(struct weft_client *client, const struct handler *handler,
+                        struct slot *slot, const struct authenticate *fields, struct span body)
+{
+    uint64_t responder = slot_table_number(slot);
+    const struct weft_login login = {
+        .responder = responder,
+        .name = client_text(fields->name),
+        .principal = client_text(fields->principal),
+        .credentials = fields->credentials.data,
+        .credentials_bytes = fields->credentials.bytes,
+        .session = client_id(fields->session),
+        .properties = client_rows(body),
+        .timeout_ms = fields->timeout_ms,
+    };
+    handler->of.authenticate(client, &login, handler->user);
+    if (client->is_destroyed)
+        return;
+    slot = slot_table_find(&client->slots, responder, SLOT_LOGIN);
+    if (slot != NULL) /* otherwise it was answered at once, and needs no timer */
+        handlers_set_deadline(slot, fields->timeout_ms);
+}
+
+void logins_start_turn(struct weft_client *client, const struct turn *turn)
+{
+    struct authenticate fields;
+    if (schema_decode(&authenticate_schema, turn->fields, &fields) != ERROR_OK)
+        return; /* impossible: it was decoded on arrival */
+    fields.timeout_ms = turn->timeout_ms;
+    start_login(client, handlers_find(&client->handlers, turn->kind, turn->path), turn->slot,
+                &fields, turn->body);
+}
+
 void logins_on_authenticate(struct weft_client *client, const struct message *message)
 {
     struct authenticate decoded;
-    if (schema_decode(&authenticate_schema, message->fields, &decoded) != ERROR_OK)
+    /* If the time is over, the node has decided without the handler while earlier callbacks ran. */
+    if (schema_decode(&authenticate_schema, message->fields, &decoded) != ERROR_OK ||
+        !client_time_left(client, &decoded.timeout_ms)) {
+        concurrency_drop(client, SLOT_LOGIN, message->correlation);
         return;
-    if (!client_time_left(client, &decoded.timeout_ms))
-        return; /* the node has decided without the handler while earlier callbacks ran */
+    }
     const struct handler *handler =
         handlers_find(&client->handlers, HANDLER_AUTHENTICATION, decoded.name);
     struct timer_heap *timers = &client->context->timers;
@@ -48,26 +82,13 @@ void logins_on_authenticate(struct weft_client *client, const struct message *me
     }
     slot->route = client->reading_from;
     slot->of.correlation = message->correlation;
-    uint64_t responder = slot_table_number(slot);
-    const struct weft_login login = {
-        .responder = responder,
-        .name = client_text(decoded.name),
-        .principal = client_text(decoded.principal),
-        .credentials = decoded.credentials.data,
-        .credentials_bytes = decoded.credentials.bytes,
-        .session = client_id(decoded.session),
-        .properties = {message->body.data, message->body.bytes},
-        .timeout_ms = decoded.timeout_ms,
-    };
-    handler->of.authenticate(client, &login, handler->user);
-    if (client->is_destroyed)
-        return;
-    slot = slot_table_find(&client->slots, responder, SLOT_LOGIN);
-    if (slot == NULL) /* answered at once: no timer was needed */
-        return;
-    slot->timer.fire = handlers_on_deadline;
-    reactor_set_timer(client->context, &slot->timer,
-                      reactor_now_ns() + client_ms_to_ns(decoded.timeout_ms));
+    slot->user = NULL;
+    if (handler->limiter != NULL) {
+        handlers_set_deadline(slot, decoded.timeout_ms);
+        if (!concurrency_admit(handler->limiter, slot, message, decoded.timeout_ms))
+            return;
+    }
+    start_login(client, handler, slot, &decoded, message->body);
 }
 
 static enum weft_error decide_login(struct weft_client *client, uint64_t responder,
@@ -78,8 +99,7 @@ static enum weft_error decide_login(struct weft_client *client, uint64_t respond
         return WEFT_CANCELLED;
     if (!send_decision(client, slot->route, slot->of.correlation, decision, properties))
         return WEFT_LIMIT_REACHED;
-    slot_table_release(&client->slots, slot);
-    return WEFT_OK;
+    return handlers_answered(&client->slots, slot);
 }
 
 enum weft_error weft_deny(struct weft_client *client, uint64_t responder)

@@ -62,7 +62,7 @@ struct slot {
         uint64_t subscription; /* SUBSCRIPTION: entry number or tag; 0: UNSUBSCRIBE */
         uint64_t correlation;  /* INCOMING, LOGIN: the node's number for it */
     } of;
-    void *user;
+    void *user; /* INCOMING, LOGIN: its job (concurrency.h), or NULL */
 };
 
 struct slot_table {

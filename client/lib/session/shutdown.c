@@ -2,6 +2,7 @@
  * in the socket or among the frames read ahead once it has been dispatched. */
 #include "client/lib/session/shutdown.h"
 
+#include "client/lib/api/concurrency.h"
 #include "client/lib/api/handlers.h"
 #include "client/lib/client.h"
 #include "client/lib/core/reactor.h"
@@ -11,7 +12,8 @@ static bool holds_requests(const struct weft_client *client)
 {
     uint32_t at = 0;
     for (const struct slot *slot; (slot = slot_table_next(&client->slots, &at)) != NULL;) {
-        if (slot->kind == SLOT_INCOMING || slot->kind == SLOT_LOGIN)
+        if ((slot->kind == SLOT_INCOMING || slot->kind == SLOT_LOGIN) &&
+            !concurrency_is_cancelled(slot))
             return true;
     }
     return false;

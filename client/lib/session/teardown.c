@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/lib/api/concurrency.h"
 #include "client/lib/api/credentials.h"
 #include "client/lib/api/events.h"
 #include "client/lib/api/handlers.h"
@@ -64,6 +65,7 @@ void teardown_release(struct weft_client *client)
     receipts_clear(client);
     if (client->state != CLIENT_CLOSED && !client->closing.is_begun)
         session_close(client);
+    concurrency_clear(client);
     slot_table_clear(&client->slots, &context->timers);
     calls_retry_clear(client);
     until_complete_clear(client);

@@ -27,7 +27,7 @@ def examples(node):
     found = dict(re.findall(r"^\*\*(\w+)\b.*?^```c\n(.*?)^```", page, re.MULTILINE | re.DOTALL))
     check(list(found) == ["Connect", "Request", "Handle", "Subscribe", "Set", "Control"],
           f"the six examples are there: {list(found)}")
-    for subject in "Messages", "Emitted", "Manual":
+    for subject in "Workers", "Messages", "Emitted", "Manual":
         found[subject] = re.search(rf"^## {subject}.*?^```c\n(.*?)^```", page,
                                    re.MULTILINE | re.DOTALL).group(1)
     program = found["Connect"]
@@ -66,6 +66,9 @@ def all_run_as_they_stand(mesh):
     out, _ = mesh.ctl(a, "req", "--wait", "20s", "hello", "Bob")
     check(out == "hello to you\n", f"it answers: {out}")
     check(printed(run(mesh, programs, "Request")) == "OK: hello to you\n", "it asks")
+
+    out = printed(run(mesh, programs, "Workers"))
+    check(out == "cart of ada\ncache: miss\n", f"the key and the header arrive: {out}")
 
     watches = run(mesh, programs, "Subscribe")
     check(printed(run(mesh, programs, "Set")) == "", "it publishes")

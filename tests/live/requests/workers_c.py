@@ -20,13 +20,14 @@ def build(mesh, source):
     if not os.path.exists(program):
         subprocess.run(["cc", "-std=gnu17", "-Wall", "-Wextra", "-Werror", *SANITIZE, "-o", program,
                         "-I", os.path.join(SOURCE, "client"), source,
-                        os.path.join(LIBRARY, "libweft.so")], check=True)
+                        os.path.join(LIBRARY, "libweft.so"), "-pthread"], check=True)
     return program
 
 
-def start_worker(mesh, node):
+def start_worker(mesh, node, concurrency=0):
     program = build(mesh, os.path.join(os.path.dirname(__file__), "_workers.c"))
-    worker = mesh.run("worker", [program, node.clients, mesh.folder], env=ENVIRONMENT)
+    worker = mesh.run("worker", [program, node.clients, mesh.folder, str(concurrency)],
+                      env=ENVIRONMENT)
     worker.wait_log("registered OK")
     return worker
 
@@ -86,6 +87,26 @@ def hung_requests_do_not_fill_the_window(mesh):
     async def scenario(ask):
         await asyncio.gather(*(ask("hang", 0.3) for _ in range(200)))
         check(await ask("hello") == "hello", "the worker still serves")
+    with_caller(node, scenario)
+
+
+def a_cancelled_job_keeps_its_place_until_its_thread_answers(mesh):
+    node = start_node(mesh)
+    worker = start_worker(mesh, node, concurrency=2)
+
+    async def scenario(ask):
+        first, second = ask("thread 1"), ask("thread 2")
+        await until(lambda: worker.out().count("thread") == 2, "both places are taken")
+        first.cancel()
+        rest = [ask(f"job {number}") for number in range(5)]
+        await asyncio.sleep(0)
+        await asyncio.to_thread(mesh.members, node)  # gives the node time to send too much
+        check("job" not in worker.out(), f"the others wait: {worker.out()}")
+        open_gate(mesh, "1")
+        check(await asyncio.gather(*rest) == [f"job {number}" for number in range(5)],
+              "the late answer frees the place, in the node and in the library")
+        open_gate(mesh, "2")
+        check(await second == "thread 2", "the other job was not disturbed")
     with_caller(node, scenario)
 
 
@@ -157,6 +178,7 @@ if __name__ == "__main__":
     run_tests([
         expired_requests_are_dropped_and_responses_leave_during_a_burst,
         hung_requests_do_not_fill_the_window,
+        a_cancelled_job_keeps_its_place_until_its_thread_answers,
         replacing_workers_under_load_fails_no_request,
         a_handler_returns_with_its_permission,
         the_example_of_the_guide_stops_on_sigterm,

@@ -199,6 +199,8 @@ static void receive_register(struct node *node, int session, const struct messag
     if (schema_decode(&registration_schema, message->fields, &registration) != ERROR_OK)
         abort();
     node->registrations++;
+    node->concurrency = registration.concurrency;
+    node->is_sticky = registration.is_sticky;
     (void)snprintf(node->data, sizeof node->data, "%.*s", (int)message->body.bytes,
                    (const char *)message->body.data);
     if (span_equal(registration.path, span_text("forbidden"))) {
@@ -253,9 +255,18 @@ static void receive_request(struct node *node, int session, const struct message
         return;
     }
     request.sender = node->sessions[session].id;
+    request.affinity_used = request.affinity;
+    request.affinity = nothing();
     int number = node->pending_count++ % NODE_PENDING;
     node->pending[number] = (struct node_pending){session, message->correlation};
     node_say(node, to, &request_schema, &request, KIND_REQUEST, (uint64_t)number, message->body);
+}
+
+static void note_answer(struct node *node, uint64_t number, const char *outcome)
+{
+    size_t used = strlen(node->answers);
+    (void)snprintf(node->answers + used, sizeof node->answers - used, "%u %s;", (unsigned)number,
+                   outcome);
 }
 
 static void receive_decision(struct node *node, const struct message *message)
@@ -265,6 +276,8 @@ static void receive_decision(struct node *node, const struct message *message)
         message->body.bytes > sizeof node->decision_body)
         abort();
     node->decisions++;
+    note_answer(node, message->correlation,
+                decision.retry == DECISION_RETRY_LATER ? "later" : "decided");
     node->decision = decision.code;
     node->lasts_ms = decision.lasts_ms;
     node->auth.claims[0] = '\0';
@@ -300,6 +313,7 @@ static void receive_response(struct node *node, const struct message *message)
         abort();
     const struct node_pending *pending = &node->pending[message->correlation];
     node->responses++;
+    note_answer(node, message->correlation, weft_error_name((enum weft_error)response.outcome));
     node_say(node, pending->caller, &response_schema, &response, KIND_RESPONSE,
              pending->correlation, message->body);
 }

@@ -53,9 +53,13 @@ struct node {
     int pending_count;
     int idempotent; /* of the requests */
     int frames, requests, responses, registrations, pings, pongs, goodbyes, cancels;
-    char data[64];   /* the body of the last registration */
-    int listens;     /* LISTEN messages received */
-    uint64_t listen; /* correlation of the last one to sessions */
+    char data[64];        /* the body of the last registration */
+    uint16_t concurrency; /* of the last registration */
+    bool is_sticky;
+    char
+        answers[256]; /* "NUMBER OUTCOME;" of the first responses; decisions have their own words */
+    int listens;      /* LISTEN messages received */
+    uint64_t listen;  /* correlation of the last one to sessions */
     char filter[64], keys[64];
     uint64_t held_command; /* correlation of the last command with NODE_HELD_FILTER */
     int setups_refused;    /* so many REGISTER, LISTEN and SUBSCRIBE get setup_error */
