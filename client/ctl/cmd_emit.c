@@ -15,6 +15,17 @@ bool cmd_emit_read_delivery(const struct ctl *ctl, enum weft_delivery *delivery)
     return is_valid;
 }
 
+int cmd_emit_read_headers(const struct ctl *ctl, struct weft_header *headers)
+{
+    for (size_t i = 0; i < ctl->repeated_count; i++) {
+        const char *text = ctl->repeated[i], *equals = strchr(text, '=');
+        if (equals == NULL || equals == text)
+            return output_error_usage("--header takes NAME=VALUE, not '%s'", text);
+        headers[i] = (struct weft_header){{text, (size_t)(equals - text)}, values_text(equals + 1)};
+    }
+    return EXIT_COMPLETE;
+}
+
 /* Parses a time of at least a second; 0 if the option is absent. Returns the exit code. */
 static int read_time(const struct ctl *ctl, enum ctl_flag flag, const char *name, uint64_t *ms)
 {
@@ -35,12 +46,8 @@ static int read_options(const struct ctl *ctl, struct weft_header *headers,
                                           .headers = headers,
                                           .headers_count = ctl->repeated_count,
                                           .timeout_ms = ctl->timeout_ms};
-    for (size_t i = 0; i < ctl->repeated_count; i++) {
-        const char *text = ctl->repeated[i], *equals = strchr(text, '=');
-        if (equals == NULL || equals == text)
-            return output_error_usage("--header takes NAME=VALUE, not '%s'", text);
-        headers[i] = (struct weft_header){{text, (size_t)(equals - text)}, values_text(equals + 1)};
-    }
+    if (cmd_emit_read_headers(ctl, headers) != EXIT_COMPLETE)
+        return EXIT_USAGE;
     if (cmd_topic_has_wildcard(ctl->words[0]))
         return output_error_usage("'%s' is a wildcard selector; specify a single path",
                                   ctl->words[0]);

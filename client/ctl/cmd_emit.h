@@ -11,6 +11,9 @@ int cmd_emit_run(struct ctl *ctl);
 /* Parses --delivery. Returns false after reporting an invalid value. */
 bool cmd_emit_read_delivery(const struct ctl *ctl, enum weft_delivery *delivery);
 
+/* Parses each --header into `headers`, which has space for them. Returns the exit code. */
+int cmd_emit_read_headers(const struct ctl *ctl, struct weft_header *headers);
+
 /* Applies --name, --expiry, --fresh and --will to a new client. Returns the exit code. */
 int cmd_emit_name_session(const struct ctl *ctl, struct weft_client *client);
 

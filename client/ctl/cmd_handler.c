@@ -8,6 +8,7 @@
 #include <string.h>
 #include <sys/wait.h>
 
+#include "client/ctl/cmd_req.h"
 #include "client/ctl/cmd_session.h"
 #include "client/ctl/coverage.h"
 #include "client/ctl/ctl.h"
@@ -16,6 +17,7 @@
 #include "client/ctl/variables.h"
 #include "client/weft_auth.h"
 #include "client/weft_requests.h"
+#include "proto/request.h"
 
 static const struct output_column columns[] = {
     {"kind", "KIND", NULL, OUTPUT_TEXT, false},    {"path", "PATH", NULL, OUTPUT_TEXT, false},
@@ -137,7 +139,18 @@ struct run {
     enum ctl_flag verdict;   /* of `handler auth` */
     uint64_t lasts_ms;       /* lifetime of an allowed login */
     struct variables claims; /* of an allowed login */
+    struct weft_serve_options options;
 };
+
+/* Parses --concurrency. Returns false after reporting an invalid value. */
+static bool read_concurrency(const struct ctl *ctl, struct weft_serve_options *options)
+{
+    uint64_t limit = 0;
+    bool is_valid = ctl_count(ctl, FLAG_CONCURRENCY, "--concurrency", 0,
+                              REGISTRATION_CONCURRENCY_MAX, 0, &limit);
+    options->concurrency = (uint32_t)limit;
+    return is_valid;
+}
 
 static const struct output_column auth_columns[] = {
     {"principal", "PRINCIPAL", NULL, OUTPUT_TEXT, false},
@@ -228,7 +241,7 @@ static int decide_logins(const struct ctl *ctl, struct run *run)
     if (!run_open(run))
         return ctl_report_no_client(ctl);
     enum weft_error error =
-        weft_authenticate_handler(run->client, ctl->words[0], on_login, on_registered, run);
+        weft_serve_logins(run->client, ctl->words[0], &run->options, on_login, on_registered, run);
     int code = error == WEFT_OK ? ctl_stream_follow(&run->stream, run->client)
                                 : output_error_usage("invalid handler name '%s': expected 1 to 64 "
                                                      "bytes without spaces, quotes, commas and /",
@@ -251,6 +264,8 @@ int cmd_handler_run_auth(struct ctl *ctl)
     const char *lasts = ctl_flag(ctl, FLAG_LASTS);
     if (lasts != NULL && (!allows || !values_parse_duration(lasts, &run.lasts_ms)))
         return output_error_usage("--lasts takes a time such as 1h, with --allow, not '%s'", lasts);
+    if (!read_concurrency(ctl, &run.options))
+        return EXIT_USAGE;
     if (!abstains)
         run.verdict = allows ? FLAG_ALLOW : FLAG_DENY;
     int code = variables_parse(&run.claims, "claim", ctl->repeated, ctl->repeated_count);
@@ -275,7 +290,30 @@ int cmd_handler_run_missing(struct ctl *ctl)
 
 /* reply: responds with a fixed value, the request's value, or a shell command's output. At most
  * --jobs commands run at once and --queue requests wait. Further requests are rejected at once, so
- * that their callers need not wait. */
+ * that their callers need not wait. --concurrency applies before these, in the library. */
+
+const struct argp_option cmd_handler_reply_options[] = {
+    {"direct", FLAG_DIRECT, NULL, 0,
+     "serve requests addressed to this session, at exactly that path", 0},
+    {"keys", FLAG_KEYS, "K,..", 0,
+     "pass these sender properties to the command, as JSON in WEFT_PROPERTIES", 0},
+    {"share", FLAG_SHARE, NULL, 0,
+     "balance requests over all handlers of the path, without preferring the caller's node", 0},
+    {"sticky", FLAG_STICKY, NULL, 0, "keep each calling session with one handler of the path", 0},
+    {"concurrency", FLAG_CONCURRENCY, "N", 0,
+     "serve at most N requests at a time; the others go to other handlers, or wait", 0},
+    {"header", 'H', "NAME=VALUE", 0, "add a header to successful responses; may be repeated", 0},
+    {"echo", FLAG_ECHO, NULL, 0, "respond with the request's value", 0},
+    {"command", FLAG_COMMAND, "CMD", 0,
+     "respond with the output of the shell command CMD; the request is its input", 0},
+    {"jobs", FLAG_JOBS, "N", 0, "with --command: run at most N at a time (default and maximum: 64)",
+     0},
+    {"queue", FLAG_QUEUE, "N", 0,
+     "with --command: queue up to N more requests (default 0: they are rejected)", 0},
+    {"type", FLAG_TYPE, "TYPE", 0,
+     "type of the response: string (default), json, int64, double, binary", 0},
+    {0},
+};
 
 enum {
     JOBS_MAX = 64,     /* each has three descriptors and its memory */
@@ -283,6 +321,7 @@ enum {
     POLL_MS = 100,     /* how late a signal or the end of --for may be seen */
     PROPERTY_KEY_BYTES = 129,
     REASON_BYTES = 256,
+    VARIABLE_BYTES_MAX = 128 * 1024 - 32, /* Linux starts no command with a longer variable */
 };
 
 /* A request for a command. */
@@ -292,9 +331,10 @@ struct call {
     uint64_t end_ms; /* its deadline */
     struct weft_session_id sender;
     const char *type;
-    char *path, *properties; /* as the command's environment has them */
+    char *path, *properties, *affinity, *headers; /* as the command's environment has them */
     char *input;
     size_t input_bytes;
+    bool is_cancelled; /* with --concurrency */
 };
 
 struct task {
@@ -307,6 +347,8 @@ struct reply {
     struct stream stream; /* the state of the session */
     struct weft_client *client;
     enum weft_value_type type;
+    struct weft_serve_options options;
+    struct weft_header headers[CTL_REPEATED_MAX]; /* of responses */
     bool is_echo;
     const char *command; /* NULL: none */
     struct weft_value value;
@@ -326,17 +368,33 @@ static const struct output_column reply_columns[] = {
 };
 static const struct output_view view = {OUTPUT_COLUMNS(reply_columns)};
 
+/* Prints a request's outcome. headers: as JSON; NULL or "[]": none. */
 static void write_line(struct reply *reply, struct weft_text path, struct weft_session_id sender,
-                       enum weft_error outcome)
+                       struct weft_text affinity, const char *headers, enum weft_error outcome)
 {
     char id[WEFT_SESSION_ID_BYTES];
     cJSON *line = cJSON_CreateObject();
     values_add_text(line, "path", path);
     cJSON_AddStringToObject(line, "sender", weft_session_id_format(sender, id));
     cJSON_AddStringToObject(line, "outcome", weft_error_name(outcome));
+    if (affinity.bytes > 0)
+        values_add_text(line, "affinity", affinity);
+    if (headers != NULL && strcmp(headers, "[]") != 0)
+        cJSON_AddRawToObject(line, "headers", headers);
     (void)output_stream(&reply->stream.ctl->output, line, &view);
     cJSON_Delete(line);
     reply->answered++;
+}
+
+/* Does the same for a request that is answered in its callback. */
+static void write_incoming(struct reply *reply, const struct weft_incoming *incoming,
+                           enum weft_error outcome)
+{
+    struct weft_rows rows = weft_received_headers(reply->client);
+    char *headers = rows.bytes == 0 ? NULL : values_format_headers(rows);
+    write_line(reply, incoming->path, incoming->sender, weft_received_affinity(reply->client),
+               headers, outcome);
+    cJSON_free(headers);
 }
 
 /* Responds with the value, or fails the request if that is refused. Returns the caller's
@@ -344,7 +402,9 @@ static void write_line(struct reply *reply, struct weft_text path, struct weft_s
 static enum weft_error send_response(const struct reply *reply, uint64_t responder,
                                      const struct weft_value *value)
 {
-    enum weft_error error = weft_respond(reply->client, responder, value);
+    const struct weft_response_options options = {
+        .headers = reply->headers, .headers_count = reply->stream.ctl->repeated_count};
+    enum weft_error error = weft_respond_with(reply->client, responder, value, &options);
     if (error == WEFT_LIMIT_REACHED) {
         error = weft_fail(reply->client, responder, "the response exceeds the node's size limit");
         return error == WEFT_OK ? WEFT_HANDLER_ERROR : error;
@@ -396,14 +456,17 @@ static void call_destroy(struct call **call)
 {
     free((*call)->path);
     free((*call)->input);
+    free((*call)->affinity);
     cJSON_free((*call)->properties);
+    cJSON_free((*call)->headers);
     free(*call);
     *call = NULL;
 }
 
 /* Keeps what the command needs. Returns NULL if there is no memory. */
-static struct call *call_new(const struct weft_incoming *incoming)
+static struct call *call_new(const struct weft_client *client, const struct weft_incoming *incoming)
 {
+    struct weft_text affinity = weft_received_affinity(client);
     char digits[VALUES_DOUBLE_BYTES];
     struct weft_text input = bytes_of(&incoming->value, digits);
     struct call *call = calloc(1, sizeof *call);
@@ -415,9 +478,12 @@ static struct call *call_new(const struct weft_incoming *incoming)
     call->type = values_type_name(incoming->value.type);
     call->path = strndup(incoming->path.data, incoming->path.bytes);
     call->properties = properties_text(incoming->properties);
+    call->affinity = strndup(affinity.bytes == 0 ? "" : affinity.data, affinity.bytes);
+    call->headers = values_format_headers(weft_received_headers(client));
     call->input = malloc(input.bytes + 1);
     call->input_bytes = input.bytes;
-    if (call->path == NULL || call->properties == NULL || call->input == NULL)
+    if (call->path == NULL || call->properties == NULL || call->affinity == NULL ||
+        call->headers == NULL || call->input == NULL)
         call_destroy(&call);
     else if (input.bytes > 0)
         memcpy(call->input, input.data, input.bytes);
@@ -427,7 +493,8 @@ static struct call *call_new(const struct weft_incoming *incoming)
 /* Prints the outcome of a call and frees it. */
 static void call_end(struct reply *reply, struct call **call, enum weft_error outcome)
 {
-    write_line(reply, values_text((*call)->path), (*call)->sender, outcome);
+    write_line(reply, values_text((*call)->path), (*call)->sender, values_text((*call)->affinity),
+               (*call)->headers, outcome);
     call_destroy(call);
 }
 
@@ -438,6 +505,9 @@ static void start_command(struct reply *reply, struct task *task, struct call *c
     (void)setenv("WEFT_PATH", call->path, 1);
     (void)setenv("WEFT_SENDER", weft_session_id_format(call->sender, id), 1);
     (void)setenv("WEFT_TYPE", call->type, 1);
+    (void)setenv("WEFT_AFFINITY", call->affinity, 1);
+    (void)setenv("WEFT_HEADERS", strlen(call->headers) > VARIABLE_BYTES_MAX ? "[]" : call->headers,
+                 1);
     const char *errmsg = job_start(&task->job, reply->command, call->input, call->input_bytes);
     if (errmsg != NULL) {
         (void)snprintf(text, sizeof text, "the command could not be started: %s", errmsg);
@@ -446,6 +516,32 @@ static void start_command(struct reply *reply, struct task *task, struct call *c
     }
     task->call = call;
     task->is_late = false;
+}
+
+/* Ends a call without a result. With --concurrency it must still be answered, to free its place,
+ * but only after its cancellation: an earlier failure could overtake the caller's TIMEOUT. */
+static enum weft_error abandon_call(const struct reply *reply, const struct call *call)
+{
+    if (call->is_cancelled)
+        (void)weft_fail(reply->client, call->responder, "the request has ended");
+    return ctl_now_ms() >= call->end_ms ? WEFT_TIMEOUT : WEFT_CANCELLED;
+}
+
+/* Marks the call of a cancelled request, or answers the request if its call has ended. */
+static void on_cancelled(struct weft_client *client, uint64_t responder, void *user)
+{
+    struct reply *reply = user;
+    struct call *call = reply->first;
+    while (call != NULL && call->responder != responder)
+        call = call->next;
+    for (size_t i = 0; call == NULL && i < JOBS_MAX; i++) {
+        if (reply->tasks[i].call != NULL && reply->tasks[i].call->responder == responder)
+            call = reply->tasks[i].call;
+    }
+    if (call != NULL)
+        call->is_cancelled = true;
+    else
+        (void)weft_fail(client, responder, "the request has ended");
 }
 
 /* Starts queued calls while job slots are free. */
@@ -457,8 +553,8 @@ static void start_waiting(struct reply *reply)
             reply->first = call->next;
             reply->last = reply->first == NULL ? &reply->first : reply->last;
             reply->waiting--;
-            if (ctl_now_ms() >= call->end_ms)
-                call_end(reply, &call, WEFT_TIMEOUT);
+            if (call->is_cancelled || ctl_now_ms() >= call->end_ms)
+                call_end(reply, &call, abandon_call(reply, call));
             else
                 start_command(reply, &reply->tasks[i], call);
         }
@@ -477,7 +573,7 @@ static void reject_request(struct reply *reply, const struct weft_incoming *inco
                            const char *errmsg)
 {
     enum weft_error error = weft_reject(reply->client, incoming->responder, errmsg);
-    write_line(reply, incoming->path, incoming->sender, error == WEFT_OK ? WEFT_REJECTED : error);
+    write_incoming(reply, incoming, error == WEFT_OK ? WEFT_REJECTED : error);
 }
 
 static void accept_call(struct reply *reply, const struct weft_incoming *incoming)
@@ -496,7 +592,7 @@ static void accept_call(struct reply *reply, const struct weft_incoming *incomin
         reject_request(reply, incoming, "this handler has reached its request count");
         return;
     }
-    struct call *call = call_new(incoming);
+    struct call *call = call_new(reply->client, incoming);
     if (call == NULL) {
         reject_request(reply, incoming, "out of memory");
         return;
@@ -515,7 +611,7 @@ static enum weft_error answer_command(const struct reply *reply, struct task *ta
     char text[REASON_BYTES];
     char *memory = NULL;
     if (task->is_late)
-        return WEFT_TIMEOUT;
+        return abandon_call(reply, task->call);
     if (job->is_too_long)
         return fail_request(reply, task->call->responder, "the command printed more than 1 MiB");
     if (WIFSIGNALED(job->status))
@@ -588,8 +684,7 @@ static void on_request(struct weft_client *client, const struct weft_incoming *i
         return;
     }
     const struct weft_value *value = reply->is_echo ? &incoming->value : &reply->value;
-    write_line(reply, incoming->path, incoming->sender,
-               send_response(reply, incoming->responder, value));
+    write_incoming(reply, incoming, send_response(reply, incoming->responder, value));
 }
 
 static void reply_on_registered(struct weft_client *client, enum weft_error error,
@@ -614,7 +709,7 @@ static void on_stopped(struct weft_client *client, enum weft_error error, struct
  * is lost or a second signal arrives. */
 static void drain_requests(struct reply *reply)
 {
-    bool is_direct = ctl_flag(reply->stream.ctl, FLAG_DIRECT) != NULL;
+    bool is_direct = reply->options.is_direct;
     enum { CONFIRM_MS = 1000 };                       /* a hung node must not hold up the exit */
     bool serves_more = reply->stream.ctl->count == 0; /* requests in transit could exceed --count */
     if (serves_more &&
@@ -627,8 +722,8 @@ static void drain_requests(struct reply *reply)
     while ((count_running(reply) > 0 || ctl_now_ms() < reply->stopping_until_ms) &&
            weft_is_open(reply->client) && !ctl_has_second_signal()) {
         wait_for_work(reply);
-        (void)weft_progress(reply->client);
         progress_commands(reply);
+        (void)weft_progress(reply->client); /* last, as it starts what waits in the library */
     }
 }
 
@@ -652,6 +747,21 @@ static int serve_requests(struct reply *reply)
     return EXIT_COMPLETE;
 }
 
+static int read_options(struct reply *reply)
+{
+    const struct ctl *ctl = reply->stream.ctl;
+    struct weft_serve_options *options = &reply->options;
+    options->is_direct = ctl_flag(ctl, FLAG_DIRECT) != NULL;
+    options->is_shared = ctl_flag(ctl, FLAG_SHARE) != NULL;
+    options->is_sticky = ctl_flag(ctl, FLAG_STICKY) != NULL;
+    options->keys = ctl_flag(ctl, FLAG_KEYS);
+    if (options->is_direct && (options->is_shared || options->is_sticky))
+        return output_error_usage(
+            "%s can't be used with --direct: direct requests are addressed to one session",
+            options->is_shared ? "--share" : "--sticky");
+    return read_concurrency(ctl, options) ? cmd_req_read_headers(ctl, reply->headers) : EXIT_USAGE;
+}
+
 static int read_answer(struct reply *reply)
 {
     const struct ctl *ctl = reply->stream.ctl;
@@ -663,9 +773,8 @@ static int read_answer(struct reply *reply)
         return output_error_usage("--type takes string, json, int64, double or binary, not '%s'",
                                   name);
     bool has_value = ctl->words_count > 1;
-    if (ctl_flag(ctl, FLAG_SHARE) != NULL && ctl_flag(ctl, FLAG_DIRECT) != NULL)
-        return output_error_usage(
-            "--share can't be used with --direct: direct requests are addressed to one session");
+    if (read_options(reply) != EXIT_COMPLETE)
+        return EXIT_USAGE;
     if (has_value + reply->is_echo + (reply->command != NULL) != 1)
         return output_error_usage("reply takes one of VALUE, --echo and --command CMD");
     if (!ctl_count(ctl, FLAG_JOBS, "--jobs", 1, JOBS_MAX, JOBS_MAX, &reply->jobs) ||
@@ -691,13 +800,10 @@ static int open_and_serve(struct reply *reply)
     reply->client = ctl_new_client(reply->stream.ctl, &options);
     if (reply->client == NULL)
         return ctl_report_no_client(reply->stream.ctl);
-    const struct weft_handler_options how = {
-        .is_direct = ctl_flag(reply->stream.ctl, FLAG_DIRECT) != NULL,
-        .keys = ctl_flag(reply->stream.ctl, FLAG_KEYS),
-    };
-    bool is_shared = ctl_flag(reply->stream.ctl, FLAG_SHARE) != NULL;
-    enum weft_error error = (is_shared ? weft_handle_shared : weft_handle_with)(
-        reply->client, reply->stream.ctl->words[0], &how, on_request, reply_on_registered, reply);
+    if (reply->options.concurrency > 0)
+        weft_watch_cancelled(reply->client, on_cancelled, reply);
+    enum weft_error error = weft_serve(reply->client, reply->stream.ctl->words[0], &reply->options,
+                                       on_request, reply_on_registered, reply);
     int code = error == WEFT_OK
                    ? serve_requests(reply)
                    : output_error_weft(

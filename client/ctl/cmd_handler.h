@@ -2,6 +2,8 @@
 #ifndef WEFT_CLIENT_CTL_CMD_HANDLER_H
 #define WEFT_CLIENT_CTL_CMD_HANDLER_H
 
+#include <argp.h>
+
 #include "client/ctl/ctl.h"
 
 int cmd_handler_ls(struct ctl *ctl);
@@ -14,5 +16,6 @@ int cmd_handler_run_missing(struct ctl *ctl);
 
 /* Serves requests to a path. */
 int cmd_handler_reply(struct ctl *ctl);
+extern const struct argp_option cmd_handler_reply_options[];
 
 #endif

@@ -4,18 +4,34 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "client/ctl/cmd_emit.h"
 #include "client/ctl/coverage.h"
 #include "client/ctl/ctl.h"
 #include "client/ctl/values.h"
 #include "client/weft_requests.h"
+#include "proto/emit.h"
+#include "proto/request.h"
+
+const struct argp_option cmd_req_options[] = {
+    {"to", FLAG_TO, "ID", 0, "send it to this session, which serves exactly that path", 0},
+    {"filter", 'f', "F", 0, "send it to every matching session in the cluster", 0},
+    {"type", FLAG_TYPE, "TYPE", 0, "type of VALUE: string (default), json, int64, double, binary",
+     0},
+    {"wait", FLAG_WAIT, "TIME", 0, "how long to retry while there is no handler", 0},
+    {"idempotent", FLAG_IDEMPOTENT, NULL, 0,
+     "safe to execute twice: retry if the handler's node is lost", 0},
+    {"affinity", FLAG_AFFINITY, "KEY", 0, "requests with the same KEY reach the same handler", 0},
+    {"header", 'H', "NAME=VALUE", 0, "add a header; may be repeated", 0},
+    {0},
+};
 
 enum { RETRY_PAUSE_MS = 20 }; /* between two attempts of --wait */
 
-struct request {
+struct req {
     struct input value;
     uint64_t wait_ms;
-    struct weft_session_id to; /* none: the handler of the path */
-    struct weft_request_options options;
+    struct weft_call_options options;
+    struct weft_header headers[CTL_REPEATED_MAX];
 };
 
 /* A request to a filter, while its lines come. */
@@ -25,10 +41,50 @@ struct req_stream {
     int code;
 };
 
-static int read_request(const struct ctl *ctl, struct request *request)
+int cmd_req_read_headers(const struct ctl *ctl, struct weft_header *headers)
+{
+    size_t bytes = 0;
+    int code = cmd_emit_read_headers(ctl, headers);
+    for (size_t i = 0; code == EXIT_COMPLETE && i < ctl->repeated_count; i++) {
+        const struct emit_header header = {span_of(headers[i].name.data, headers[i].name.bytes),
+                                           span_of(headers[i].value.data, headers[i].value.bytes)};
+        bytes += 4 + schema_measure(&emit_header_schema, &header);
+        if (!span_is_text(header.name) || !span_is_text(header.value))
+            return output_error_usage("--header is not valid UTF-8");
+        if (request_is_reserved_header(header.name))
+            return output_error_usage(
+                "--header %.*s: names that begin with : or weft- are reserved",
+                (int)header.name.bytes, headers[i].name.data);
+        if (bytes > REQUEST_HEADERS_BYTES_MAX)
+            return output_error_usage("--header: the headers exceed %d KiB",
+                                      REQUEST_HEADERS_BYTES_MAX / 1024);
+    }
+    return code;
+}
+
+static int check_affinity(const struct ctl *ctl)
+{
+    struct span key = span_text(ctl_flag(ctl, FLAG_AFFINITY));
+    if (key.bytes > 0 && (ctl_flag(ctl, FLAG_TO) != NULL || ctl_flag(ctl, FLAG_FILTER) != NULL))
+        return output_error_usage(
+            "--affinity chooses a path's handler, so it can't be used with --to or --filter");
+    if (key.bytes > REQUEST_AFFINITY_BYTES_MAX || !span_is_text(key))
+        return output_error_usage("--affinity takes at most %d bytes of UTF-8",
+                                  REQUEST_AFFINITY_BYTES_MAX);
+    return EXIT_COMPLETE;
+}
+
+static int read_request(const struct ctl *ctl, struct req *request)
 {
     const char *wait = ctl_flag(ctl, FLAG_WAIT), *to = ctl_flag(ctl, FLAG_TO);
-    if (to != NULL && !weft_session_id_parse(to, &request->to))
+    request->options = (struct weft_call_options){
+        .timeout_ms = ctl->timeout_ms,
+        .is_idempotent = ctl_flag(ctl, FLAG_IDEMPOTENT) != NULL,
+        .affinity = ctl_flag(ctl, FLAG_AFFINITY),
+        .headers = request->headers,
+        .headers_count = ctl->repeated_count,
+    };
+    if (to != NULL && !weft_session_id_parse(to, &request->options.to))
         return output_error_usage("--to takes a session ID, as shown by `session ls`, not '%s'",
                                   to);
     if (to != NULL && ctl_flag(ctl, FLAG_FILTER) != NULL)
@@ -39,29 +95,24 @@ static int read_request(const struct ctl *ctl, struct request *request)
             "--raw writes a single response, so it can't be used with --filter");
     if (wait != NULL && !values_parse_duration(wait, &request->wait_ms))
         return output_error_usage("--wait takes a time such as 500ms, 10s or 5m, not '%s'", wait);
-    request->options = (struct weft_request_options){
-        .timeout_ms = ctl->timeout_ms,
-        .is_idempotent = ctl_flag(ctl, FLAG_IDEMPOTENT) != NULL,
-    };
+    if (check_affinity(ctl) != EXIT_COMPLETE ||
+        cmd_req_read_headers(ctl, request->headers) != EXIT_COMPLETE)
+        return EXIT_USAGE;
     return values_input_read(ctl, 1, &request->value);
 }
 
-static const struct weft_value *value_of(const struct request *request)
+static const struct weft_value *value_of(const struct req *request)
 {
     return request->value.is_present ? &request->value.value : NULL;
 }
 
 /* Sends the request, retrying until there is a handler or --wait expires. */
-static const struct weft_response *send_request(const struct ctl *ctl,
-                                                const struct request *request, uint64_t end_ms)
+static const struct weft_response *send_request(const struct ctl *ctl, const struct req *request,
+                                                uint64_t end_ms)
 {
     for (;;) {
-        const struct weft_response *response =
-            request->to.instance != 0 || request->to.serial != 0
-                ? weft_request_to_wait(ctl->client, request->to, ctl->words[0], value_of(request),
-                                       &request->options)
-                : weft_request_wait(ctl->client, ctl->words[0], value_of(request),
-                                    &request->options);
+        const struct weft_response *response = weft_request_with_wait(
+            ctl->client, ctl->words[0], value_of(request), &request->options);
         uint64_t now_ms = ctl_now_ms();
         bool may_come = response->outcome == WEFT_NO_HANDLER || response->outcome == WEFT_OFFLINE;
         if (!may_come || now_ms + RETRY_PAUSE_MS > end_ms)
@@ -83,6 +134,13 @@ static struct weft_text response_message(const struct weft_response *response)
     return values_text(weft_error_sentence(response->outcome));
 }
 
+/* Adds the headers of the response or part just received, if it has any. */
+static void add_headers(cJSON *object, const struct weft_client *client)
+{
+    if (weft_received_headers(client).bytes > 0)
+        values_add_headers(object, weft_received_headers(client));
+}
+
 static bool write_document(const struct ctl *ctl, const struct weft_response *response)
 {
     static const struct output_column columns[] = {
@@ -99,6 +157,7 @@ static bool write_document(const struct ctl *ctl, const struct weft_response *re
         values_add(document, &response->value);
     cJSON_AddNumberToObject(document, "took_us", (double)response->took_us);
     values_add_text(document, "message", response_message(response));
+    add_headers(document, ctl->client);
     bool is_written = output_write(&ctl->output, document, &view);
     cJSON_Delete(document);
     return is_written;
@@ -158,6 +217,7 @@ static void on_part(struct weft_client *client, const struct weft_part *part, vo
     values_add_text(line, "message", part->message);
     if (weft_part_name(client).bytes > 0)
         values_add_text(line, "name", weft_part_name(client));
+    add_headers(line, client);
     (void)output_stream(&stream->ctl->output, line,
                         stream->ctl->output.format == OUTPUT_CSV ? &part_view : &named_part_view);
     cJSON_Delete(line);
@@ -221,15 +281,15 @@ static void on_end(struct weft_client *client, const struct weft_end *end, void 
                                            : EXIT_COMPLETE;
 }
 
-static int send_to_filter(struct ctl *ctl, const struct request *request, const char *filter)
+static int send_to_filter(struct ctl *ctl, const struct req *request, const char *filter)
 {
     static const struct weft_matching_calls calls = {.part = on_part, .end = on_end};
     struct req_stream stream = {.ctl = ctl};
     if (filter[0] == '\0') /* the library would report an invalid argument */
         return output_error_weft(WEFT_INVALID_FILTER, values_text(""), 0, 0);
     enum weft_error error =
-        weft_request_matching(ctl->client, filter, ctl->words[0], value_of(request),
-                              &request->options, &calls, &stream, NULL);
+        weft_request_matching_with(ctl->client, filter, ctl->words[0], value_of(request),
+                                   &request->options, &calls, &stream, NULL);
     if (error != WEFT_OK)
         return output_error_weft(
             error, values_text(error == WEFT_INVALID_PATH ? CTL_PATH_RULE : ""), 0, 0);
@@ -240,7 +300,7 @@ static int send_to_filter(struct ctl *ctl, const struct request *request, const 
 
 int cmd_req_run(struct ctl *ctl)
 {
-    struct request request = {.wait_ms = 0};
+    struct req request = {.wait_ms = 0};
     uint64_t started_ms = ctl_now_ms();
     int code = read_request(ctl, &request);
     if (code == EXIT_COMPLETE) {

@@ -148,27 +148,6 @@ static void on_value(struct weft_client *client, const struct weft_topic_value *
     ctl_stream_write(stream, line, choose_view(stream->ctl));
 }
 
-/* Adds the headers as pairs, since names may repeat. Correlation data is in base64. */
-static void add_headers(cJSON *line, struct weft_rows rows)
-{
-    static const char binary[] = ":correlation";
-    cJSON *headers = cJSON_CreateArray();
-    for (struct weft_header header; weft_next_header(&rows, &header);) {
-        bool is_binary = header.name.bytes == sizeof binary - 1 &&
-                         memcmp(header.name.data, binary, sizeof binary - 1) == 0;
-        char *base64 = is_binary ? values_base64(header.value.data, header.value.bytes) : NULL;
-        cJSON *pair = cJSON_CreateArray();
-        values_append_text(pair, header.name);
-        values_append_text(pair, base64 == NULL ? header.value : values_text(base64));
-        cJSON_AddItemToArray(headers, pair);
-        free(base64);
-    }
-    char *text = cJSON_PrintUnformatted(headers); /* raw, so that tables and CSV show it too */
-    cJSON_AddRawToObject(line, "headers", text == NULL ? "[]" : text);
-    cJSON_free(text);
-    cJSON_Delete(headers);
-}
-
 static void on_emitted(struct weft_client *client, const struct weft_emitted *message, void *user)
 {
     struct stream *stream = user;
@@ -179,7 +158,7 @@ static void on_emitted(struct weft_client *client, const struct weft_emitted *me
                       ? bare_line("removed", topic.path, topic.version, NULL)
                       : value_line(message->is_emitted ? "emitted" : "value", &topic);
     cJSON_AddNumberToObject(line, "delivery", message->delivery);
-    add_headers(line, message->headers);
+    values_add_headers(line, message->headers);
     const struct weft_text principal = weft_emitted_principal(client);
     if (principal.bytes > 0 && (message->is_emitted || message->is_replay))
         values_add_text(line, "principal", principal);

@@ -147,26 +147,16 @@ static const struct argp_option conflate_options[] = {
         "retry", FLAG_RETRY, NULL, 0, "retry until --timeout, without duplicates", 0               \
     }
 
-static const struct argp_option req_options[] = {
-    {"to", FLAG_TO, "ID", 0, "send it to this session, which serves exactly that path", 0},
-    {"filter", 'f', "F", 0, "send it to every matching session in the cluster", 0},
-    {"type", FLAG_TYPE, "TYPE", 0, "type of VALUE: string (default), json, int64, double, binary",
-     0},
-    {"wait", FLAG_WAIT, "TIME", 0, "how long to retry while there is no handler", 0},
-    {"idempotent", FLAG_IDEMPOTENT, NULL, 0,
-     "safe to execute twice: retry if the handler's node is lost", 0},
-    {0},
-};
-
 static const struct argp_option auth_options[] = {
     {"allow", FLAG_ALLOW, NULL, 0, "accept all clients, with the principal they claim", 0},
     {"deny", FLAG_DENY, NULL, 0, "reject all clients", 0},
     {"abstain", FLAG_ABSTAIN, NULL, 0, "defer to the next step of the chain", 0},
     {"role", FLAG_ROLE, "R,..", 0, "with --allow: roles to assign", 0},
+    {"roles", 0, NULL, OPTION_ALIAS | OPTION_HIDDEN, NULL, 0},
     {"claim", FLAG_CLAIM, "K=V,..", 0, "with --allow: a claim to assign; may be repeated", 0},
     {"lasts", FLAG_LASTS, "TIME", 0,
      "with --allow: login lifetime, such as 1h; clients renew it (default: unlimited)", 0},
-    {"roles", 0, NULL, OPTION_ALIAS | OPTION_HIDDEN, NULL, 0},
+    {"concurrency", FLAG_CONCURRENCY, "N", 0, "decide at most N logins at a time", 0},
     {0},
 };
 
@@ -195,25 +185,6 @@ static const struct argp_option grant_ls_options[] = {
 static const struct argp_option passwd_options[] = {
     {"role", FLAG_ROLE, "R,..", 0, "the roles of the principal", 0},
     {"roles", 0, NULL, OPTION_ALIAS | OPTION_HIDDEN, NULL, 0},
-    {0},
-};
-
-static const struct argp_option reply_options[] = {
-    {"direct", FLAG_DIRECT, NULL, 0,
-     "serve requests addressed to this session, at exactly that path", 0},
-    {"keys", FLAG_KEYS, "K,..", 0,
-     "pass these sender properties to the command, as JSON in WEFT_PROPERTIES", 0},
-    {"share", FLAG_SHARE, NULL, 0,
-     "balance requests over all handlers of the path, without preferring the caller's node", 0},
-    {"echo", FLAG_ECHO, NULL, 0, "respond with the request's value", 0},
-    {"command", FLAG_COMMAND, "CMD", 0,
-     "respond with the output of the shell command CMD; the request is its input", 0},
-    {"jobs", FLAG_JOBS, "N", 0, "with --command: run at most N at a time (default and maximum: 64)",
-     0},
-    {"queue", FLAG_QUEUE, "N", 0,
-     "with --command: queue up to N more requests (default 0: they are rejected)", 0},
-    {"type", FLAG_TYPE, "TYPE", 0,
-     "type of the response: string (default), json, int64, double, binary", 0},
     {0},
 };
 
@@ -579,27 +550,32 @@ static const struct subcommand subcommands[] = {
      "  weftctl req --wait 5s greet Ada\n"
      "  weftctl req --type json orders/new '{\"item\": \"tea\"}'\n"
      "  weftctl req store - <file\n"
+     "  weftctl req --affinity customer-7 -H tenant=acme cart/add tea -o json\n"
      "  weftctl req --to 6731a0c19e02b7d4-99c2f3a1b2c3d4e5 chat hello\n"
      "  weftctl req -f \"tier is 'gold'\" chat hello -o jsonl\n"
      "  weftctl req --raw logo.png >logo.png\n\n"
      "VALUE - is standard input, unmodified. Without --raw, binary responses are printed as "
-     "base64. Put -- before a VALUE that begins with -. With -f: one line per session, then "
+     "base64. JSON output has `headers` if the response has any. Put -- before a VALUE that begins "
+     "with -. With -f: one line per session, then "
      "{end:true,..}; exit 3: nothing matched; 4: some sessions have no outcome.\n",
-     req_options, cmd_req_run},
+     cmd_req_options, cmd_req_run},
     {"reply", NULL, "PATH VALUE | PATH --echo | PATH --command CMD", 1, 2, SUBCOMMAND_STREAM,
      "serve a path: respond to requests from the whole cluster",
      "  weftctl reply greet 'hello to you'\n"
      "  weftctl reply echo --echo\n"
      "  weftctl reply shout --command 'tr a-z A-Z'\n"
      "  weftctl reply time --command date --count 1\n"
+     "  weftctl reply resize --command ./resize.sh --concurrency 4\n"
      "  weftctl reply chat --direct hello\n\n"
-     "A command receives the request on standard input, and WEFT_PATH, WEFT_SENDER and WEFT_TYPE "
-     "in its environment. Commands run concurrently. If one does not exit with 0, the response is "
+     "A command receives the request on standard input, and WEFT_PATH, WEFT_SENDER, WEFT_TYPE, "
+     "WEFT_AFFINITY and WEFT_HEADERS (JSON pairs) in its environment. Commands run concurrently; "
+     "--jobs and --queue apply to the requests that --concurrency admits. "
+     "If a command does not exit with 0, the response is "
      "HANDLER_ERROR. The last newline of its output is removed, except with --type binary. At its "
      "request's deadline a command receives SIGTERM, then SIGKILL. On SIGINT or SIGTERM, weftctl "
      "stops accepting requests and exits once those in flight are complete; a second signal stops "
      "it immediately.\n",
-     reply_options, cmd_handler_reply},
+     cmd_handler_reply_options, cmd_handler_reply},
     {"topic", "ls", "[SELECTOR]", 0, 1, SUBCOMMAND_LISTING, "list topics",
      "  weftctl topic ls\n"
      "  weftctl topic ls 'prices/**' -o wide\n"

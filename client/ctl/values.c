@@ -12,6 +12,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "client/weft_emit.h"
 #include "common/array.h"
 #include "common/base64.h"
 #include "common/text_file.h"
@@ -571,4 +572,30 @@ int values_read_password(const char *path, char password[CREDENTIALS_BYTES_MAX],
     *bytes -= mark;
     memmove(password, password + mark, *bytes);
     return EXIT_COMPLETE;
+}
+
+char *values_format_headers(struct weft_rows rows)
+{
+    static const char binary[] = ":correlation";
+    cJSON *headers = cJSON_CreateArray();
+    for (struct weft_header header; weft_next_header(&rows, &header);) {
+        bool is_binary = header.name.bytes == sizeof binary - 1 &&
+                         memcmp(header.name.data, binary, sizeof binary - 1) == 0;
+        char *base64 = is_binary ? values_base64(header.value.data, header.value.bytes) : NULL;
+        cJSON *pair = cJSON_CreateArray();
+        values_append_text(pair, header.name);
+        values_append_text(pair, base64 == NULL ? header.value : values_text(base64));
+        cJSON_AddItemToArray(headers, pair);
+        free(base64);
+    }
+    char *text = cJSON_PrintUnformatted(headers);
+    cJSON_Delete(headers);
+    return text;
+}
+
+void values_add_headers(cJSON *object, struct weft_rows rows)
+{
+    char *text = values_format_headers(rows); /* raw, so that tables and CSV show it too */
+    cJSON_AddRawToObject(object, "headers", text == NULL ? "[]" : text);
+    cJSON_free(text);
 }

@@ -112,4 +112,11 @@ void values_input_clear(struct input *input);
  * terminal does not echo. Returns EXIT_COMPLETE, or an exit code after reporting the error. */
 int values_read_password(const char *path, char password[CREDENTIALS_BYTES_MAX], size_t *bytes);
 
+/* Returns headers as a JSON array of pairs, since names may repeat. Correlation data is in base64.
+ * Free it with cJSON_free; NULL without memory. */
+char *values_format_headers(struct weft_rows rows);
+
+/* Adds that array as "headers". */
+void values_add_headers(cJSON *object, struct weft_rows rows);
+
 #endif

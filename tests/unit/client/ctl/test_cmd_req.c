@@ -2,6 +2,7 @@
 #include <criterion/criterion.h>
 
 #include <pthread.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -146,4 +147,29 @@ Test(cmd_req, an_empty_filter_is_no_filter)
     play_run(&play, "-s $S session close --filter=");
     cr_assert_eq(play.code, EXIT_ERROR);
     cr_assert_str_eq(play.err, message);
+}
+
+Test(cmd_req, invalid_keys_headers_and_limits_are_usage_errors)
+{
+    static const char *const words[][2] = {
+        {"req echo -H x", "--header takes NAME=VALUE"},
+        {"req echo -H Weft-Id=1",
+         "--header Weft-Id: names that begin with : or weft- are reserved"},
+        {"req echo -H x=\xff", "--header is not valid UTF-8"},
+        {"req echo --affinity k -f all", "can't be used with --to or --filter"},
+        {"req echo --affinity \xff", "--affinity takes at most 256 bytes of UTF-8"},
+        {"reply echo x -H :a=1", "reserved"},
+        {"reply echo x --sticky --direct", "--sticky can't be used with --direct"},
+        {"reply echo x --concurrency 65536", "--concurrency"},
+        {"handler auth db --deny --concurrency many", "--concurrency"},
+        {"handler auth db --deny --roles admin", "--role needs --allow"},
+    };
+    struct play play;
+    for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
+        char line[128];
+        (void)snprintf(line, sizeof line, "-s $S %s", words[i][0]);
+        play_run(&play, line);
+        cr_assert_eq(play.code, EXIT_USAGE, "%s: %s", line, play.err);
+        cr_assert_not_null(strstr(play.err, words[i][1]), "%s: %s", line, play.err);
+    }
 }
