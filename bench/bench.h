@@ -8,6 +8,7 @@
 
 #include "bench/histogram.h"
 #include "client/weft.h"
+#include "client/weft_emit.h"
 
 enum {
     BENCH_NODES_MAX = 64,
@@ -17,6 +18,8 @@ enum {
     BENCH_PROPERTIES = 32,
     BENCH_SPAWN_MAX = 32,
     BENCH_RUNS_MAX = 25,
+    BENCH_POOL_MAX = 1000,
+    BENCH_PHASES_MAX = 8,
 };
 
 enum bench_route {
@@ -40,6 +43,27 @@ enum bench_exit { BENCH_PASSED = 0, BENCH_FAILED = 1, BENCH_USAGE = 2, BENCH_NOT
 
 /* `scale` and `capacity` run a workload several times. */
 enum bench_mode { MODE_SINGLE, MODE_SCALE, MODE_CAPACITY };
+
+struct bench_phase {
+    double rate; /* 0: closed loop */
+    uint64_t duration_ns;
+};
+
+/* The workers of --pool, and their load. */
+struct bench_pool {
+    uint32_t workers; /* 0: the run has no pool */
+    bool has_options; /* one that needs --pool was given */
+    uint32_t jobs;    /* that a worker runs at a time */
+    bool declares_concurrency;
+    uint64_t service_ns; /* of a job; the mean if is_exponential */
+    bool is_exponential;
+    uint32_t failing;     /* the first so many workers fail .. */
+    double failure_share; /* .. this share of their jobs */
+    uint64_t replace_ns;  /* between two replacements of a worker; 0: none */
+    uint32_t caller_nodes;
+    struct bench_phase phases[BENCH_PHASES_MAX];
+    uint32_t phases_count;
+};
 
 struct bench_settings {
     const struct workload *workload;
@@ -85,6 +109,12 @@ struct bench_settings {
     const char *payload_file;  /* NULL: payloads are generated */
     struct weft_value payload; /* its content */
     uint64_t secret; /* in the credentials of auth; unlike the seed, no other client can see it */
+    /* of req: */
+    const char *affinity; /* NULL: requests have no key */
+    uint32_t keys;        /* random ones; 0: `affinity` is the key */
+    struct weft_header headers[BENCH_PROPERTIES];
+    uint32_t headers_count;
+    struct bench_pool pool; /* also of nats */
     /* of scale and capacity: */
     uint32_t sizes[BENCH_SPAWN_MAX], sizes_count; /* of the clusters, ascending */
     uint32_t runs_per_size;
@@ -123,6 +153,11 @@ const char *report_transport_name(enum bench_transport transport);
 static inline uint32_t bench_descriptors(const struct bench_settings *settings)
 {
     return settings->transport == TRANSPORT_ZMQ ? 3 : 1;
+}
+
+static inline uint64_t bench_timeout_ns(const struct bench_settings *settings)
+{
+    return settings->timeout_ms * UINT64_C(1000000);
 }
 
 static inline bool bench_is(const struct bench_settings *settings, const char *workload)

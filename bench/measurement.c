@@ -9,8 +9,8 @@
 #include "bench/worker.h"
 
 static const uint64_t HEAD_START_NS = 50000000; /* so that all processes begin together */
-/* NATS confirms a subscription before the other servers know it. */
-static const uint64_t NATS_HEAD_START_NS = 500000000;
+/* A server confirms a NATS subscription, or a worker of a pool, before the others know it. */
+static const uint64_t LONG_HEAD_START_NS = 500000000;
 
 static const struct worker_report *report_of(const struct measurement *measurement, uint32_t number)
 {
@@ -60,9 +60,9 @@ static bool warm_up(struct measurement *measurement)
     const struct bench_settings *settings = measurement->settings;
     if (settings->warmup_ns == 0)
         measurement_read_meter(measurement);
-    const struct worker_start command = {machine_now_ns() + (settings->protocol == PROTOCOL_NATS
-                                                                 ? NATS_HEAD_START_NS
-                                                                 : HEAD_START_NS)};
+    bool waits_long = settings->protocol == PROTOCOL_NATS || settings->pool.workers > 0;
+    const struct worker_start command = {machine_now_ns() +
+                                         (waits_long ? LONG_HEAD_START_NS : HEAD_START_NS)};
     measurement->measure_ns = command.start_ns + settings->warmup_ns;
     if (!procs_command(measurement->procs, &command, sizeof command))
         return false;

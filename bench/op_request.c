@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "bench/call_options.h"
 #include "bench/machine.h"
 #include "bench/payload.h"
 #include "bench/requesters.h"
@@ -46,11 +47,18 @@ static void on_request(struct weft_client *client, const struct weft_incoming *i
 
 /* ---- to a path ---- */
 
-static enum weft_error send_echo(struct call *call, const struct weft_value *payload)
+static enum weft_error send_to_path(struct call *call, const char *path,
+                                    const struct weft_value *payload)
 {
     const struct requester *requester = call->requester;
-    return weft_request(requester->client, requester->requesters->paths[call->node], payload, NULL,
-                        on_response, call, NULL);
+    const struct bench_settings *settings = requester->requesters->settings;
+    return call_options_request(settings, call->sequence * settings->clients + requester->number,
+                                requester->client, path, payload, on_response, call);
+}
+
+static enum weft_error send_echo(struct call *call, const struct weft_value *payload)
+{
+    return send_to_path(call, call->requester->requesters->paths[call->node], payload);
 }
 
 static enum weft_error serve_echo(struct responder *responder)
@@ -63,9 +71,8 @@ static enum weft_error serve_echo(struct responder *responder)
 static enum weft_error send_external(struct call *call, const struct weft_value *payload)
 {
     const struct bench_settings *settings = call->requester->requesters->settings;
-    return weft_request(call->requester->client, settings->path,
-                        settings->payload_file != NULL ? &settings->payload : payload, NULL,
-                        on_response, call, NULL);
+    return send_to_path(call, settings->path,
+                        settings->payload_file != NULL ? &settings->payload : payload);
 }
 
 const struct operation op_request_echo = {

@@ -2,19 +2,19 @@
 
 #include <argp.h>
 #include <errno.h>
-#include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/random.h>
 
+#include "bench/argument.h"
 #include "bench/compare.h"
 #include "bench/login.h"
 #include "bench/payload.h"
 #include "bench/payload_file.h"
+#include "bench/pool_settings.h"
 #include "bench/settings.h"
 #include "bench/workload.h"
-#include "common/units.h"
 
 enum option_key {
     KEY_SERVERS = 's',
@@ -68,6 +68,7 @@ enum option_key {
     KEY_RUNS_PER_SIZE,
     KEY_SVG,
     KEY_P99,
+    KEY_HELP,
 };
 
 enum { TOPICS_MAX = 100000, PUBLISHERS_MAX = 1000000, DEVICES_MAX = 100000000 };
@@ -174,6 +175,8 @@ static const struct argp_option options[] = {
     {"n", 0, NULL, OPTION_ALIAS | OPTION_HIDDEN, NULL, 0}, /* ambiguous since --nodes */
     {"seed", KEY_SEED, "N", 0, "random seed (default: chosen at random)", 0},
     {"json", KEY_JSON, "FILE", 0, "also write the result as JSON; '-' is standard output", 0},
+    {"j", 0, NULL, OPTION_ALIAS | OPTION_HIDDEN, NULL, 0}, /* ambiguous since --jobs */
+    {"he", KEY_HELP, NULL, OPTION_HIDDEN, NULL, 0},        /* since --header */
     {"compare", KEY_COMPARE, "OLD.json", 0,
      "also print ratios against the JSON result of an earlier run", 0},
     {"procs", KEY_PROCS, "N", 0,
@@ -194,6 +197,7 @@ static const struct argp_option options[] = {
      "req --path: the payload; *.json is sent as JSON, *.txt as a string, and others as binary, "
      "unless --payload names a type",
      0},
+    {"f", 0, NULL, OPTION_ALIAS | OPTION_HIDDEN, NULL, 0}, /* ambiguous since --failing */
     {"pipeline", KEY_PIPELINE, "N", 0,
      "closed loop: outstanding requests or updates per caller or publisher (default 1)", 0},
     {"size", KEY_SIZE, "BYTES", 0,
@@ -246,6 +250,7 @@ static const struct argp_option options[] = {
      "conn: hold the sessions open until SIGINT or SIGTERM, or for this long; prints 'holding N "
      "sessions' on standard error; fleet: run until then, instead of --duration",
      0},
+    {"rep", KEY_RUNS, "N", OPTION_HIDDEN, NULL, 0}, /* ambiguous since --replace */
     {NULL, 0, NULL, 0,
      "Options of fleet, besides --size, --timeout, --mqtt-version and --hold:", 5},
     {"connected", KEY_CONNECTED, "N", 0, "devices that are connected at a time (default 1000)", 0},
@@ -267,26 +272,6 @@ static const struct argp_option options[] = {
      "capacity: the latency limit, such as 5ms or 0.5ms; the search begins at --rate", 0},
     {0},
 };
-
-static double parse_number(struct argp_state *state, const char *text, const char *what,
-                           double least, double most)
-{
-    char *end = NULL;
-    errno = 0;
-    double value = strtod(text, &end);
-    if (errno != 0 || end == text || *end != '\0' || !isfinite(value) || value < least ||
-        value > most)
-        argp_error(state, "%s takes a number from %.0f to %.0f, not '%s'", what, least, most, text);
-    return value;
-}
-
-static uint64_t parse_duration_ns(struct argp_state *state, const char *text, const char *what)
-{
-    uint64_t ns = 0;
-    if (!units_parse_duration(text, UNITS_FLOAT_NS, &ns))
-        argp_error(state, "%s takes a time such as 500ms, 10s or 5m, not '%s'", what, text);
-    return ns;
-}
 
 static enum bench_route parse_route(struct argp_state *state, const char *text)
 {
@@ -367,13 +352,14 @@ static error_t parse_calls_and_modes(int key, const char *text, struct argp_stat
         parse_sizes(state, text, settings);
         return 0;
     case KEY_RUNS_PER_SIZE:
-        settings->runs_per_size = (uint32_t)parse_number(state, text, "--runs", 1, BENCH_RUNS_MAX);
+        settings->runs_per_size =
+            (uint32_t)argument_number(state, text, "--runs", 1, BENCH_RUNS_MAX);
         return 0;
     case KEY_SVG:
         settings->svg_file = text;
         return 0;
     case KEY_P99:
-        settings->p99_ns = parse_duration_ns(state, text, "--p99");
+        settings->p99_ns = argument_time_ns(state, text, "--p99");
         return 0;
     default:
         return ARGP_ERR_UNKNOWN;
@@ -393,7 +379,7 @@ static error_t parse_traffic(int key, const char *text, struct argp_state *state
         argp_error(state, "--shape takes pairs, fanout or shared, not '%s'", text);
         return 0;
     case KEY_QOS:
-        settings->level = (uint32_t)parse_number(state, text, "--qos", 0, 2);
+        settings->level = (uint32_t)argument_number(state, text, "--qos", 0, 2);
         return 0;
     case KEY_MQTT_VERSION:
         if (strcmp(text, "5") != 0 && strcmp(text, "3.1.1") != 0)
@@ -404,7 +390,7 @@ static error_t parse_traffic(int key, const char *text, struct argp_state *state
         settings->is_persistent = true;
         return 0;
     case KEY_SPARE:
-        settings->spare = (uint32_t)parse_number(state, text, "--spare", 0, BENCH_NODES_MAX);
+        settings->spare = (uint32_t)argument_number(state, text, "--spare", 0, BENCH_NODES_MAX);
         return 0;
     case KEY_USER:
         settings->user = text;
@@ -420,10 +406,10 @@ static error_t parse_traffic(int key, const char *text, struct argp_state *state
         settings->uses_tls = true;
         return 0;
     case KEY_CONNECTED:
-        settings->connected = (uint32_t)parse_number(state, text, "--connected", 1, DEVICES_MAX);
+        settings->connected = (uint32_t)argument_number(state, text, "--connected", 1, DEVICES_MAX);
         return 0;
     case KEY_INTERVAL:
-        settings->interval_ns = parse_duration_ns(state, text, "--interval");
+        settings->interval_ns = argument_time_ns(state, text, "--interval");
         if (settings->interval_ns < SECOND_NS / 10)
             argp_error(state, "--interval must be at least 100ms, not '%s'", text);
         return 0;
@@ -443,42 +429,42 @@ static error_t parse_size(int key, char *text, struct argp_state *state)
     struct bench_settings *settings = ((struct arguments *)state->input)->settings;
     switch (key) {
     case KEY_CLIENTS:
-        settings->clients = (uint32_t)parse_number(state, text, "--clients", 1, DEVICES_MAX);
+        settings->clients = (uint32_t)argument_number(state, text, "--clients", 1, DEVICES_MAX);
         return 0;
     case KEY_SPAWN:
-        settings->spawn = (uint32_t)parse_number(state, text, "--spawn", 1, BENCH_SPAWN_MAX);
+        settings->spawn = (uint32_t)argument_number(state, text, "--spawn", 1, BENCH_SPAWN_MAX);
         return 0;
     case KEY_RUNS:
-        settings->runs = (uint32_t)parse_number(state, text, "--repeat", 1, 1e6);
+        settings->runs = (uint32_t)argument_number(state, text, "--repeat", 1, 1e6);
         return 0;
     case KEY_PROCS:
-        settings->procs = (uint32_t)parse_number(state, text, "--procs", 1, BENCH_PROCS_MAX);
+        settings->procs = (uint32_t)argument_number(state, text, "--procs", 1, BENCH_PROCS_MAX);
         return 0;
     case KEY_PUBLISHERS:
         settings->publishers =
-            (uint32_t)parse_number(state, text, "--publishers", 1, PUBLISHERS_MAX);
+            (uint32_t)argument_number(state, text, "--publishers", 1, PUBLISHERS_MAX);
         return 0;
     case KEY_TOPICS:
-        settings->topics = (uint32_t)parse_number(state, text, "--topics", 1, TOPICS_MAX);
+        settings->topics = (uint32_t)argument_number(state, text, "--topics", 1, TOPICS_MAX);
         return 0;
     case KEY_HANDLERS:
-        settings->handlers = (uint32_t)parse_number(state, text, "--handlers", 1, 1000);
+        settings->handlers = (uint32_t)argument_number(state, text, "--handlers", 1, 1000);
         return 0;
     case KEY_RATE:
-        settings->rate = parse_number(state, text, "--rate", 1, 1e8);
+        settings->rate = argument_number(state, text, "--rate", 1, 1e8);
         return 0;
     case KEY_PIPELINE:
-        settings->pipeline = (uint32_t)parse_number(state, text, "--pipeline", 1, 65536);
+        settings->pipeline = (uint32_t)argument_number(state, text, "--pipeline", 1, 65536);
         return 0;
     case KEY_SIZE:
         settings->size_bytes =
-            (uint32_t)parse_number(state, text, "--size", PAYLOAD_BYTES_MIN, PAYLOAD_BYTES_MAX);
+            (uint32_t)argument_number(state, text, "--size", PAYLOAD_BYTES_MIN, PAYLOAD_BYTES_MAX);
         return 0;
     case KEY_NUMBER:
-        settings->number = (uint64_t)parse_number(state, text, "--number", 1, 1e12);
+        settings->number = (uint64_t)argument_number(state, text, "--number", 1, 1e12);
         return 0;
     case KEY_MAX_FAILED:
-        settings->failed_percent_max = parse_number(state, text, "--max-failed", 0, 100);
+        settings->failed_percent_max = argument_number(state, text, "--max-failed", 0, 100);
         return 0;
     default: /* not one of the sizes */
         return parse_traffic(key, text, state);
@@ -491,17 +477,17 @@ static error_t parse_time(int key, char *text, struct argp_state *state)
     struct bench_settings *settings = arguments->settings;
     switch (key) {
     case KEY_DURATION:
-        settings->duration_ns = parse_duration_ns(state, text, "--duration");
+        settings->duration_ns = argument_time_ns(state, text, "--duration");
         settings->has_duration = true;
         return 0;
     case KEY_WARMUP:
-        settings->warmup_ns = parse_duration_ns(state, text, "--warmup");
+        settings->warmup_ns = argument_time_ns(state, text, "--warmup");
         return 0;
     case KEY_HOLD:
-        settings->hold_ns = text == NULL ? UINT64_MAX : parse_duration_ns(state, text, "--hold");
+        settings->hold_ns = text == NULL ? UINT64_MAX : argument_time_ns(state, text, "--hold");
         return 0;
     case KEY_TIMEOUT:
-        settings->timeout_ms = (uint32_t)(parse_duration_ns(state, text, "--timeout") / 1000000);
+        settings->timeout_ms = (uint32_t)(argument_time_ns(state, text, "--timeout") / 1000000);
         if (settings->timeout_ms < 1 || settings->timeout_ms > 300000)
             argp_error(state, "--timeout must be from 1ms to 5m, not '%s'", text);
         return 0;
@@ -557,7 +543,7 @@ static error_t parse_option(int key, char *text, struct argp_state *state)
         settings->checks = true;
         return 0;
     case KEY_SEED:
-        settings->seed = (uint64_t)parse_number(state, text, "--seed", 0, 9e15);
+        settings->seed = (uint64_t)argument_number(state, text, "--seed", 0, 9e15);
         arguments->has_seed = true;
         return 0;
     case KEY_JSON:
@@ -583,6 +569,12 @@ static error_t parse_option(int key, char *text, struct argp_state *state)
         return 0;
     case KEY_RECONNECT:
         settings->reconnects = true;
+        return 0;
+    case KEY_HELP:
+        argp_state_help(state, stdout, ARGP_HELP_STD_HELP);
+        return 0;
+    case ARGP_KEY_INIT:
+        state->child_inputs[0] = settings;
         return 0;
     case ARGP_KEY_ARG:
         parse_argument(state, text, settings);
@@ -713,6 +705,8 @@ static const char *validate_options(const struct arguments *arguments)
 {
     const struct bench_settings *settings = arguments->settings;
     const char *problem = validate_applicable(arguments);
+    if (problem == NULL)
+        problem = pool_settings_validate(settings);
     if (problem != NULL)
         return problem;
     if (arguments->servers != NULL && settings->spawn > 0)
@@ -773,7 +767,9 @@ static void finish_options(struct arguments *arguments)
 
 void options_parse(int count, char **words, struct bench_settings *settings)
 {
+    static const struct argp_child children[] = {{.argp = &pool_settings_parser}, {0}};
     static const struct argp parser = {
+        .children = children,
         .options = options,
         .parser = parse_option,
         .args_doc =
@@ -798,6 +794,8 @@ void options_parse(int count, char **words, struct bench_settings *settings)
                "  weftbench req -s :7310,:7320,:7330 -c 50 -r 20000 -d 30s --route remote --check\n"
                "  weftbench req --spawn 3 -c 1 -P 64 -z 64 --route remote --check --json new.json "
                "--compare old.json\n"
+               "  weftbench req --spawn 3 --pool 12 --service-time exp:50ms --concurrency "
+               "--timeout 2s --phases 480:30s,120:10s\n"
                "  weftbench pubsub --spawn 3 -c 3000 -r 20 -d 30s\n"
                "  weftbench emit --spawn 5 -c 100 -r 50000 --route remote\n"
                "  weftbench mqtt -s :1883 --shape shared --publishers 1000 -c 5 --qos 1\n"

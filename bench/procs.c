@@ -12,6 +12,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "bench/bench.h"
+
 /* Precedes each report on the pipe, in native layout: both ends are this program. */
 struct report_header {
     uint64_t tail_bytes;
@@ -272,6 +274,15 @@ void procs_destroy(struct procs **procs)
 }
 
 /* ---- inside a process ---- */
+
+void *procs_require(void *memory)
+{
+    if (memory == NULL) {
+        perror("weftbench");
+        _exit(BENCH_NOT_RUN);
+    }
+    return memory;
+}
 
 bool procs_send_report(int reports, const void *head, size_t head_bytes, const void *tail,
                        size_t tail_bytes, bool is_last)

@@ -49,6 +49,9 @@ void procs_destroy(struct procs **procs);
 
 /* ---- inside a process ---- */
 
+/* Returns `memory`, or ends the process with an error if that is NULL. */
+void *procs_require(void *memory);
+
 /* Sends one head and its tail (NULL, 0: none). Returns false if the parent no longer reads.
  *   is_last  the process is about to end, as it should */
 bool procs_send_report(int reports, const void *head, size_t head_bytes, const void *tail,

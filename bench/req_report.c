@@ -15,12 +15,23 @@ static uint64_t done(const struct bench_settings *settings, const struct req_rep
 
 static bool has_payload(const struct bench_settings *settings)
 {
-    return workload_is_listed("req, direct and broadcast", settings->subcommand);
+    return workload_is_listed("req, direct, broadcast and nats", settings->subcommand);
 }
 
 static double rate_of(const struct bench_settings *settings, const struct req_report *report)
 {
     return report->seconds > 0 ? (double)done(settings, report) / report->seconds : 0;
+}
+
+/* Returns the mean over the phases, if there are any. */
+static double offered_rate(const struct bench_settings *settings)
+{
+    const struct bench_pool *pool = &settings->pool;
+    double rate = 0;
+    for (uint32_t i = 0; i < pool->phases_count; i++)
+        rate += pool->phases[i].rate *
+                ((double)pool->phases[i].duration_ns / (double)settings->duration_ns);
+    return pool->phases_count > 0 ? rate : settings->rate;
 }
 
 static double failed_percent(const struct bench_settings *settings, const struct req_report *report)
@@ -45,7 +56,7 @@ static void print_requests(const struct bench_settings *settings, const struct r
     printf("requests   %" PRIu64 " sent, %" PRIu64 " %s, %" PRIu64 " other; ", tally->sent,
            tally->outcomes[wanted], weft_error_name(wanted), others);
     if (settings->rate > 0)
-        printf("%.0f/s offered, %.0f/s done\n", settings->rate, rate_of(settings, report));
+        printf("%.0f/s offered, %.0f/s done\n", offered_rate(settings), rate_of(settings, report));
     else
         printf("%.0f/s done, %" PRIu32 " x %" PRIu32 " outstanding\n", rate_of(settings, report),
                settings->clients, settings->pipeline);
@@ -93,6 +104,8 @@ void req_report_print(const struct bench_settings *settings, const struct req_re
         printf("recipients %" PRIu32 " per request, %.0f/s\n", bench_recipients(settings),
                rate_of(settings, report) * bench_recipients(settings));
     report_print_latency(settings, &report->tally.latency);
+    if (report->pool != NULL)
+        pool_report_print(report->pool);
     cost_print(&report->meter, done(settings, report) * bench_recipients(settings));
     print_checks(settings, &report->tally.checks);
     if (settings->checks && report->tally.reconnects > 0)
@@ -116,7 +129,7 @@ static void add_requests(cJSON *to, const struct bench_settings *settings,
                                     (double)tally->outcomes[i]);
     cJSON_AddNumberToObject(to, "failed_percent", failed_percent(settings, report));
     cJSON_AddNumberToObject(to, "reconnects", (double)tally->reconnects);
-    cJSON_AddNumberToObject(to, "rate_offered", settings->rate);
+    cJSON_AddNumberToObject(to, "rate_offered", offered_rate(settings));
     cJSON_AddNumberToObject(to, "rate_done", rate_of(settings, report));
     if (has_payload(settings))
         cJSON_AddNumberToObject(to, "bytes_per_s",
@@ -126,7 +139,9 @@ static void add_requests(cJSON *to, const struct bench_settings *settings,
         cJSON_AddNumberToObject(to, "recipients", bench_recipients(settings));
     if (settings->command != NULL)
         cJSON_AddStringToObject(to, "command", settings->command);
-    if (!bench_is(settings, "req") || settings->path != NULL)
+    if (report->pool != NULL)
+        pool_report_json(to, report->pool);
+    if (!bench_is(settings, "req") || settings->path != NULL || report->pool != NULL)
         return;
     cJSON *spread = cJSON_AddObjectToObject(to, "spread");
     for (uint32_t i = 0; i < settings->servers_count; i++)

@@ -3,13 +3,15 @@
 #define WEFT_BENCH_REQ_REPORT_H
 
 #include "bench/meter.h"
+#include "bench/pool_report.h"
 #include "bench/tally.h"
 
 struct req_report {
     char nodes[BENCH_NODES_MAX][BENCH_NAME_BYTES]; /* names, by server */
     double seconds;                                /* measured */
     struct tally tally;
-    struct meter meter; /* read twice; after an interrupted run took_ns is 0 */
+    struct meter meter;             /* read twice; after an interrupted run took_ns is 0 */
+    const struct pool_report *pool; /* NULL without --pool */
 };
 
 /* Returns the verdict: whether no check failed and at least one request ended as expected. */

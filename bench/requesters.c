@@ -69,11 +69,6 @@ void requesters_close_session(struct call *call)
     weft_destroy(&call->session);
 }
 
-static uint64_t timeout_ns(const struct requesters *requesters)
-{
-    return requesters->settings->timeout_ms * (SECOND_NS / 1000);
-}
-
 /* Records a call's outcome, and returns its struct to the pool. */
 static void record_outcome(struct call *call, enum weft_error outcome, uint64_t now_ns)
 {
@@ -92,7 +87,8 @@ static void record_outcome(struct call *call, enum weft_error outcome, uint64_t 
         /* Without timeouts, the percentiles would omit exactly the slowest requests. A stalled node
          * refuses expired requests with OVERLOADED, so the time counts as well as the outcome. */
         uint64_t took_ns = now_ns - call->from_ns;
-        if (is_wanted || outcome == WEFT_TIMEOUT || took_ns >= timeout_ns(requesters))
+        if (is_wanted || outcome == WEFT_TIMEOUT ||
+            took_ns >= bench_timeout_ns(requesters->settings))
             histogram_add(&requesters->tally->latency, took_ns);
     }
     TAILQ_REMOVE(&requesters->active, call, link);
@@ -192,7 +188,7 @@ static void expire_calls(struct requesters *requesters)
     uint64_t now_ns = machine_now_ns();
     struct call *call;
     while ((call = TAILQ_FIRST(&requesters->active)) != NULL &&
-           call->from_ns + timeout_ns(requesters) <= now_ns)
+           call->from_ns + bench_timeout_ns(requesters->settings) <= now_ns)
         requesters_complete(call, call->requester->timeout_cause, now_ns);
 }
 
@@ -317,7 +313,7 @@ static bool probe_server(struct requester *requester, uint32_t server, uint64_t 
     const char *from = bench_server_name(settings->servers[requester->node]);
     enum weft_error error = requesters->probe_outcome;
     const char *mistake = weft_last_mistake(requester->client);
-    if (requesters->operation->probes == PROBES_PER_PAIR)
+    if (requesters->operation->probes == PROBES_PER_PAIR && error != WEFT_INVALID_ARGUMENT)
         fprintf(stderr, "weftbench: node %s cannot reach the handler on %s: %s\n", from,
                 bench_server_name(settings->servers[server]), weft_error_name(error));
     else

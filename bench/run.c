@@ -11,6 +11,7 @@
 #include "bench/cmd.h"
 #include "bench/conn.h"
 #include "bench/fleet.h"
+#include "bench/pool.h"
 #include "bench/pubsub.h"
 #include "bench/req.h"
 #include "bench/result.h"
@@ -21,6 +22,7 @@
 static enum bench_exit (*const engines[])(const struct bench_settings *, struct spawn *) = {
     [ENGINE_CALLS] = req_run,   [ENGINE_PUBSUB] = pubsub_run, [ENGINE_TRAFFIC] = traffic_run,
     [ENGINE_FLEET] = fleet_run, [ENGINE_CONN] = conn_run,     [ENGINE_CMD] = cmd_run,
+    [ENGINE_POOL] = pool_run,
 };
 
 enum bench_exit run_once(struct bench_settings *settings)

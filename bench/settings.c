@@ -5,6 +5,7 @@
 
 #include "bench/conn_worker.h"
 #include "bench/payload.h"
+#include "bench/pool_settings.h"
 #include "bench/workload.h"
 
 enum { CONNECTED_DEFAULT = 1000 };
@@ -91,6 +92,20 @@ static const char *validate_pubsub(const struct bench_settings *settings)
     return NULL;
 }
 
+/* Validates a run that does not use libweft. */
+static const char *validate_sockets(const struct bench_settings *settings)
+{
+    if (settings->transport != TRANSPORT_ZMQ || settings->server_keys != NULL ||
+        settings->key_file != NULL || settings->reconnects)
+        return "mqtt, nats and fleet use TCP or --tls: give --servers as HOST:PORT, and omit "
+               "--transport, --key, --server-key and --reconnect";
+    if (settings->connected != 0 && settings->connected < settings->procs)
+        return "each process needs a connected device: lower --procs";
+    if (settings->protocol == PROTOCOL_NATS && settings->spawn > 0)
+        return "--spawn starts weft nodes: give NATS servers with --servers";
+    return NULL;
+}
+
 static const char *validate_traffic(const struct bench_settings *settings, uint32_t nodes)
 {
     uint64_t connections = (uint64_t)settings->publishers + settings->clients;
@@ -119,15 +134,14 @@ static const char *validate_traffic(const struct bench_settings *settings, uint3
         return connections > (uint64_t)settings->procs * conn_worker_sessions_max(settings)
                    ? "a process holds at most 4000 sessions, over WebSocket 10000: raise --procs"
                    : NULL;
-    if (settings->transport != TRANSPORT_ZMQ || settings->server_keys != NULL ||
-        settings->key_file != NULL || settings->reconnects)
-        return "mqtt, nats and fleet use TCP or --tls: give --servers as HOST:PORT, and omit "
-               "--transport, --key, --server-key and --reconnect";
-    if (settings->connected != 0 && settings->connected < settings->procs)
-        return "each process needs a connected device: lower --procs";
-    if (settings->protocol == PROTOCOL_NATS && settings->spawn > 0)
-        return "--spawn starts weft nodes: give NATS servers with --servers";
-    return NULL;
+    return validate_sockets(settings);
+}
+
+static const char *complete_pool(struct bench_settings *settings, uint32_t nodes)
+{
+    const char *problem = settings->protocol == PROTOCOL_NATS ? validate_sockets(settings) : NULL;
+    settings->workload = workload_of_pool(settings->protocol);
+    return problem != NULL ? problem : pool_settings_complete(settings, nodes);
 }
 
 static const char *validate_calls(const struct bench_settings *settings)
@@ -165,6 +179,8 @@ const char *settings_complete(struct bench_settings *settings)
         return "--route remote needs two nodes";
     if (settings->route == ROUTE_NOWHERE && (!bench_is(settings, "req") || settings->checks))
         return "--route nowhere is only for req, and returns no payload that --check could verify";
+    if (settings->pool.workers > 0)
+        return complete_pool(settings, nodes);
     if (is_traffic(settings))
         return validate_traffic(settings, nodes);
     if (bench_is(settings, "pubsub"))

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "bench/event_loop.h"
+#include "bench/procs.h"
 #include "client/lib/net/tls.h"
 
 enum {
@@ -31,20 +32,11 @@ struct sockets {
     uint8_t input[READ_BYTES];
 };
 
-static void *require_memory(void *memory)
-{
-    if (memory == NULL) {
-        perror("weftbench");
-        _exit(BENCH_NOT_RUN);
-    }
-    return memory;
-}
-
 static uint8_t *extend(struct socket_buffer *buffer, size_t bytes)
 {
     if (buffer->bytes + bytes > buffer->capacity) {
         buffer->capacity = 2 * (buffer->bytes + bytes);
-        buffer->data = require_memory(realloc(buffer->data, buffer->capacity));
+        buffer->data = procs_require(realloc(buffer->data, buffer->capacity));
     }
     buffer->bytes += bytes;
     return buffer->data + buffer->bytes - bytes;
@@ -71,7 +63,7 @@ static bool resolve(const char *server, char host[NI_MAXHOST], struct addrinfo *
 
 struct sockets *sockets_new(const struct bench_settings *settings, struct sockets_handler handler)
 {
-    struct sockets *sockets = require_memory(calloc(1, sizeof *sockets));
+    struct sockets *sockets = procs_require(calloc(1, sizeof *sockets));
     char errmsg[TLS_ERRMSG_BYTES];
     sockets->handler = handler;
     sockets->dirty_end = &sockets->dirty;
@@ -135,7 +127,7 @@ void sockets_open(struct sockets *sockets, struct connection *connection, uint32
                epoll_ctl(sockets->epoll, EPOLL_CTL_ADD, fd, &event) != 0) {
         sockets_fail(connection, strerror(errno));
     } else if (sockets->ca != NULL) {
-        connection->tls = require_memory(tls_new(sockets->ca, sockets->hosts[server]));
+        connection->tls = procs_require(tls_new(sockets->ca, sockets->hosts[server]));
         tls_attach(connection->tls, fd);
     }
 }

@@ -25,6 +25,13 @@ const struct workload *workload_find(const char *name)
     return NULL;
 }
 
+const struct workload *workload_of_pool(enum bench_protocol protocol)
+{
+    static const struct workload weft = {"req", ENGINE_POOL, PROTOCOL_WEFT, "request", 0, NULL};
+    static const struct workload nats = {"nats", ENGINE_POOL, PROTOCOL_NATS, "request", 0, NULL};
+    return protocol == PROTOCOL_NATS ? &nats : &weft;
+}
+
 bool workload_is_listed(const char *list, const char *name)
 {
     if (strcmp(name, "and") == 0 || strcmp(name, "or") == 0)

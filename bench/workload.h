@@ -11,6 +11,7 @@
 /* The part of weftbench that runs a workload. */
 enum workload_engine {
     ENGINE_CALLS,   /* req.h */
+    ENGINE_POOL,    /* pool.h */
     ENGINE_PUBSUB,  /* pubsub.h */
     ENGINE_TRAFFIC, /* traffic.h */
     ENGINE_FLEET,   /* fleet.h */
@@ -31,6 +32,9 @@ struct workload {
 
 /* Returns NULL if there is no workload of that name. */
 const struct workload *workload_find(const char *name);
+
+/* Returns the workload that `req` or `nats` becomes with --pool. */
+const struct workload *workload_of_pool(enum bench_protocol protocol);
 
 /* Returns whether a list such as "a, b and c" or "a or b" contains the name. */
 bool workload_is_listed(const char *list, const char *name);

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { WORDS_MAX = 16 };
+enum { WORDS_MAX = 24 };
 
 static struct bench_settings settings;
 
@@ -206,4 +206,23 @@ Test(options, there_are_two_transports, .exit_code = BENCH_USAGE)
 Test(options, websockets_have_no_keys, .exit_code = BENCH_USAGE)
 {
     parse("req --transport websocket --server-key keys");
+}
+
+Test(options, the_phases_of_a_pool_make_up_its_duration)
+{
+    parse("req --pool 12 --service-time exp:50ms --phases 480:30s,120:500ms --failing 2:50");
+    cr_assert_eq(settings.pool.service_ns, 50000000);
+    cr_assert(settings.pool.is_exponential);
+    cr_assert_eq(settings.pool.jobs, 1);
+    cr_assert_eq(settings.pool.phases_count, 2);
+    cr_assert_eq(settings.duration_ns, 30500000000u);
+    cr_assert_eq(settings.pool.failing, 2);
+    cr_assert_eq((int)(100 * settings.pool.failure_share), 50);
+}
+
+Test(options, abbreviations_that_later_options_share_keep_their_meaning)
+{
+    parse("cmd close --j - --rep 3");
+    cr_assert_str_eq(settings.json_file, "-");
+    cr_assert_eq(settings.runs, 3);
 }
