@@ -3,6 +3,7 @@ its own, so that nothing else is on its loopback interface and whatever was star
 
 import argparse
 import os
+import shutil
 import subprocess
 import sys
 
@@ -20,7 +21,9 @@ def new_parser(description: str | None) -> argparse.ArgumentParser:
 
 
 def install(*packages: str) -> None:
-    """Debian's packages, where they are missing."""
+    """Debian's packages, where they are missing. A nats-server on PATH replaces Debian's."""
+    if shutil.which("nats-server"):
+        packages = tuple(name for name in packages if name != "nats-server")
     script = '. "$1/examples/packages.sh" && shift && install_packages "$@"'
     if subprocess.run(["sh", "-c", script, "sh", ROOT, *packages], stdout=sys.stderr,
                       check=False).returncode:

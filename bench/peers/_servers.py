@@ -1,9 +1,11 @@
 """_servers.py - starts the servers that are measured, and runs the programs that measure them."""
 
 import argparse
+import contextlib
 import json
 import os
 import re
+import socket
 import subprocess
 import sys
 import time
@@ -69,24 +71,46 @@ def nats_server(folder: str, number: int, *words: str) -> Server:
     return server
 
 
+def wait_for_routes(ports: Sequence[int]) -> None:
+    """Waits until a message from each NATS server has reached all the others. Their logs do not
+    show that, because the number of connections per peer depends on the version."""
+    end = time.monotonic() + START_LIMIT_S
+    with contextlib.ExitStack() as stack:
+        clients = {port: stack.enter_context(socket.create_connection(("127.0.0.1", port)))
+                   for port in ports}
+        for client in clients.values():
+            client.sendall(b'CONNECT {"verbose":false}\r\nSUB routes.* 1\r\n')
+        received = dict.fromkeys(ports, b"")
+        while any(b"MSG routes.%d " % port not in text
+                  for port in ports for text in received.values()):
+            if time.monotonic() > end:
+                sys.exit(f"the NATS servers have not connected within {START_LIMIT_S} s")
+            for port, client in clients.items():
+                client.sendall(b"PUB routes.%d 0\r\n\r\n" % port)
+            time.sleep(0.05)
+            for port, client in clients.items():
+                with contextlib.suppress(BlockingIOError):
+                    received[port] += client.recv(65536, socket.MSG_DONTWAIT)
+
+
 def nats_cluster(folder: str, count: int) -> dict[str, Server]:
     """Starts NATS servers with routes between them, and returns them by their addresses."""
     servers = [nats_server(folder, number, "--cluster_name", "bench", "--cluster",
                            f"nats://127.0.0.1:{6222 + number}", "--routes", "nats://127.0.0.1:6222")
                for number in range(count)]
-    for server in servers:
-        server.wait_for(rf"(?s)(?:Route connection created.*?){{{count - 1}}}")
+    wait_for_routes(range(4222, 4222 + count))
     return {f"127.0.0.1:{4222 + number}": server for number, server in enumerate(servers)}
 
 
-def run_weftbench(options: argparse.Namespace, words: Sequence[object], seconds: float) -> Any:
-    """Its JSON. A violation ends everything."""
+def run_weftbench(options: argparse.Namespace, words: Sequence[object], seconds: float,
+                  tolerated: Sequence[str] = ()) -> Any:
+    """Returns its JSON. A failed check or an outcome that is not tolerated ends the program."""
     line = [os.path.join(options.bin, "weftbench"), *map(str, words), "--json", "-"]
     done = subprocess.run(line, capture_output=True, text=True, check=False, timeout=seconds + 120)
     if done.returncode != 0:
         sys.exit(f"{' '.join(line)} ended with {done.returncode}:\n{done.stdout}{done.stderr}")
     said = json.loads(done.stdout)
-    if said["verdict"] != "PASS" or set(said["outcomes"]) - {"OK"}:
+    if said["verdict"] != "PASS" or set(said["outcomes"]) - {"OK", *tolerated}:
         sys.exit(f"weftbench found a violation: {done.stdout}")
     return said
 

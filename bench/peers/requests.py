@@ -47,7 +47,7 @@ import tempfile
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 from _arena import enter, new_parser  # noqa: E402
-from _servers import Node, Program, nats_server, run_weftbench  # noqa: E402
+from _servers import Node, Program, nats_cluster, run_weftbench  # noqa: E402
 
 SHAPES = ("two:64:1,two:64:64,two:64:256,two:64:1024,two:1024:1,two:1024:64,two:1024:1024,"
           "local:64:1,local:64:64,local:64:1024,local:1024:1,local:1024:64,local:1024:1024,"
@@ -114,12 +114,7 @@ class Nats:
         if {"nats", "nats-ws"} & set(options.systems):
             self.many = Program(folder, "many", "-lssl", "-lcrypto")
         self.seconds = options.seconds
-        self.servers = [
-            nats_server(folder, number, "--cluster_name", "bench", "--cluster",
-                        f"nats://127.0.0.1:{6222 + number}", "--routes", "nats://127.0.0.1:6222")
-            for number in range(3)]
-        for server in self.servers[1:]:
-            server.wait_for(r"Route connection created")
+        self.servers = list(nats_cluster(folder, 3).values())
 
     def run(self, system, shape):
         if shape.way == "many":
