@@ -1,5 +1,5 @@
-"""bench/peers/requests.py and deliveries.py run: their programs build, each system answers, the
-tables have their ratios. Without NATS and Bun, which a test need not install."""
+"""bench/peers/requests.py, deliveries.py and pools.py run: their programs build, each system
+answers, the tables have their ratios. Without NATS and Bun, which a test need not install."""
 
 import json
 import os
@@ -58,6 +58,17 @@ def deliveries_are_compared_between_two_configurations(mesh):
           "| 5:8000:10x3:tls | " in done.stdout, f"the tables have ratios: {done.stdout}")
 
 
+def pools_are_compared_between_two_builds(mesh):
+    script = [sys.executable, "-B", os.path.join(SOURCE, "bench", "peers", "pools.py"),
+              "--bin", BIN, "--no-peers", "--rounds", "1", "--seconds", "1"]
+    builds = ["--weftd", os.path.join(BIN, "weftd")] * 2
+    for words, row in ((["cpu", *builds, "--pools", "16", "--in-flight", "8"], "16, random keys |"),
+                       (["latency"], "| weft with `concurrency` | ")):
+        done = subprocess.run(script + words, stdin=subprocess.DEVNULL, capture_output=True,
+                              text=True, timeout=240, check=False)
+        check(done.returncode == 0 and row in done.stdout, f"it prints a table: {done}")
+
+
 def the_generator_rejects_a_server_that_conflates(mesh):
     """A stand-in for NATS delivers only the second update of a burst."""
     many = Program(mesh.folder, "many", "-lssl", "-lcrypto")
@@ -79,4 +90,4 @@ def the_generator_rejects_a_server_that_conflates(mesh):
 
 run_tests([weft_is_measured_beside_libzmq_by_hand, many_sessions_are_measured_over_both_transports,
            deliveries_are_compared_between_two_configurations,
-           the_generator_rejects_a_server_that_conflates])
+           pools_are_compared_between_two_builds, the_generator_rejects_a_server_that_conflates])
