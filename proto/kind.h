@@ -66,6 +66,7 @@
     X(60, LINK_SURVEY, "node to node, gossip")                                                     \
     X(61, OFFER, "node to node, forward")                                                          \
     X(62, OFFER_DECLINED, "node to node, forward")                                                 \
+    X(63, OFFER_WANTED, "node to node, forward")                                                   \
     X(64, SUBSCRIBE, "client to node")                                                             \
     X(65, UNSUBSCRIBE, "client to node")                                                           \
     X(66, UPDATE, "node to client")                                                                \
@@ -130,6 +131,7 @@ enum kind {
     case KIND_LOG_GATHER:                                                                          \
     case KIND_OFFER:                                                                               \
     case KIND_OFFER_DECLINED:                                                                      \
+    case KIND_OFFER_WANTED:                                                                        \
     case KIND_LINK_TEST:                                                                           \
     case KIND_LOG_VIEW:                                                                            \
     case KIND_TAKE:                                                                                \

@@ -28,6 +28,11 @@ static struct handler_entry entry_of(const struct handler *handler, enum session
                                   .state = state};
 }
 
+struct handler_entry directory_search_entry(const struct handler *handler)
+{
+    return entry_of(handler, state_of(handler));
+}
+
 /* Adds the live local or remote registrations in that state, wrapping around, while they fit. */
 static void search_collect(struct search *search, bool is_own, enum session_state state)
 {
@@ -110,6 +115,6 @@ bool directory_search_next(struct directory_index *index, uint64_t *cursor, enum
         return false;
     *cursor = (uint64_t)path->number << 32 | (position + 1);
     *kind = (enum handler_kind)path->kind;
-    *entry = entry_of(path->at[position], state_of(path->at[position]));
+    *entry = directory_search_entry(path->at[position]);
     return true;
 }

@@ -13,4 +13,7 @@ size_t directory_search_path(struct directory_index *index, struct random *rando
 bool directory_search_next(struct directory_index *index, uint64_t *cursor, enum handler_kind *kind,
                            struct handler_entry *entry);
 
+/* Describes one registration. */
+struct handler_entry directory_search_entry(const struct handler *handler);
+
 #endif

@@ -311,10 +311,13 @@ static struct session *process_pack(struct mesh *mesh, struct session *session, 
     struct message rest = *pack, first;
     bool is_request = pack->kind == KIND_REQUESTS;
     while (session != NULL && rest.body.bytes > 0) {
-        if (is_request ? requests_pack_from_session(&mesh->services->requests, session, &rest)
-                       : responses_pack(&mesh->services->requests, INFLIGHT_AT_SESSION,
-                                        session->slot, &rest))
+        if (!is_request &&
+            responses_pack(&mesh->services->requests, INFLIGHT_AT_SESSION, session->slot, &rest))
             return pump_events(mesh, session, connection, pack);
+        if (is_request && requests_pack_from_session(&mesh->services->requests, session, &rest)) {
+            session = pump_events(mesh, session, connection, pack);
+            continue;
+        }
         (void)pack_next(&rest, receive_single_kind(pack->kind), &first);
         session = process_message(mesh, session, connection, &first);
     }

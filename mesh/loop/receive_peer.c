@@ -9,7 +9,10 @@
 #include "mesh/loop/receive.h"
 #include "mesh/loop/report.h"
 #include "mesh/membership/join_accept.h"
+#include "mesh/requests/forwarded.h"
+#include "mesh/requests/handler_slots.h"
 #include "mesh/requests/missing_topics.h"
+#include "mesh/requests/request_scheduler.h"
 #include "mesh/requests/requests.h"
 #include "mesh/requests/responses.h"
 #include "mesh/requests/scatter.h"
@@ -57,7 +60,7 @@ static enum error dispatch_service_message(struct mesh *mesh, uint64_t sender,
     }
     switch (message->kind) {
     case KIND_REQUEST:
-        return requests_from_node(&services->requests, node, message);
+        return forwarded_request(&services->requests, node, message);
     case KIND_RESPONSE:
         return responses_from_node(&services->requests, node, message);
     case KIND_EMIT_FORWARD:
@@ -68,6 +71,11 @@ static enum error dispatch_service_message(struct mesh *mesh, uint64_t sender,
     case KIND_REPLICATE:
     case KIND_REPLICATED:
         return durable_from_node(services->durable, sender, message);
+    case KIND_OFFER:
+        return request_scheduler_offer(&services->requests, node, message);
+    case KIND_OFFER_DECLINED:
+    case KIND_OFFER_WANTED:
+        return handler_slots_from_node(&services->requests, node, message);
     case KIND_SPREAD:
         return scatter_spread_from_node(&services->requests, node, message);
     case KIND_PART:
@@ -113,10 +121,9 @@ static enum error process_pack(struct mesh *mesh, uint64_t sender, const struct 
     enum error error = pack_count(pack) > 0 ? ERROR_OK : ERROR_INVALID_MESSAGE;
     while (error == ERROR_OK && rest.body.bytes > 0) {
         const struct node *node = peers_sender(&mesh->services->peers, sender);
-        if (node != NULL &&
-            (is_request
-                 ? requests_pack_from_node(&mesh->services->requests, node, &rest)
-                 : responses_pack(&mesh->services->requests, INFLIGHT_AT_NODE, node->slot, &rest)))
+        if (node != NULL && (is_request ? forwarded_pack(&mesh->services->requests, node, &rest)
+                                        : responses_pack(&mesh->services->requests,
+                                                         INFLIGHT_AT_NODE, node->slot, &rest)))
             break;
         (void)pack_next(&rest, receive_single_kind(pack->kind), &first);
         error = dispatch_service_message(mesh, sender, &first);

@@ -16,11 +16,13 @@
 #include "mesh/filter/filter.h"
 #include "mesh/presence/room_members.h"
 #include "mesh/presence/room_watchers.h"
+#include "mesh/requests/handler_slots.h"
 #include "mesh/requests/inflight.h"
 #include "mesh/requests/local_handlers.h"
 #include "mesh/requests/missing_topics.h"
 #include "mesh/requests/registrations.h"
 #include "mesh/requests/request_recovery.h"
+#include "mesh/requests/request_scheduler.h"
 #include "mesh/requests/scatter.h"
 #include "mesh/requests/scatter_local.h"
 #include "mesh/service_base/lost_reports.h"
@@ -39,6 +41,14 @@ static bool is_in_handover(const void *self, const struct session *session)
 {
     const struct services *services = self;
     return named_control_is_moving(services->durable, session);
+}
+
+static void track_handlers(struct requests *requests)
+{
+    handler_health_init(&requests->health, &requests->env);
+    handler_failures_init(&requests->failures, &requests->env);
+    handler_slots_init(requests);
+    request_queues_init(requests, request_scheduler_poll);
 }
 
 static void track_moves(struct services *services)
@@ -93,7 +103,7 @@ struct services *services_new(struct context *context, struct sessions *sessions
     auth->logins = pending_logins_new(context, sessions);
     auth->pending = auth_requests_new(context, sessions_capacity(sessions));
     requests->missing = missing_topics_new(requests);
-    handler_health_init(&requests->health, &requests->env);
+    track_handlers(requests);
     services->env.filters = filter_engine_new(&context->memory);
     distribute_env(services); /* again, now with the filter engine */
     requests->table = inflight_new(context, inflight_max, inflight_max, sessions_capacity(sessions),
@@ -128,6 +138,8 @@ void services_destroy(struct services **services)
         return;
     durable_destroy(&self->durable);
     emitter_destroy(&self->emitter);
+    request_queues_clear(&self->requests);
+    handler_slots_clear(&self->requests);
     inflight_destroy(&self->requests.table);
     memory_free(&self->env.context->memory, MEMORY_TABLES, self->requests.route_cache,
                 sizeof(struct route_cache));
@@ -144,6 +156,7 @@ void services_destroy(struct services **services)
     recent_moves_clear(&self->requests.recent);
     moving_handlers_clear(&self->requests.moving);
     handler_health_clear(&self->requests.health);
+    handler_failures_clear(&self->requests.failures);
     room_members_destroy(&self->presence.members);
     failover_destroy(&self->failover.arrivals);
     session_replicator_destroy(&self->failover.replicator);
@@ -351,7 +364,8 @@ void services_update(struct services *services)
         request_recovery_moves(&services->requests);
         auth_handlers_resume_waiting(&services->auth);
     }
-    route_cache_clear(services->requests.route_cache);
+    request_scheduler_update(&services->requests);
+    route_cache_reset(services->requests.route_cache);
     if (services->auth.lost.count > 0)
         lost_handlers_update(&services->auth.lost);
     registrations_update(&services->requests);

@@ -7,6 +7,7 @@
 
 #include "mesh/node/peer_clock.h"
 #include "mesh/queue/send_queue.h"
+#include "mesh/requests/handler_slots.h"
 #include "mesh/sessions/large_messages.h"
 #include "proto/pack.h"
 
@@ -31,12 +32,15 @@ static struct cached_route *begin_route(struct requests *requests, const struct 
     struct cached_route *route = &requests->route_cache->route;
     route_cache_clear(requests->route_cache); /* the cached route is overwritten */
     route->load_max = UINT32_MAX;
+    route->selection = inflight->selection;
     route->request = (struct request){
         .path = payload->path,
         .type = payload->type,
         .timeout_ms = left_ms(requests, inflight),
         .is_idempotent = inflight->is_idempotent,
         .sender = inflight->sender,
+        .affinity_used = payload->affinity,
+        .headers = payload->headers,
     };
     return route;
 }
@@ -76,6 +80,7 @@ static bool admit_request(struct requests *requests, const struct cached_route *
     add_reserve(requests->env.context->config, route->queue);
     if (dispatch_has_space(requests, session, bytes))
         return true;
+    route->local_handler->refused++;
     sessions_log_congested(requests->env.sessions, session,
                            "its handlers are behind, so further requests fail with OVERLOADED");
     return false;
@@ -104,6 +109,7 @@ enum error dispatch_by_route(struct requests *requests, struct inflight *infligh
                                   CONTAINER_OF(route->queue, struct session, outbound));
         return error;
     }
+    inflight->selection = route->selection;
     inflight->queued = route->queue->queued_total;
     inflight->handed_ns = requests->env.context->now_ns;
     uint32_t load =
@@ -180,13 +186,14 @@ enum error dispatch_to_session(struct requests *requests, struct inflight *infli
     route->handler = session->id;
     route->takes_packs = session->supports_packs;
     route->local_handler = local_handler;
+    dispatch_fit_headers(&route->request);
     route_cache_encode(route);
     return dispatch_by_route(requests, inflight, route, payload->body);
 }
 
 enum error dispatch_to_node(struct requests *requests, struct inflight *inflight,
                             const struct payload *payload, const struct node *node,
-                            struct session_id handler)
+                            struct session_id handler, uint16_t offer)
 {
     struct link *link = peers_link(requests->env.peers, node);
     if (link == NULL)
@@ -204,6 +211,8 @@ enum error dispatch_to_node(struct requests *requests, struct inflight *inflight
     route->slot = node->slot;
     route->handler = handler;
     route->takes_packs = true;
+    route->request.offer = offer;
+    dispatch_fit_headers(&route->request);
     route_cache_encode(route);
     return dispatch_by_route(requests, inflight, route, payload->body);
 }
@@ -242,6 +251,8 @@ void dispatch_cancel(struct requests *requests, struct inflight *inflight, uint6
         requests->env.context->counters[COUNTER_requests_withdrawn] += inflight->left;
         return;
     }
+    if (session != NULL && !session->is_connection_lost)
+        handler_slots_keep(requests, inflight);
     for (; which != 0 && (session == NULL || dispatch_has_space(requests, session, 0));
          which &= which - 1)
         send_cancel(queue, number + (uint64_t)__builtin_ctzll(which), session != NULL);
@@ -259,7 +270,7 @@ void dispatch_withdrawn(struct requests *requests, struct inflight *inflight)
     struct local_handler *local_handler =
         local_handlers_of_number(requests->local_handlers, inflight->local_handler);
     if (local_handler != NULL)
-        local_handlers_withdrawn(local_handler);
+        local_handlers_withdrawn(requests->local_handlers, local_handler);
     inflight->local_handler = LOCAL_HANDLERS_NONE;
     (void)inflight_assign(requests->table, inflight, INFLIGHT_AT_NONE, 0, (struct session_id){0});
 }

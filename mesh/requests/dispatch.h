@@ -15,6 +15,15 @@ void dispatch_deadline(struct requests *requests, struct inflight *inflight, uin
 struct span dispatch_properties(struct requests *requests, const struct session *session,
                                 struct span keys);
 
+/* Drops the headers if the fields would not fit into a message. That needs both headers and
+ * properties near their limits, and handlers authorize by the properties. */
+static inline void dispatch_fit_headers(struct request *request)
+{
+    if (request->headers.bytes > 0 &&
+        schema_measure(&request_schema, request) > MESSAGE_FIELDS_BYTES_MAX)
+        request->headers = (struct span){0};
+}
+
 /* Returns how many replies the node owes a local session. */
 static inline uint32_t dispatch_replies_owed(const struct requests *requests,
                                              const struct session *session)
@@ -33,11 +42,20 @@ enum error dispatch_to_session(struct requests *requests, struct inflight *infli
                                const struct payload *payload, struct session *session,
                                struct local_handler *local_handler);
 
-/* Queues the request, with payload->properties, to the handler's node. Changes nothing on
- * ERROR_LIMIT_REACHED (the queue is full) and ERROR_CLUSTER_ROUTING (there is no link). */
+static inline enum error dispatch_to_handler(struct requests *requests, struct inflight *inflight,
+                                             const struct payload *payload,
+                                             struct local_handler *local_handler)
+{
+    struct session *session = sessions_at(requests->env.sessions, local_handler->session);
+    return dispatch_to_session(requests, inflight, payload, session, local_handler);
+}
+
+/* Queues the request, with payload->properties and the offer that it takes or 0, to the handler's
+ * node. Changes nothing on ERROR_LIMIT_REACHED (the queue is full) and ERROR_CLUSTER_ROUTING (there
+ * is no link). */
 enum error dispatch_to_node(struct requests *requests, struct inflight *inflight,
                             const struct payload *payload, const struct node *node,
-                            struct session_id handler);
+                            struct session_id handler, uint16_t offer);
 
 /* Queues the request, or a pack's whole body, on a route that must still be valid
  * (route_cache_matches). Errors as above. */

@@ -15,15 +15,14 @@
 #ifndef WEFT_MESH_REQUESTS_HANDLER_FAILURES_H
 #define WEFT_MESH_REQUESTS_HANDLER_FAILURES_H
 
-#include "mesh/base/slots.h"
+#include "mesh/base/keyed.h"
 #include "mesh/service_base/service_env.h"
 
 struct handler_failures {
     const struct service_env *env;
-    struct slots records;
-    struct hashmap by_handler;
+    struct keyed records;
     uint32_t suspects; /* records with many failures, or that are avoided */
-    uint64_t prune_ns;
+    uint64_t failed_ns, prune_ns;
 };
 
 void handler_failures_init(struct handler_failures *failures, const struct service_env *env);

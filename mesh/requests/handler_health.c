@@ -17,6 +17,10 @@
 #define TRIAL_NS (5000 * MS_NS)
 #define TRIAL_NS_MAX (30000 * MS_NS)
 
+/* The pace is the mean over a window, per PACE_NS. It is valid during the next two windows. */
+#define PACE_NS (5 * MS_NS)
+#define PACE_WINDOW_NS (25 * MS_NS)
+
 #define SCAN_NS (500 * MS_NS)
 #define UNUSED_NS (300000 * MS_NS) /* the longest timeout of a request */
 
@@ -32,6 +36,8 @@ struct health_record {
     uint64_t latency_ns;             /* decaying maximum */
     uint64_t silence_ns, updated_ns; /* the silence is counted up to updated_ns */
     uint64_t tried_ns, interval_ns;  /* of trials; interval 0: the handler is healthy */
+    uint64_t window_ns;              /* when counting `answers` began */
+    uint32_t answers, pace;
 };
 
 void handler_health_init(struct handler_health *health, const struct service_env *env)
@@ -135,10 +141,32 @@ static void log_change(const struct handler_health *health, const struct health_
 void handler_health_answered(struct handler_health *health, struct session_id handler,
                              uint64_t sent_ns)
 {
+    handler_health_served(health, handler, sent_ns, 0);
+}
+
+uint32_t handler_health_pace(const struct handler_health *health, struct session_id handler)
+{
+    const struct health_record *record = find_record(health, handler);
+    bool is_recent =
+        record != NULL && health->env->context->now_ns - record->window_ns < 2 * PACE_WINDOW_NS;
+    return is_recent ? record->pace : 0;
+}
+
+void handler_health_served(struct handler_health *health, struct session_id handler,
+                           uint64_t sent_ns, uint32_t count)
+{
     struct health_record *record = get_record(health, handler);
     uint64_t now_ns = health->env->context->now_ns;
-    if (record == NULL || record->answered_ns == now_ns)
+    if (record == NULL)
         return;
+    record->answers += count;
+    if (record->answered_ns == now_ns)
+        return;
+    if (now_ns - record->window_ns >= PACE_WINDOW_NS) {
+        record->pace = (uint32_t)(record->answers * PACE_NS / (now_ns - record->window_ns));
+        record->answers = 0;
+        record->window_ns = now_ns;
+    }
     record->answered_ns = record->updated_ns = now_ns;
     record->silence_ns = 0;
     record->latency_ns -= record->latency_ns / LATENCY_DECAY;

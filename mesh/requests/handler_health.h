@@ -30,6 +30,13 @@ void handler_health_clear(struct handler_health *health);
 void handler_health_answered(struct handler_health *health, struct session_id handler,
                              uint64_t sent_ns);
 
+/* Does the same for `count` requests, which also measure its pace. */
+void handler_health_served(struct handler_health *health, struct session_id handler,
+                           uint64_t sent_ns, uint32_t count);
+
+/* Returns how many requests the handler has lately answered in 5 ms. */
+uint32_t handler_health_pace(const struct handler_health *health, struct session_id handler);
+
 /* Records that a request that was sent at sent_ns has timed out or was cancelled. */
 void handler_health_abandoned(struct handler_health *health, struct session_id handler,
                               uint64_t sent_ns);
@@ -45,13 +52,13 @@ bool handler_health_is_avoided(const struct handler_health *health, struct sessi
  * next request must be routed anew. */
 bool handler_health_begin_trial(struct handler_health *health, struct session_id handler);
 
-/* Returns whether the request reflects its handler's health: it was routed by path. */
+/* Returns whether the request reflects its handler's health. One that a caller can aim at a
+ * handler, by its ID or with a key, does not. */
 static inline bool handler_health_applies(const struct inflight *inflight)
 {
-    return !inflight->is_to_session &&
-           inflight->ends[INFLIGHT_CALLER].end_type != INFLIGHT_AT_SHARE &&
-           inflight->ends[INFLIGHT_HANDLER].end_type != INFLIGHT_AT_NONE &&
-           inflight->ends[INFLIGHT_HANDLER].end_type != INFLIGHT_AT_MOVE;
+    enum inflight_end_type handler = inflight->ends[INFLIGHT_HANDLER].end_type;
+    return !inflight->is_to_session && inflight->selection.affinity == 0 &&
+           (handler == INFLIGHT_AT_SESSION || handler == INFLIGHT_AT_NODE);
 }
 
 #endif

@@ -1,180 +1,128 @@
-/* handler_select.c - ranks the registrations of a path. */
+/* handler_select.c - chooses one handler from a ranked pool. */
 #include "mesh/requests/handler_select.h"
 
-#include "mesh/requests/local_handlers.h"
-#include "mesh/requests/registrations.h"
-#include "proto/path.h"
-
-/* Registrations considered per selection, whose cost is linear in it. If a path has more, each
- * selection draws a new sample of local and remote ones. */
-enum { ENTRIES_MAX = 128 };
+#include "mesh/requests/affinity.h"
+#include "mesh/requests/handler_value.h"
+#include "mesh/session_timeouts.h"
 
 /* A handler here is clearly busier than another one if it is slow, and has more requests in flight
  * than BUSY_TIMES the other's and BUSY_MIN. This node knows only its own requests to the other one.
  * So with 1 instead of 2, nodes that are equally busy would swap half of their requests. */
 enum { BUSY_TIMES = 2, BUSY_MIN = 2 };
 
-/* Lower is better. */
-enum rank {
-    RANK_HERE,
-    RANK_ZONE,
-    RANK_MESH,
-    RANK_UNRESPONSIVE,
-    RANK_LINK_DOWN,
-    RANK_DISCONNECTED,
-    RANK_UNREACHABLE, /* known, but there is no link now */
-    RANK_MOVED,       /* replied "moved", or does not exist */
-};
+/* A handler here has fallen behind if its oldest request is so old. Its requests are counted at
+ * most once in BEHIND_CHECK_NS, because it may hold thousands on purpose. */
+#define BEHIND_NS (100 * MS_NS)
+#define BEHIND_CHECK_NS (10 * MS_NS)
 
-static bool is_gone(const struct choice_search *search, uint64_t instance)
-{
-    for (size_t i = 0; i < search->gone_count; i++) {
-        if (search->gone[i] == instance)
-            return true;
-    }
-    return false;
-}
+/* A fast handler gets a run of requests, which share one route and travel as one pack. A run is as
+ * long as what the handler has just answered in 5 ms, so it delays no request by more. */
+enum { RUN_MIN = 4, RUN_MAX = 32 };
 
-static enum rank rank_by_location(const struct requests *requests,
-                                  const struct handler_entry *entry,
-                                  const struct choice_search *search)
+static uint32_t load_of(const struct requests *requests, const struct handler_entry *entry)
 {
-    enum rank disconnected = search->needs_connected ? RANK_UNREACHABLE : RANK_DISCONNECTED;
-    if (!session_id_is_none(search->except) && session_id_equal(entry->session, search->except) &&
-        (search->except_at == 0 || search->except_at == entry->instance))
-        return RANK_MOVED;
-    if (entry->instance == requests->env.context->instance) {
-        if (sessions_find(requests->env.sessions, entry->session) == NULL)
-            return RANK_MOVED;
-        return entry->state == SESSION_ACTIVE ? RANK_HERE : disconnected;
-    }
-    if (search->scope == CHOICE_LOCAL || is_gone(search, entry->instance))
-        return RANK_MOVED;
-    const struct node *node = peers_find(requests->env.peers, entry->instance);
-    const struct link *link = links_of_instance(requests->env.context->links, entry->instance);
-    if (node == NULL || link == NULL || !link->forward_open)
-        return RANK_UNREACHABLE;
-    if (entry->state != SESSION_ACTIVE)
-        return disconnected;
-    if (!link->forward_up)
-        return RANK_LINK_DOWN;
-    return node->is_in_zone ? RANK_ZONE : RANK_MESH;
-}
-
-/* Returns whether the search must consider the health of handlers. Missing-topic notices have no
- * answer, so they cannot serve as trials. */
-static bool checks_health(const struct requests *requests, const struct choice_search *search)
-{
-    return requests->health.unresponsive > 0 && search->kind != HANDLER_MISSING_TOPIC;
-}
-
-static enum rank rank_of(const struct requests *requests, const struct handler_entry *entry,
-                         const struct choice_search *search)
-{
-    enum rank rank = rank_by_location(requests, entry, search);
-    return checks_health(requests, search) && rank < RANK_UNRESPONSIVE &&
-                   handler_health_is_avoided(&requests->health, entry->session)
-               ? RANK_UNRESPONSIVE
-               : rank;
+    return inflight_load(requests->table, entry->session);
 }
 
 /* Picks two candidates at random, and returns the less loaded one. */
 static const struct handler_entry *pick_of_two(struct requests *requests,
-                                               const struct handler_entry *entries,
-                                               const uint8_t *candidates, size_t candidates_count)
+                                               const struct handler_pool *pool,
+                                               const uint8_t *candidates, size_t count)
 {
-    if (candidates_count == 1)
-        return &entries[candidates[0]];
+    if (count == 1)
+        return &pool->entries[candidates[0]];
     struct random *random = &requests->env.context->random;
-    uint64_t first = random_below(random, candidates_count);
-    uint64_t second = random_below(random, candidates_count - 1);
+    uint64_t first = random_below(random, count);
+    uint64_t second = random_below(random, count - 1);
     second += second >= first;
-    const struct handler_entry *a = &entries[candidates[first]];
-    const struct handler_entry *b = &entries[candidates[second]];
-    bool is_b_freer =
-        inflight_load(requests->table, b->session) < inflight_load(requests->table, a->session);
-    return is_b_freer ? b : a;
+    const struct handler_entry *a = &pool->entries[candidates[first]];
+    const struct handler_entry *b = &pool->entries[candidates[second]];
+    return load_of(requests, b) < load_of(requests, a) ? b : a;
 }
 
-/* Finds the best registrations of one path that have this rank or a worse one. Returns how many
- * there are, and their rank. */
-static size_t collect_best(const struct requests *requests, const struct choice_search *search,
-                           const struct handler_entry *entries, size_t entries_count,
-                           enum rank from, uint8_t *candidates, enum rank *best)
+/* Returns the least loaded of all candidates; a random one among equals. */
+static const struct handler_entry *pick_least_loaded(struct requests *requests,
+                                                     const struct handler_pool *pool,
+                                                     const uint8_t *candidates, size_t count)
 {
-    size_t count = 0;
-    *best = RANK_MOVED;
-    for (size_t i = 0; i < entries_count; i++) {
-        enum rank rank = rank_of(requests, &entries[i], search);
-        if (rank == RANK_MOVED || rank < from || rank > *best)
-            continue;
-        if (rank < *best)
-            count = 0;
-        *best = rank;
-        candidates[count++] = (uint8_t)i;
+    size_t start = count == 1 ? 0 : random_below(&requests->env.context->random, count);
+    const struct handler_entry *best = &pool->entries[candidates[start]];
+    uint32_t least = load_of(requests, best);
+    for (size_t i = 1; i < count && least > 0; i++) {
+        const struct handler_entry *entry = &pool->entries[candidates[(start + i) % count]];
+        uint32_t load = load_of(requests, entry);
+        best = load < least ? entry : best;
+        least = load < least ? load : least;
     }
-    return count;
+    return best;
 }
 
-/* Returns whether any request handler of the path requests sharing. */
-static bool is_shared(const struct choice_search *search, const struct handler_entry *entries,
-                      size_t entries_count)
+/* Returns whether the handler's oldest request is older than BEHIND_NS. */
+static bool is_behind(struct requests *requests, struct local_handler *handler)
 {
-    bool is_shared = false;
-    if (search->kind != HANDLER_REQUEST || search->scope != CHOICE_MESH)
-        return false;
-    for (size_t i = 0; i < entries_count && !is_shared; i++)
-        is_shared = registrations_is_shared(entries[i].value);
-    return is_shared;
-}
-
-/* Finds all registrations that can get a request now, wherever they are. Returns how many. */
-static size_t collect_reachable(const struct requests *requests, const struct choice_search *search,
-                                const struct handler_entry *entries, size_t entries_count,
-                                uint8_t *candidates)
-{
-    size_t count = 0;
-    for (size_t i = 0; i < entries_count; i++) {
-        if (rank_of(requests, &entries[i], search) <= RANK_MESH)
-            candidates[count++] = (uint8_t)i;
+    uint64_t now_ns = requests->env.context->now_ns;
+    if (handler->in_flight == 0 || now_ns < handler->behind_check_ns)
+        return handler->in_flight > 0 && handler->is_behind;
+    uint64_t oldest_ns = now_ns, number = local_handlers_number(handler);
+    const struct inflight *at =
+        inflight_first(requests->table, INFLIGHT_HANDLER, INFLIGHT_AT_SESSION, handler->session);
+    while (at != NULL) {
+        uint32_t next = at->ends[INFLIGHT_HANDLER].next;
+        if (at->local_handler == number && at->handed_ns < oldest_ns)
+            oldest_ns = at->handed_ns;
+        at = next == INFLIGHT_NONE ? NULL : inflight_at(requests->table, next);
     }
-    return count;
+    handler->is_behind = now_ns - oldest_ns > BEHIND_NS;
+    handler->behind_check_ns =
+        handler->is_behind ? now_ns + BEHIND_CHECK_NS : oldest_ns + BEHIND_NS;
+    return handler->is_behind;
 }
 
-/* Returns whether a local handler makes its callers wait. */
-static bool is_slow(struct requests *requests, const struct handler_entry *entry)
+/* Returns the nearest handler that has none of this node's requests, or NULL. */
+static const struct handler_entry *find_idle(struct requests *requests,
+                                             const struct handler_pool *pool)
 {
-    const struct session *session = sessions_find(requests->env.sessions, entry->session);
-    require(session != NULL); /* rank_of checked it */
-    struct local_handler *local_handler =
-        local_handlers_find(requests->local_handlers, session->slot, HANDLER_REQUEST, entry->path);
-    return local_handler != NULL &&
-           local_handlers_are_slow(requests->local_handlers, local_handler);
+    MEMORY_UNINITIALIZED uint8_t candidates[POOL_ENTRIES_MAX];
+    for (enum rank rank = RANK_HERE; rank <= RANK_MESH; rank++) {
+        size_t count = handler_pool_collect(pool, rank, rank, candidates);
+        const struct handler_entry *entry =
+            count == 0 ? NULL : pick_least_loaded(requests, pool, candidates, count);
+        if (entry != NULL && load_of(requests, entry) == 0)
+            return entry;
+    }
+    return NULL;
 }
 
-/* Returns a remote handler if the local one is clearly busier, else the local one. Sets *load_max
- * to the load at which the selection must be repeated. */
-static const struct handler_entry *
-offload_busy_handler(struct requests *requests, const struct choice_search *search,
-                     const struct handler_entry *entries, size_t entries_count,
-                     const struct handler_entry *here, uint32_t *load_max)
+/* Returns another handler if the local one has fallen behind or is clearly busier, else the local
+ * one. Sets *load_max to the load at which the selection must be repeated. */
+static const struct handler_entry *offload_busy_handler(struct requests *requests,
+                                                        const struct handler_pool *pool,
+                                                        const struct handler_entry *here,
+                                                        uint32_t *load_max)
 {
-    MEMORY_UNINITIALIZED uint8_t candidates[ENTRIES_MAX];
-    uint32_t load = inflight_load(requests->table, here->session);
+    MEMORY_UNINITIALIZED uint8_t candidates[POOL_ENTRIES_MAX];
+    uint32_t load = load_of(requests, here);
+    struct local_handler *handler = load == 0 ? NULL : handler_pool_local(requests, here);
+    const struct handler_entry *other =
+        handler != NULL && is_behind(requests, handler) ? find_idle(requests, pool) : NULL;
+    if (other != NULL) {
+        *load_max = 1;
+        return other;
+    }
+    if (pool->candidates_count == pool->count || pool->is_shared)
+        return here;
     *load_max = BUSY_MIN + 1;
     if (load <= BUSY_MIN)
         return here;
     *load_max = UINT32_MAX;
-    if (!is_slow(requests, here))
+    if (!local_handlers_are_slow(requests->local_handlers, handler))
         return here;
     for (enum rank rank = RANK_ZONE; rank <= RANK_MESH; rank++) {
-        size_t count =
-            collect_best(requests, search, entries, entries_count, rank, candidates, &rank);
-        if (rank > RANK_MESH)
-            break;
-        const struct handler_entry *other = pick_of_two(requests, entries, candidates, count);
-        uint32_t others = inflight_load(requests->table, other->session);
-        if (load > BUSY_TIMES * others + BUSY_MIN) {
+        size_t count = handler_pool_collect(pool, rank, rank, candidates);
+        if (count == 0)
+            continue;
+        other = pick_of_two(requests, pool, candidates, count);
+        if (load > BUSY_TIMES * load_of(requests, other) + BUSY_MIN) {
             *load_max = (load - BUSY_MIN) / BUSY_TIMES + 1;
             return other;
         }
@@ -183,82 +131,202 @@ offload_busy_handler(struct requests *requests, const struct choice_search *sear
     return here;
 }
 
-enum error handler_select_find(struct requests *requests, const struct choice_search *search,
-                               struct choice *choice)
+static void set_choice(const struct requests *requests, const struct handler_entry *entry,
+                       struct choice *choice)
 {
-    MEMORY_UNINITIALIZED struct handler_entry entries[ENTRIES_MAX];
-    MEMORY_UNINITIALIZED uint8_t candidates[ENTRIES_MAX];
-    enum rank best = RANK_MOVED;
-    size_t entries_count = 0, candidates_count = 0;
-    /* If all nodes have replied that they no longer serve the path, its parent is tried. */
-    for (struct span path = search->path; path.bytes > 0 && best == RANK_MOVED;
-         path = path_parent(entries[0].path)) {
-        entries_count = directory_find_handlers(requests->env.directory, search->kind, path,
-                                                entries, ENTRIES_MAX);
-        if (entries_count == 0)
-            break;
-        if (entries_count > 1 && search->kind != HANDLER_MISSING_TOPIC)
-            handler_health_scan(&requests->health, requests->table);
-        candidates_count =
-            collect_best(requests, search, entries, entries_count, RANK_HERE, candidates, &best);
-        if (search->scope == CHOICE_LOCAL)
-            break; /* handlers on other nodes are more specific */
-    }
-    /* A node serves no session before it has synchronized. So only a request from another node can
-     * come at such a moment. */
-    if (best == RANK_MOVED)
-        return requests->env.status->is_synced ? ERROR_NO_HANDLER : ERROR_CLUSTER_ROUTING;
-    if (best == RANK_UNREACHABLE)
-        return ERROR_CLUSTER_ROUTING;
-    bool is_for_all = best <= RANK_ZONE && candidates_count < entries_count &&
-                      is_shared(search, entries, entries_count);
-    if (is_for_all)
-        candidates_count = collect_reachable(requests, search, entries, entries_count, candidates);
-    const struct handler_entry *entry =
-        pick_of_two(requests, entries, candidates, candidates_count);
-    uint32_t load_max = UINT32_MAX;
-    if (!is_for_all && best == RANK_HERE && entries_count > candidates_count &&
-        search->scope == CHOICE_MESH && search->kind == HANDLER_REQUEST)
-        entry = offload_busy_handler(requests, search, entries, entries_count, entry, &load_max);
-    bool is_trial = checks_health(requests, search) &&
-                    handler_health_begin_trial(&requests->health, entry->session);
+    const struct handler_value value = handler_value_decode(entry->value);
+    bool is_local = entry->instance == requests->env.context->instance;
     *choice = (struct choice){
         .session = entry->session,
         .instance = entry->instance,
         .path = entry->path,
-        .keys = registrations_keys(entry->value),
-        .is_local = entry->instance == requests->env.context->instance,
-        .is_random = candidates_count > 1 || is_trial,
-        .load_max = load_max,
+        .keys = value.keys,
+        .is_local = is_local,
+        .is_limited = value.is_limited,
+        .is_random = is_local && value.is_limited, /* each request needs a free slot */
+        .load_max = UINT32_MAX,
     };
-    return ERROR_OK;
+}
+
+static bool begin_trial(struct requests *requests, const struct choice *choice)
+{
+    bool is_unresponsive = requests->health.unresponsive > 0 &&
+                           handler_health_begin_trial(&requests->health, choice->session);
+    bool is_failing =
+        requests->failures.suspects > 0 &&
+        handler_failures_begin_trial(&requests->failures, choice->session, choice->path_key);
+    return is_unresponsive || is_failing;
+}
+
+/* Chooses among several handlers. */
+static void choose_by_load(struct requests *requests, const struct choice_search *search,
+                           const struct handler_pool *pool, struct choice *choice)
+{
+    uint32_t load_max = UINT32_MAX;
+    /* A wrong guess costs a handler with a concurrency a round trip, so all are compared. */
+    const struct handler_entry *entry = (pool->is_limited ? pick_least_loaded : pick_of_two)(
+        requests, pool, pool->candidates, pool->candidates_count);
+    if (search->kind == HANDLER_REQUEST && search->scope == CHOICE_MESH &&
+        pool->ranks[entry - pool->entries] == RANK_HERE &&
+        !handler_value_decode(entry->value).is_limited)
+        entry = offload_busy_handler(requests, pool, entry, &load_max);
+    set_choice(requests, entry, choice);
+    choice->path_key = pool->path_key;
+    choice->is_trial = pool->path_key != 0 && !pool->is_busy && begin_trial(requests, choice);
+    choice->is_random |= choice->is_trial;
+    if (pool->candidates_count > 1 && !choice->is_random) {
+        uint32_t run = handler_health_pace(&requests->health, entry->session);
+        uint32_t end = load_of(requests, entry) + (run < RUN_MAX ? run : RUN_MAX);
+        choice->is_run = run >= RUN_MIN;
+        choice->is_random = !choice->is_run;
+        load_max = end < load_max ? end : load_max;
+    }
+    choice->load_max = load_max;
+}
+
+/* Returns the outcome of a search, which is ERROR_OK if the pool has candidates. A node serves no
+ * session before it has synchronized, so only another node's request can come at such a moment. */
+static enum error outcome_of(const struct requests *requests, const struct handler_pool *pool)
+{
+    if (pool->best < RANK_UNREACHABLE)
+        return ERROR_OK;
+    return pool->best == RANK_MOVED && requests->env.status->is_synced ? ERROR_NO_HANDLER
+                                                                       : ERROR_CLUSTER_ROUTING;
+}
+
+static void choose_handler(struct requests *requests, const struct choice_search *search,
+                           const struct handler_pool *pool, struct choice *choice)
+{
+    if (pool->count == 1)
+        set_choice(requests, &pool->entries[0], choice);
+    else
+        choose_by_load(requests, search, pool, choice);
+    choice->is_busy = pool->is_busy;
+}
+
+enum error handler_select_find(struct requests *requests, const struct choice_search *search,
+                               struct choice *choice)
+{
+    MEMORY_UNINITIALIZED struct handler_pool pool;
+    handler_pool_rank(requests, search, &pool);
+    if (pool.best < RANK_UNREACHABLE)
+        choose_handler(requests, search, &pool, choice);
+    return outcome_of(requests, &pool);
 }
 
 bool handler_select_has_connected(struct requests *requests, enum handler_kind kind,
                                   struct span path)
 {
+    MEMORY_UNINITIALIZED struct handler_pool pool;
     const struct choice_search search = {.kind = kind, .path = path, .needs_connected = true};
-    struct choice choice;
-    return handler_select_find(requests, &search, &choice) == ERROR_OK;
+    handler_pool_rank(requests, &search, &pool);
+    return pool.best < RANK_UNREACHABLE;
+}
+
+struct local_handler *handler_select_record(const struct requests *requests,
+                                            const struct choice *choice)
+{
+    const struct handler_entry entry = {.session = choice->session, .path = choice->path};
+    return handler_pool_local(requests, &entry);
+}
+
+uint64_t handler_select_fallback(struct requests *requests, const struct local_handler *handler,
+                                 struct span path)
+{
+    MEMORY_UNINITIALIZED struct handler_pool pool;
+    if (!handler->is_away)
+        return 0;
+    const struct choice_search search = {
+        .kind = HANDLER_REQUEST, .path = path, .skips_disconnected = true};
+    handler_pool_rank(requests, &search, &pool);
+    return pool.best < RANK_UNREACHABLE ? pool.entries[pool.candidates[0]].instance : 0;
+}
+
+bool handler_select_local(struct requests *requests, struct span path, struct choice *choice)
+{
+    const struct choice_search search = {
+        .kind = HANDLER_REQUEST, .path = path, .scope = CHOICE_LOCAL};
+    if (handler_select_find(requests, &search, choice) != ERROR_OK)
+        return false;
+    return !sessions_find(requests->env.sessions, choice->session)->is_connection_lost ||
+           !handler_select_has_connected(requests, HANDLER_REQUEST, path);
+}
+
+/* ---- the requests of local callers ---- */
+
+struct key_search {
+    const struct requests *requests;
+    const struct choice_search *search;
+    enum rank worst;
+};
+
+/* Health is no reason to move a key, because each node judges it differently. */
+static bool can_own_keys(void *user, const struct handler_entry *entry)
+{
+    const struct key_search *keys = user;
+    return handler_pool_locate(keys->requests, entry, keys->search) <= keys->worst;
+}
+
+static void choose_by_key(struct requests *requests, const struct choice_search *search,
+                          const struct handler_pool *pool, const struct inflight *inflight,
+                          struct choice *choice)
+{
+    const struct directory *directory = requests->env.directory;
+    struct key_search keys = {requests, search, pool->best > RANK_MESH ? pool->best : RANK_MESH};
+    struct handler_entry owner = pool->entries[pool->candidates[0]];
+    uint64_t hash = inflight->selection.affinity;
+    if (hash == 0) {
+        struct strbuf key;
+        hash = affinity_hash(affinity_default_key(inflight->sender, &key));
+    }
+    uint64_t score = affinity_find(directory, owner.path, hash, can_own_keys, &keys, &owner);
+    set_choice(requests, &owner, choice);
+    choice->affinity = hash;
+    choice->is_moving =
+        requests->env.context->now_ns - inflight->begun_ns < HANDLER_RETURN_MS * MS_NS &&
+        affinity_is_moving(directory, owner.path, hash, score);
+    choice->is_busy = !choice->is_moving && handler_pool_is_busy(requests, &owner, search);
+}
+
+static enum error choose_for_request(struct requests *requests, const struct choice_search *search,
+                                     const struct handler_pool *pool,
+                                     const struct inflight *inflight, struct choice *choice)
+{
+    if (pool->best >= RANK_UNREACHABLE)
+        return outcome_of(requests, pool);
+    if (inflight->selection.affinity != 0 || pool->is_sticky)
+        choose_by_key(requests, search, pool, inflight, choice);
+    else
+        choose_handler(requests, search, pool, choice);
+    return ERROR_OK;
 }
 
 enum error handler_select_request(struct requests *requests, struct span path,
-                                  const struct inflight *inflight, enum choice_scope scope,
-                                  struct choice *choice)
+                                  const struct inflight *inflight, struct choice *choice)
 {
+    MEMORY_UNINITIALIZED struct handler_pool pool;
     const struct choice_search search = {
         .kind = HANDLER_REQUEST,
         .path = path,
-        .scope = scope,
         .gone = inflight->moved_from,
         .gone_count = inflight->moves,
+        .skips_disconnected = inflight->skips_disconnected,
     };
-    enum error error = handler_select_find(requests, &search, choice);
-    if (error != ERROR_OK || scope != CHOICE_LOCAL)
-        return error;
-    const struct session *session = sessions_find(requests->env.sessions, choice->session);
-    bool is_away = session != NULL && session->is_connection_lost;
-    return is_away && handler_select_has_connected(requests, HANDLER_REQUEST, path)
-               ? ERROR_NO_HANDLER
-               : ERROR_OK;
+    handler_pool_rank(requests, &search, &pool);
+    return choose_for_request(requests, &search, &pool, inflight, choice);
+}
+
+enum error handler_select_arrival(struct requests *requests, struct span path,
+                                  const struct inflight *inflight, struct choice *choice)
+{
+    struct route_cache *cache = requests->route_cache;
+    const struct choice_search search = {.kind = HANDLER_REQUEST, .path = path};
+    if (!cache->has_pool || !span_equal(cache->pool_path, path))
+        handler_pool_rank(requests, &search, &cache->pool);
+    enum error error = choose_for_request(requests, &search, &cache->pool, inflight, choice);
+    /* A trial changes its handler's rank, and so does a request that takes a local slot. */
+    cache->has_pool =
+        error == ERROR_OK && !choice->is_trial && !(choice->is_local && choice->is_limited);
+    cache->pool_path = path;
+    return error;
 }

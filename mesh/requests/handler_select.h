@@ -1,37 +1,29 @@
 /* handler_select.h - load balancing among the handlers of a path. The most specific path in the
- * cluster wins. Among its handlers, local ones are preferred, then those in this zone, then any.
- * Ties are broken by the power of two choices: of two random handlers, the one with fewer requests
- * in flight. A slow local handler is bypassed if a remote one is clearly less busy. If any handler
- * of the path requests sharing, location is ignored. Unresponsive handlers (handler_health.h) and
- * then disconnected ones are the last resort. */
+ * cluster wins. A request with an affinity key goes to the key's worker there (affinity.h).
+ *
+ * For all others, local handlers are preferred, then those in this zone, then any, unless a handler
+ * of the path requests sharing (handler_pool.h). Ties are broken by the power of two choices: of
+ * two random handlers, the one with fewer requests in flight. A local handler without a concurrency
+ * is bypassed if it has fallen behind and another one is idle, or is clearly less busy. */
 #ifndef WEFT_MESH_REQUESTS_HANDLER_SELECT_H
 #define WEFT_MESH_REQUESTS_HANDLER_SELECT_H
 
 #include "mesh/requests/requests.h"
 
-enum choice_scope {
-    CHOICE_MESH,  /* on any node */
-    CHOICE_LOCAL, /* on this node */
-};
-
 struct choice {
     struct session_id session;
     uint64_t instance;
     struct span path, keys; /* of the registration; valid until the directory changes */
+    uint64_t affinity;      /* the hash of the key that decided; 0: none */
+    uint32_t path_key;      /* for handler_failures_record */
     bool is_local;
-    bool is_random;    /* a tie or a trial: the next request may go elsewhere */
+    bool is_limited;   /* it has a concurrency */
+    bool is_busy;      /* it has no free slot, and neither has any other that could serve */
+    bool is_moving;    /* the key's worker is moving, and this one is only the next best */
+    bool is_trial;     /* it is avoided, and the request shows whether it works again */
+    bool is_random;    /* the next request may go elsewhere */
+    bool is_run;       /* it is one of several equals, and keeps the requests up to load_max */
     uint32_t load_max; /* with so many requests in flight there, another may be better */
-};
-
-struct choice_search {
-    enum handler_kind kind;
-    struct span path; /* normalized by path_parse */
-    enum choice_scope scope;
-    const uint64_t *gone; /* nodes to leave out: gone_count of them */
-    size_t gone_count;
-    struct session_id except; /* session to leave out; may be none */
-    uint64_t except_at;       /* leave it out only on this node; 0: on any */
-    bool needs_connected;     /* leave out disconnected sessions */
 };
 
 /* Selects a handler. Returns ERROR_NO_HANDLER if no other session serves the path, and
@@ -44,11 +36,32 @@ enum error handler_select_find(struct requests *requests, const struct choice_se
 bool handler_select_has_connected(struct requests *requests, enum handler_kind kind,
                                   struct span path);
 
-/* Selects a handler for a request, excluding the nodes in inflight->moved_from. With CHOICE_LOCAL,
- * also returns ERROR_NO_HANDLER if the best local handler is disconnected and a remote one is
- * not. */
+/* Returns the registration of a local choice of a request handler. */
+struct local_handler *handler_select_record(const struct requests *requests,
+                                            const struct choice *choice);
+
+/* If the node has stopped waiting for that local handler's client, returns the node of a connected
+ * handler at or above the path. Otherwise, or if there is none, returns 0. */
+uint64_t handler_select_fallback(struct requests *requests, const struct local_handler *handler,
+                                 struct span path);
+
+/* Selects a handler for a local caller's request, excluding the nodes in inflight->moved_from. */
 enum error handler_select_request(struct requests *requests, struct span path,
-                                  const struct inflight *inflight, enum choice_scope scope,
-                                  struct choice *choice);
+                                  const struct inflight *inflight, struct choice *choice);
+
+/* Does the same for a request that has just arrived, and keeps the ranking for the next ones of its
+ * frame (route_cache.h). */
+enum error handler_select_arrival(struct requests *requests, struct span path,
+                                  const struct inflight *inflight, struct choice *choice);
+
+/* Selects a local handler for another node's request. Returns false if there is none, or if the
+ * best one is disconnected and a remote one is not. */
+bool handler_select_local(struct requests *requests, struct span path, struct choice *choice);
+
+/* Returns the worker whose lane the request waits in if the choice is busy (request_queues.h). */
+static inline struct session_id handler_select_lane(const struct choice *choice)
+{
+    return choice->affinity != 0 ? choice->session : (struct session_id){0};
+}
 
 #endif

@@ -14,9 +14,8 @@ enum {
 };
 
 struct inflight_copy {
-    size_t path_bytes, body_bytes;
-    uint8_t type;
-    uint8_t content[]; /* path, body */
+    struct payload payload;
+    uint8_t content[];
 };
 
 /* Index by the caller's number, for one end type. Entries are chained through `next_of_hash`, so
@@ -201,7 +200,8 @@ struct inflight_table *inflight_new(struct context *context, uint32_t own_max, u
                         [INFLIGHT_AT_NODE] = nodes,
                         [INFLIGHT_AT_SHARE] = shares,
                         [INFLIGHT_AT_SCATTER] = shares,
-                        [INFLIGHT_AT_MOVE] = INFLIGHT_MOVE_PARTS + 1},
+                        [INFLIGHT_AT_MOVE] = INFLIGHT_MOVE_PARTS + 1,
+                        [INFLIGHT_AT_QUEUE] = 1},
     };
     numbers_init(&table->numbers[INFLIGHT_AT_SESSION], context, table->slots);
     numbers_init(&table->numbers[INFLIGHT_AT_NODE], context, table->slots);
@@ -211,9 +211,9 @@ struct inflight_table *inflight_new(struct context *context, uint32_t own_max, u
     return table;
 }
 
-static size_t copy_bytes(size_t path_bytes, size_t body_bytes)
+static size_t copy_bytes(const struct payload *payload)
 {
-    return sizeof(struct inflight_copy) + path_bytes + body_bytes;
+    return sizeof(struct inflight_copy) + payload_bytes(payload);
 }
 
 void inflight_drop_copy(struct inflight_table *table, struct inflight *inflight)
@@ -221,7 +221,7 @@ void inflight_drop_copy(struct inflight_table *table, struct inflight *inflight)
     struct inflight_copy *copy = inflight->copy;
     if (copy == NULL)
         return;
-    size_t bytes = copy_bytes(copy->path_bytes, copy->body_bytes);
+    size_t bytes = copy_bytes(&copy->payload);
     table->copies_bytes -= bytes;
     memory_free(&table->context->memory, MEMORY_QUEUES, copy, bytes);
     inflight->copy = NULL;
@@ -313,6 +313,13 @@ static bool reserve_capacity(struct inflight_table *table, enum inflight_end_typ
            (inflight_is_part(end_type) || numbers_reserve(&table->numbers[end_type]));
 }
 
+void inflight_renumber(struct inflight *inflight)
+{
+    inflight->generation = (inflight->generation + 1) & (UINT32_MAX >> 1);
+    if (inflight->generation == 0)
+        inflight->generation = 1;
+}
+
 /* Takes a slot and advances its generation; the rest of the entry is unchanged. */
 static struct inflight *alloc_slot(struct inflight_table *table)
 {
@@ -323,9 +330,7 @@ static struct inflight *alloc_slot(struct inflight_table *table)
         table->first_free = table->slots[slot].ends[INFLIGHT_CALLER].next;
     struct inflight *inflight = &table->slots[slot];
     inflight->slot = slot;
-    inflight->generation = (inflight->generation + 1) & (UINT32_MAX >> 1);
-    if (inflight->generation == 0)
-        inflight->generation = 1;
+    inflight_renumber(inflight);
     return inflight;
 }
 
@@ -369,13 +374,12 @@ struct inflight *inflight_alloc(struct inflight_table *table, enum inflight_end_
 static void copy_part(struct inflight_table *table, const struct inflight *pack,
                       struct inflight *part, uint32_t index)
 {
-    struct message rest = {0}, first = {0};
-    struct span path;
-    uint8_t type;
-    inflight_copied(pack, &path, &type, &rest.body);
+    struct payload payload = pack->copy->payload;
+    struct message rest = {.body = payload.body}, first = {0};
     for (uint32_t i = 0; i <= index; i++)
         require(pack_next(&rest, rest.kind, &first));
-    if (!inflight_copy(table, part, path, type, first.body))
+    payload.body = first.body;
+    if (!inflight_copy(table, part, &payload))
         count(table->context, COUNTER_requests_not_copied);
 }
 
@@ -472,35 +476,31 @@ void inflight_release(struct inflight_table *table, struct inflight *inflight)
     table->first_free = inflight->slot;
 }
 
-bool inflight_copy(struct inflight_table *table, struct inflight *inflight, struct span path,
-                   uint8_t type, struct span body)
+uint64_t inflight_copies_left(const struct inflight_table *table)
 {
-    struct memory *memory = &table->context->memory;
-    size_t bytes = copy_bytes(path.bytes, body.bytes);
-    uint64_t limit = memory->limit[MEMORY_QUEUES] / INFLIGHT_COPIES_SHARE;
+    uint64_t limit = table->context->memory.limit[MEMORY_QUEUES] / INFLIGHT_COPIES_SHARE;
+    return limit > table->copies_bytes ? limit - table->copies_bytes : 0;
+}
+
+bool inflight_copy(struct inflight_table *table, struct inflight *inflight,
+                   const struct payload *payload)
+{
+    size_t bytes = copy_bytes(payload);
     require(inflight->copy == NULL);
-    if (bytes > limit || table->copies_bytes > limit - bytes)
+    if (bytes > inflight_copies_left(table))
         return false;
-    struct inflight_copy *copy = memory_new(memory, MEMORY_QUEUES, bytes);
+    struct inflight_copy *copy = memory_new(&table->context->memory, MEMORY_QUEUES, bytes);
     if (copy == NULL)
         return false;
-    *copy =
-        (struct inflight_copy){.path_bytes = path.bytes, .body_bytes = body.bytes, .type = type};
-    memcpy(copy->content, path.data, path.bytes);
-    if (body.bytes > 0)
-        memcpy(copy->content + path.bytes, body.data, body.bytes);
+    copy->payload = payload_copy(payload, copy->content);
     inflight->copy = copy;
     table->copies_bytes += bytes;
     return true;
 }
 
-void inflight_copied(const struct inflight *inflight, struct span *path, uint8_t *type,
-                     struct span *body)
+const struct payload *inflight_copied(const struct inflight *inflight)
 {
-    const struct inflight_copy *copy = inflight->copy;
-    *path = span_of(copy->content, copy->path_bytes);
-    *type = copy->type;
-    *body = span_of(copy->content + copy->path_bytes, copy->body_bytes);
+    return &inflight->copy->payload;
 }
 
 uint64_t inflight_number(const struct inflight *inflight)

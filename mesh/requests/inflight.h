@@ -4,12 +4,13 @@
  * The requests of a pack (proto/pack.h) share one entry. One that ends or is rerouted alone is
  * split off first (inflight_split). All limits and loads count requests, not entries.
  * Memory: a fixed table, touched as used, and hash tables in MEMORY_TABLES that double at a new
- * peak. Nothing is allocated per request, except a copy for retries. */
+ * peak. Nothing is allocated per request, except a copy for retries or while it waits. */
 #ifndef WEFT_MESH_REQUESTS_INFLIGHT_H
 #define WEFT_MESH_REQUESTS_INFLIGHT_H
 
 #include "mesh/base/hashmap.h"
 #include "mesh/node/context.h"
+#include "mesh/requests/payload.h"
 #include "proto/envelope.h"
 #include "proto/pack.h"
 #include "proto/request.h"
@@ -33,6 +34,7 @@ enum inflight_end_type {
     INFLIGHT_AT_SHARE,   /* caller only: a share of a request to a filter (scatter_local.h) */
     INFLIGHT_AT_SCATTER, /* caller only: such a request that began here (scatter_follow.h) */
     INFLIGHT_AT_MOVE,    /* handler only: the handler is moving (moving_handlers.h) */
+    INFLIGHT_AT_QUEUE,   /* handler only: its handlers are busy (request_queues.h) */
     INFLIGHT_END_TYPES
 };
 
@@ -49,6 +51,14 @@ struct inflight_end {
     enum inflight_end_type end_type;
     uint32_t slot;           /* of the session or node */
     uint32_t next, previous; /* entries with the same end */
+};
+
+/* How the handler of a request to a path was selected. */
+struct selection {
+    uint64_t affinity;   /* the hash of its key; 0: it has none */
+    uint32_t path_key;   /* of handler_failures.h; 0: its outcome does not count */
+    uint16_t path_bytes; /* of the registration */
+    bool is_limited;     /* the handler has a concurrency */
 };
 
 struct inflight {
@@ -70,8 +80,13 @@ struct inflight {
     uint8_t moves, retries;
     bool is_to_session;
     bool is_idempotent;
-    uint64_t begun_ns;          /* when it was received */
-    uint64_t queued;            /* its number in the queue to the handler's end */
+    bool skips_disconnected; /* a handler's node has stopped waiting for its client */
+    struct selection selection;
+    uint64_t begun_ns; /* when it was received */
+    union {
+        uint64_t queued;            /* its number in the queue to the handler's end */
+        struct flow_waiter *waiter; /* INFLIGHT_AT_QUEUE */
+    };
     uint64_t handed_ns;         /* when it was queued to the handler's end */
     uint64_t local_handler;     /* the registration that serves it (local_handlers.h) */
     struct inflight_copy *copy; /* of an idempotent or held request; may be NULL */
@@ -105,11 +120,16 @@ uint32_t inflight_assign(struct inflight_table *table, struct inflight *inflight
 
 /* Retains a copy of the request, or of a whole pack, for retries; inflight_split splits it. Returns
  * false if copies already use their share (INFLIGHT_COPIES_SHARE) or there is no memory. */
-bool inflight_copy(struct inflight_table *table, struct inflight *inflight, struct span path,
-                   uint8_t type, struct span body);
+bool inflight_copy(struct inflight_table *table, struct inflight *inflight,
+                   const struct payload *payload);
 void inflight_drop_copy(struct inflight_table *table, struct inflight *inflight);
-void inflight_copied(const struct inflight *inflight, struct span *path, uint8_t *type,
-                     struct span *body);
+const struct payload *inflight_copied(const struct inflight *inflight);
+
+/* Returns how many bytes further copies may use. */
+uint64_t inflight_copies_left(const struct inflight_table *table);
+
+/* Gives an entry a new number, so that messages about its previous dispatch are late. */
+void inflight_renumber(struct inflight *inflight);
 
 /* Convert between an entry and the number by which the handler knows its first request; NULL if it
  * has ended. A request's index in its entry is number % PACK_MESSAGES_MAX. */

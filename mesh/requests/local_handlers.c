@@ -22,6 +22,8 @@ struct local_handlers {
     struct local_handlers_list {
         uint32_t first, count; /* slot + 1 */
     } * of_session;
+    struct list due;
+    size_t turns_bytes;     /* of a record's `waiting` */
     struct hashmap by_path; /* session, kind and path -> slot of the first under that hash */
 };
 
@@ -45,13 +47,16 @@ static struct local_handler *handler_at(const struct local_handlers *table, uint
     return &table->chunks[slot / CHUNK][slot % CHUNK];
 }
 
-static void free_content(struct memory *memory, struct local_handler *local_handler)
+static void free_content(struct local_handlers *table, struct local_handler *local_handler)
 {
+    struct memory *memory = &table->context->memory;
     size_t text_bytes = (size_t)local_handler->path_bytes + local_handler->keys_bytes;
     memory_free(memory, MEMORY_PROPERTIES, local_handler->text, text_bytes);
     memory_free(memory, MEMORY_PROPERTIES, local_handler->times,
                 LOCAL_HANDLERS_BUCKETS * sizeof(uint32_t));
-    local_handler->text = NULL;
+    memory_free(memory, MEMORY_PROPERTIES, local_handler->waiting, table->turns_bytes);
+    list_remove(&table->due, &local_handler->due);
+    local_handler->text = local_handler->waiting = NULL;
     local_handler->times = NULL;
 }
 
@@ -62,7 +67,7 @@ void local_handlers_destroy(struct local_handlers **table)
         return;
     struct memory *memory = &self->context->memory;
     for (uint32_t slot = 0; slot < self->used; slot++)
-        free_content(memory, handler_at(self, slot));
+        free_content(self, handler_at(self, slot));
     for (uint32_t chunk = 0; chunk < CHUNKS_MAX && self->chunks[chunk] != NULL; chunk++)
         memory_free(memory, MEMORY_PROPERTIES, self->chunks[chunk],
                     CHUNK * sizeof(struct local_handler));
@@ -150,7 +155,7 @@ static struct local_handler *alloc_slot(struct local_handlers *table)
 
 static void free_slot(struct local_handlers *table, struct local_handler *local_handler)
 {
-    free_content(&table->context->memory, local_handler);
+    free_content(table, local_handler);
     local_handler->is_used = false;
     local_handler->next = table->first_free;
     table->first_free = local_handler->slot + 1;
@@ -289,8 +294,56 @@ void local_handlers_began(struct local_handler *local_handler, uint32_t count)
     local_handler->in_flight += count;
 }
 
-void local_handlers_withdrawn(struct local_handler *local_handler)
+void local_handlers_time(struct local_handler *local_handler, enum error outcome, uint64_t took_ns)
 {
+    struct service_time *service = &local_handler->service;
+    uint64_t took_us = took_ns / 1000 + 1;
+    if (outcome != ERROR_OK && outcome != ERROR_REJECTED)
+        return;
+    if (took_us > UINT32_MAX)
+        took_us = UINT32_MAX;
+    if (service->mean_us == 0)
+        *service = (struct service_time){(uint32_t)took_us, (uint32_t)(took_us / 8)};
+    uint64_t off_us =
+        took_us > service->mean_us ? took_us - service->mean_us : service->mean_us - took_us;
+    service->deviation_us = (uint32_t)((UINT64_C(7) * service->deviation_us + off_us) / 8);
+    service->mean_us = (uint32_t)((UINT64_C(7) * service->mean_us + took_us) / 8);
+}
+
+void local_handlers_set_due(struct local_handlers *table, struct local_handler *local_handler)
+{
+    if (local_handler->concurrency > 0 && local_handler->kind == HANDLER_REQUEST &&
+        !list_has(&table->due, &local_handler->due))
+        list_append(&table->due, &local_handler->due);
+}
+
+struct local_handler *local_handlers_take_due(struct local_handlers *table)
+{
+    struct local_handler *first = LIST_ITEM(table->due.first, struct local_handler, due);
+    if (first != NULL)
+        list_remove(&table->due, &first->due);
+    return first;
+}
+
+bool local_handlers_reserve_turns(struct local_handlers *table, struct local_handler *local_handler)
+{
+    table->turns_bytes = table->context->config->gossip.members_max / 8 + 1;
+    if (local_handler->waiting == NULL)
+        local_handler->waiting =
+            memory_new(&table->context->memory, MEMORY_PROPERTIES, table->turns_bytes);
+    return local_handler->waiting != NULL;
+}
+
+void local_handlers_set_away(struct local_handlers *table, uint32_t session, bool is_away)
+{
+    for (uint32_t next = table->of_session[session].first; next != 0;
+         next = handler_at(table, next - 1)->next)
+        handler_at(table, next - 1)->is_away = is_away;
+}
+
+void local_handlers_withdrawn(struct local_handlers *table, struct local_handler *local_handler)
+{
+    local_handlers_set_due(table, local_handler);
     require(local_handler->in_flight > 0);
     local_handler->requests--;
     local_handler->in_flight--;
@@ -328,6 +381,10 @@ void local_handlers_ended(struct local_handlers *table, struct local_handler *lo
         local_handler
             ->times[loglinear_bucket(LOCAL_HANDLERS_BITS, LOCAL_HANDLERS_BUCKETS, took_us)] +=
             count;
+    if (local_handler->concurrency > 0) {
+        local_handlers_time(local_handler, outcome, took_ns);
+        local_handlers_set_due(table, local_handler);
+    }
     if (outcome != ERROR_OK)
         record_error(local_handler, count, outcome, errmsg);
 }

@@ -1,7 +1,7 @@
 /* local_handlers.h - one record per path that a local session serves: the caller properties that it
  * wants, and its statistics. HANDLER_DIRECT paths exist only here, because other nodes only need to
  * find the session.
- * Memory: about 200 bytes per registration, plus path and keys, in MEMORY_PROPERTIES; 864 more
+ * Memory: about 280 bytes per registration, plus path and keys, in MEMORY_PROPERTIES; 864 more
  * after its first request. */
 #ifndef WEFT_MESH_REQUESTS_LOCAL_HANDLERS_H
 #define WEFT_MESH_REQUESTS_LOCAL_HANDLERS_H
@@ -21,6 +21,13 @@ enum {
         LOGLINEAR_BUCKETS(LOCAL_HANDLERS_BITS, 29), /* up to 2^29 us, the longest deadline */
 };
 
+/* How long a handler takes: a moving average and the mean deviation from it, as for TCP's round
+ * trip time (RFC 6298). */
+struct service_time {
+    uint32_t mean_us; /* 0: unknown */
+    uint32_t deviation_us;
+};
+
 struct local_handler {
     bool is_used;
     uint32_t slot, generation;
@@ -36,6 +43,18 @@ struct local_handler {
     uint64_t refused;     /* requests that its session's queue had no space for */
     uint64_t sampled_ns, sampled_ended, sampled_sum_us; /* for local_handlers_are_slow */
     bool is_slow;
+    bool is_away; /* its client is disconnected, and the node has stopped waiting for it */
+    /* Used by handler_select.c: */
+    bool is_behind;
+    uint64_t behind_check_ns;
+    /* Used by handler_slots.c, if it has a concurrency: */
+    struct service_time service;
+    struct list_node due;
+    uint8_t *waiting; /* a bit for each node that waits for an offer, by slot; may be NULL */
+    uint32_t waiting_count;
+    uint32_t turn; /* the slot of the node that had the last turn */
+    uint16_t last_offer;
+    bool is_own_turn;
     /* Used by missing_topics.c: */
     bool is_unlisted;     /* it is not in the directory, because its client is silent */
     uint64_t notified_ns; /* when it last got a notice */
@@ -84,7 +103,22 @@ bool local_handlers_are_slow(const struct local_handlers *table,
 void local_handlers_began(struct local_handler *local_handler, uint32_t count);
 void local_handlers_ended(struct local_handlers *table, struct local_handler *local_handler,
                           uint32_t count, enum error outcome, struct span errmsg, uint64_t took_ns);
-void local_handlers_withdrawn(struct local_handler *local_handler);
+void local_handlers_withdrawn(struct local_handlers *table, struct local_handler *local_handler);
+
+/* Includes an answer in the service time. Failures do not count, because they are often instant. */
+void local_handlers_time(struct local_handler *local_handler, enum error outcome, uint64_t took_ns);
+
+/* A request handler with a concurrency is due when one of its slots may have become free. The
+ * second function removes and returns the first such handler, or NULL. */
+void local_handlers_set_due(struct local_handlers *table, struct local_handler *local_handler);
+struct local_handler *local_handlers_take_due(struct local_handlers *table);
+
+/* Allocates `waiting` if it is NULL. Returns false without memory. */
+bool local_handlers_reserve_turns(struct local_handlers *table,
+                                  struct local_handler *local_handler);
+
+/* Sets `is_away` of all registrations of the session. */
+void local_handlers_set_away(struct local_handlers *table, uint32_t session, bool is_away);
 
 /* Counts a message that needs no response. */
 void local_handlers_notified(struct local_handler *local_handler);

@@ -9,10 +9,12 @@
 
 #include "mesh/base/blake2b.h"
 #include "mesh/queue/outbox.h"
+#include "mesh/requests/affinity.h"
 #include "mesh/session_timeouts.h"
 #include "mesh/sessions/session_table.h"
 #include "mesh/sessions/session_terms.h"
 #include "proto/path.h"
+#include "proto/reader.h"
 
 #define POLL_NS (50 * MS_NS)
 
@@ -25,6 +27,7 @@ struct announcement {
     struct session_id session; /* the handler's */
     uint32_t others;           /* connected handlers of the path at the last poll */
     uint64_t ends_ns;          /* UINT64_MAX: the client is still connected to this node */
+    uint8_t value[24]; /* of a request handler: its session ID and its identity (affinity.h) */
     uint8_t path[];
 };
 
@@ -198,13 +201,18 @@ static struct announcement *publish_entry(struct moving_handlers *moving,
         .entry = {.session = {context->instance, UINT64_MAX - moving->serials++},
                   .handler_kind = (uint8_t)kind,
                   .path = span_of(own->path, path.bytes),
-                  .value = span_of(&own->session, kind == OWNERSHIP_KIND_MOVING + HANDLER_REQUEST
-                                                      ? sizeof own->session
-                                                      : 0)},
+                  .value = span_of(own->value, kind == OWNERSHIP_KIND_MOVING + HANDLER_REQUEST
+                                                   ? sizeof own->value
+                                                   : 0)},
         .session = session->id,
         .ends_ns = UINT64_MAX,
     };
     memcpy(own->path, path.data, path.bytes);
+    struct writer writer;
+    writer_init(&writer, own->value, sizeof own->value);
+    writer_u64(&writer, session->id.instance);
+    writer_u64(&writer, session->id.serial);
+    writer_u64(&writer, affinity_identity(session));
     own->others = count_others(moving, own, &is_back);
     if (sessions_state(session) != SESSION_ACTIVE)
         end_within(moving, own, HANDLER_RETURN_MS);
@@ -356,10 +364,12 @@ struct session *moving_handlers_find_local(const struct moving_handlers *moving,
             ? NULL
             : directory_registered_at(moving->env->directory, move->kind, handler_index_path(move));
     for (uint32_t i = 0; all != NULL && i < all->count; i++) {
-        struct session_id id; /* only the writer reads this value, so it has its byte order */
+        struct reader reader;
         if (all->at[i]->shard->writer != moving->env->context->instance)
             continue;
-        memcpy(&id, handler_index_value(all->at[i]).data, sizeof id);
+        reader_init(&reader, handler_index_value(all->at[i]));
+        struct session_id id = {.instance = reader_u64(&reader)};
+        id.serial = reader_u64(&reader);
         struct session *session = sessions_find(moving->env->sessions, id);
         if (session != NULL && sessions_state(session) == SESSION_ACTIVE)
             return session;

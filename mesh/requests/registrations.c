@@ -2,6 +2,8 @@
 #include "mesh/requests/registrations.h"
 
 #include "mesh/base/strbuf.h"
+#include "mesh/requests/affinity.h"
+#include "mesh/requests/handler_value.h"
 #include "mesh/requests/local_handlers.h"
 #include "mesh/requests/scatter.h"
 #include "mesh/service_base/authorize.h"
@@ -22,13 +24,21 @@ static bool is_replicated(uint8_t kind)
 static struct span value_of(const struct session *session, const struct registration *registration,
                             uint8_t text[OWNERSHIP_VALUE_BYTES_MAX])
 {
-    bool is_auth = registration->kind == HANDLER_AUTHENTICATION;
-    if (!is_auth && (!registration->is_shared || registration->kind != HANDLER_REQUEST))
+    const struct handler_value value = {
+        .keys = registration->keys,
+        .identity = session->terms != NULL ? affinity_identity(session) : 0,
+        .is_shared = registration->is_shared,
+        .is_sticky = registration->is_sticky,
+        .is_limited = registration->concurrency > 0,
+    };
+    if (registration->kind == HANDLER_REQUEST)
+        return handler_value_encode(&value, text);
+    if (registration->kind != HANDLER_AUTHENTICATION)
         return registration->keys;
     struct writer writer;
     writer_init(&writer, text, OWNERSHIP_VALUE_BYTES_MAX);
-    writer_span(&writer, span_text(is_auth ? REGISTRATIONS_PRINCIPAL : REGISTRATIONS_SHARED));
-    writer_span(&writer, is_auth ? session_table_principal(session) : registration->keys);
+    writer_span(&writer, span_text(REGISTRATIONS_PRINCIPAL));
+    writer_span(&writer, session_table_principal(session));
     return span_of(text, (size_t)(writer.next - text));
 }
 
@@ -43,9 +53,12 @@ static enum error add_handler(struct requests *requests, struct session *session
         return ERROR_LIMIT_REACHED;
     enum error error =
         local_handlers_add(requests->local_handlers, session->slot, kind, path, registration->keys);
-    if (error == ERROR_OK)
-        local_handlers_find(requests->local_handlers, session->slot, kind, path)->concurrency =
-            registration->concurrency;
+    if (error == ERROR_OK) {
+        struct local_handler *added =
+            local_handlers_find(requests->local_handlers, session->slot, kind, path);
+        added->concurrency = registration->concurrency;
+        local_handlers_set_due(requests->local_handlers, added); /* requests may wait for it */
+    }
     session->has_served = session->has_served || error == ERROR_OK;
     if (error == ERROR_OK && kind == HANDLER_DIRECT)
         moving_handlers_registered_direct(&requests->moving, session, path);
@@ -97,6 +110,13 @@ static enum error validate_registration(bool is_new, const struct registration *
     }
     if (registration->is_shared && registration->keys.bytes > REGISTRATION_SHARED_KEYS_BYTES_MAX) {
         strbuf_start(text, "the property keys of a shared handler are limited to 504 bytes");
+        return ERROR_INVALID_ARGUMENT;
+    }
+    if (registration->kind == HANDLER_REQUEST &&
+        (registration->is_sticky || registration->concurrency > 0) &&
+        registration->keys.bytes > REGISTRATION_POOL_KEYS_BYTES_MAX) {
+        strbuf_start(text, "the property keys of a sticky handler, or of one with a concurrency, "
+                           "are limited to 480 bytes");
         return ERROR_INVALID_ARGUMENT;
     }
     return ERROR_OK;

@@ -7,7 +7,9 @@
 #include "mesh/node/links.h"
 #include "mesh/queue/send_queue.h"
 #include "mesh/requests/dispatch.h"
+#include "mesh/requests/forwarded.h"
 #include "mesh/requests/handler_select.h"
+#include "mesh/requests/handler_slots.h"
 #include "mesh/requests/local_handlers.h"
 #include "mesh/requests/missing_topics.h"
 #include "mesh/requests/responses.h"
@@ -49,6 +51,8 @@ static void reroute_request(struct requests *requests, struct inflight *inflight
             ERROR_OK); /* this node wrote it */
     require(path_parse(request.path, &payload.path) == ERROR_OK);
     payload.type = request.type;
+    payload.headers = request.headers;
+    payload.affinity = request.affinity_used;
     count(requests->env.context, COUNTER_requests_rerouted);
     if (is_own)
         requests_route(requests, inflight, &payload);
@@ -58,7 +62,7 @@ static void reroute_request(struct requests *requests, struct inflight *inflight
         responses_end(requests, inflight, ERROR_NO_SUCH_SESSION,
                       span_text("the session closed before it received the request"));
     else
-        requests_route_here(requests, inflight, &payload);
+        forwarded_reroute(requests, inflight, &payload);
 }
 
 /* Detaches all reclaimed requests before the first is rerouted, because the new route may use the
@@ -128,12 +132,19 @@ static void cancel_own_requests(struct requests *requests, uint32_t slot)
     }
 }
 
-/* Fails the requests that a client has never received. */
-static void fail_unsent(struct requests *requests, struct session *session, enum error outcome,
-                        const char *why)
+static bool is_to_path(void *requests, uint64_t number)
+{
+    const struct inflight *inflight =
+        inflight_of_number(((struct requests *)requests)->table, number);
+    return inflight != NULL && !inflight->is_to_session;
+}
+
+/* Fails the requests that a client has never received, or those that the predicate selects. */
+static void fail_unsent(struct requests *requests, struct session *session,
+                        reclaim_predicate *predicate, enum error outcome, const char *why)
 {
     struct reclaimed *reclaimed =
-        dispatch_reclaim_session(requests->env.context, &session->outbound, NULL, NULL);
+        dispatch_reclaim_session(requests->env.context, &session->outbound, predicate, requests);
     detach_reclaimed(requests, reclaimed);
     for (; reclaimed != NULL; reclaimed = reclaimed->next) {
         struct inflight *inflight =
@@ -146,7 +157,7 @@ static void fail_unsent(struct requests *requests, struct session *session, enum
 void request_recovery_session(struct requests *requests, struct session *session)
 {
     if (session->transport == MESH_TRANSPORT_MQTT)
-        fail_unsent(requests, session, ERROR_OFFLINE, error_description(ERROR_OFFLINE));
+        fail_unsent(requests, session, NULL, ERROR_OFFLINE, error_description(ERROR_OFFLINE));
     struct reclaimed *reclaimed =
         dispatch_reclaim_session(requests->env.context, &session->outbound, NULL, NULL);
     missing_topics_handler_lost(requests, session);
@@ -177,8 +188,9 @@ static bool has_other_handler(struct absence *absence, const struct inflight *in
         return false;
     if (inflight->local_handler != absence->local_handler) {
         absence->local_handler = inflight->local_handler;
-        absence->has_other = handler_select_has_connected(requests, HANDLER_REQUEST,
-                                                          local_handlers_path(local_handler));
+        struct span path = local_handlers_path(local_handler);
+        absence->has_other = handler_select_has_connected(requests, HANDLER_REQUEST, path) ||
+                             handler_select_fallback(requests, local_handler, path) != 0;
     }
     return absence->has_other;
 }
@@ -240,17 +252,21 @@ void request_recovery_connection(struct requests *requests, struct session *sess
     struct absence absence = {
         .requests = requests, .session = session, .local_handler = LOCAL_HANDLERS_NONE};
     struct inflight *retries = NULL, *failed = NULL;
+    bool withdraws_all = is_overdue && session->returns_at_once;
     missing_topics_handler_lost(requests, session);
+    local_handlers_set_away(requests->local_handlers, session->slot, withdraws_all);
+    if (session->has_served)
+        handler_slots_connection_lost(requests, session);
     if (inflight_first(requests->table, INFLIGHT_HANDLER, INFLIGHT_AT_SESSION, session->slot) ==
         NULL)
         return;
     struct reclaimed *reclaimed =
         dispatch_reclaim_session(requests->env.context, &session->outbound, may_reclaim, &absence);
     detach_reclaimed(requests, reclaimed);
-    bool withdraws_all = is_overdue && session->returns_at_once;
-    if (withdraws_all && session->leaving.cause != GOODBYE_CAUSE_NONE)
-        fail_unsent(requests, session, ERROR_CLUSTER_ROUTING,
-                    "the handler's client was disconnected, and has not returned");
+    if (withdraws_all)
+        fail_unsent(
+            requests, session, session->leaving.cause != GOODBYE_CAUSE_NONE ? NULL : is_to_path,
+            ERROR_CLUSTER_ROUTING, "the handler's client was disconnected, and has not returned");
     withdraw_sent(&absence, withdraws_all, &retries, &failed);
     while (failed != NULL) {
         uint32_t next = failed->ends[INFLIGHT_HANDLER].next;
@@ -267,6 +283,7 @@ void request_recovery_returned(struct requests *requests, struct session *sessio
     struct send_queue *queue = &session->outbound;
     struct waiting walk = {.position = 0};
     struct message message;
+    local_handlers_set_away(requests->local_handlers, session->slot, false);
     while (send_queue_waiting_next(queue, &walk, &message) &&
            send_queue_waiting_is_resend(queue, &walk)) {
         const struct inflight *inflight = inflight_of_number(requests->table, message.correlation);
@@ -321,13 +338,6 @@ void request_recovery_link(struct requests *requests, struct node *node, bool is
 /* Requests that wait for a moving handler are linked newest first. No handler has received them,
  * so they fail as unexecuted, also at their deadline. */
 
-static struct payload copied_payload(const struct inflight *inflight)
-{
-    struct payload payload = {.properties = {0}};
-    inflight_copied(inflight, &payload.path, &payload.type, &payload.body);
-    return payload;
-}
-
 /* A draining node closes a handler's connection only when its own calls have ended. Two moving
  * handlers that call each other could thus wait for each other until drain.limit. A client whose
  * calls cannot be paused would renew that wait with each call, so its time runs only once. */
@@ -361,7 +371,7 @@ static void report_timeout(const struct requests *requests, const struct infligh
 
 static void expire_held(struct requests *requests, struct inflight *inflight)
 {
-    report_timeout(requests, inflight, copied_payload(inflight).path);
+    report_timeout(requests, inflight, inflight_copied(inflight)->path);
     requests_end_unserved(
         requests, inflight, ERROR_CLUSTER_ROUTING,
         span_text("the path's handler is moving, and has not returned in time; try again"));
@@ -369,22 +379,24 @@ static void expire_held(struct requests *requests, struct inflight *inflight)
 
 static void release_request(struct requests *requests, struct inflight *inflight)
 {
-    struct arena *scratch = &requests->env.context->scratch;
-    struct payload payload = copied_payload(inflight);
+    struct payload payload;
     (void)inflight_assign(requests->table, inflight, INFLIGHT_AT_NONE, 0, (struct session_id){0});
-    /* The entry and its copy may end before the pull does. */
-    payload.path = arena_copy(scratch, payload.path);
-    payload.body = arena_copy(scratch, payload.body);
-    if (!inflight->is_idempotent || inflight->is_to_session)
-        inflight_drop_copy(requests->table, inflight); /* a copy permits retries */
-    if (payload.path.data == NULL || payload.body.data == NULL) {
-        requests_end_unserved(requests, inflight, ERROR_OVERLOADED,
-                              span_text("this node has no memory for the request; try again"));
+    if (!requests_take_copy(requests, inflight, &payload))
         return;
-    }
     if (!has_handler_returned(requests, inflight, payload.path))
         report_timeout(requests, inflight, payload.path);
     requests_route(requests, inflight, &payload);
+}
+
+/* Returns whether a held request's only handlers, or the worker of its key, are still moving. */
+static bool is_still_moving(struct requests *requests, const struct inflight *inflight)
+{
+    struct span path = inflight_copied(inflight)->path;
+    struct choice choice;
+    return requests_must_wait(requests, inflight, path) ||
+           (inflight->selection.affinity != 0 &&
+            handler_select_request(requests, path, inflight, &choice) == ERROR_OK &&
+            choice.is_moving);
 }
 
 void request_recovery_moves(struct requests *requests)
@@ -395,7 +407,7 @@ void request_recovery_moves(struct requests *requests)
         inflight = inflight_at(table, inflight->ends[INFLIGHT_HANDLER].next);
     while (inflight != NULL) {
         uint32_t newer = inflight->ends[INFLIGHT_HANDLER].previous;
-        bool is_moving = requests_must_wait(requests, inflight, copied_payload(inflight).path);
+        bool is_moving = is_still_moving(requests, inflight);
         if (inflight->deadline.at_ns <= requests->env.context->now_ns ||
             (is_moving && delays_own_move(requests, inflight)))
             expire_held(requests, inflight);
@@ -427,6 +439,12 @@ void request_recovery_due(struct deadline *due)
     struct inflight *inflight = CONTAINER_OF(due, struct inflight, deadline);
     if (inflight->ends[INFLIGHT_HANDLER].end_type == INFLIGHT_AT_MOVE) {
         expire_held(requests, inflight);
+        return;
+    }
+    if (inflight->ends[INFLIGHT_HANDLER].end_type == INFLIGHT_AT_QUEUE) {
+        struct span path =
+            span_of(inflight_copied(inflight)->path.data, inflight->selection.path_bytes);
+        requests_shed(requests, inflight, path, REQUEST_QUEUES_TOO_LATE);
         return;
     }
     dispatch_abandon(requests, inflight, inflight->open);

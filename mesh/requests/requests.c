@@ -1,9 +1,8 @@
 /* requests.c - the path of a request: caller -> this node -> [the handler's node] -> handler.
  *
- *     session -> requests_from_session -> route_request -+-> send_to_handler -> local session
- *     moved, lost -> requests_route ------^              +-> forward_to_node -> the handler's node
- *     node ----> requests_from_node -+-> send_to_chosen -> local session
- *                                    +-> moved: the request returns for another selection
+ *     session -> requests_from_session -> requests_send -+-> dispatch_to_handler: a local session
+ *     moved, lost -> requests_route ------^              +-> forward_to_node: see forwarded.h
+ *     a free slot (request_scheduler.h) --^              +-> hold_request: all are busy
  *
  * There is one hop: a selected node never forwards. The body is not copied here. A queue copies a
  * request that outlives its frame, and an idempotent request has a copy for retries.
@@ -14,6 +13,7 @@
 
 #include "mesh/base/strbuf.h"
 #include "mesh/node/peer_clock.h"
+#include "mesh/requests/affinity.h"
 #include "mesh/requests/direct_target.h"
 #include "mesh/requests/dispatch.h"
 #include "mesh/requests/handler_select.h"
@@ -34,17 +34,6 @@ bool requests_value_is_valid(uint8_t type, struct span body)
     return type == VALUE_JSON || type == VALUE_STRING || type == VALUE_BINARY;
 }
 
-static enum error send_to_handler(struct requests *requests, struct inflight *inflight,
-                                  const struct payload *payload, const struct choice *choice)
-{
-    struct session *session = sessions_find(requests->env.sessions, choice->session);
-    require(session != NULL); /* handler_select_find checked it */
-    struct local_handler *local_handler =
-        local_handlers_find(requests->local_handlers, session->slot, HANDLER_REQUEST, choice->path);
-    require(local_handler != NULL); /* registrations here are in the directory and in this table */
-    return dispatch_to_session(requests, inflight, payload, session, local_handler);
-}
-
 /* Forwards the request with the caller's properties that the selected handler wants. */
 static enum error forward_to_node(struct requests *requests, struct inflight *inflight,
                                   const struct payload *payload, const struct choice *choice)
@@ -55,7 +44,13 @@ static enum error forward_to_node(struct requests *requests, struct inflight *in
         sessions_at(requests->env.sessions, inflight->ends[INFLIGHT_CALLER].slot);
     struct payload forwarded = *payload;
     forwarded.properties = dispatch_properties(requests, caller, choice->keys);
-    return dispatch_to_node(requests, inflight, &forwarded, node, choice->session);
+    struct request_lane *lane =
+        choice->is_limited ? request_queues_find(requests, choice->path, choice->session) : NULL;
+    enum error error = dispatch_to_node(requests, inflight, &forwarded, node, choice->session,
+                                        lane == NULL ? 0 : lane->offer);
+    if (error == ERROR_OK && lane != NULL)
+        lane->offer = 0;
+    return error;
 }
 
 void requests_end_unserved(struct requests *requests, struct inflight *inflight, enum error outcome,
@@ -67,6 +62,13 @@ void requests_end_unserved(struct requests *requests, struct inflight *inflight,
             span_text("the handler was lost before it answered, and no other was available"));
     else
         responses_end(requests, inflight, outcome, text);
+}
+
+void requests_shed(struct requests *requests, struct inflight *inflight, struct span path,
+                   const char *why)
+{
+    request_queues_report_shed(requests, path, why);
+    requests_end_unserved(requests, inflight, ERROR_OVERLOADED, span_text(why));
 }
 
 static void end_queue_full(struct requests *requests, struct inflight *inflight)
@@ -118,52 +120,130 @@ static bool send_between_leaving(struct requests *requests, struct inflight *inf
     return true;
 }
 
+static void hold_for_move(struct requests *requests, struct inflight *inflight,
+                          const struct payload *payload)
+{
+    if (inflight->copy == NULL && !inflight_copy(requests->table, inflight, payload)) {
+        requests_end_unserved(requests, inflight, ERROR_OVERLOADED,
+                              span_text("too many requests wait for moving handlers; try again"));
+        return;
+    }
+    inflight->moves = 0; /* the handler may return to the node that replied "moved" */
+    (void)inflight_assign(requests->table, inflight, INFLIGHT_AT_MOVE, 0, (struct session_id){0});
+    count(requests->env.context, COUNTER_handler_move_waits);
+}
+
 /* Takes care of the request, and returns true, if its handler is moving (moving_handlers.h). */
 static bool hold_if_moving(struct requests *requests, struct inflight *inflight,
                            const struct payload *payload)
 {
     if (!requests_must_wait(requests, inflight, payload->path))
         return false;
-    if (send_between_leaving(requests, inflight, payload))
-        return true;
-    if (inflight->copy == NULL &&
-        !inflight_copy(requests->table, inflight, payload->path, payload->type, payload->body)) {
-        requests_end_unserved(requests, inflight, ERROR_OVERLOADED,
-                              span_text("too many requests wait for moving handlers; try again"));
-        return true;
-    }
-    inflight->moves = 0; /* the handler may return to the node that replied "moved" */
-    (void)inflight_assign(requests->table, inflight, INFLIGHT_AT_MOVE, 0, (struct session_id){0});
-    count(requests->env.context, COUNTER_handler_move_waits);
+    if (!send_between_leaving(requests, inflight, payload))
+        hold_for_move(requests, inflight, payload);
     return true;
 }
 
-/* Chooses a handler and sends the request. Returns true if the next request like this one would go
- * the same way. */
-static bool route_request(struct requests *requests, struct inflight *inflight,
-                          const struct payload *payload)
+/* Returns ERROR_MOVED if the path's only handlers are moving. */
+enum error requests_select(struct requests *requests, struct inflight *inflight,
+                           const struct payload *payload, struct choice *choice)
 {
-    struct choice choice;
-    if (hold_if_moving(requests, inflight, payload))
-        return false;
-    enum error error =
-        handler_select_request(requests, payload->path, inflight, CHOICE_MESH, &choice);
-    if (error == ERROR_NO_HANDLER) {
+    if (requests_must_wait(requests, inflight, payload->path))
+        return ERROR_MOVED;
+    enum error error = handler_select_request(requests, payload->path, inflight, choice);
+    if (error != ERROR_OK || !choice->is_local ||
+        handler_select_fallback(requests, handler_select_record(requests, choice), payload->path) ==
+            0)
+        return error;
+    inflight->skips_disconnected = true;
+    return handler_select_request(requests, payload->path, inflight, choice);
+}
+
+static void handle_no_choice(struct requests *requests, struct inflight *inflight,
+                             const struct payload *payload, enum error error)
+{
+    if (error == ERROR_MOVED)
+        require(hold_if_moving(requests, inflight, payload));
+    else if (error == ERROR_NO_HANDLER)
         end_no_handler(requests, inflight, payload->path);
-        return false;
-    }
-    if (error == ERROR_CLUSTER_ROUTING) {
+    else
         requests_end_unserved(
             requests, inflight, error,
             span_text("the nodes that serve the path can't be reached now; try again"));
+}
+
+/* Lets the request wait for the choice, which is busy or stands in for a moving worker. */
+static void hold_request(struct requests *requests, struct inflight *inflight,
+                         const struct payload *payload, const struct choice *choice)
+{
+    if (choice->is_moving) {
+        hold_for_move(requests, inflight, payload);
+        return;
+    }
+    const char *why =
+        request_queues_add(requests, choice->path, handler_select_lane(choice), inflight, payload);
+    if (why != NULL)
+        requests_shed(requests, inflight, choice->path, why);
+}
+
+bool requests_send(struct requests *requests, struct inflight *inflight,
+                   const struct payload *payload, enum error error, const struct choice *choice)
+{
+    MEMORY_UNINITIALIZED struct payload keyed;
+    if (error != ERROR_OK) {
+        handle_no_choice(requests, inflight, payload, error);
         return false;
     }
-    error = choice.is_local ? send_to_handler(requests, inflight, payload, &choice)
-                            : forward_to_node(requests, inflight, payload, &choice);
+    if (choice->affinity != 0 && payload->affinity.bytes == 0) {
+        keyed = *payload;
+        keyed.affinity = affinity_default_key(inflight->sender, &requests->default_key);
+        /* An older node returns a request without its key, which must not become another one. */
+        payload = affinity_hash(keyed.affinity) == choice->affinity ? &keyed : payload;
+    }
+    inflight->selection = (struct selection){.affinity = choice->affinity,
+                                             .path_key = choice->path_key,
+                                             .path_bytes = (uint16_t)choice->path.bytes,
+                                             .is_limited = choice->is_limited};
+    if (choice->is_busy || choice->is_moving) {
+        hold_request(requests, inflight, payload, choice);
+        return false;
+    }
+    error = choice->is_local ? dispatch_to_handler(requests, inflight, payload,
+                                                   handler_select_record(requests, choice))
+                             : forward_to_node(requests, inflight, payload, choice);
     if (error != ERROR_OK)
         end_queue_full(requests, inflight);
-    requests->route_cache->route.load_max = choice.load_max;
-    return error == ERROR_OK && !choice.is_random;
+    requests->route_cache->route.load_max = choice->load_max;
+    requests->route_cache->route.is_run = choice->is_run;
+    return error == ERROR_OK && !choice->is_random;
+}
+
+bool requests_take_copy(struct requests *requests, struct inflight *inflight,
+                        struct payload *payload)
+{
+    *payload = *inflight_copied(inflight);
+    bool has_memory = payload_detach(payload, &requests->env.context->scratch);
+    if (!inflight->is_idempotent || inflight->is_to_session)
+        inflight_drop_copy(requests->table, inflight); /* a copy permits retries */
+    if (!has_memory)
+        requests_end_unserved(requests, inflight, ERROR_OVERLOADED,
+                              span_text("this node has no memory for the request; try again"));
+    return has_memory;
+}
+
+/* Routes a request that has just arrived. Returns true if its route can be cached. */
+static bool route_arrival(struct requests *requests, struct inflight *inflight,
+                          const struct payload *payload)
+{
+    MEMORY_UNINITIALIZED struct choice choice;
+    if (hold_if_moving(requests, inflight, payload))
+        return false;
+    enum error error = handler_select_arrival(requests, payload->path, inflight, &choice);
+    if (error == ERROR_OK && requests->route_cache->pool.best == RANK_DISCONNECTED)
+        error = requests_select(requests, inflight, payload, &choice);
+    return requests_send(requests, inflight, payload, error, &choice) &&
+           (choice.load_max == UINT32_MAX ||
+            inflight_load(requests->table, choice.session) < choice.load_max);
 }
 
 bool requests_end_denied(struct requests *requests, struct inflight *inflight, struct span path)
@@ -185,12 +265,14 @@ bool requests_end_denied(struct requests *requests, struct inflight *inflight, s
 void requests_route(struct requests *requests, struct inflight *inflight,
                     const struct payload *payload)
 {
+    struct choice choice;
     if (requests_end_denied(requests, inflight, payload->path))
         return;
     if (inflight->is_to_session)
         requests_direct_route(requests, inflight, payload);
     else
-        (void)route_request(requests, inflight, payload);
+        (void)requests_send(requests, inflight, payload,
+                            requests_select(requests, inflight, payload, &choice), &choice);
 }
 
 bool requests_may_retry(const struct inflight *inflight)
@@ -203,13 +285,9 @@ static void retry_request(struct requests *requests, struct inflight *inflight)
     struct payload payload = {.properties = {0}};
     struct context *context = requests->env.context;
     inflight->retries++;
-    if (inflight->copy != NULL) { /* a request split from a pack may have no copy */
-        inflight_copied(inflight, &payload.path, &payload.type, &payload.body);
-        /* The entry and its copy may end before the pull does. */
-        payload.path = arena_copy(&context->scratch, payload.path);
-        payload.body = arena_copy(&context->scratch, payload.body);
-    }
-    if (payload.path.data == NULL || payload.body.data == NULL) {
+    if (inflight->copy != NULL) /* a request split from a pack may have no copy */
+        payload = *inflight_copied(inflight);
+    if (inflight->copy == NULL || !payload_detach(&payload, &context->scratch)) {
         requests_end_unserved(requests, inflight, ERROR_HANDLER_LOST, (struct span){0});
         return;
     }
@@ -316,6 +394,13 @@ static struct refusal validate_request(struct requests *requests, const struct s
     if (!session_id_is_none(request->to) && request->filter.bytes > 0)
         return refusal_of(ERROR_INVALID_ARGUMENT,
                           "a request goes to a session or to a filter, not to both");
+    if (request->affinity.bytes > 0 && !is_to_path)
+        return refusal_of(ERROR_INVALID_ARGUMENT,
+                          "only a request to a path's handlers can have an affinity key");
+    const char *why =
+        request->headers.bytes == 0 ? NULL : request_validate_headers(request->headers);
+    if (why != NULL)
+        return refusal_of(ERROR_INVALID_ARGUMENT, why);
     return (struct refusal){.outcome = ERROR_OK};
 }
 
@@ -323,7 +408,7 @@ static void retain_for_retry(struct requests *requests, struct inflight *infligh
                              const struct payload *payload)
 {
     if (inflight->is_idempotent && !inflight->is_to_session &&
-        !inflight_copy(requests->table, inflight, payload->path, payload->type, payload->body))
+        !inflight_copy(requests->table, inflight, payload))
         count(requests->env.context, COUNTER_requests_not_copied);
 }
 
@@ -337,13 +422,17 @@ static bool number_is_free(struct requests *requests, const struct session *sess
 }
 
 static void init_inflight(struct requests *requests, struct inflight *inflight,
-                          const struct session *session, const struct request *request,
-                          const struct payload *payload)
+                          const struct session *session, const struct request *request)
 {
     inflight->sender = session->id;
     inflight->is_idempotent = request->is_idempotent;
     dispatch_deadline(requests, inflight, request->timeout_ms);
-    retain_for_retry(requests, inflight, payload);
+}
+
+static void retain_cached(struct requests *requests, struct inflight *inflight, struct span body)
+{
+    const struct payload payload = route_cache_payload(&requests->route_cache->route, body);
+    retain_for_retry(requests, inflight, &payload);
 }
 
 static enum error route_cached_from_session(struct requests *requests,
@@ -351,18 +440,15 @@ static enum error route_cached_from_session(struct requests *requests,
                                             const struct message *message, struct refusal *refusal)
 {
     const struct cached_route *route = &requests->route_cache->route;
-    const struct payload payload = {
-        .path = route->request.path,
-        .type = route->request.type,
-        .body = message->body,
-    };
     if (!number_is_free(requests, session, message->correlation))
         return ERROR_INVALID_MESSAGE;
     count(requests->env.context, COUNTER_requests_received);
     struct inflight *inflight = begin_inflight(requests, session, message->correlation, refusal);
     if (inflight == NULL)
         return ERROR_OK;
-    init_inflight(requests, inflight, session, &route->request, &payload);
+    init_inflight(requests, inflight, session, &route->request);
+    if (inflight->is_idempotent)
+        retain_cached(requests, inflight, message->body);
     if (dispatch_by_route(requests, inflight, route, message->body) != ERROR_OK)
         end_queue_full(requests, inflight);
     return ERROR_OK;
@@ -408,7 +494,10 @@ static enum error route_from_session(struct requests *requests, struct session *
     if (request.response_path.bytes > 0 &&
         !admit_device_call(requests, session, request.response_path, number))
         return ERROR_OK;
-    struct payload payload = {.type = request.type, .body = message->body};
+    struct payload payload = {.type = request.type,
+                              .body = message->body,
+                              .headers = request.headers,
+                              .affinity = request.affinity};
     if (request.timeout_ms == 0)
         request.timeout_ms = requests->env.context->config->request_timeout_ms;
     count(requests->env.context, COUNTER_requests_received);
@@ -430,11 +519,14 @@ static enum error route_from_session(struct requests *requests, struct session *
     if (inflight == NULL)
         return ERROR_OK;
     inflight->is_to_session = !session_id_is_none(request.to);
-    init_inflight(requests, inflight, session, &request, &payload);
+    init_inflight(requests, inflight, session, &request);
+    retain_for_retry(requests, inflight, &payload);
+    if (payload.affinity.bytes > 0)
+        inflight->selection.affinity = affinity_hash(payload.affinity);
     if (inflight->is_to_session) {
         inflight->to = request.to;
         requests_direct_route(requests, inflight, &payload);
-    } else if (route_request(requests, inflight, &payload)) {
+    } else if (route_arrival(requests, inflight, &payload)) {
         route_cache_store(route_cache, INFLIGHT_AT_SESSION, session->slot, message);
     }
     return ERROR_OK;
@@ -451,150 +543,6 @@ enum error requests_from_session(struct requests *requests, struct session *sess
     if (refusal.outcome != ERROR_OK)
         responses_refuse(requests, session, message->correlation, refusal.outcome, refusal.text);
     return error;
-}
-
-/* Sends the request to the handler that the caller's node chose, if it still serves the path; else
- * to another one here. *is_random: the next request may go to a different one. */
-static enum error send_to_chosen(struct requests *requests, struct inflight *inflight,
-                                 const struct payload *payload, struct session_id chosen,
-                                 bool *is_random)
-{
-    struct choice choice = {.is_random = false};
-    struct session *session = sessions_find(requests->env.sessions, chosen);
-    struct local_handler *local_handler =
-        session == NULL ? NULL
-                        : local_handlers_find_above(requests->local_handlers, session->slot,
-                                                    HANDLER_REQUEST, payload->path);
-    *is_random = false;
-    if (local_handler != NULL && !session->is_connection_lost)
-        return dispatch_to_session(requests, inflight, payload, session, local_handler);
-    enum error error =
-        handler_select_request(requests, payload->path, inflight, CHOICE_LOCAL, &choice);
-    *is_random = choice.is_random;
-    return error == ERROR_OK ? send_to_handler(requests, inflight, payload, &choice) : ERROR_MOVED;
-}
-
-static void refuse_node(struct requests *requests, const struct node *node, uint64_t correlation,
-                        const char *reason)
-{
-    struct response response = {.outcome = ERROR_OVERLOADED, .message = span_text(reason)};
-    struct outgoing message = {
-        .kind = KIND_RESPONSE,
-        .correlation = correlation,
-        .schema = &response_schema,
-        .fields = &response,
-    };
-    if (peers_send(requests->env.peers, node, &message))
-        count(requests->env.context, COUNTER_responses_forwarded);
-}
-
-/* Allocates an entry for another node's request. Returns NULL for a duplicate, or if refused. */
-static struct inflight *begin_forwarded(struct requests *requests, const struct node *node,
-                                        const struct request *request, uint64_t number)
-{
-    if (inflight_of_caller(requests->table, INFLIGHT_AT_NODE, node->instance, number) != NULL)
-        return NULL; /* a duplicate frame */
-    struct inflight *inflight =
-        inflight_alloc(requests->table, INFLIGHT_AT_NODE, node->slot, node->instance, number, 1);
-    if (inflight == NULL) {
-        refuse_node(requests, node, number, "the handler's node has too many requests in flight");
-        return NULL;
-    }
-    inflight->sender = request->sender;
-    inflight->is_idempotent = request->is_idempotent;
-    dispatch_deadline(requests, inflight, request->timeout_ms);
-    return inflight;
-}
-
-static void end_handler_full(struct requests *requests, struct inflight *inflight)
-{
-    responses_end(requests, inflight, ERROR_OVERLOADED,
-                  span_text("the handler's queue is full; try again later"));
-}
-
-void requests_route_here(struct requests *requests, struct inflight *inflight,
-                         const struct payload *payload)
-{
-    struct choice choice;
-    enum error error =
-        handler_select_request(requests, payload->path, inflight, CHOICE_LOCAL, &choice);
-    struct session *session =
-        error == ERROR_OK ? sessions_find(requests->env.sessions, choice.session) : NULL;
-    const struct local_handler *local_handler =
-        session == NULL ? NULL
-                        : local_handlers_find_above(requests->local_handlers, session->slot,
-                                                    HANDLER_REQUEST, payload->path);
-    /* Only the caller's node has the properties that another handler wants. */
-    if (local_handler == NULL || local_handler->keys_bytes > 0)
-        responses_end_moved(requests, inflight, payload, 0);
-    else if (send_to_handler(requests, inflight, payload, &choice) != ERROR_OK)
-        end_handler_full(requests, inflight);
-}
-
-static enum error route_cached_from_node(struct requests *requests, const struct node *node,
-                                         const struct message *message)
-{
-    const struct cached_route *route = &requests->route_cache->route;
-    if (message->correlation == 0 || (message->correlation & INFLIGHT_NUMBER_FOREIGN) != 0)
-        return ERROR_INVALID_MESSAGE;
-    struct inflight *inflight =
-        begin_forwarded(requests, node, &route->request, message->correlation);
-    if (inflight != NULL && dispatch_by_route(requests, inflight, route, message->body) != ERROR_OK)
-        end_handler_full(requests, inflight);
-    return ERROR_OK;
-}
-
-enum error requests_from_node(struct requests *requests, struct node *node,
-                              const struct message *message)
-{
-    struct request request;
-    struct payload payload = {.body = message->body};
-    struct route_cache *route_cache = requests->route_cache;
-    if (route_cache_matches(route_cache, INFLIGHT_AT_NODE, node->slot, message))
-        return route_cached_from_node(requests, node, message);
-    route_cache_clear(route_cache);
-    enum error error = schema_decode(&request_schema, message->fields, &request);
-    if (error != ERROR_OK)
-        return error;
-    bool is_to_filter = request.filter.bytes > 0;
-    bool is_poll = (message->correlation & INFLIGHT_NUMBER_FOREIGN) != 0;
-    if (path_parse(request.path, &payload.path) != ERROR_OK || message->correlation == 0 ||
-        !requests_value_is_valid(request.type, message->body) || request.timeout_ms == 0 ||
-        is_to_filter != is_poll)
-        return ERROR_INVALID_MESSAGE;
-    payload.type = request.type;
-    payload.properties = request.properties;
-    request.timeout_ms =
-        peer_clock_left_ms(requests->env.context, request.timeout_ms, request.until_ms);
-    if (request.timeout_ms == 0 && !is_to_filter) {
-        count(requests->env.context, COUNTER_requests_withdrawn);
-        refuse_node(requests, node, message->correlation,
-                    "the request may have waited longer than its timeout before the handler's node "
-                    "read it; no handler received it; try again");
-        return ERROR_OK;
-    }
-    if (is_to_filter) { /* even after its timeout: the reply is a SPREAD */
-        scatter_local_from_node(requests, node, &request, &payload, message->correlation);
-        return ERROR_OK;
-    }
-    struct inflight *inflight = begin_forwarded(requests, node, &request, message->correlation);
-    if (inflight == NULL)
-        return ERROR_OK;
-    if (!session_id_is_none(request.to)) {
-        inflight->is_to_session = true;
-        inflight->to = request.to;
-        requests_direct_accept(requests, inflight, &payload);
-        return ERROR_OK;
-    }
-    bool is_random;
-    error = send_to_chosen(requests, inflight, &payload, request.handler, &is_random);
-    if (error == ERROR_MOVED)
-        responses_end_moved(requests, inflight, &payload, 0);
-    else if (error != ERROR_OK)
-        end_handler_full(requests, inflight);
-    else if (!is_random)
-        route_cache_store(route_cache, INFLIGHT_AT_NODE, node->slot, message);
-    return ERROR_OK;
 }
 
 /* Sends a CANCEL to the handler. Returns the request's own entry, split from its pack. */
@@ -661,7 +609,7 @@ static void forward_direct(struct requests *requests, struct inflight *inflight,
         sessions_at(requests->env.sessions, inflight->ends[INFLIGHT_CALLER].slot);
     struct payload forwarded = *payload;
     forwarded.properties = dispatch_properties(requests, caller, span_text("*F,*U"));
-    enum error error = dispatch_to_node(requests, inflight, &forwarded, node, inflight->to);
+    enum error error = dispatch_to_node(requests, inflight, &forwarded, node, inflight->to, 0);
     if (error == ERROR_CLUSTER_ROUTING)
         end_not_found(requests, inflight, error);
     else if (error != ERROR_OK)
@@ -710,7 +658,7 @@ void requests_direct_accept(struct requests *requests, struct inflight *inflight
         send_direct(requests, inflight, payload, here);
     else
         responses_end_moved(requests, inflight, payload,
-                            session_lookup_owner(&requests->env, inflight->to));
+                            session_lookup_owner(&requests->env, inflight->to), HAND_BACK_NONE);
 }
 
 void requests_direct_moved(struct requests *requests, struct inflight *inflight,
@@ -734,10 +682,8 @@ void requests_direct_moved(struct requests *requests, struct inflight *inflight,
         forward_direct(requests, inflight, payload, node);
 }
 
-/* Sends all requests of the pack by the cached route. Returns false, and changes nothing, if that
- * fails. */
-static bool route_pack(struct requests *requests, enum inflight_end_type end_type, uint32_t slot,
-                       uint64_t caller_key, const struct message *pack, uint32_t count)
+bool requests_route_pack(struct requests *requests, enum inflight_end_type end_type, uint32_t slot,
+                         uint64_t caller_key, const struct message *pack, uint32_t count)
 {
     const struct cached_route *route = &requests->route_cache->route;
     struct inflight_table *table = requests->table;
@@ -750,44 +696,45 @@ static bool route_pack(struct requests *requests, enum inflight_end_type end_typ
     inflight->sender = route->request.sender;
     inflight->is_idempotent = route->request.is_idempotent;
     dispatch_deadline(requests, inflight, route->request.timeout_ms);
-    if (end_type == INFLIGHT_AT_SESSION)
-        retain_for_retry(requests, inflight,
-                         &(struct payload){.path = route->request.path,
-                                           .type = route->request.type,
-                                           .body = pack->body});
+    if (end_type == INFLIGHT_AT_SESSION && inflight->is_idempotent)
+        retain_cached(requests, inflight, pack->body);
     if (dispatch_by_route(requests, inflight, route, pack->body) == ERROR_OK)
         return true;
     inflight_release(table, inflight);
     return false;
 }
 
-/* Returns how many requests match the cached route; below 2 they are handled one by one. */
-static uint32_t cached_pack_count(const struct requests *requests, enum inflight_end_type end_type,
-                                  uint32_t slot, const struct message *pack)
+/* Returns how many of a pack's requests remain in the run of the cached route's handler. */
+static uint32_t limit_to_run(const struct requests *requests, uint32_t count)
 {
     const struct cached_route *route = &requests->route_cache->route;
-    bool is_cached = route_cache_matches(requests->route_cache, end_type, slot, pack) &&
-                     route->takes_packs && pack->correlation != 0;
-    return is_cached ? pack_count(pack) : 0;
+    if (count < 2 || !route->is_run)
+        return count;
+    uint32_t load = inflight_load(requests->table, route->handler);
+    return load + count <= route->load_max ? count
+           : load < route->load_max        ? route->load_max - load
+                                           : 0;
 }
 
 bool requests_pack_from_session(struct requests *requests, const struct session *session,
-                                const struct message *pack)
+                                struct message *pack)
 {
-    uint32_t count = cached_pack_count(requests, INFLIGHT_AT_SESSION, session->slot, pack);
+    uint32_t all =
+        route_cache_pack_count(requests->route_cache, INFLIGHT_AT_SESSION, session->slot, pack);
+    uint32_t count = limit_to_run(requests, all);
     if (count < 2 || !has_capacity(requests, session, count) ||
         (quotas_apply(session) && !take_share(requests, session, count)) ||
-        scatter_table_find(requests, session->slot, pack->correlation, count) != NULL ||
-        !route_pack(requests, INFLIGHT_AT_SESSION, session->slot, session->id.serial, pack, count))
+        scatter_table_find(requests, session->slot, pack->correlation, count) != NULL)
         return false;
+    struct message part = *pack, rest = *pack, first;
+    for (uint32_t i = 0; count < all && i < count; i++)
+        require(pack_next(&rest, KIND_REQUEST, &first));
+    rest.body.bytes = count < all ? rest.body.bytes : 0;
+    part.body.bytes -= rest.body.bytes;
+    if (!requests_route_pack(requests, INFLIGHT_AT_SESSION, session->slot, session->id.serial,
+                             &part, count))
+        return false;
+    *pack = rest;
     requests->env.context->counters[COUNTER_requests_received] += count;
     return true;
-}
-
-bool requests_pack_from_node(struct requests *requests, const struct node *node,
-                             const struct message *pack)
-{
-    uint32_t count = cached_pack_count(requests, INFLIGHT_AT_NODE, node->slot, pack);
-    return count >= 2 && (pack->correlation & INFLIGHT_NUMBER_FOREIGN) == 0 &&
-           route_pack(requests, INFLIGHT_AT_NODE, node->slot, node->instance, pack, count);
 }

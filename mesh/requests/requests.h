@@ -3,13 +3,16 @@
 #ifndef WEFT_MESH_REQUESTS_REQUESTS_H
 #define WEFT_MESH_REQUESTS_REQUESTS_H
 
+#include "mesh/requests/handler_failures.h"
 #include "mesh/requests/handler_health.h"
 #include "mesh/requests/moving_handlers.h"
 #include "mesh/requests/recent_moves.h"
+#include "mesh/requests/request_queues.h"
 #include "mesh/requests/route_cache.h"
 #include "mesh/service_base/service_env.h"
 #include "proto/field_cache.h"
 
+struct choice;
 struct emitter;
 struct filter;
 
@@ -32,11 +35,15 @@ struct requests {
     void *gaps_owner;
     struct missing_topics *missing;
     struct handler_health health;
+    struct handler_failures failures;
+    struct request_queues queues;
+    struct keyed reservations; /* of handler_slots.h */
     struct moving_handlers moving;
     bool (*is_subscribed)(struct emitter *emitter, const struct session *session, struct span path);
     struct emitter *emitter;
     /* Stands for the registration that MQTT devices lack. Its number is LOCAL_HANDLERS_NONE. */
     struct local_handler device_handler;
+    struct strbuf default_key;                    /* of the cached route */
     uint8_t sender[REQUEST_PROPERTIES_BYTES_MAX]; /* properties of a caller (dispatch.h) */
 };
 
@@ -44,11 +51,6 @@ struct requests {
  * an error the message is malformed and does not count as a request. */
 enum error requests_from_session(struct requests *requests, struct session *session,
                                  const struct message *message);
-
-/* Handles REQUEST from a node that selected a local handler: delivers it, or replies "moved". An
- * error is a protocol violation. */
-enum error requests_from_node(struct requests *requests, struct node *node,
-                              const struct message *message);
 
 /* Handle CANCEL from the caller. The outcome is CANCELLED, unless the request has already ended. */
 void requests_cancel_from_session(struct requests *requests, const struct session *session,
@@ -61,6 +63,10 @@ void requests_cancel_from_node(struct requests *requests, const struct node *nod
 void requests_end_unserved(struct requests *requests, struct inflight *inflight, enum error outcome,
                            struct span text);
 
+/* Ends a request with OVERLOADED because the handlers of that path are busy. */
+void requests_shed(struct requests *requests, struct inflight *inflight, struct span path,
+                   const char *why);
+
 /* Ends a request, and returns true, if its local caller is no longer permitted to resend it. */
 bool requests_end_denied(struct requests *requests, struct inflight *inflight, struct span path);
 
@@ -68,9 +74,17 @@ bool requests_end_denied(struct requests *requests, struct inflight *inflight, s
 void requests_route(struct requests *requests, struct inflight *inflight,
                     const struct payload *payload);
 
-/* Reroutes another node's reclaimed request to another local handler, or replies "moved". */
-void requests_route_here(struct requests *requests, struct inflight *inflight,
-                         const struct payload *payload);
+/* The two steps of requests_route for a request to a path. The second sends the request, lets it
+ * wait, or ends it, and returns true if the next request like this one would go the same way. */
+enum error requests_select(struct requests *requests, struct inflight *inflight,
+                           const struct payload *payload, struct choice *choice);
+bool requests_send(struct requests *requests, struct inflight *inflight,
+                   const struct payload *payload, enum error error, const struct choice *choice);
+
+/* Returns the content of a request that has waited, and drops its copy unless it may be retried.
+ * Without memory, ends the request and returns false. */
+bool requests_take_copy(struct requests *requests, struct inflight *inflight,
+                        struct payload *payload);
 
 /* A request may be retried after its handler was lost if it is idempotent, has a copy, and is below
  * INFLIGHT_RETRIES_MAX. requests_retry requires an entry without a handler. */
@@ -96,13 +110,17 @@ void requests_direct_moved(struct requests *requests, struct inflight *inflight,
                            const struct node *previous, uint64_t owner,
                            const struct payload *payload);
 
-/* Send a whole pack (proto/pack.h) on the cached route, as one entry and one message, at the cost
- * of one request. Return false, and change nothing, if it does not match the route. The caller then
+/* Sends a pack (proto/pack.h) on the cached route, as one entry and one message, at the cost of one
+ * request, and removes what it has sent from *pack. That may be only a part, if the handler's run
+ * ends. Returns false, and changes nothing, if the pack does not match the route. The caller then
  * handles the first request alone, which caches its route, and retries the rest. */
 bool requests_pack_from_session(struct requests *requests, const struct session *session,
-                                const struct message *pack);
-bool requests_pack_from_node(struct requests *requests, const struct node *node,
-                             const struct message *pack);
+                                struct message *pack);
+
+/* Sends the `count` requests of a pack, whose caller has that end, by the cached route. Returns
+ * false, and changes nothing, if that fails. */
+bool requests_route_pack(struct requests *requests, enum inflight_end_type end_type, uint32_t slot,
+                         uint64_t caller_key, const struct message *pack, uint32_t count);
 
 /* Returns whether the request's handler is moving (moving_handlers.h). */
 bool requests_must_wait(const struct requests *requests, const struct inflight *inflight,

@@ -6,6 +6,7 @@
 #include "mesh/requests/responses.h"
 
 #include "mesh/requests/dispatch.h"
+#include "mesh/requests/handler_slots.h"
 #include "mesh/requests/local_handlers.h"
 #include "mesh/requests/scatter_local.h"
 #include "mesh/service_base/session_lookup.h"
@@ -48,6 +49,8 @@ void responses_forget(struct requests *requests, struct inflight *inflight, enum
     const struct inflight_end caller = inflight->ends[INFLIGHT_CALLER];
     record_outcome(requests, inflight, outcome, (struct span){0});
     if (caller.end_type == INFLIGHT_AT_SESSION) {
+        if (inflight->ends[INFLIGHT_HANDLER].end_type == INFLIGHT_AT_QUEUE)
+            request_queues_remove(requests, inflight);
         context->counters[responses_counter(outcome)] += inflight->left;
         counters_histogram_add(&context->requests, context->now_ns - inflight->begun_ns,
                                inflight->left);
@@ -112,13 +115,16 @@ void responses_end(struct requests *requests, struct inflight *inflight, enum er
 }
 
 void responses_end_moved(struct requests *requests, struct inflight *inflight,
-                         const struct payload *payload, uint64_t owner)
+                         const struct payload *payload, uint64_t owner, enum hand_back reason)
 {
     struct response response = {
         .outcome = ERROR_MOVED,
         .type = payload->type,
         .message = payload->path,
         .owner = owner,
+        .hand_back = (uint8_t)reason,
+        .headers = payload->headers,
+        .affinity = payload->affinity,
     };
     moving_handlers_flush(&requests->moving);
     send_to_caller(requests, inflight, KIND_RESPONSE, 0, &response, (struct span){0},
@@ -183,6 +189,11 @@ static bool is_handler_outcome(enum error outcome)
     return outcome == ERROR_OK || outcome == ERROR_REJECTED || outcome == ERROR_HANDLER_ERROR;
 }
 
+static bool has_valid_headers(const struct response *response)
+{
+    return response->headers.bytes == 0 || request_validate_headers(response->headers) == NULL;
+}
+
 /* Returns whether the queue to the caller, or to its node, has space for a long response. */
 static bool admit_response(struct requests *requests, const struct inflight *inflight, size_t bytes)
 {
@@ -209,7 +220,12 @@ static void relay_response(struct requests *requests, struct inflight *inflight,
     size_t bytes = message->fields.bytes + message->body.bytes;
     record_outcome(requests, inflight, outcome, response->message);
     if (is_handler_outcome(outcome) && handler_health_applies(inflight))
-        handler_health_answered(&requests->health, inflight->handler, inflight->handed_ns);
+        handler_health_served(&requests->health, inflight->handler, inflight->handed_ns,
+                              inflight->left);
+    if (inflight->selection.path_key != 0 && is_handler_outcome(outcome))
+        handler_failures_record(&requests->failures, inflight->handler,
+                                inflight->selection.path_key, outcome == ERROR_HANDLER_ERROR,
+                                inflight->handed_ns);
     if (bytes > (size_t)inflight->left * QUEUE_SHORT_REPLY_BYTES && is_handler_outcome(outcome) &&
         !admit_response(requests, inflight, bytes)) {
         responses_end(
@@ -231,7 +247,7 @@ bool responses_pack(struct requests *requests, enum inflight_end_type end_type, 
     enum error error;
     const struct response *response = decode_response(requests, pack->fields, &error);
     struct inflight *inflight = find_served(requests, end_type, slot, pack->correlation);
-    if (response == NULL || inflight == NULL ||
+    if (response == NULL || inflight == NULL || !has_valid_headers(response) ||
         !is_handler_outcome((enum error)response->outcome) || response->type == VALUE_INT64 ||
         response->type == VALUE_DOUBLE || /* of a fixed size */
         (response->outcome == ERROR_OK && !requests_value_is_valid(response->type, pack->body)))
@@ -254,20 +270,44 @@ enum error responses_from_session(struct requests *requests, struct session *ses
     bool is_allowed =
         is_handler_outcome((enum error)response->outcome) ||
         (response->outcome == ERROR_UNHANDLED && session->transport == MESH_TRANSPORT_MQTT);
-    if (!is_allowed ||
+    if (!is_allowed || !has_valid_headers(response) ||
         (response->outcome == ERROR_OK && !requests_value_is_valid(response->type, message->body)))
         return ERROR_INVALID_MESSAGE;
     struct inflight *inflight =
         split_answered(requests, INFLIGHT_AT_SESSION, session->slot, message->correlation);
     if (inflight != NULL)
         relay_response(requests, inflight, message, response);
+    else
+        handler_slots_answered_late(requests, session->slot, message->correlation,
+                                    (enum error)response->outcome);
     return ERROR_OK;
+}
+
+/* Handles a request that a node has returned although its handler is registered there. That does
+ * not exclude the node, and does not count as a move. */
+static void handle_hand_back(struct requests *requests, struct inflight *inflight,
+                             const struct node *node, struct session_id worker,
+                             enum hand_back reason, const struct payload *payload)
+{
+    const struct selection *selection = &inflight->selection;
+    struct span path = span_of(payload->path.data, selection->path_bytes);
+    inflight_renumber(inflight); /* it may go to the same node again */
+    if (reason == HAND_BACK_AWAY) {
+        inflight->skips_disconnected = true;
+    } else if (!request_queues_await_offer(requests, node, path, worker, selection->is_limited)) {
+        requests_shed(requests, inflight, path, REQUEST_QUEUES_TOO_MANY);
+        return;
+    }
+    requests_route(requests, inflight, payload);
 }
 
 /* Handles "moved": the response brought the request back, and another handler may get it. */
 static void handle_moved(struct requests *requests, struct inflight *inflight,
-                         const struct node *node, uint64_t owner, const struct payload *payload)
+                         const struct node *node, const struct response *response,
+                         const struct payload *payload)
 {
+    uint64_t owner = response->owner;
+    struct session_id worker = inflight->handler;
     (void)inflight_assign(requests->table, inflight, INFLIGHT_AT_NONE, 0, (struct session_id){0});
     if (inflight_is_part(inflight->ends[INFLIGHT_CALLER].end_type)) { /* scatter.c tries again */
         enum error code = owner == 0 ? ERROR_NO_SUCH_SESSION : ERROR_CLUSTER_ROUTING;
@@ -277,6 +317,14 @@ static void handle_moved(struct requests *requests, struct inflight *inflight,
     if (inflight->is_to_session) {
         if (!requests_end_denied(requests, inflight, payload->path))
             requests_direct_moved(requests, inflight, node, owner, payload);
+        return;
+    }
+    /* A second HAND_BACK_AWAY means that the directory lags, and counts as a move. */
+    if (inflight->selection.path_bytes <= payload->path.bytes &&
+        (response->hand_back == HAND_BACK_BUSY ||
+         (response->hand_back == HAND_BACK_AWAY && !inflight->skips_disconnected))) {
+        handle_hand_back(requests, inflight, node, worker, (enum hand_back)response->hand_back,
+                         payload);
         return;
     }
     if (inflight->moves == INFLIGHT_MOVES_MAX) {
@@ -304,7 +352,10 @@ enum error responses_from_node(struct requests *requests, struct node *node,
     if (response == NULL)
         return error;
     /* Before the request leaves its pack: afterwards it could not be answered under its number. */
-    struct payload payload = {.type = response->type, .body = message->body};
+    struct payload payload = {.type = response->type,
+                              .body = message->body,
+                              .headers = response->headers,
+                              .affinity = response->affinity};
     bool is_moved = response->outcome == ERROR_MOVED;
     if (is_moved && path_parse(response->message, &payload.path) != ERROR_OK)
         return ERROR_INVALID_MESSAGE;
@@ -313,7 +364,7 @@ enum error responses_from_node(struct requests *requests, struct node *node,
     if (inflight == NULL)
         return ERROR_OK;
     if (is_moved) {
-        handle_moved(requests, inflight, node, response->owner, &payload);
+        handle_moved(requests, inflight, node, response, &payload);
         return ERROR_OK;
     }
     if (response->outcome == ERROR_HANDLER_LOST && requests_may_retry(inflight)) {

@@ -32,7 +32,7 @@ void responses_lost(struct requests *requests, struct inflight *inflight);
 /* Returns the request to the caller's node, because the selected handler is no longer here. The
  * response carries path, type and value; for a direct request also the known owner, or 0. */
 void responses_end_moved(struct requests *requests, struct inflight *inflight,
-                         const struct payload *payload, uint64_t owner);
+                         const struct payload *payload, uint64_t owner, enum hand_back reason);
 
 /* Sends the outcome of a request that never got an entry. */
 void responses_refuse(struct requests *requests, struct session *session, uint64_t correlation,

@@ -3,22 +3,18 @@
  * encoded fields. The cache is cleared by any event other than a request or response
  * (services_update), by a request with another route, and when the handler's load reaches
  * choice.load_max. It therefore never bypasses a limit, a permission or a loss.
+ *
+ * It also caches the ranked handlers of the last path, for requests that need a new choice. Only
+ * route_cache_reset clears those.
  * Memory: fixed. It points into the request's frame, and is cleared before that frame is
  * released. */
 #ifndef WEFT_MESH_REQUESTS_ROUTE_CACHE_H
 #define WEFT_MESH_REQUESTS_ROUTE_CACHE_H
 
+#include "mesh/requests/handler_pool.h"
 #include "mesh/requests/inflight.h"
 
 struct local_handler;
-
-/* What travels from the caller to the handler. Spans point into a frame or into scratch memory. */
-struct payload {
-    struct span path;
-    uint8_t type; /* enum value_type */
-    struct span body;
-    struct span properties; /* the caller's, as its node sent them, or as they are to be sent */
-};
 
 /* Enough for a path and some properties. Longer fields are encoded for each request. A cached route
  * may carry packs, so the limit is theirs. */
@@ -32,9 +28,11 @@ struct cached_route {
     struct session_id handler;
     bool takes_packs;                    /* that end supports REQUESTS */
     uint32_t load_max;                   /* of the handler: then the next request is not cached */
+    bool is_run;                         /* a pack must not exceed load_max either */
     struct local_handler *local_handler; /* if the handler is here: its registration */
-    struct request request;              /* the fields to send */
-    struct span encoded;                 /* the same, encoded; empty: too long to keep */
+    struct selection selection;
+    struct request request; /* the fields to send */
+    struct span encoded;    /* the same, encoded; empty: too long to keep */
     uint8_t fields[ROUTE_CACHE_FIELDS_BYTES];
 };
 
@@ -43,6 +41,9 @@ struct route_cache {
     uint32_t slot;
     struct span fields; /* the fields as the caller sent them */
     struct cached_route route;
+    bool has_pool;
+    struct span pool_path; /* of the request */
+    struct handler_pool pool;
 };
 
 /* Returns whether a message from that session or node can use the cached route. The size of its
@@ -53,6 +54,16 @@ static inline bool route_cache_matches(const struct route_cache *route_cache,
 {
     return route_cache->end_type == end_type && route_cache->slot == slot &&
            span_equal(route_cache->fields, message->fields);
+}
+
+/* Returns how many requests of a pack can use the cached route; below 2 they go one by one. */
+static inline uint32_t route_cache_pack_count(const struct route_cache *route_cache,
+                                              enum inflight_end_type end_type, uint32_t slot,
+                                              const struct message *pack)
+{
+    bool is_cached = route_cache_matches(route_cache, end_type, slot, pack) &&
+                     route_cache->route.takes_packs && pack->correlation != 0;
+    return is_cached ? pack_count(pack) : 0;
 }
 
 /* Caches the route that the message has just used. Only for a selection without a random part. */
@@ -71,6 +82,22 @@ static inline void route_cache_store(struct route_cache *route_cache,
 static inline void route_cache_clear(struct route_cache *route_cache)
 {
     route_cache->end_type = INFLIGHT_AT_NONE;
+}
+
+static inline void route_cache_reset(struct route_cache *route_cache)
+{
+    route_cache_clear(route_cache);
+    route_cache->has_pool = false;
+}
+
+/* Returns the content of a request with that body on the cached route. */
+static inline struct payload route_cache_payload(const struct cached_route *route, struct span body)
+{
+    return (struct payload){.path = route->request.path,
+                            .type = route->request.type,
+                            .body = body,
+                            .headers = route->request.headers,
+                            .affinity = route->request.affinity_used};
 }
 
 /* Encodes the fields of the route's request, if they are short enough to keep. */

@@ -314,7 +314,8 @@ static bool relay_part(struct requests *requests, struct scatter *scatter, const
         (is_extended && send_queue_share_left(queue, QUEUE_FOR_REPLIES) == 0))
         return false;
     bool has_capacity = send_queue_admits(queue, QUEUE_FOR_REQUESTS, bytes, 0);
-    if ((has_capacity || body.bytes == 0) && send_queue_send(queue, &message) == ERROR_OK)
+    if ((has_capacity || body.bytes + part->headers.bytes == 0) &&
+        send_queue_send(queue, &message) == ERROR_OK)
         return true;
     message.fields = &without_value;
     message.body = (struct span){0};
@@ -360,7 +361,8 @@ void scatter_followed_part(struct requests *requests, const struct inflight *inf
     const struct part part = {.session = inflight->to,
                               .outcome = response->outcome,
                               .type = response->type,
-                              .message = response->message};
+                              .message = response->message,
+                              .headers = response->headers};
     /* The directory may have the session's end on one node before its arrival on the next. */
     if ((part.outcome == ERROR_NO_SUCH_SESSION || part.outcome == ERROR_CLUSTER_ROUTING) &&
         inflight->moves < SCATTER_FOLLOW_RETRIES_MAX &&
@@ -507,6 +509,7 @@ static void send_to_node(struct requests *requests, struct scatter *scatter,
     uint64_t end_ns = requests->env.context->now_ns + request->timeout_ms * MS_NS;
     struct request timed = *request;
     timed.until_ms = peer_clock_until_ms(requests->env.context, link, end_ns);
+    dispatch_fit_headers(&timed);
     struct outgoing message = {
         .kind = KIND_REQUEST,
         .flags = MESSAGE_WANTS_ANSWER,
@@ -547,6 +550,7 @@ void scatter_from_session(struct requests *requests, struct session *session,
     request->sender = session->id;
     request->handler = (struct session_id){0};
     request->properties = payload->properties;
+    request->affinity_used = (struct span){0};
     scatter->is_idempotent = request->is_idempotent;
     scatter->deadline = deadline_make(wake_scatter, requests);
     scatter->expires_ns = requests->env.context->now_ns + timeout_ms * MS_NS;

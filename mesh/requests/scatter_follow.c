@@ -134,16 +134,10 @@ static bool load_payload(struct requests *requests, struct follow_poll *poll,
     poll->bytes += ENTRY_BYTES + scatter->content_bytes;
     if (poll->scatter == scatter)
         return true;
-    struct span content = arena_copy(&requests->env.context->scratch,
-                                     span_of(scatter->content, scatter->content_bytes));
-    if (content.data == NULL)
-        return false;
-    poll->scatter = scatter;
     poll->payload = scatter->payload;
-    poll->payload.path.data = content.data;
-    poll->payload.body.data = content.data + scatter->payload.path.bytes;
-    poll->payload.properties.data = poll->payload.body.data + scatter->payload.body.bytes;
-    return true;
+    poll->scatter =
+        payload_detach(&poll->payload, &requests->env.context->scratch) ? scatter : NULL;
+    return poll->scatter != NULL;
 }
 
 static enum error send_entry(struct requests *requests, struct inflight *inflight,
@@ -154,7 +148,7 @@ static enum error send_entry(struct requests *requests, struct inflight *infligh
     enum error code;
     const struct node *node = session_lookup_node(env, inflight->to, &code);
     if (node != NULL)
-        return dispatch_to_node(requests, inflight, payload, node, inflight->to);
+        return dispatch_to_node(requests, inflight, payload, node, inflight->to, 0);
     if (session == NULL)
         return code;
     struct local_handler *handler;

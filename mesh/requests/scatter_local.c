@@ -29,14 +29,13 @@ struct scatter_share {
     struct scatter_origin origin;
     struct session_id sender;
     bool is_idempotent;
-    uint8_t type;
     uint32_t next, allowed; /* positions in `matching`: sent so far, and allowed */
     uint32_t in_flight;
     uint64_t ends_ns;
     struct deadline deadline;
     struct matching matching;
-    size_t path_bytes, body_bytes, properties_bytes;
-    uint8_t *content; /* path, body, properties: one copy for all sessions */
+    struct payload payload; /* in `content` */
+    uint8_t *content;       /* one copy for all sessions */
 };
 
 bool scatter_local_init(struct requests *requests)
@@ -49,11 +48,6 @@ bool scatter_local_init(struct requests *requests)
     return requests->scatter_shares != NULL;
 }
 
-static size_t content_bytes(const struct scatter_share *share)
-{
-    return share->path_bytes + share->body_bytes + share->properties_bytes;
-}
-
 static struct hashmap_key key_of(struct scatter_origin origin)
 {
     return (struct hashmap_key){origin.instance, origin.number};
@@ -64,7 +58,7 @@ static void free_content(struct requests *requests, struct scatter_share *share)
 {
     session_match_clear(&requests->env, &share->matching);
     memory_free(&requests->env.context->memory, MEMORY_QUEUES, share->content,
-                content_bytes(share));
+                payload_bytes(&share->payload));
     share->content = NULL;
     share->next = share->allowed = 0;
 }
@@ -118,20 +112,11 @@ static bool match_sessions(struct requests *requests, struct span text, struct m
 static bool copy_content(struct requests *requests, struct scatter_share *share,
                          const struct payload *payload)
 {
-    share->path_bytes = payload->path.bytes;
-    share->body_bytes = payload->body.bytes;
-    share->properties_bytes = payload->properties.bytes;
     share->content =
-        memory_new(&requests->env.context->memory, MEMORY_QUEUES, content_bytes(share));
-    if (share->content == NULL)
-        return false;
-    struct writer writer;
-    writer_init(&writer, share->content, content_bytes(share));
-    writer_span(&writer, payload->path);
-    writer_span(&writer, payload->body);
-    writer_span(&writer, payload->properties);
-    require(!writer.is_bad && writer.left == 0);
-    return true;
+        memory_new(&requests->env.context->memory, MEMORY_QUEUES, payload_bytes(payload));
+    if (share->content != NULL)
+        share->payload = payload_copy(payload, share->content);
+    return share->content != NULL;
 }
 
 static void wake_at(struct requests *requests, struct scatter_share *share, uint64_t at_ns)
@@ -177,7 +162,6 @@ struct spread scatter_local_begin(struct requests *requests, struct scatter_orig
         .origin = origin,
         .sender = request->sender,
         .is_idempotent = request->is_idempotent,
-        .type = payload->type,
         .matching = matching,
         .ends_ns = requests->env.context->now_ns + request->timeout_ms * MS_NS,
         .deadline = deadline_make(wake_share, requests),
@@ -327,6 +311,7 @@ void scatter_local_respond(struct requests *requests, const struct inflight *inf
         .outcome = response->outcome,
         .type = response->type,
         .message = response->message,
+        .headers = response->headers,
     };
     send_part(requests, share, &part, body);
 }
@@ -409,24 +394,6 @@ static void send_to_session(struct requests *requests, struct scatter_share *sha
                       span_text("the session's queue is full; try again later"));
 }
 
-/* Copies the request out of the share for this pull: the share may end first. */
-static bool copy_payload(struct requests *requests, const struct scatter_share *share,
-                         struct payload *payload)
-{
-    struct span content =
-        arena_copy(&requests->env.context->scratch, span_of(share->content, content_bytes(share)));
-    if (content.data == NULL)
-        return false;
-    *payload = (struct payload){
-        .path = span_of(content.data, share->path_bytes),
-        .type = share->type,
-        .body = span_of(content.data + share->path_bytes, share->body_bytes),
-        .properties =
-            span_of(content.data + share->path_bytes + share->body_bytes, share->properties_bytes),
-    };
-    return true;
-}
-
 static void stop_sending(struct scatter_share *share)
 {
     share->matching.count = share->next;
@@ -436,15 +403,16 @@ static void stop_sending(struct scatter_share *share)
 /* Sends one slice. The next follows with the next timer. */
 static void send_slice(struct requests *requests, struct scatter_share *share)
 {
-    struct payload payload;
+    struct payload payload = share->payload;
     if (requests->env.context->now_ns >= share->ends_ns) {
         stop_sending(share); /* the open entries have the same deadline */
         release_if_done(requests, share);
         return;
     }
-    uint32_t limit =
-        share->body_bytes == 0 ? SLICE_SESSIONS : (uint32_t)(SLICE_BYTES / share->body_bytes) + 1;
-    bool has_payload = share->next < share->allowed && copy_payload(requests, share, &payload);
+    size_t bytes = payload.body.bytes + payload.headers.bytes;
+    uint32_t limit = bytes == 0 ? SLICE_SESSIONS : (uint32_t)(SLICE_BYTES / bytes) + 1;
+    bool has_payload =
+        share->next < share->allowed && payload_detach(&payload, &requests->env.context->scratch);
     share->is_working = true;
     for (uint32_t sent = 0; sent < SLICE_SESSIONS && sent < limit; sent++) {
         if (share->next >= share->allowed)

@@ -153,20 +153,12 @@ static uint32_t count_scatters(const void *owner, const struct session *session)
     return scatter_table_count_of(owner, session->slot);
 }
 
-static struct span copy_span(struct writer *writer, struct span span)
-{
-    struct span copy = span_of(writer->next, span.bytes);
-    writer_span(writer, span);
-    return copy;
-}
-
 /* Copies the path, and the rest if there is space, for sessions that must be followed. */
 static bool copy_content(struct requests *requests, struct scatter *scatter,
                          const struct payload *payload)
 {
     struct memory *memory = &requests->env.context->memory;
     size_t bytes = payload->path.bytes + scatter->value_bytes;
-    struct writer writer;
     scatter->has_copy =
         scatter->follows != FOLLOW_NONE &&
         requests->scatter_bytes + bytes <= memory->limit[MEMORY_QUEUES] / INFLIGHT_COPIES_SHARE;
@@ -175,13 +167,8 @@ static bool copy_content(struct requests *requests, struct scatter *scatter,
     scatter->content = memory_new(memory, MEMORY_QUEUES, scatter->content_bytes);
     if (scatter->content == NULL)
         return false;
-    writer_init(&writer, scatter->content, scatter->content_bytes);
-    scatter->payload.type = payload->type;
-    scatter->payload.path = copy_span(&writer, payload->path);
-    if (scatter->has_copy) {
-        scatter->payload.body = copy_span(&writer, payload->body);
-        scatter->payload.properties = copy_span(&writer, payload->properties);
-    }
+    scatter->payload = payload_copy(
+        scatter->has_copy ? payload : &(struct payload){.path = payload->path}, scatter->content);
     return true;
 }
 
@@ -208,7 +195,7 @@ struct scatter *scatter_table_alloc(struct requests *requests, const struct sess
         .follows = can_follow ? FOLLOW_ALL : FOLLOW_NONE,
         .requester = session->slot,
         .next_of_caller = requests->first_scatter[session->slot],
-        .value_bytes = payload->body.bytes + payload->properties.bytes,
+        .value_bytes = payload_bytes(payload) - payload->path.bytes,
         .correlation = correlation,
         .started_ns = context->now_ns,
         .gaps = session_match_silent_node(&requests->env) != NULL ? RESULT_GAP_STRANDED : 0,

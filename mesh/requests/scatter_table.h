@@ -38,7 +38,7 @@ struct scatter {
     enum scatter_follows follows;
     uint32_t requester;      /* slot of the caller's session */
     uint32_t next_of_caller; /* slot + 1; 0: none */
-    uint8_t *content;        /* the path; with `has_copy`, also the value and the properties */
+    uint8_t *content;        /* the path; with `has_copy`, the whole payload */
     size_t content_bytes;
     struct payload payload; /* in `content` */
     size_t value_bytes;

@@ -68,6 +68,7 @@ static const struct schema *const frame_schemas[] = {
     [KIND_GRANTS_CHECKED] = &grants_check_schema,
     [KIND_OFFER] = &offer_schema,
     [KIND_OFFER_DECLINED] = &offer_schema,
+    [KIND_OFFER_WANTED] = &offer_schema,
     [KIND_JOIN] = &gossip_join_schema,
     [KIND_CHALLENGE] = &gossip_challenge_schema,
     [KIND_LINK_SURVEY] = &link_survey_schema,

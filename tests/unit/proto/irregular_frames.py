@@ -29,7 +29,7 @@ def accepted(envelope, encode):
         ("lengths_longer_than_needed", register,
          head + raw(19, b"\x01\xfe\x01\x00\x01\x02\xff\x01\x00\x00\x00a")),
         ("unknown_fields_between_and_behind", response,
-         head + raw(17, b"\x01\x01\x00\x09\x02\xff\xff\x7f\x00")),
+         head + raw(17, b"\x01\x01\x00\x60\x02\xff\xff\x7f\x00")),
         ("known_field_marked_must_understand", response, head + raw(17, b"\x81\x01\x00")),
         ("unknown_flags", response._replace(flags=0xFE),
          head + raw(17, b"\x01\x01\x00", flags=0xFE)),

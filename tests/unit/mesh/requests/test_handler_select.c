@@ -139,7 +139,18 @@ Test(handler_select, keeps_a_handler_that_is_always_slow)
     cluster_request(caller, 2, "jobs", "x");
     cluster_wait_ms(5900);
     cluster_request(caller, 3, "jobs", "x");
+    cr_assert_eq(cluster_count(0, COUNTER_handlers_unresponsive), 0);
+}
+
+Test(handler_select, prefers_an_idle_handler_to_one_whose_oldest_request_is_over_100_ms_old)
+{
+    cluster_request(caller, 1, "jobs", "x");
+    cluster_wait_ms(90);
+    cluster_request(caller, 2, "jobs", "x");
     cr_assert_eq(shared(), 0);
+    cluster_wait_ms(20);
+    cluster_request(caller, 3, "jobs", "x");
+    cr_assert_eq(shared(), 1);
 }
 
 Test(handler_select, does_not_count_idle_time_as_silence)

@@ -84,7 +84,7 @@ Test(local_handlers, counts_what_was_handed_over_and_what_became_of_it)
     struct local_handler *local_handler = add(0, HANDLER_REQUEST, "a");
     for (int i = 0; i < 103; i++)
         local_handlers_began(local_handler, 1);
-    local_handlers_withdrawn(local_handler);
+    local_handlers_withdrawn(table, local_handler);
     for (int i = 0; i < 99; i++)
         local_handlers_ended(table, local_handler, 1, ERROR_OK, span_text(""), 2 * MS);
     local_handlers_ended(table, local_handler, 1, ERROR_REJECTED, span_text("out of stock"),

@@ -1,0 +1,33 @@
+/* affinity.h - rendezvous hashing (Thaler and Ravishankar, 1998) of affinity keys. A key belongs to
+ * the worker with the highest score for it, so all nodes agree without any shared state, a new
+ * worker takes only its share of the keys, and a lost one's keys spread over the rest.
+ *
+ * A worker's identity is derived from its principal and name, which survive its restart, or else
+ * from its session ID, which survives a move. These hashes are part of the node protocol. */
+#ifndef WEFT_MESH_REQUESTS_AFFINITY_H
+#define WEFT_MESH_REQUESTS_AFFINITY_H
+
+#include "mesh/service_base/service_env.h"
+
+/* Returns the hash of a key, which is never 0. */
+uint64_t affinity_hash(struct span key);
+
+/* Returns a caller's key at a sticky path, which is its session ID as text. */
+struct span affinity_default_key(struct session_id caller, struct strbuf *text);
+
+/* Returns the identity of a local session. */
+uint64_t affinity_identity(const struct session *session);
+
+/* Returns whether a registration can take keys now. */
+typedef bool affinity_filter(void *user, const struct handler_entry *entry);
+
+/* Finds the owner of a key among all request handlers of exactly that path that pass the filter,
+ * and returns its score; 0: there is none. O(registrations of the path). */
+uint64_t affinity_find(const struct directory *directory, struct span path, uint64_t hash,
+                       affinity_filter *filter, void *user, struct handler_entry *owner);
+
+/* Returns whether a moving handler of the path (moving_handlers.h) has a higher score. */
+bool affinity_is_moving(const struct directory *directory, struct span path, uint64_t hash,
+                        uint64_t score);
+
+#endif

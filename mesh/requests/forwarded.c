@@ -1,0 +1,216 @@
+/* forwarded.c - delivers another node's request to a local handler, or returns it. */
+#include "mesh/requests/forwarded.h"
+
+#include "mesh/node/peer_clock.h"
+#include "mesh/requests/affinity.h"
+#include "mesh/requests/dispatch.h"
+#include "mesh/requests/handler_select.h"
+#include "mesh/requests/handler_slots.h"
+#include "mesh/requests/responses.h"
+#include "mesh/requests/scatter_local.h"
+#include "proto/path.h"
+
+static void refuse_node(struct requests *requests, const struct node *node, uint64_t correlation,
+                        const char *reason)
+{
+    struct response response = {.outcome = ERROR_OVERLOADED, .message = span_text(reason)};
+    struct outgoing message = {
+        .kind = KIND_RESPONSE,
+        .correlation = correlation,
+        .schema = &response_schema,
+        .fields = &response,
+    };
+    if (peers_send(requests->env.peers, node, &message))
+        count(requests->env.context, COUNTER_responses_forwarded);
+}
+
+/* Allocates an entry for another node's request. Returns NULL for a duplicate, or if refused. */
+static struct inflight *begin_forwarded(struct requests *requests, const struct node *node,
+                                        const struct request *request, uint64_t number)
+{
+    if (inflight_of_caller(requests->table, INFLIGHT_AT_NODE, node->instance, number) != NULL)
+        return NULL; /* a duplicate frame */
+    struct inflight *inflight =
+        inflight_alloc(requests->table, INFLIGHT_AT_NODE, node->slot, node->instance, number, 1);
+    if (inflight == NULL) {
+        refuse_node(requests, node, number, "the handler's node has too many requests in flight");
+        return NULL;
+    }
+    inflight->sender = request->sender;
+    inflight->is_idempotent = request->is_idempotent;
+    dispatch_deadline(requests, inflight, request->timeout_ms);
+    return inflight;
+}
+
+static void end_handler_full(struct requests *requests, struct inflight *inflight)
+{
+    responses_end(requests, inflight, ERROR_OVERLOADED,
+                  span_text("the handler's queue is full; try again later"));
+}
+
+static void hand_back(struct requests *requests, struct inflight *inflight,
+                      const struct payload *payload, enum hand_back reason)
+{
+    if (reason == HAND_BACK_BUSY)
+        count(requests->env.context, COUNTER_requests_handed_back);
+    responses_end_moved(requests, inflight, payload, 0, reason);
+}
+
+/* Sends another node's request to that local handler, returns it, or refuses it. Returns true if
+ * the next request like this one would be sent too. */
+static bool deliver_forwarded(struct requests *requests, struct inflight *inflight,
+                              const struct payload *payload, struct local_handler *local_handler,
+                              uint16_t offer)
+{
+    struct context *context = requests->env.context;
+    uint64_t fallback = handler_select_fallback(requests, local_handler, payload->path);
+    /* An older node routes around this one, and would miss a parent's handler here. */
+    if (fallback != 0 &&
+        (fallback != context->instance ||
+         features_of_peer(&context->features, inflight->caller_key, FEATURE_HAND_BACK))) {
+        hand_back(requests, inflight, payload, HAND_BACK_AWAY);
+        return false;
+    }
+    enum slot_verdict verdict = local_handler->concurrency == 0
+                                    ? SLOT_GRANTED
+                                    : handler_slots_admit(requests, local_handler, inflight, offer);
+    if (verdict == SLOT_HAND_BACK)
+        hand_back(requests, inflight, payload, HAND_BACK_BUSY);
+    else if (verdict == SLOT_REFUSED)
+        requests_shed(requests, inflight, local_handlers_path(local_handler),
+                      REQUEST_QUEUES_TOO_LATE);
+    else if (dispatch_to_handler(requests, inflight, payload, local_handler) != ERROR_OK)
+        end_handler_full(requests, inflight);
+    else
+        return local_handler->concurrency == 0;
+    return false;
+}
+
+/* Finds a substitute for the handler that another node has chosen. If there is none, returns the
+ * request to that node, and NULL. *is_random: the next request may get a different one. */
+static struct local_handler *find_substitute(struct requests *requests, struct inflight *inflight,
+                                             const struct payload *payload, bool *is_random)
+{
+    struct choice choice;
+    if (!handler_select_local(requests, payload->path, &choice)) {
+        hand_back(requests, inflight, payload,
+                  payload->affinity.bytes > 0 ? HAND_BACK_BUSY : HAND_BACK_NONE);
+        return NULL;
+    }
+    struct local_handler *local_handler = handler_select_record(requests, &choice);
+    /* Only the caller's node may give a key to another worker, which it does as soon as its
+     * directory agrees. Until then, it treats the chosen one as busy. */
+    if (payload->affinity.bytes > 0 &&
+        !sessions_find(requests->env.sessions, choice.session)->is_connection_lost) {
+        hand_back(requests, inflight, payload, HAND_BACK_BUSY);
+        return NULL;
+    }
+    *is_random = choice.is_random;
+    return local_handler;
+}
+
+/* Sends the request to the handler that the caller's node chose, if it still serves the path; else
+ * to another one here. Returns true if the next request like this one would go the same way. */
+static bool send_to_chosen(struct requests *requests, struct inflight *inflight,
+                           const struct payload *payload, const struct request *request)
+{
+    bool is_random = false;
+    const struct session *session = sessions_find(requests->env.sessions, request->handler);
+    struct local_handler *local_handler =
+        session == NULL || session->is_connection_lost
+            ? NULL
+            : local_handlers_find_above(requests->local_handlers, session->slot, HANDLER_REQUEST,
+                                        payload->path);
+    if (local_handler == NULL)
+        local_handler = find_substitute(requests, inflight, payload, &is_random);
+    return local_handler != NULL &&
+           deliver_forwarded(requests, inflight, payload, local_handler, request->offer) &&
+           !is_random;
+}
+
+void forwarded_reroute(struct requests *requests, struct inflight *inflight,
+                       const struct payload *payload)
+{
+    bool is_random;
+    struct local_handler *local_handler = find_substitute(requests, inflight, payload, &is_random);
+    if (local_handler == NULL)
+        return;
+    /* Only the caller's node has the properties that another handler wants. */
+    if (local_handler->keys_bytes > 0 &&
+        handler_select_fallback(requests, local_handler, payload->path) == 0)
+        hand_back(requests, inflight, payload, HAND_BACK_NONE);
+    else
+        (void)deliver_forwarded(requests, inflight, payload, local_handler, 0);
+}
+
+static enum error route_cached_from_node(struct requests *requests, const struct node *node,
+                                         const struct message *message)
+{
+    const struct cached_route *route = &requests->route_cache->route;
+    if (message->correlation == 0 || (message->correlation & INFLIGHT_NUMBER_FOREIGN) != 0)
+        return ERROR_INVALID_MESSAGE;
+    struct inflight *inflight =
+        begin_forwarded(requests, node, &route->request, message->correlation);
+    if (inflight != NULL && dispatch_by_route(requests, inflight, route, message->body) != ERROR_OK)
+        end_handler_full(requests, inflight);
+    return ERROR_OK;
+}
+
+enum error forwarded_request(struct requests *requests, struct node *node,
+                             const struct message *message)
+{
+    struct request request;
+    struct payload payload = {.body = message->body};
+    struct route_cache *route_cache = requests->route_cache;
+    if (route_cache_matches(route_cache, INFLIGHT_AT_NODE, node->slot, message))
+        return route_cached_from_node(requests, node, message);
+    route_cache_clear(route_cache);
+    enum error error = schema_decode(&request_schema, message->fields, &request);
+    if (error != ERROR_OK)
+        return error;
+    bool is_to_filter = request.filter.bytes > 0;
+    bool is_poll = (message->correlation & INFLIGHT_NUMBER_FOREIGN) != 0;
+    if (path_parse(request.path, &payload.path) != ERROR_OK || message->correlation == 0 ||
+        !requests_value_is_valid(request.type, message->body) || request.timeout_ms == 0 ||
+        is_to_filter != is_poll)
+        return ERROR_INVALID_MESSAGE;
+    payload.type = request.type;
+    payload.properties = request.properties;
+    payload.headers = request.headers;
+    payload.affinity = request.affinity_used;
+    request.timeout_ms =
+        peer_clock_left_ms(requests->env.context, request.timeout_ms, request.until_ms);
+    if (request.timeout_ms == 0 && !is_to_filter) {
+        count(requests->env.context, COUNTER_requests_withdrawn);
+        refuse_node(requests, node, message->correlation,
+                    "the request may have waited longer than its timeout before the handler's node "
+                    "read it; no handler received it; try again");
+        return ERROR_OK;
+    }
+    if (is_to_filter) { /* even after its timeout: the reply is a SPREAD */
+        scatter_local_from_node(requests, node, &request, &payload, message->correlation);
+        return ERROR_OK;
+    }
+    struct inflight *inflight = begin_forwarded(requests, node, &request, message->correlation);
+    if (inflight == NULL)
+        return ERROR_OK;
+    if (!session_id_is_none(request.to)) {
+        inflight->is_to_session = true;
+        inflight->to = request.to;
+        requests_direct_accept(requests, inflight, &payload);
+        return ERROR_OK;
+    }
+    if (payload.affinity.bytes > 0)
+        inflight->selection.affinity = affinity_hash(payload.affinity);
+    if (send_to_chosen(requests, inflight, &payload, &request))
+        route_cache_store(route_cache, INFLIGHT_AT_NODE, node->slot, message);
+    return ERROR_OK;
+}
+
+bool forwarded_pack(struct requests *requests, const struct node *node, const struct message *pack)
+{
+    uint32_t count =
+        route_cache_pack_count(requests->route_cache, INFLIGHT_AT_NODE, node->slot, pack);
+    return count >= 2 && (pack->correlation & INFLIGHT_NUMBER_FOREIGN) == 0 &&
+           requests_route_pack(requests, INFLIGHT_AT_NODE, node->slot, node->instance, pack, count);
+}

@@ -1,0 +1,251 @@
+/* handler_slots.c - reservations, and the turns of the nodes that wait for a handler.
+ *
+ * (S1) a handler's `reserved` is the number of its reservations; those of a removed handler remain
+ *      until they expire, and count for nothing
+ * (S2) while nodes wait for a handler that has a free slot, it is due (local_handlers_set_due) */
+#include "mesh/requests/handler_slots.h"
+
+#include "proto/kind.h"
+
+/* A frozen node keeps a slot idle for so long, once. A later request is admitted like any other. */
+#define OFFER_NS (500 * MS_NS)
+
+/* A slot that is kept for an offer, or for a cancelled request that may still run. */
+struct reservation {
+    struct keyed_record header;
+    struct deadline deadline;
+    uint64_t handler;   /* local_handlers_number */
+    uint32_t node;      /* the slot of the node that has the offer; 0: it is a request */
+    uint64_t handed_ns; /* of the request */
+};
+
+void handler_slots_init(struct requests *requests)
+{
+    struct context *context = requests->env.context;
+    keyed_init(&requests->reservations, &context->memory, context->instance);
+}
+
+void handler_slots_clear(struct requests *requests)
+{
+    struct reservation *at;
+    for (uint32_t cursor = 0; (at = keyed_next(&requests->reservations, &cursor)) != NULL;)
+        timer_wheel_cancel(requests->env.context->deadlines, &at->deadline);
+    keyed_clear(&requests->reservations);
+}
+
+/* A handler's number has a generation in its upper half, so the two kinds of keys never meet. */
+static struct hashmap_key key_of_offer(const struct local_handler *handler, uint32_t node,
+                                       uint64_t offer)
+{
+    return (struct hashmap_key){local_handlers_number(handler), (uint64_t)node << 32 | offer};
+}
+
+static struct hashmap_key key_of_request(uint32_t session, uint64_t number)
+{
+    return (struct hashmap_key){session, number};
+}
+
+static bool is_waiting(const struct local_handler *handler, uint32_t node)
+{
+    return handler->waiting != NULL && (handler->waiting[node / 8] >> node % 8 & 1) != 0;
+}
+
+/* Adds a node to the turns. Without memory it gets no offer, and asks again. */
+static void add_turn(struct requests *requests, struct local_handler *handler, uint32_t node)
+{
+    local_handlers_set_due(requests->local_handlers, handler);
+    if (is_waiting(handler, node) ||
+        !local_handlers_reserve_turns(requests->local_handlers, handler))
+        return;
+    handler->waiting[node / 8] |= (uint8_t)(1u << node % 8);
+    handler->waiting_count++;
+}
+
+static void remove_turn(struct requests *requests, struct local_handler *handler, uint32_t node)
+{
+    local_handlers_set_due(requests->local_handlers, handler);
+    if (!is_waiting(handler, node))
+        return;
+    handler->waiting[node / 8] &= (uint8_t) ~(1u << node % 8);
+    handler->waiting_count--;
+}
+
+static struct local_handler *handler_of(struct requests *requests,
+                                        const struct reservation *reservation)
+{
+    return local_handlers_of_number(requests->local_handlers, reservation->handler);
+}
+
+static void release_slot(struct requests *requests, struct reservation *reservation)
+{
+    struct local_handler *handler = handler_of(requests, reservation);
+    if (handler != NULL) {
+        handler->reserved--;
+        local_handlers_set_due(requests->local_handlers, handler);
+    }
+    timer_wheel_cancel(requests->env.context->deadlines, &reservation->deadline);
+    keyed_remove(&requests->reservations, reservation);
+}
+
+/* Ends a reservation that was not used. Its node, if it has one, loses its turns. */
+static void withdraw_slot(struct requests *requests, struct reservation *reservation)
+{
+    struct local_handler *handler = handler_of(requests, reservation);
+    if (handler != NULL && reservation->node != 0)
+        remove_turn(requests, handler, reservation->node);
+    release_slot(requests, reservation);
+}
+
+static void expire_slot(struct deadline *due)
+{
+    withdraw_slot(due->owner, CONTAINER_OF(due, struct reservation, deadline));
+}
+
+/* Returns NULL if there is no memory, or the key is in use. */
+static struct reservation *reserve_slot(struct requests *requests, struct local_handler *handler,
+                                        struct hashmap_key key, uint64_t lasts_ns)
+{
+    struct reservation *reservation =
+        keyed_find(&requests->reservations, key) != NULL
+            ? NULL
+            : keyed_add(&requests->reservations, key, sizeof *reservation);
+    if (reservation == NULL)
+        return NULL;
+    reservation->handler = local_handlers_number(handler);
+    reservation->deadline = deadline_make(expire_slot, requests);
+    context_set_timer(requests->env.context, &reservation->deadline, lasts_ns);
+    handler->reserved++;
+    return reservation;
+}
+
+/* An older node cannot queue its request, so it waits in the worker's library, unless the work
+ * ahead of it would take more than half of its time. */
+static enum slot_verdict admit_older(const struct requests *requests,
+                                     const struct local_handler *handler,
+                                     const struct inflight *inflight)
+{
+    uint64_t rounds = (handler->in_flight + handler->reserved) / handler->concurrency;
+    uint64_t wait_ns = rounds * handler->service.mean_us * 1000;
+    return requests->env.context->now_ns + 2 * wait_ns <= inflight->deadline.at_ns ? SLOT_GRANTED
+                                                                                   : SLOT_REFUSED;
+}
+
+static bool takes_offers(const struct requests *requests, const struct node *node)
+{
+    return node->instance != 0 &&
+           features_of_peer(&requests->env.context->features, node->instance, FEATURE_HAND_BACK);
+}
+
+enum slot_verdict handler_slots_admit(struct requests *requests, struct local_handler *handler,
+                                      const struct inflight *inflight, uint16_t offer)
+{
+    uint32_t node = inflight->ends[INFLIGHT_CALLER].slot;
+    if (!takes_offers(requests, &requests->env.peers->slots[node]))
+        return admit_older(requests, handler, inflight);
+    struct reservation *reservation =
+        keyed_find(&requests->reservations, key_of_offer(handler, node, offer));
+    bool is_granted = reservation != NULL || handler_slots_is_open(handler);
+    if (reservation != NULL)
+        release_slot(requests, reservation);
+    /* A node that has taken an offer expects the next one, even if this one had expired. */
+    if (!is_granted || offer != 0)
+        add_turn(requests, handler, node);
+    return is_granted ? SLOT_GRANTED : SLOT_HAND_BACK;
+}
+
+/* Returns the slot of the next waiting node, or 0 for this one, which is part of every round. */
+static uint32_t next_turn(const struct requests *requests, struct local_handler *handler)
+{
+    uint32_t nodes = handler->waiting_count == 0 ? 0 : requests->env.peers->used;
+    do
+        handler->turn = handler->turn + 1 < nodes ? handler->turn + 1 : 0;
+    while (handler->turn != 0 && !is_waiting(handler, handler->turn));
+    return handler->turn;
+}
+
+bool handler_slots_offer(struct requests *requests, struct local_handler *handler)
+{
+    uint32_t slot = next_turn(requests, handler);
+    if (slot == 0)
+        return false;
+    const struct node *node = &requests->env.peers->slots[slot];
+    handler->last_offer = (uint16_t)(handler->last_offer % UINT16_MAX + 1);
+    const struct offer offer = {
+        .path = local_handlers_path(handler),
+        .handler = sessions_at(requests->env.sessions, handler->session)->id,
+        .service_us = handler->service.mean_us,
+        .deviation_us = handler->service.deviation_us,
+    };
+    const struct outgoing message = {.kind = KIND_OFFER,
+                                     .correlation = handler->last_offer,
+                                     .schema = &offer_schema,
+                                     .fields = &offer};
+    struct reservation *reservation =
+        takes_offers(requests, node) && peers_send(requests->env.peers, node, &message)
+            ? reserve_slot(requests, handler, key_of_offer(handler, slot, handler->last_offer),
+                           OFFER_NS)
+            : NULL;
+    if (reservation == NULL)
+        remove_turn(requests, handler, slot);
+    else
+        reservation->node = slot;
+    return true;
+}
+
+enum error handler_slots_from_node(struct requests *requests, const struct node *node,
+                                   const struct message *message)
+{
+    struct offer offer;
+    enum error error = schema_decode(&offer_schema, message->fields, &offer);
+    const struct session *session =
+        error == ERROR_OK ? sessions_find(requests->env.sessions, offer.handler) : NULL;
+    struct local_handler *handler =
+        session == NULL ? NULL
+                        : local_handlers_find(requests->local_handlers, session->slot,
+                                              HANDLER_REQUEST, offer.path);
+    if (handler == NULL || handler->concurrency == 0 || node->slot == 0)
+        return error;
+    struct reservation *reservation = keyed_find(
+        &requests->reservations, key_of_offer(handler, node->slot, (uint16_t)message->correlation));
+    if (message->kind == KIND_OFFER_WANTED)
+        add_turn(requests, handler, node->slot);
+    else if (reservation != NULL)
+        withdraw_slot(requests, reservation);
+    return ERROR_OK;
+}
+
+void handler_slots_keep(struct requests *requests, const struct inflight *inflight)
+{
+    struct local_handler *handler =
+        local_handlers_of_number(requests->local_handlers, inflight->local_handler);
+    if (handler == NULL || handler->concurrency == 0 || handler->kind != HANDLER_REQUEST)
+        return;
+    struct reservation *reservation =
+        reserve_slot(requests, handler, key_of_request(handler->session, inflight_number(inflight)),
+                     REGISTRATION_SLOT_GRACE_MS * MS_NS);
+    if (reservation != NULL)
+        reservation->handed_ns = inflight->handed_ns;
+}
+
+void handler_slots_answered_late(struct requests *requests, uint32_t session, uint64_t number,
+                                 enum error outcome)
+{
+    struct reservation *reservation =
+        keyed_find(&requests->reservations, key_of_request(session, number));
+    if (reservation == NULL)
+        return;
+    struct local_handler *handler = handler_of(requests, reservation);
+    if (handler != NULL)
+        local_handlers_time(handler, outcome,
+                            requests->env.context->now_ns - reservation->handed_ns);
+    release_slot(requests, reservation);
+}
+
+void handler_slots_connection_lost(struct requests *requests, const struct session *session)
+{
+    struct reservation *at;
+    for (uint32_t cursor = 0; (at = keyed_next(&requests->reservations, &cursor)) != NULL;) {
+        if (at->node == 0 && at->header.key.high == session->slot)
+            release_slot(requests, at);
+    }
+}
