@@ -99,12 +99,15 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("folders", nargs="*", default=[BIN], metavar="FOLDER")
-    folders = parser.parse_args().folders
     loads = {f"{n} outstanding": functools.partial(run, outstanding=n) for n in OUTSTANDING}
     loads.update({f"MQTT QoS {qos}": functools.partial(run_mqtt, qos=qos) for qos in (0, 1)})
+    parser.add_argument("--load", action="append", choices=list(loads),
+                        help="count only this one; may be repeated")
+    options = parser.parse_args()
+    folders = options.folders
     for programs in folders:
-        for name, load in loads.items():
-            few, many = (load(programs, requests) for requests in REQUESTS)
+        for name in options.load or loads:
+            few, many = (loads[name](programs, requests) for requests in REQUESTS)
             added = REQUESTS[1] - REQUESTS[0]
             cost = {file: (many[file] - few[file]) / added for file in many}
             own = sorted((file for file in cost if cost[file] >= 0.5 and re.search(
