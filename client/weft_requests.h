@@ -179,7 +179,7 @@ struct weft_serve_options {
     /* Keeps each caller with one handler, by making its session id the default affinity key. If one
      * handler is sticky, that applies to all of the path. Nodes up to 0.7.0 ignore it. */
     bool is_sticky;
-    const char *keys;     /* as in weft_handler_options; at most 496 bytes with is_sticky */
+    const char *keys;     /* as in weft_handler_options; 480 bytes if sticky or limited */
     uint64_t reserved[6]; /* must be 0 */
 };
 

@@ -428,7 +428,8 @@ struct weft_serve_options handlers_serve_options(const struct weft_handler_optio
 enum weft_error handlers_check_options(const struct weft_client *client,
                                        const struct weft_serve_options *options)
 {
-    int most = options->is_sticky   ? REGISTRATION_STICKY_KEYS_BYTES_MAX
+    bool is_pooled = options->is_sticky || (options->concurrency > 0 && !options->is_direct);
+    int most = is_pooled            ? REGISTRATION_POOL_KEYS_BYTES_MAX
                : options->is_shared ? REGISTRATION_SHARED_KEYS_BYTES_MAX
                                     : REGISTRATION_KEYS_BYTES_MAX;
     struct span keys = span_text(options->keys);

@@ -373,7 +373,7 @@ Test(concurrency, logins_are_limited_and_always_answered)
 
 Test(concurrency, invalid_options_are_named)
 {
-    static char keys[REGISTRATION_STICKY_KEYS_BYTES_MAX + 2];
+    static char keys[REGISTRATION_POOL_KEYS_BYTES_MAX + 2];
     memset(keys, 'k', sizeof keys - 1);
     const struct {
         struct weft_serve_options options;
@@ -381,7 +381,7 @@ Test(concurrency, invalid_options_are_named)
     } cases[] = {
         {{.concurrency = 65536}, "the maximum is 65535"},
         {{.is_direct = true, .is_sticky = true}, "can't be sticky"},
-        {{.is_sticky = true, .keys = keys}, "496 bytes"},
+        {{.is_sticky = true, .keys = keys}, "480 bytes"},
         {{.reserved[5] = 1}, "reserved"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
