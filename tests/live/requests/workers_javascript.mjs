@@ -1,11 +1,11 @@
 // workers_javascript.mjs - JavaScript workers at real nodes: they block, hang, are replaced under
-// load, and lose their permission.
+// load, lose their permission, limit their concurrency, and use affinity keys and headers.
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { connect } from '../../../web/client/weft.js';
+import { connect, WeftError } from '../../../web/client/weft.js';
 import { until, WebSocket, withMesh } from '../helpers/_mesh.mjs';
 
 const PATIENT = { timeout: 60000 };
@@ -79,9 +79,7 @@ async function replacingWorkersFailsNoRequest(mesh, nodes) {
         return worker;
     };
     const workers = await Promise.all(nodes.map(start)), outcomes = new Set();
-    for (const { weft } of workers)
-        await until(async () => (await weft.control.handlers())
-            .filter(({ path }) => path === 'deployed').length === 2, 'each node knows both');
+    await awaitHandlers(workers.map(({ weft }) => weft), 'deployed', 2);
     let isLoading = true;
     const load = nodes.map(async node => {
         const caller = await mesh.connect(node);
@@ -101,6 +99,81 @@ async function replacingWorkersFailsNoRequest(mesh, nodes) {
     }
     await Promise.all(load);
     assert.deepEqual([...outcomes], ['ok']);
+}
+
+/** Waits until each of the clients' nodes lists that many handlers of a path. */
+async function awaitHandlers(clients, path, count) {
+    for (const weft of clients)
+        await until(async () => (await weft.control.handlers())
+            .filter(row => row.path === path).length === count, `each node knows ${path}`);
+}
+
+async function waitingRequestsGoToTheWorkerThatBecomesFree(mesh, nodes) {
+    const caller = await mesh.connect(nodes[0]), running = [[], []];
+    for (const [at, node] of nodes.entries())
+        await (await mesh.connect(node)).handle('limited',
+            () => new Promise(resolve => running[at].push(() => resolve(at))), { concurrency: 1 });
+    await awaitHandlers([caller], 'limited', 2);
+    const calls = Array.from({ length: 5 }, () => outcome(caller.request('limited', 1, PATIENT)));
+    await until(() => running[0].length > 0, 'the local worker has a request');
+    for (let count = 1; count <= 4; count++) {
+        await until(() => running[1].length >= count, `the remote worker starts request ${count}`);
+        assert.deepEqual(running.map(ends => ends.length), [1, count]);
+        running[1][count - 1]();
+    }
+    running[0][0]();
+    assert.deepEqual((await Promise.all(calls)).sort(), [0, 1, 1, 1, 1]);
+}
+
+async function aCancelledRequestFreesItsSlot(mesh, nodes) {
+    const worker = await mesh.connect(nodes[1]), caller = await mesh.connect(nodes[0]);
+    const stop = new AbortController();
+    await worker.handle('cancelled', (waits, { signal }) => new Promise(resolve => {
+        if (!waits) return resolve('ok');
+        signal.addEventListener('abort', () => resolve());
+        return stop.abort();
+    }), { concurrency: 1 });
+    assert.equal(await outcome(caller.request('cancelled', true,
+        { ...PATIENT, signal: stop.signal })), 'CANCELLED');
+    // Without an answer to the first request, the node would hold its slot for 30 s.
+    assert.equal(await caller.request('cancelled', false, { timeout: 25000 }), 'ok');
+}
+
+async function keysAndCallersStayWithTheirWorker(mesh, nodes) {
+    const callers = [await mesh.connect(nodes[0]), await mesh.connect(nodes[1])];
+    for (const [at, node] of [...nodes, ...nodes].entries())
+        await (await mesh.connect(node)).handle('carts', (_, { affinity }) => `${at} ${affinity}`,
+            { sticky: true });
+    await awaitHandlers(callers, 'carts', 4);
+    const ask = (caller, affinity) => caller.request('carts', 1, { ...PATIENT, affinity });
+    const keys = Array.from({ length: 64 }, (_, at) => `user-${at}`);
+    const [first, second] = await Promise.all(
+        callers.map(caller => Promise.all(keys.map(key => ask(caller, key)))));
+    assert.deepEqual(second, first);
+    assert.deepEqual(first.map(text => text.slice(2)), keys);
+    assert.ok(new Set(first.map(text => text[0])).size > 1, 'the keys spread');
+    const own = await ask(callers[1], callers[0].id);
+    assert.deepEqual(await Promise.all(keys.map(() => ask(callers[0]))), keys.map(() => own));
+}
+
+async function headersTravelBothWays(mesh, nodes) {
+    const worker = await mesh.connect(nodes[1]), caller = await mesh.connect(nodes[0]);
+    const headers = [['traceparent', '00-7'], ['tag', 'é'], ['tag', '']];
+    const options = { ...PATIENT, headers }, filter = `$SessionId is '${worker.id}'`;
+    const echo = (value, request) => {
+        request.responseHeaders = request.headers;
+        if (value === 'no') throw new WeftError('REJECTED');
+        return value;
+    };
+    await worker.handle('echo', echo, { direct: true });
+    await worker.handle('echo', echo);
+    for (const to of [undefined, worker.id]) {
+        assert.deepEqual(await caller.call('echo', 1, { ...options, to }), { value: 1, headers });
+        await assert.rejects(caller.request('echo', 'no', { ...options, to }),
+            { code: 'REJECTED', headers });
+    }
+    const { parts } = await caller.requestMatching(filter, 'echo', 1, options);
+    assert.deepEqual(parts.map(part => part.headers), [headers]);
 }
 
 async function handlerReturnsWithItsPermission(mesh) {
@@ -131,6 +204,10 @@ if (process.argv.length > 2) {
         await blockingHandlerRespondsAtOnceAndSkipsExpiredRequests(mesh, nodes[0]);
         await hungRequestsLeaveTheWindow(mesh, nodes[0]);
         await replacingWorkersFailsNoRequest(mesh, nodes);
+        await waitingRequestsGoToTheWorkerThatBecomesFree(mesh, nodes);
+        await aCancelledRequestFreesItsSlot(mesh, nodes);
+        await keysAndCallersStayWithTheirWorker(mesh, nodes);
+        await headersTravelBothWays(mesh, nodes);
     });
     await withMesh(handlerReturnsWithItsPermission);
     console.log('ok');
