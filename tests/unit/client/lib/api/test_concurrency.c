@@ -382,6 +382,7 @@ Test(concurrency, invalid_options_are_named)
         {{.concurrency = 65536}, "the maximum is 65535"},
         {{.is_direct = true, .is_sticky = true}, "can't be sticky"},
         {{.is_sticky = true, .keys = keys}, "480 bytes"},
+        {{.concurrency = 1, .keys = keys}, "480 bytes"},
         {{.reserved[5] = 1}, "reserved"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
