@@ -74,7 +74,7 @@ static void record_outcome(struct callers *callers, struct pool_call *call, enum
 static enum weft_error send_call(struct pool_side *side, struct pool_call *call)
 {
     const struct bench_settings *settings = side->worker.settings;
-    const struct payload payload = {settings->seed, call->slot, call->number, call->sent_ns};
+    const struct payload payload = {settings->seed, call->slot, call->number, call->due_ns};
     payload_write(&payload, side->buffer, settings->size_bytes);
     return side->driver->request(call);
 }

@@ -1,6 +1,6 @@
 /* pool_driver.h - the interface between the callers and workers of a pool and the protocol that
  * connects them. A request's payload has its number as `sequence`, the caller's own reference as
- * `sender`, and the time at which it left. Number 0 is a probe, which is answered at once. */
+ * `sender`, and the time at which it was due. Number 0 is a probe, which is answered at once. */
 #ifndef WEFT_BENCH_POOL_DRIVER_H
 #define WEFT_BENCH_POOL_DRIVER_H
 

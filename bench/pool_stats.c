@@ -44,15 +44,15 @@ bool pool_stats_outcome(struct pool_stats *stats, const struct bench_settings *s
 }
 
 void pool_stats_execution(struct pool_stats *stats, const struct bench_settings *settings,
-                          uint32_t worker, uint64_t sent_ns, uint64_t now_ns)
+                          uint32_t worker, uint64_t due_ns, uint64_t now_ns)
 {
-    uint32_t number = pool_model_phase_at(settings, sent_ns);
+    uint32_t number = pool_model_phase_at(settings, due_ns);
     if (number == settings->pool.phases_count)
         return;
     stats->phases[number].executions++;
-    stats->phases[number].late_starts += now_ns > sent_ns + bench_timeout_ns(settings);
+    stats->phases[number].late_starts += now_ns > due_ns + bench_timeout_ns(settings);
     stats->executions[worker]++;
-    uint64_t second = (sent_ns - settings->warmup_ns) / SECOND_NS;
+    uint64_t second = (due_ns - settings->warmup_ns) / SECOND_NS;
     if (second < POOL_STATS_SECONDS) {
         stats->seconds[second].all++;
         stats->seconds[second].failing += worker < settings->pool.failing;

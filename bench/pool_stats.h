@@ -40,9 +40,9 @@ void pool_stats_destroy(struct pool_stats **stats);
 bool pool_stats_outcome(struct pool_stats *stats, const struct bench_settings *settings,
                         enum weft_error outcome, uint64_t due_ns, uint64_t now_ns);
 
-/* Counts the start of a job whose request left its caller at sent_ns. */
+/* Counts the start of a job whose request was due at due_ns. */
 void pool_stats_execution(struct pool_stats *stats, const struct bench_settings *settings,
-                          uint32_t worker, uint64_t sent_ns, uint64_t now_ns);
+                          uint32_t worker, uint64_t due_ns, uint64_t now_ns);
 
 /* Returns the number of whole seconds with figures. */
 uint32_t pool_stats_seconds(const struct bench_settings *settings);
