@@ -146,6 +146,7 @@ void sim_clients_call(struct sim_clients *clients, struct world *world, uint32_t
     for (uint32_t i = 0; i < clients->watchers_count; i++)
         if (clients->watchers[i].on_hello != NULL)
             clients->watchers[i].on_hello(clients->watchers[i].state, world, client, &hello);
+    record->returns_at_once = hello.returns_at_once;
     struct property property = {.key = span_text("team"), .value = span_text(teams[record->team])};
     uint8_t body[64];
     struct writer writer;
@@ -176,6 +177,7 @@ void sim_clients_resume(struct sim_clients *clients, struct world *world, uint32
     hello.reconnect_ms = record->reconnect_ms;
     hello.received_seq = record->received;
     hello.can_move = record->can_move;
+    hello.returns_at_once = record->returns_at_once;
     hello.epoch = record->epoch;
     hello_say(clients, world, client, &hello, (struct span){0});
 }

@@ -102,6 +102,7 @@ struct sim_client {
     uint64_t said_ns;               /* when it last said anything */
     struct session_id session;
     bool can_move;         /* comes back at any node */
+    bool returns_at_once;  /* as its first HELLO has promised */
     uint32_t epoch;        /* of its session, as WELCOME said */
     uint32_t reconnect_ms; /* asked for, then granted; 0: the session ends with its line */
     uint8_t token[TOKEN_BYTES];
