@@ -104,6 +104,17 @@ def the_worker_stops_on_sigterm(mesh):
     check(printed(worker) == "finished\n", "it shuts down")
 
 
+def workers_have_limits_keys_and_headers(mesh):
+    a = mesh.start("a")
+    mesh.wait_ready(a)
+    for heading, expected in (("Concurrency", "['report 0', 'report 1', 'report 2']\n"),
+                              ("Affinity and headers", "tea for ada {'language': 'fr'}\n")):
+        program = section(heading, a.clients)
+        program = program.replace("principal='ada', credentials='open sesame'", "")
+        out = printed(run(mesh, {"worker": program}, "worker"))
+        check(out == expected, f"{heading}: {out}")
+
+
 def those_of_the_sections_run_too(mesh):
     """They log in by a handler, which is itself an example."""
     pair, path = Pair(mesh, "live", ECDSA), os.path.join(mesh.folder, "auth.json")
@@ -154,4 +165,4 @@ async def fetch_token():
 if __name__ == "__main__":
     _web.need_port()
     run_tests([all_six_run_as_they_stand, the_worker_stops_on_sigterm,
-               those_of_the_sections_run_too])
+               workers_have_limits_keys_and_headers, those_of_the_sections_run_too])

@@ -10,14 +10,8 @@ import threading
 
 import _web
 from _mesh import check, run_tests
+from _pools import occupy, outcome, send, with_pool
 from _python import LIMIT_S, until, weft
-
-
-async def outcome(call):
-    try:
-        return await call
-    except weft.Error as why:
-        return why.code
 
 
 async def blocked_burst(node, address, is_async):
@@ -163,8 +157,44 @@ def a_handler_returns_with_its_permission(mesh):
     asyncio.run(run())
 
 
+@with_pool
+async def the_library_limits_direct_requests(pool):
+    a = pool.mesh.start("a")
+    pool.mesh.wait_ready(a)
+    worker, caller = await pool.worker(a, direct=True, concurrency=1), await pool.client(a)
+    await worker.client.handle("other", lambda _: "served", direct=True)
+    to = worker.client.session
+    held, = await occupy(caller, [worker], to=to)
+    waiting = [send(caller, str(n), to=to) for n in range(4)]
+    check(await send(caller, "x", "other", to=to) == "served", "other paths do not wait")
+    waiting.pop(1).cancel()
+    held.cancel()
+    check(await asyncio.gather(*waiting) == [worker.name] * 3, "the rest are served")
+    check((worker.values, worker.most_running) == (["hold", "0", "2", "3"], 1), worker.values)
+
+
+@with_pool
+async def a_limited_login_handler_decides_all_logins(pool):
+    a = pool.mesh.start("a", "--set", "auth.chain=anonymous,handler:shop", "--set",
+                        'permissions={"*": ["*"]}', "--set", "auth.step_timeout=30s")
+    pool.mesh.wait_ready(a)
+    running, counts = set(), []
+
+    async def decide(login):
+        running.add(login.principal)
+        counts.append(len(running))
+        await asyncio.sleep(0.02)
+        running.remove(login.principal)
+        return login.allow()
+
+    await (await pool.client(a)).handle_logins("shop", decide, concurrency=2)
+    await asyncio.gather(*(pool.client(a, principal=f"user{n}", credentials="x") for n in range(8)))
+    check(len(counts) == 8 and max(counts) <= 2, f"at most two at once: {counts}")
+
+
 if __name__ == "__main__":
     logging.getLogger("weft").setLevel(logging.ERROR)
     _web.need_port()
     run_tests([a_blocking_worker_skips_expired_requests, hung_handlers_leave_the_worker_reachable,
-               replacing_workers_fails_no_request, a_handler_returns_with_its_permission])
+               replacing_workers_fails_no_request, a_handler_returns_with_its_permission,
+               the_library_limits_direct_requests, a_limited_login_handler_decides_all_logins])
