@@ -14,6 +14,7 @@
 /* A suspect that has had no request for so long while another one had may have recovered. */
 #define STALE_NS (5000 * MS_NS)
 
+#define RECENT_NS (1000 * MS_NS)
 #define UNUSED_NS (300000 * MS_NS)
 
 enum {
@@ -171,7 +172,8 @@ static void confirm_failing(struct handler_failures *failures, struct failure_re
     const struct tally since = {total.outcomes - record->total.outcomes,
                                 total.failures - record->total.failures};
     struct strbuf why;
-    if (since.outcomes < EVIDENCE)
+    /* Its own failures must be recent too. Otherwise a trial decides. */
+    if (since.outcomes < EVIDENCE || record->updated_ns + RECENT_NS < record->changed_ns)
         return;
     record->total = total;
     if (!is_far_worse(record->last, since))

@@ -5,11 +5,11 @@
 #include "mesh/requests/handler_value.h"
 #include "proto/path.h"
 
-static bool is_gone(const struct choice_search *search, uint64_t instance)
+static bool is_gone(const struct choice_search *search, const struct handler_entry *entry)
 {
     for (size_t i = 0; i < search->gone_count; i++) {
-        if (search->gone[i] == instance)
-            return true;
+        if (search->gone[i] == entry->instance)
+            return entry->path.bytes >= search->gone_path_bytes;
     }
     return false;
 }
@@ -28,7 +28,7 @@ enum rank handler_pool_locate(const struct requests *requests, const struct hand
             return RANK_MOVED;
         return entry->state == SESSION_ACTIVE ? RANK_HERE : disconnected;
     }
-    if (search->scope == CHOICE_LOCAL || is_gone(search, entry->instance))
+    if (search->scope == CHOICE_LOCAL || is_gone(search, entry))
         return RANK_MOVED;
     const struct node *node = peers_find(requests->env.peers, entry->instance);
     const struct link *link = links_of_instance(requests->env.context->links, entry->instance);

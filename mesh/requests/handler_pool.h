@@ -24,6 +24,7 @@ struct choice_search {
     enum choice_scope scope;
     const uint64_t *gone; /* nodes to leave out: gone_count of them */
     size_t gone_count;
+    size_t gone_path_bytes;   /* but not at a parent, whose path is shorter */
     struct session_id except; /* session to leave out; may be none */
     uint64_t except_at;       /* leave it out only on this node; 0: on any */
     bool needs_connected;     /* disconnected sessions count as unreachable */

@@ -310,6 +310,7 @@ enum error handler_select_request(struct requests *requests, struct span path,
         .path = path,
         .gone = inflight->moved_from,
         .gone_count = inflight->moves,
+        .gone_path_bytes = inflight->moved_path_bytes,
         .skips_disconnected = inflight->skips_disconnected,
     };
     handler_pool_rank(requests, &search, &pool);

@@ -80,7 +80,8 @@ struct inflight {
     uint8_t moves, retries;
     bool is_to_session;
     bool is_idempotent;
-    bool skips_disconnected; /* a handler's node has stopped waiting for its client */
+    bool skips_disconnected;   /* a handler's node has stopped waiting for its client */
+    uint16_t moved_path_bytes; /* of the registered path that the last "moved" was about */
     struct selection selection;
     uint64_t begun_ns; /* when it was received */
     union {

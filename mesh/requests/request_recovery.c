@@ -422,7 +422,7 @@ static void end_timeout(struct requests *requests, struct inflight *inflight)
 {
     struct strbuf text;
     const struct inflight_end *handler = &inflight->ends[INFLIGHT_HANDLER];
-    const char *no_answer = "no response before the request's deadline";
+    const char *no_answer = RESPONSES_TIMED_OUT;
     strbuf_start(&text, no_answer);
     if (handler->end_type == INFLIGHT_AT_NODE) {
         const struct node *node = &requests->env.peers->slots[handler->slot];

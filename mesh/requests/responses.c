@@ -213,11 +213,22 @@ static bool admit_response(struct requests *requests, const struct inflight *inf
     return false;
 }
 
+/* A library with a concurrency answers an expired request with HANDLER_ERROR, to free its slot.
+ * Timers count in milliseconds, so that answer can precede the node's own timeout. */
+static bool is_at_deadline(const struct requests *requests, const struct inflight *inflight)
+{
+    return requests->env.context->now_ns + 2 * MS_NS >= inflight->deadline.at_ns;
+}
+
 static void relay_response(struct requests *requests, struct inflight *inflight,
                            const struct message *message, const struct response *response)
 {
     enum error outcome = (enum error)response->outcome;
     size_t bytes = message->fields.bytes + message->body.bytes;
+    if (outcome == ERROR_HANDLER_ERROR && is_at_deadline(requests, inflight)) {
+        responses_end(requests, inflight, ERROR_TIMEOUT, span_text(RESPONSES_TIMED_OUT));
+        return;
+    }
     record_outcome(requests, inflight, outcome, response->message);
     if (is_handler_outcome(outcome) && handler_health_applies(inflight))
         handler_health_served(&requests->health, inflight->handler, inflight->handed_ns,
@@ -334,6 +345,7 @@ static void handle_moved(struct requests *requests, struct inflight *inflight,
         return;
     }
     inflight->moved_from[inflight->moves++] = node->instance;
+    inflight->moved_path_bytes = inflight->selection.path_bytes;
     count(requests->env.context, COUNTER_requests_rerouted);
     requests_route(requests, inflight, payload);
 }
@@ -377,6 +389,13 @@ enum error responses_from_node(struct requests *requests, struct node *node,
         responses_end(requests, inflight, ERROR_HANDLER_LOST, response->message);
         return ERROR_OK;
     }
-    relay_response(requests, inflight, message, response);
+    if (has_valid_headers(response)) {
+        relay_response(requests, inflight, message, response);
+        return ERROR_OK;
+    }
+    struct response plain = *response; /* an older node passes headers on without a check */
+    plain.headers = (struct span){0};
+    relay_response(requests, inflight,
+                   &(struct message){.kind = message->kind, .body = message->body}, &plain);
     return ERROR_OK;
 }

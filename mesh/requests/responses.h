@@ -5,6 +5,8 @@
 
 #include "mesh/requests/requests.h"
 
+#define RESPONSES_TIMED_OUT "no response before the request's deadline"
+
 /* Handles RESPONSE from a local handler. A late or duplicate one is dropped and counted, with
  * ERROR_OK. After an error the message is malformed and the request stays open. */
 enum error responses_from_session(struct requests *requests, struct session *session,

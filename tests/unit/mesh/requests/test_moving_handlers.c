@@ -399,3 +399,23 @@ Test(moving_handlers, logins_wait_again_during_the_next_move)
         cluster_wait_ms(10000);
     }
 }
+
+Test(moving_handlers, a_key_waits_for_its_moving_worker_for_at_most_five_seconds)
+{
+    uint32_t moving = serve(0, HANDLER_REQUEST, "desk"), other = serve(1, HANDLER_REQUEST, "desk");
+    char key[] = "a";
+    const struct request request = {
+        .path = span_text("desk"), .type = VALUE_STRING, .affinity = span_text(key)};
+    for (key[0] = 'a' - 1; cluster_letters(moving, KIND_REQUEST) == 0;) {
+        key[0]++;
+        cluster_say(caller, KIND_REQUEST, (uint64_t)key[0], &request_schema, &request,
+                    span_text("x"));
+    }
+    cluster_forget(other);
+    drain(0); /* its request keeps the worker connected */
+    cluster_say(caller, KIND_REQUEST, 1, &request_schema, &request, span_text("x"));
+    cluster_wait_ms(HANDLER_RETURN_MS - 100);
+    cr_assert_eq(cluster_letters(other, KIND_REQUEST), 0);
+    cluster_wait_ms(200);
+    cr_assert_eq(cluster_letters(other, KIND_REQUEST), 1);
+}

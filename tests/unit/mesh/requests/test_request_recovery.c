@@ -278,3 +278,58 @@ Test(request_recovery, a_login_waits_for_the_only_handler)
     visitors_say_decision(handler.client, number, DECISION_ALLOW, (struct span){0});
     cr_assert_eq(visitors_answer(ada), ERROR_OK);
 }
+
+/* Returns a caller on node 0, for whose handler of work/eu the node has stopped waiting. */
+static uint32_t abandon_handler(struct handler *handler, uint32_t node)
+{
+    *handler = lasting(node, true);
+    cluster_register(handler->client, "work/eu");
+    cluster_tell(handler->client, MESH_CONNECTION_LOST);
+    cluster_wait_ms(SESSION_AWAY_MS + 100);
+    return cluster_open(0, NULL, NULL);
+}
+
+Test(request_recovery, the_parent_serves_once_the_node_has_stopped_waiting)
+{
+    cluster_pair();
+    uint32_t parent = serving(1, true).client;
+    for (uint32_t node = 0; node < 2; node++) {
+        struct handler handler;
+        uint32_t caller = abandon_handler(&handler, node);
+        cluster_request(caller, 1, "work/eu/cart", "x");
+        cr_assert_eq(cluster_letters(parent, KIND_REQUEST), 1);
+        come_back(&handler, node, 1);
+        cluster_wait_ms(100);
+        cluster_request(caller, 2, "work/eu/cart", "x");
+        cr_assert_eq(cluster_letters(handler.client, KIND_REQUEST), 1);
+        cluster_say(handler.client, KIND_UNREGISTER, 2, &registration_schema,
+                    &(struct registration){.kind = HANDLER_REQUEST, .path = span_text("work/eu")},
+                    (struct span){0});
+        cluster_wait_ms(100);
+        cluster_forget(parent);
+    }
+}
+
+Test(request_recovery, a_request_that_waited_for_an_ended_worker_goes_to_the_parent)
+{
+    cluster_pair();
+    uint32_t parent = serving(1, true).client, caller = cluster_open(0, NULL, NULL);
+    struct handler handler = lasting(1, true);
+    cluster_register(handler.client, "work/eu");
+    cluster_tell(handler.client, MESH_CONNECTION_LOST);
+    cluster_request(caller, 1, "work/eu", "x");
+    cluster_wait_ms(SESSION_AWAY_MS - 100);
+    cr_assert_eq(cluster_letters(parent, KIND_REQUEST), 0);
+    cluster_wait_ms(200);
+    cr_assert_eq(cluster_letters(parent, KIND_REQUEST), 1);
+}
+
+Test(request_recovery, without_a_parent_the_request_fails_as_not_executed)
+{
+    struct handler handler;
+    cluster_pair();
+    uint32_t caller = abandon_handler(&handler, 1);
+    cluster_request(caller, 1, "work/eu", "x");
+    cluster_wait_ms(SESSION_AWAY_MS);
+    cr_assert_eq(cluster_outcome(caller, 1), ERROR_CLUSTER_ROUTING);
+}

@@ -548,3 +548,46 @@ Test(requests_packs, mean_what_their_messages_mean)
                          error_name(packed[number].outcome), error_name(alone[number].outcome));
     }
 }
+
+/* Answers all that a handler holds, and returns how many requests that were. */
+static size_t answer_held(uint32_t handler)
+{
+    uint64_t numbers[CLUSTER_INBOX];
+    size_t count = 0;
+    for (size_t i = 0; i < cluster_clients[handler].unacked_count; i++) {
+        if (cluster_clients[handler].letters[i].message.kind == KIND_REQUEST)
+            numbers[count++] = cluster_clients[handler].letters[i].message.correlation;
+    }
+    cluster_forget(handler);
+    for (size_t i = 0; i < count; i++)
+        cluster_respond(handler, numbers[i], "y");
+    return count;
+}
+
+Test(requests_packs, only_handlers_that_have_just_been_fast_get_runs)
+{
+    for (uint32_t node = 0; node < 2; node++) {
+        cluster_nodes[node].config.requests_in_flight_max = 64;
+        cluster_start(node);
+    }
+    cluster_wait_ms(5000);
+    cluster_takes_packs = true;
+    uint32_t caller = cluster_open(0, NULL, NULL);
+    uint32_t pool[] = {cluster_open(1, NULL, NULL), cluster_open(1, NULL, NULL)};
+    cluster_register(pool[0], "pool");
+    cluster_register(pool[1], "pool");
+    for (uint64_t round = 1; round <= 20; round++) {
+        cluster_wait_ms(round == 20 ? 100 : 3);
+        cluster_clients[pool[0]].packs = cluster_clients[pool[1]].packs = 0;
+        cluster_forget(caller);
+        ask(caller, 64 * round, 48, "pool");
+        size_t packs = cluster_clients[pool[0]].packs + cluster_clients[pool[1]].packs;
+        size_t first = answer_held(pool[0]), second = answer_held(pool[1]);
+        cr_assert(first + second == 48 && cluster_letters(caller, KIND_RESPONSE) == 48, "round %lu",
+                  round);
+        if (round == 19)
+            cr_assert(packs == 2 && (first == 32 || second == 32), "a run is at most 32");
+        if (round == 1 || round == 20)
+            cr_assert(packs == 0 && first == second, "round %lu", round);
+    }
+}
