@@ -53,6 +53,7 @@ static void reroute_request(struct requests *requests, struct inflight *inflight
     payload.type = request.type;
     payload.headers = request.headers;
     payload.affinity = request.affinity_used;
+    inflight_renumber(inflight); /* a CANCEL of its old number may be in the same queue */
     count(requests->env.context, COUNTER_requests_rerouted);
     if (is_own)
         requests_route(requests, inflight, &payload);
@@ -284,6 +285,8 @@ void request_recovery_returned(struct requests *requests, struct session *sessio
     struct waiting walk = {.position = 0};
     struct message message;
     local_handlers_set_away(requests->local_handlers, session->slot, false);
+    if (session->has_served) /* it may have returned before this node noticed the loss */
+        handler_slots_connection_lost(requests, session);
     while (send_queue_waiting_next(queue, &walk, &message) &&
            send_queue_waiting_is_resend(queue, &walk)) {
         const struct inflight *inflight = inflight_of_number(requests->table, message.correlation);

@@ -285,6 +285,7 @@ static void retry_request(struct requests *requests, struct inflight *inflight)
     struct payload payload = {.properties = {0}};
     struct context *context = requests->env.context;
     inflight->retries++;
+    inflight_renumber(inflight); /* the same handler may get it, and still run its first attempt */
     if (inflight->copy != NULL) /* a request split from a pack may have no copy */
         payload = *inflight_copied(inflight);
     if (inflight->copy == NULL || !payload_detach(&payload, &context->scratch)) {

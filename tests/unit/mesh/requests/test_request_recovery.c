@@ -333,3 +333,41 @@ Test(request_recovery, without_a_parent_the_request_fails_as_not_executed)
     cluster_wait_ms(SESSION_AWAY_MS);
     cr_assert_eq(cluster_outcome(caller, 1), ERROR_CLUSTER_ROUTING);
 }
+
+static struct handler serving_one_at_a_time(uint32_t node)
+{
+    struct handler handler = lasting(node, true);
+    const struct registration registration = {
+        .kind = HANDLER_REQUEST, .path = span_text("work"), .concurrency = 1};
+    cluster_say(handler.client, KIND_REGISTER, 2, &registration_schema, &registration,
+                (struct span){0});
+    cluster_wait_ms(500);
+    return handler;
+}
+
+Test(request_recovery, a_retry_at_the_same_handler_has_a_new_number)
+{
+    cluster_pair();
+    struct handler first = serving_one_at_a_time(0);
+    uint32_t caller = cluster_open(0, NULL, NULL);
+    ask(caller, 1, true);
+    uint64_t number = cluster_find(first.client, KIND_REQUEST, 0)->correlation;
+    (void)serving_one_at_a_time(0);
+    ask(caller, 2, false); /* occupies the other handler */
+    cluster_disconnect(first.client);
+    come_back(&first, 0, 2);
+    cluster_wait_ms(100);
+    cr_assert_neq(cluster_find(first.client, KIND_REQUEST, 0)->correlation, number);
+}
+
+Test(request_recovery, a_cancelled_request_that_a_client_never_received_keeps_no_slot)
+{
+    cluster_pair();
+    struct handler handler = serving_one_at_a_time(0);
+    uint32_t caller = cluster_open(0, NULL, NULL);
+    ask(caller, 1, false); /* into a half-open connection */
+    cluster_say(caller, KIND_CANCEL, 1, NULL, NULL, (struct span){0});
+    come_back(&handler, 0, 1);
+    ask(caller, 2, false);
+    cr_assert_eq(cluster_letters(handler.client, KIND_REQUEST), 1);
+}
