@@ -24,6 +24,7 @@ nav:
       - concepts/choosing.md
       - concepts/sessions.md
       - concepts/request-reply.md
+      - concepts/workers.md
       - concepts/topics.md
       - concepts/messages.md
       - concepts/emit.md
