@@ -110,6 +110,8 @@
     X(authentication_answers_late,                                                                 \
       "Authentication results that arrived when no login was waiting.")                            \
     X(logins_pending, "Logins that await a password check, a token check or a handler.")           \
+    X(logins_queued, "Logins that waited because all authentication handlers were busy.")          \
+    X(logins_shed, "Logins not sent to a handler, because none was free in time.")                 \
     X(passwords_checked, "Passwords submitted for verification.")                                  \
     X(passwords_hashed, "Passwords that were hashed because the cache did not have them.")         \
     X(tokens_checked, "JWTs submitted for verification.")                                          \

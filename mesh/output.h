@@ -71,6 +71,7 @@ enum mesh_password {
     X(INVALID_ROLES, "the user's line has invalid roles")                                          \
     X(BY_HANDLER, "the authentication handler denied it")                                          \
     X(HANDLER_SILENT, "no authentication handler answered in time (auth.step_timeout)")            \
+    X(HANDLER_BUSY, "the authentication handlers are too busy to decide in time; add more")        \
     X(HANDLER_LOST, "the handler is disconnected, or has lost its node (auth.on_timeout)")         \
     X(HANDLER_MISSING, "no authentication handler is registered (auth.on_missing)")                \
     X(NO_CREDENTIALS, "no credentials, and no step of auth.chain allows that")                     \

@@ -20,6 +20,11 @@ FIELDS(decision) = {
     FIELD(decision, 2, lasts_ms, UINT, OPTIONAL, UINT64_MAX),
     FIELD(decision, 3, claims, GROUPS, OPTIONAL, DECISION_CLAIMS_BYTES_MAX),
     FIELD(decision, 4, retry, UINT, OPTIONAL, UINT8_MAX),
+    FIELD(decision, 5, is_returned, BOOL, OPTIONAL, 0),
+    FIELD(decision, 6, window, UINT, OPTIONAL, UINT16_MAX),
+    FIELD(decision, 7, concurrency, UINT, OPTIONAL, REGISTRATION_CONCURRENCY_MAX),
+    FIELD(decision, 8, latency_ms, UINT, OPTIONAL, UINT32_MAX),
+    FIELD(decision, 9, patience_ms, UINT, OPTIONAL, UINT32_MAX),
 };
 SCHEMA(decision);
 

@@ -42,6 +42,12 @@ struct decision {
     uint64_t lasts_ms;  /* ALLOW: lifetime of the login, plus 1; 0: it does not expire */
     struct span claims; /* ALLOW: groups of struct property; a list repeats its key */
     uint8_t retry;      /* DENY: enum decision_retry */
+    /* Between nodes with FEATURE_HAND_BACK: */
+    bool is_returned;     /* LOST: the handler is full, and has not seen the login */
+    uint16_t window;      /* how many logins the receiver should have there; 0: no report */
+    uint16_t concurrency; /* as registered */
+    uint32_t latency_ms;  /* how long its next decision is expected to take */
+    uint32_t patience_ms; /* a login that has waited this long may exceed the window; 0: none may */
 };
 
 /* KIND_REAUTHENTICATE, from an open session. Answered by DONE or ERROR. A node requests one with

@@ -266,6 +266,14 @@ groups:
           summary: "an authentication handler is missing"
           todo: "Start the handler's program, preferably on two nodes, or remove its step from auth.chain."
 
+      - alert: WeftLoginsRefused
+        expr: max by (job) (weft_condition{name="logins-refused"}) == 1
+        for: 1m
+        labels: { severity: page }
+        annotations:
+          summary: "logins keep being refused for a temporary reason"
+          todo: "Find the reason with `weftctl events --past`. Repair the authentication handlers, or add more if they are overloaded."
+
   - name: weft-storage
     rules:
       - alert: WeftTopicsNotSaved

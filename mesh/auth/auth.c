@@ -8,7 +8,9 @@
  * (AU3) a reply does not reveal how close a guess was. The log contains the principal only if this
  *       node knows it, because people type passwords into the wrong field.
  * (AU4) a denial is temporary if a handler that might have allowed the login could not decide
- * (AU5) unless auth.on_timeout abstains, only a lost handler's own program passes its step */
+ * (AU5) unless auth.on_timeout abstains, only its own program passes the step of a handler that is
+ *       lost or overloaded
+ * (AU6) after "retry later", only another handler's decision lets the chain continue */
 #include "mesh/auth/auth.h"
 
 #include <string.h>
@@ -130,9 +132,7 @@ static void login_withdraw(struct auth *auth, struct login *login)
 {
     if (login->state == LOGIN_QUEUED)
         pending_logins_dequeue(auth->logins, login);
-    else if (login->state == LOGIN_AT_SESSION)
-        auth_handlers_withdraw(auth, login);
-    login->state = LOGIN_BETWEEN_RULES;
+    auth_handlers_withdraw(auth, login);
     records_renumber(login);
 }
 
@@ -143,6 +143,7 @@ static void login_refuse(struct auth *auth, struct login *login, enum error code
     struct claim claim = pending_logins_claim(auth->logins, login);
     if (code != ERROR_NOT_READY && code != ERROR_CLUSTER_ROUTING) /* not the client's fault */
         verdict_log_failure(auth, &claim, NOTICE_LOGIN_REFUSED, text, NULL);
+    auth->refused_for_now += code == ERROR_LIMIT_REACHED;
     login_end(auth, login);
     verdict_refuse_logged(auth, &claim, code, text);
 }
@@ -150,16 +151,22 @@ static void login_refuse(struct auth *auth, struct login *login, enum error code
 /* A handler that has lost its node is usually back within this time. */
 enum { RETRY_AFTER_MS = 1000 };
 
+/* Under overload up to so much is added, so that the clients do not return as one wave. */
+enum { RETRY_SPREAD_MS = 2000 };
+
 /* Ends a login with a temporary denial (AU4). The code is the one that released clients expect. */
 static void login_postpone(struct auth *auth, struct login *login)
 {
     const struct claim claim = pending_logins_claim(auth->logins, login);
-    const struct client_error error = {
+    struct client_error error = {
         .code = ERROR_ACCESS_DENIED,
         .text = span_text("authentication failed, and no authentication handler is available to "
                           "decide (auth.chain); try again later"),
         .retry_after_ms = RETRY_AFTER_MS,
     };
+    if (auth_handlers_are_overloaded(auth))
+        error.retry_after_ms += (uint32_t)random_below(&auth->env.context->random, RETRY_SPREAD_MS);
+    auth->refused_for_now++;
     login_end(auth, login);
     count(auth->env.context, COUNTER_authentications_denied);
     count(auth->env.context, COUNTER_authentications_undecided);
@@ -211,6 +218,8 @@ static void login_deny_undecided(struct auth *auth, struct login *login, enum me
         rule = (uint32_t)__builtin_ctz(login->lost_rules);
         denial = DENIAL_HANDLER_LOST;
     }
+    if (login->is_shed)
+        denial = DENIAL_HANDLER_BUSY;
     auth_chain_format_step(sessions_chain(auth->env.sessions), rule, &step);
     verdict_log_failure(auth, &claim, NOTICE_LOGIN_DENIED, strbuf_span(&step),
                         (uint64_t[4]){denial});
@@ -230,13 +239,21 @@ static bool postpones_unknown_names(struct auth *auth, const struct login *login
     return login->is_undecided;
 }
 
+/* Returns whether every denial must be temporary (AU3). An overloaded handler denies some unknown
+ * names temporarily and others for good, so no single reply to a wrong password would match. */
+static bool postpones_all(const struct auth *auth)
+{
+    return auth_handlers_are_overloaded(auth) &&
+           auth_chain_has(sessions_chain(auth->env.sessions), AUTH_STEP_USERS);
+}
+
 static void login_deny(struct auth *auth, struct login *login, enum mesh_denial denial)
 {
     struct claim claim = pending_logins_claim(auth->logins, login);
     if (auth_handlers_await(auth, login))
         return;
     verdict_report_denial(auth, &claim, login->rule, denial);
-    bool is_temporary = login->lost_rules != 0 ||
+    bool is_temporary = login->lost_rules != 0 || postpones_all(auth) ||
                         (denial == DENIAL_WRONG_PASSWORD && postpones_unknown_names(auth, login));
     login_fail(auth, login, is_temporary ? LOGIN_POSTPONED : LOGIN_DENIED);
 }
@@ -316,8 +333,12 @@ static enum authenticator_outcome start_step(struct auth *auth, struct login *lo
     login->deadline.expire = expire_login;
     login->deadline.owner = auth;
     timer_wheel_set(auth->env.context->deadlines, &login->deadline, login->ends_ns);
-    if (rule->step == AUTH_STEP_HANDLER)
+    if (rule->step == AUTH_STEP_HANDLER) {
+        login->may_be_program =
+            login->principal_bytes + login->credentials_bytes == 0 &&
+            may_register(auth, (struct span){0}, sessions_anonymous_roles(auth->env.sessions));
         return auth_handlers_request(auth, login, auth_chain_name(rule));
+    }
     if (rule->step == AUTH_STEP_JWT)
         enqueue_check(auth, login, LOGIN_TOKEN);
     else
@@ -335,6 +356,34 @@ static void next_rule(struct login *login)
 {
     login->rule++;
     login->tries = 0;
+    login->step_ends_ns = 0;
+}
+
+/* Ends a login that a handler has denied temporarily. */
+static void login_deny_for_now(struct auth *auth, struct login *login, bool has_failed)
+{
+    const struct claim claim = pending_logins_claim(auth->logins, login);
+    verdict_log_failure(auth, &claim, NOTICE_LOGIN_REFUSED,
+                        span_text(has_failed ? "the authentication handler failed"
+                                             : "the authentication handler asked to retry later"),
+                        NULL);
+    /* Some handlers throw on a wrong password, which must not be free to guess. */
+    if (has_failed && !known_logins_match(&auth->known, &claim))
+        verdict_count_failure(auth, &claim);
+    login_fail(auth, login, LOGIN_POSTPONED);
+}
+
+/* Counts a login for which the handlers have had no time. Returns whether later steps must find out
+ * if it is a handler's program, which may have to get in to add capacity (AU5). */
+static bool shed_login(struct auth *auth, struct login *login)
+{
+    const struct claim claim = pending_logins_claim(auth->logins, login);
+    bool is_token = claim.principal.bytes == 0 && claim.credentials.bytes > 0;
+    count(auth->env.context, COUNTER_logins_shed);
+    auth->queues[login->rule].shed_ns = auth->env.context->now_ns;
+    login->is_shed = true;
+    return !auth->env.context->config->auth_missing_denies &&
+           (is_token || auth_handlers_is_lost_principal(auth, claim.principal));
 }
 
 /* Applies auth.on_missing or auth.on_timeout to a step without a decision. Returns false if that
@@ -344,6 +393,12 @@ static bool skip_rule(struct auth *auth, struct login *login, enum authenticator
     bool is_missing = outcome == AUTHENTICATOR_MISSING;
     bool denies =
         is_missing ? auth->env.context->config->auth_missing_denies : !timeout_abstains(auth);
+    if (outcome == AUTHENTICATOR_OVERLOADED && shed_login(auth, login))
+        outcome = AUTHENTICATOR_LOST;
+    if (login->is_postponed) { /* AU6 */
+        login_deny_for_now(auth, login, false);
+        return false;
+    }
     if (outcome == AUTHENTICATOR_MOVING) {
         denies = true; /* auth_handlers_await prevents the denial */
     } else if (denies && outcome != AUTHENTICATOR_LOST) {
@@ -433,8 +488,12 @@ static void make_room(struct auth *auth, const struct claim *claim)
     struct login *victim = pending_logins_victim(auth->logins, claim);
     if (victim == NULL)
         return;
+    bool is_shed = pending_logins_may_shed(auth->logins, victim);
     login_withdraw(auth, victim);
-    login_refuse(auth, victim, ERROR_LIMIT_REACHED, span_text(LOGINS_OF_ADDRESS_TEXT));
+    if (is_shed)
+        auth_undecided(auth, victim, AUTHENTICATOR_OVERLOADED);
+    else
+        login_refuse(auth, victim, ERROR_LIMIT_REACHED, span_text(LOGINS_OF_ADDRESS_TEXT));
 }
 
 static void begin_login(struct auth *auth, const struct claim *claim, bool is_limited)
@@ -473,6 +532,7 @@ static void begin_login(struct auth *auth, const struct claim *claim, bool is_li
         uint64_t ends_ns = auth->env.context->now_ns + AUTHENTICATION_NS;
         make_room(auth, claim);
         struct login *login = pending_logins_add(auth->logins, claim, ends_ns, &reason);
+        auth->refused_for_now += login == NULL && claim->offered.bytes <= LOGIN_OFFERED_BYTES_MAX;
         if (login != NULL)
             auth_continue(auth, login);
         else
@@ -581,18 +641,12 @@ void auth_denied(struct auth *auth, struct login *login, uint8_t retry)
     require(login->state == LOGIN_BETWEEN_RULES);
     if (retry == DECISION_RETRY_NEVER) {
         login_deny(auth, login, DENIAL_BY_HANDLER);
-        return;
+    } else if (retry == DECISION_RETRY_LATER) {
+        login->is_postponed = true;
+        auth_continue(auth, login); /* with the same rule: another handler is tried, if any */
+    } else {
+        login_deny_for_now(auth, login, true);
     }
-    const struct claim claim = pending_logins_claim(auth->logins, login);
-    bool has_failed = retry != DECISION_RETRY_LATER;
-    verdict_log_failure(auth, &claim, NOTICE_LOGIN_REFUSED,
-                        span_text(has_failed ? "the authentication handler failed"
-                                             : "the authentication handler asked to retry later"),
-                        NULL);
-    /* Some handlers throw on a wrong password, which must not be free to guess. */
-    if (has_failed && !known_logins_match(&auth->known, &claim))
-        verdict_count_failure(auth, &claim);
-    login_fail(auth, login, LOGIN_POSTPONED);
 }
 
 void auth_abstained(struct auth *auth, struct login *login)
@@ -620,7 +674,9 @@ void auth_lost(struct auth *auth, struct login *login)
 {
     require(login->state == LOGIN_BETWEEN_RULES);
     count(auth->env.context, COUNTER_authenticators_lost);
-    auth_continue(auth, login); /* with the same rule: another handler is tried, if any */
+    if (!login->is_postponed)
+        login->step_ends_ns = 0; /* the next handler gets a timeout of its own */
+    auth_continue(auth, login);  /* with the same rule: another handler is tried, if any */
 }
 
 void auth_due(struct auth *auth, struct login *login)
@@ -630,6 +686,7 @@ void auth_due(struct auth *auth, struct login *login)
         auth_handlers_resume(auth, login);
         return;
     }
+    bool is_waiting = login->state == LOGIN_WAITING;
     if (login->state == LOGIN_AT_SESSION || login->state == LOGIN_AT_NODE)
         handler_health_abandoned(&auth->requests->health, login->handler, login->handed_ns);
     login_withdraw(auth, login);
@@ -639,8 +696,15 @@ void auth_due(struct auth *auth, struct login *login)
             span_text("authentication timed out after 30 s; try again, or try another node"));
         return;
     }
-    count(auth->env.context, COUNTER_authenticators_silent);
-    if (skip_rule(auth, login, AUTHENTICATOR_UNAVAILABLE))
+    if (!is_waiting)
+        count(auth->env.context, COUNTER_authenticators_silent);
+    auth_undecided(auth, login, is_waiting ? AUTHENTICATOR_OVERLOADED : AUTHENTICATOR_UNAVAILABLE);
+}
+
+void auth_undecided(struct auth *auth, struct login *login, enum authenticator_outcome outcome)
+{
+    require(login->state == LOGIN_BETWEEN_RULES);
+    if (skip_rule(auth, login, outcome))
         auth_continue(auth, login);
 }
 
@@ -669,8 +733,9 @@ void auth_reconfigured(struct auth *auth)
     while ((login = pending_logins_next(auth->logins, login)) != NULL) {
         login_withdraw(auth, login);
         login->rule = login->lost_rules = login->moving_rules = 0;
-        login->is_undecided = login->owes_hash = false;
+        login->is_undecided = login->owes_hash = login->is_postponed = login->is_shed = false;
         login->failure = LOGIN_NOT_FAILED;
+        login->step_ends_ns = 0;
         login->tries = 0;
         auth_continue(auth, login);
     }

@@ -13,6 +13,7 @@
 #ifndef WEFT_MESH_AUTH_AUTH_H
 #define WEFT_MESH_AUTH_AUTH_H
 
+#include "mesh/auth/handler_queue.h"
 #include "mesh/auth/lost_handlers.h"
 #include "mesh/auth/pending_logins.h"
 #include "mesh/auth/returning_clients.h"
@@ -21,11 +22,26 @@
 #include "mesh/sessions/session_open.h"
 #include "proto/span.h"
 
+/* The result of asking the handlers of a step. */
+enum authenticator_outcome {
+    AUTHENTICATOR_PENDING,     /* the login waits for a handler or its decision */
+    AUTHENTICATOR_MISSING,     /* no handler has that name */
+    AUTHENTICATOR_LOST,        /* all are disconnected, unreachable or in lost_handlers.h */
+    AUTHENTICATOR_MOVING,      /* as LOST, but the login may wait (moving_handlers.h) */
+    AUTHENTICATOR_UNAVAILABLE, /* a handler was chosen, but it has not decided */
+    AUTHENTICATOR_OVERLOADED,  /* none was free in time */
+};
+
 struct auth {
     struct service_env env;
     struct requests *requests; /* selects handlers and keeps their statistics */
     struct pending_logins *logins;
     struct auth_requests *pending;
+    struct list slots; /* see login_slots.h */
+    struct handler_queue queues[AUTH_CHAIN_STEPS_MAX];
+    struct handler_windows windows;
+    struct deadline tick;     /* set while a login is in one of the queues */
+    uint64_t refused_for_now; /* logins whose clients were asked to retry, for conditions.h */
     struct lost_handlers lost;
     struct returning_clients returning;
     struct hashmap known, denied; /* see known_logins.h */
@@ -82,6 +98,9 @@ void auth_denied(struct auth *auth, struct login *login, uint8_t retry); /* enum
 void auth_abstained(struct auth *auth, struct login *login);
 void auth_not_checked(struct auth *auth, struct login *login);
 void auth_lost(struct auth *auth, struct login *login);
+
+/* Applies auth.on_missing or auth.on_timeout to a rule without a decision. */
+void auth_undecided(struct auth *auth, struct login *login, enum authenticator_outcome outcome);
 
 /* Checks the counters: begun = allowed + denied + refused + abandoned + waiting. */
 void auth_check(const struct auth *auth);

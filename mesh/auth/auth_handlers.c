@@ -1,16 +1,20 @@
 /* auth_handlers.c - routes AUTHENTICATE and DECISION. A disconnected handler is never selected,
  * because credentials would wait in the queue of a client that may never return.
  *
- *     login -+-> local handler                                (request with origin 0)
- *            +-> AUTHENTICATE -> its node -> local handler    (request with the login's node)
+ *     login -> queue -+-> local handler                              (request with origin 0)
+ *                ^    +-> AUTHENTICATE -> its node -> local handler  (request with login's node)
+ *                +------- returned, if the handler stays full -----+
  *
  * (AT1) a login AT_SESSION has exactly one request, and a request with origin 0 exactly one login
  * (AT2) a decision counts only if both its number and its session are those of the request
- * (AT3) a session with a request has the permission to decide it */
+ * (AT3) a session with a request has the permission to decide it
+ * (AT4) a login that has waited for a handler never finds its step missing, so that the end of a
+ *       busy handler does not admit its queue by auth.on_missing */
 #include "mesh/auth/auth_handlers.h"
 
+#include "mesh/auth/login_slots.h"
 #include "mesh/queue/outbox.h"
-#include "mesh/requests/dispatch.h"
+#include "mesh/requests/handler_failures.h"
 #include "mesh/requests/handler_select.h"
 #include "mesh/requests/local_handlers.h"
 #include "mesh/sessions/login_result.h"
@@ -18,73 +22,16 @@
 
 enum { TRIES_MAX = 2 };
 
-static enum error send_authenticate(struct auth *auth, struct send_queue *queue, uint64_t number,
-                                    const struct authenticate *fields, struct span properties)
-{
-    struct outgoing message = {
-        .kind = KIND_AUTHENTICATE,
-        .flags = MESSAGE_WANTS_ANSWER,
-        .correlation = number,
-        .schema = &authenticate_schema,
-        .fields = fields,
-        .body = properties,
-        .consumes_credit = true,
-    };
-    enum error error = send_queue_send(queue, &message);
-    if (error == ERROR_OK)
-        count(auth->env.context, COUNTER_authenticators_asked);
-    return error;
-}
+/* How often waiting logins are examined. A decision serves its queue at once. */
+#define TICK_NS (5 * MS_NS)
 
-static deadline_fn expire_request;
-
-/* Sends the request to a local handler. Returns NULL if it cannot. */
-static struct auth_request *send_to_handler(struct auth *auth, uint64_t origin, uint64_t number,
-                                            const struct authenticate *decoded,
-                                            struct session_id handler, struct span properties)
-{
-    struct session *session = sessions_find(auth->env.sessions, handler);
-    require(session != NULL); /* handler_select_find has checked that */
-    if (!dispatch_has_space(auth->requests, session, decoded->credentials.bytes + properties.bytes))
-        return NULL;
-    uint64_t ends_ns = auth->env.context->now_ns + decoded->timeout_ms * MS_NS;
-    struct auth_request *request = auth_requests_add(auth->pending, origin, number, session->slot,
-                                                     ends_ns, deadline_make(expire_request, auth));
-    if (request == NULL)
-        return NULL;
-    struct authenticate fields = *decoded;
-    fields.handler = (struct session_id){0};
-    if (send_authenticate(auth, &session->outbound, records_number(request), &fields, properties) !=
-        ERROR_OK) {
-        auth_requests_release(auth->pending, request);
-        return NULL;
-    }
-    struct local_handler *local_handler = local_handlers_find(
-        auth->requests->local_handlers, session->slot, HANDLER_AUTHENTICATION, decoded->name);
-    request->local_handler =
-        local_handler == NULL ? LOCAL_HANDLERS_NONE : local_handlers_number(local_handler);
-    request->sent_ns = auth->env.context->now_ns;
-    if (local_handler != NULL)
-        local_handlers_began(local_handler, 1);
-    return request;
-}
-
-/* Ends a request. `outcome` is for the handler's statistics; OK: it has decided, either way. */
-static void end_request(struct auth *auth, struct auth_request *request, enum error outcome)
-{
-    struct local_handler *local_handler =
-        local_handlers_of_number(auth->requests->local_handlers, request->local_handler);
-    if (local_handler != NULL)
-        local_handlers_ended(auth->requests->local_handlers, local_handler, 1, outcome,
-                             (struct span){0}, auth->env.context->now_ns - request->sent_ns);
-    auth_requests_release(auth->pending, request);
-}
+static deadline_fn expire_request, serve_queues;
 
 /* Ends an undecided request, after its timeout or the end of its login. */
 static void drop_request(struct auth *auth, struct auth_request *request)
 {
-    bool is_timed_out = request->deadline.at_ns <= auth->env.context->now_ns;
-    end_request(auth, request, is_timed_out ? ERROR_TIMEOUT : ERROR_CANCELLED);
+    bool is_timed_out = request->ends_ns <= auth->env.context->now_ns;
+    login_slots_end(auth, request, is_timed_out ? ERROR_TIMEOUT : ERROR_CANCELLED);
 }
 
 /* Returns the groups that a handler may see: the session's fixed properties, which end with
@@ -134,11 +81,12 @@ static bool send_to_chosen(struct auth *auth, struct login *login, struct span n
 {
     struct claim claim = pending_logins_claim(auth->logins, login);
     struct span properties = properties_of(auth, &claim);
+    uint64_t left_ms = (login->step_ends_ns - auth->env.context->now_ns) / MS_NS;
     struct authenticate fields = {
         .name = name,
         .principal = claim.principal,
         .credentials = claim.credentials,
-        .timeout_ms = auth->env.context->config->auth_step_timeout_ms,
+        .timeout_ms = left_ms > 0 ? (uint32_t)left_ms : 1,
         .session = claim.session->id,
         .handler = choice->session,
     };
@@ -147,7 +95,7 @@ static bool send_to_chosen(struct auth *auth, struct login *login, struct span n
     records_renumber(login); /* a decision of the previous handler is late from now on */
     if (choice->is_local) {
         struct auth_request *request =
-            send_to_handler(auth, 0, records_number(login), &fields, choice->session, properties);
+            login_slots_submit(auth, 0, records_number(login), &fields, properties, expire_request);
         if (request == NULL)
             return false;
         login->state = LOGIN_AT_SESSION;
@@ -157,10 +105,18 @@ static bool send_to_chosen(struct auth *auth, struct login *login, struct span n
     const struct node *node = peers_find(auth->env.peers, choice->instance);
     struct send_queue *queue = node == NULL ? NULL : peers_queue(auth->env.peers, node);
     require(queue != NULL); /* handler_select_find has checked that */
-    if (send_authenticate(auth, queue, records_number(login), &fields, properties) != ERROR_OK)
+    const struct outgoing message =
+        auth_requests_message(records_number(login), &fields, properties);
+    if (send_queue_send(queue, &message) != ERROR_OK)
         return false;
+    count(auth->env.context, COUNTER_authenticators_asked);
     login->state = LOGIN_AT_NODE;
     return true;
+}
+
+static bool has_registration(const struct auth *auth, struct span name)
+{
+    return directory_registered_at(auth->env.directory, HANDLER_AUTHENTICATION, name) != NULL;
 }
 
 /* Returns whether the only handlers of that name are moving, and the login has time to wait. */
@@ -170,54 +126,234 @@ static bool may_await(const struct auth *auth, const struct login *login, struct
      * login could not be told from the others. */
     return moving_handlers_find(&auth->requests->moving, HANDLER_AUTHENTICATION, name) != NULL &&
            (login->move_ends_ns == 0 || auth->env.context->now_ns < login->move_ends_ns) &&
-           (lost_handlers_has(&auth->lost, name) ||
-            directory_registered_at(auth->env.directory, HANDLER_AUTHENTICATION, name) != NULL);
+           (lost_handlers_has(&auth->lost, name) || has_registration(auth, name));
+}
+
+/* ---- selection and queueing ---- */
+
+struct login_search {
+    struct auth *auth;
+    const struct login *login;
+    struct span name;
+    bool avoids_crowded; /* a handler that is full with the logins of other nodes counts as busy */
+    bool saw_crowded;
+};
+
+static bool is_busy(void *user, struct session_id handler, uint64_t instance)
+{
+    struct login_search *selection = user;
+    struct auth *auth = selection->auth;
+    uint64_t now_ns = auth->env.context->now_ns;
+    struct handler_window *window =
+        handler_queue_find_window(&auth->windows, selection->login->rule, handler, instance);
+    const struct login_slots *slots = instance == auth->env.context->instance
+                                          ? login_slots_find(auth, handler, selection->name)
+                                          : NULL;
+    if (slots != NULL && window != NULL && !handler_queue_is_crowded(window, now_ns)) {
+        struct decision report = {0};
+        login_slots_report(auth, slots, &report);
+        handler_queue_apply_report(window, &report, now_ns);
+    }
+    if (!handler_queue_has_room(window, selection->login, auth->env.context))
+        return true;
+    bool is_crowded = slots != NULL
+                          ? login_slots_is_full(auth, slots, selection->login->step_ends_ns)
+                          : handler_queue_is_crowded(window, now_ns);
+    selection->saw_crowded |= is_crowded;
+    return is_crowded && selection->avoids_crowded;
+}
+
+/* Selects a free handler, or else one whose node may hold the login until it is free. Returns
+ * ERROR_OVERLOADED if the login must wait here. */
+static enum error select_handler(struct auth *auth, const struct login *login, struct span name,
+                                 struct choice *choice)
+{
+    struct login_search selection = {auth, login, name, .avoids_crowded = true};
+    const struct choice_search search = {
+        .kind = HANDLER_AUTHENTICATION,
+        .path = name,
+        .scope = CHOICE_MESH,
+        .except = login->tries > 0 ? login->excluded : (struct session_id){0},
+        .except_at = login->excluded_at, /* the same session may have moved to another node */
+        .needs_connected = true,
+        .is_busy = is_busy,
+        .user = &selection,
+    };
+    for (;; selection.avoids_crowded = false) {
+        enum error error = handler_select_find(auth->requests, &search, choice);
+        if (error != ERROR_OK || !is_busy(&selection, choice->session, choice->instance))
+            return error;
+        if (!selection.avoids_crowded || !selection.saw_crowded)
+            return ERROR_OVERLOADED;
+    }
+}
+
+static void set_step_deadline(struct auth *auth, struct login *login)
+{
+    timer_wheel_set(auth->env.context->deadlines, &login->deadline,
+                    login->step_ends_ns < login->ends_ns ? login->step_ends_ns : login->ends_ns);
+}
+
+static void enqueue_login(struct auth *auth, struct login *login)
+{
+    login->state = LOGIN_WAITING;
+    list_append(&auth->queues[login->rule].waiting, &login->link);
+    set_step_deadline(auth, login);
+    if (!login->has_waited)
+        count(auth->env.context, COUNTER_logins_queued);
+    login->has_waited = true;
+    if (timer_wheel_is_set(&auth->tick))
+        return;
+    auth->tick = deadline_make(serve_queues, auth);
+    context_set_timer(auth->env.context, &auth->tick, TICK_NS);
+}
+
+static bool hand_over(struct auth *auth, struct login *login, struct span name,
+                      const struct choice *choice)
+{
+    struct context *context = auth->env.context;
+    login->tries++;
+    login->handler = choice->session;
+    login->node = choice->instance;
+    login->path_key = choice->path_key;
+    login->handed_ns = context->now_ns;
+    if (!send_to_chosen(auth, login, name, choice))
+        return false;
+    /* A node up to 0.7.0 reports no window, so its handlers get every login. */
+    if (choice->is_local || features_of_peer(&context->features, login->node, FEATURE_HAND_BACK))
+        login->window = handler_queue_open_window(&auth->windows, login, context);
+    if (login->window != NULL)
+        login->window->sent++;
+    set_step_deadline(auth, login);
+    return true;
+}
+
+/* Sends a login that is new or WAITING to a handler. After OVERLOADED, its state is unchanged. */
+static enum authenticator_outcome try_handlers(struct auth *auth, struct login *login,
+                                               struct span name)
+{
+    struct choice choice;
+    bool is_waiting = login->state == LOGIN_WAITING;
+    bool is_moving = !login->is_postponed && may_await(auth, login, name);
+    enum error error = is_moving || login->tries == TRIES_MAX
+                           ? ERROR_NO_HANDLER
+                           : select_handler(auth, login, name, &choice);
+    if (error == ERROR_OVERLOADED)
+        return AUTHENTICATOR_OVERLOADED;
+    auth_handlers_withdraw(auth, login);
+    if (error == ERROR_OK)
+        return hand_over(auth, login, name, &choice) ? AUTHENTICATOR_PENDING
+                                                     : AUTHENTICATOR_UNAVAILABLE;
+    if (is_moving) {
+        if (login->moving_rules == 0)
+            login->was_undecided = login->is_undecided;
+        login->moving_rules |= UINT32_C(1) << login->rule;
+        return AUTHENTICATOR_MOVING;
+    }
+    if (login->tries > 0)
+        return AUTHENTICATOR_UNAVAILABLE;
+    return error == ERROR_NO_HANDLER && !is_waiting /* AT4 */ &&
+                   !lost_handlers_has(&auth->lost, name)
+               ? AUTHENTICATOR_MISSING
+               : AUTHENTICATOR_LOST;
 }
 
 enum authenticator_outcome auth_handlers_request(struct auth *auth, struct login *login,
                                                  struct span name)
 {
     struct context *context = auth->env.context;
-    const struct choice_search search = {
-        .kind = HANDLER_AUTHENTICATION,
-        .path = name,
-        .scope = CHOICE_MESH,
-        .except = login->tries > 0 ? login->handler : (struct session_id){0},
-        .except_at = login->node, /* the same session may have moved to another node */
-        .needs_connected = true,
-    };
-    struct choice choice;
-    if (may_await(auth, login, name)) {
-        if (login->moving_rules == 0)
-            login->was_undecided = login->is_undecided;
-        login->moving_rules |= UINT32_C(1) << login->rule;
-        return AUTHENTICATOR_MOVING;
-    }
-    if (login->tries == TRIES_MAX)
-        return AUTHENTICATOR_UNAVAILABLE;
-    enum error error = handler_select_find(auth->requests, &search, &choice);
-    if (error != ERROR_OK && login->tries > 0)
-        return AUTHENTICATOR_UNAVAILABLE;
-    if (error == ERROR_NO_HANDLER && !lost_handlers_has(&auth->lost, name))
-        return AUTHENTICATOR_MISSING;
-    if (error != ERROR_OK)
-        return AUTHENTICATOR_LOST;
-    login->tries++;
-    login->handler = choice.session;
-    login->node = choice.instance;
-    login->handed_ns = context->now_ns;
-    if (!send_to_chosen(auth, login, name, &choice))
-        return AUTHENTICATOR_UNAVAILABLE;
-    uint64_t step_ns = context->now_ns + context->config->auth_step_timeout_ms * MS_NS;
-    timer_wheel_set(context->deadlines, &login->deadline,
-                    step_ns < login->ends_ns ? step_ns : login->ends_ns);
+    const struct handler_queue *queue = &auth->queues[login->rule];
+    enum authenticator_outcome outcome = AUTHENTICATOR_OVERLOADED;
+    if (login->step_ends_ns == 0)
+        login->step_ends_ns = context->now_ns + context->config->auth_step_timeout_ms * MS_NS;
+    if (handler_queue_is_too_late(queue, login, context))
+        return AUTHENTICATOR_UNAVAILABLE; /* after "retry later" */
+    /* Without a handler there is no turn to wait for, and auth.on_missing applies. */
+    if (queue->waiting.count == 0 || !has_registration(auth, name))
+        outcome = try_handlers(auth, login, name);
+    if (outcome != AUTHENTICATOR_OVERLOADED)
+        return outcome;
+    enqueue_login(auth, login);
     return AUTHENTICATOR_PENDING;
 }
 
-void auth_handlers_withdraw(struct auth *auth, const struct login *login)
+/* Sends the waiting logins of a step to its handlers, until those are busy. */
+static void serve_queue(struct auth *auth, uint32_t rule)
 {
-    require(login->state == LOGIN_AT_SESSION);
-    drop_request(auth, auth_requests_at(auth->pending, login->request));
+    struct handler_queue *queue = &auth->queues[rule];
+    enum handler_queue_pick pick = HANDLER_QUEUE_ANY;
+    while (queue->waiting.count > 0 && pick < HANDLER_QUEUE_PICKS) {
+        struct login *login = handler_queue_next(queue, auth->logins, auth->env.context, pick);
+        if (login == NULL)
+            return;
+        struct span name = auth_chain_name(&sessions_chain(auth->env.sessions)->rules[rule]);
+        enum authenticator_outcome outcome = try_handlers(auth, login, name);
+        if (outcome == AUTHENTICATOR_PENDING) {
+            pending_logins_take_turn(auth->logins, login);
+            queue->served_guest = login->may_be_program;
+        } else if (outcome != AUTHENTICATOR_OVERLOADED) {
+            auth_undecided(auth, login, outcome);
+        } else {
+            pick = pick == HANDLER_QUEUE_ANY && login->tries == 0 ? HANDLER_QUEUE_OLDEST : pick + 1;
+        }
+    }
+}
+
+/* Serves all queues, and denies the logins that have too little time left. If auth.on_timeout
+ * abstains, they wait for their deadline instead: a flood must not be a shortcut past the step. */
+static void serve_queues(struct deadline *due)
+{
+    struct auth *auth = due->owner;
+    struct context *context = auth->env.context;
+    struct login *login = NULL;
+    bool has_waiting = false;
+    for (uint32_t rule = 0; rule < AUTH_CHAIN_STEPS_MAX; rule++)
+        serve_queue(auth, rule);
+    while ((login = pending_logins_next(auth->logins, login)) != NULL) {
+        if (login->state != LOGIN_WAITING)
+            continue;
+        if (context->config->auth_timeout_abstains ||
+            !handler_queue_is_too_late(&auth->queues[login->rule], login, context)) {
+            has_waiting = true;
+            continue;
+        }
+        auth_handlers_withdraw(auth, login);
+        auth_undecided(auth, login, AUTHENTICATOR_OVERLOADED);
+    }
+    if (has_waiting)
+        context_set_timer(context, &auth->tick, TICK_NS);
+}
+
+static void leave_window(struct login *login)
+{
+    if (login->window != NULL)
+        login->window->sent--;
+    login->window = NULL;
+    login->state = LOGIN_BETWEEN_RULES;
+}
+
+void auth_handlers_withdraw(struct auth *auth, struct login *login)
+{
+    if (login->state == LOGIN_WAITING)
+        list_remove(&auth->queues[login->rule].waiting, &login->link);
+    else if (login->state == LOGIN_AT_SESSION)
+        drop_request(auth, auth_requests_at(auth->pending, login->request));
+    leave_window(login);
+}
+
+bool auth_handlers_are_overloaded(const struct auth *auth)
+{
+    bool is_overloaded = false;
+    for (uint32_t rule = 0; rule < AUTH_CHAIN_STEPS_MAX; rule++)
+        is_overloaded |=
+            handler_queue_is_overloaded(&auth->queues[rule], auth->env.context->now_ns);
+    return is_overloaded;
+}
+
+void auth_handlers_clear(struct auth *auth)
+{
+    timer_wheel_cancel(auth->env.context->deadlines, &auth->tick);
+    login_slots_clear(auth);
 }
 
 /* ---- moving handlers ---- */
@@ -264,6 +400,7 @@ void auth_handlers_resume(struct auth *auth, struct login *login)
     login->lost_rules &= (UINT32_C(1) << login->rule) - 1;
     login->is_undecided = login->was_undecided;
     login->moving_rules = login->tries = 0;
+    login->step_ends_ns = 0;
     auth_continue(auth, login);
 }
 
@@ -291,15 +428,14 @@ static void reply_to_node(struct auth *auth, uint64_t instance, uint64_t number,
         .fields = &decision,
         .body = properties,
     };
-    if (decision.code == DECISION_LOST)
+    if (decision.code == DECISION_LOST && !decision.is_returned)
         moving_handlers_flush(&auth->requests->moving);
     /* If it cannot be sent, the login's node times the request out. */
     (void)peers_send(auth->env.peers, node, &message);
 }
 
 /* Chooses the handler that the login's node chose, if it still is one, or else another one here. */
-static bool select_local(struct auth *auth, const struct authenticate *decoded,
-                         struct session_id *handler)
+static bool select_local(struct auth *auth, struct authenticate *decoded)
 {
     const struct choice_search search = {
         .kind = HANDLER_AUTHENTICATION,
@@ -312,12 +448,11 @@ static bool select_local(struct auth *auth, const struct authenticate *decoded,
     bool is_there = session != NULL && !session->is_connection_lost &&
                     directory_session_serves(auth->env.directory, HANDLER_AUTHENTICATION,
                                              decoded->name, decoded->handler);
-    *handler = decoded->handler;
     if (is_there)
         return true;
     if (handler_select_find(auth->requests, &search, &choice) != ERROR_OK)
         return false;
-    *handler = choice.session;
+    decoded->handler = choice.session;
     return true;
 }
 
@@ -325,7 +460,6 @@ enum error auth_handlers_from_node(struct auth *auth, struct node *node,
                                    const struct message *message)
 {
     struct authenticate decoded;
-    struct session_id handler;
     outbox_wipe_input(auth->env.context->outbox);
     enum error error = schema_decode(&authenticate_schema, message->fields, &decoded);
     if (error != ERROR_OK)
@@ -337,21 +471,47 @@ enum error auth_handlers_from_node(struct auth *auth, struct node *node,
         return ERROR_OK; /* a duplicate frame */
     /* Nodes up to 0.3.0 forward whatever the client offered. */
     struct span properties = sanitize_properties(auth, message->body);
-    if (properties.data == NULL || !select_local(auth, &decoded, &handler) ||
-        send_to_handler(auth, node->instance, number, &decoded, handler, properties) == NULL)
+    if (properties.data == NULL || !select_local(auth, &decoded) ||
+        login_slots_submit(auth, node->instance, number, &decoded, properties, expire_request) ==
+            NULL)
         reply_to_node(auth, node->instance, number, lost, (struct span){0});
     return ERROR_OK;
 }
 
 /* ---- decisions ---- */
 
+/* Records what a decision shows about its handler. */
+static void record_decision(struct auth *auth, const struct login *login,
+                            const struct decision *decision)
+{
+    struct handler_queue *queue = &auth->queues[login->rule];
+    bool is_failure = decision->code == DECISION_DENY && decision->retry != DECISION_RETRY_NEVER;
+    handler_health_answered(&auth->requests->health, login->handler, login->handed_ns);
+    handler_failures_record(&auth->requests->failures, login->handler, login->path_key, is_failure,
+                            login->handed_ns);
+    if (!is_failure)
+        queue->latency_ns = (3 * queue->latency_ns + decision->latency_ms * MS_NS) / 4;
+}
+
 static void apply_decision(struct auth *auth, struct login *login, const struct decision *decision,
                            struct login_result *result)
 {
     enum decision_code code = (enum decision_code)decision->code;
-    login->state = LOGIN_BETWEEN_RULES;
-    if (code != DECISION_LOST)
-        handler_health_answered(&auth->requests->health, login->handler, login->handed_ns);
+    struct handler_window *window = login->window;
+    leave_window(login);
+    if (window != NULL)
+        handler_queue_apply_report(window, decision, auth->env.context->now_ns);
+    if (code == DECISION_LOST && decision->is_returned) {
+        login->tries--;
+        enqueue_login(auth, login);
+        return;
+    }
+    login->excluded = login->handler;
+    login->excluded_at = login->node;
+    if (code != DECISION_LOST) {
+        login->is_postponed = false;
+        record_decision(auth, login, decision);
+    }
     switch (code) {
     case DECISION_ALLOW:
         auth_allowed(auth, login, result);
@@ -395,13 +555,35 @@ static void count_late(struct auth *auth)
     count(auth->env.context, COUNTER_authentication_answers_late);
 }
 
+/* Ends a request, and passes the decision to its login, with a report on the handler. */
+static void answer_request(struct auth *auth, struct auth_request *request,
+                           struct decision *decision, struct span properties,
+                           struct login_result *result)
+{
+    uint64_t origin = request->origin, number = request->number;
+    const struct login_slots *slots = request->slots;
+    login_slots_end(auth, request, ERROR_OK);
+    login_slots_report(auth, slots, decision);
+    if (origin != 0) {
+        reply_to_node(auth, origin, number, *decision, properties);
+        return;
+    }
+    struct login *login = pending_logins_of_number(auth->logins, number);
+    require(login != NULL && login->state == LOGIN_AT_SESSION); /* AT1 */
+    uint32_t rule = login->rule;
+    apply_decision(auth, login, decision, result);
+    serve_queue(auth, rule);
+}
+
 enum error auth_handlers_decision_from_session(struct auth *auth, const struct session *session,
                                                const struct message *message)
 {
     struct login_result result;
     struct decision decision;
     struct auth_request *request = auth_requests_of_number(auth->pending, message->correlation);
-    bool is_pending = request != NULL && request->handler == session->slot;
+    bool is_its =
+        request != NULL && request->handler == session->slot && request->state != AUTH_REQUEST_HELD;
+    bool is_pending = is_its && auth_requests_has_login(request);
     struct login *login = is_pending && request->origin == 0
                               ? pending_logins_of_number(auth->logins, request->number)
                               : NULL;
@@ -411,19 +593,14 @@ enum error auth_handlers_decision_from_session(struct auth *auth, const struct s
     enum error error = read_decision(message, claimed, DECISION_ABSTAIN, &decision, &result);
     if (error != ERROR_OK)
         return error;
-    if (!is_pending) {
+    decision.is_returned = false; /* only a node may set it */
+    if (is_pending)
+        answer_request(auth, request, &decision,
+                       decision.code == DECISION_ALLOW ? message->body : (struct span){0}, &result);
+    else
         count_late(auth);
-        return ERROR_OK;
-    }
-    uint64_t origin = request->origin, number = request->number;
-    end_request(auth, request, ERROR_OK);
-    if (origin != 0) {
-        reply_to_node(auth, origin, number, decision,
-                      decision.code == DECISION_ALLOW ? message->body : (struct span){0});
-        return ERROR_OK;
-    }
-    require(login != NULL && login->state == LOGIN_AT_SESSION); /* AT1 */
-    apply_decision(auth, login, &decision, &result);
+    if (is_its && !is_pending)
+        login_slots_answered(auth, request);
     return ERROR_OK;
 }
 
@@ -440,10 +617,13 @@ enum error auth_handlers_decision_from_node(struct auth *auth, const struct node
     enum error error = read_decision(message, claimed, DECISION_LOST, &decision, &result);
     if (error != ERROR_OK)
         return error;
-    if (is_pending)
-        apply_decision(auth, login, &decision, &result);
-    else
+    if (!is_pending) {
         count_late(auth);
+        return ERROR_OK;
+    }
+    uint32_t rule = login->rule;
+    apply_decision(auth, login, &decision, &result);
+    serve_queue(auth, rule);
     return ERROR_OK;
 }
 
@@ -453,7 +633,7 @@ enum error auth_handlers_decision_from_node(struct auth *auth, const struct node
 static void lose_request(struct auth *auth, struct auth_request *request)
 {
     uint64_t origin = request->origin, number = request->number;
-    end_request(auth, request, ERROR_HANDLER_LOST);
+    login_slots_end(auth, request, ERROR_HANDLER_LOST);
     if (origin != 0) {
         reply_to_node(auth, origin, number, lost, (struct span){0});
         return;
@@ -480,6 +660,7 @@ bool auth_handlers_is_available(struct auth *auth, struct span name)
 void auth_handlers_connection_lost(struct auth *auth, const struct session *session)
 {
     struct auth_request *request = NULL;
+    login_slots_connection_lost(auth, session);
     if (auth_requests_of_handler(auth->pending, session->slot) == NULL)
         return;
     while ((request = auth_requests_next(auth->pending, request)) != NULL) {
@@ -491,6 +672,7 @@ void auth_handlers_connection_lost(struct auth *auth, const struct session *sess
 void auth_handlers_session_ended(struct auth *auth, const struct session *session)
 {
     struct auth_request *request;
+    login_slots_connection_lost(auth, session);
     while ((request = auth_requests_of_handler(auth->pending, session->slot)) != NULL)
         lose_request(auth, request);
 }
@@ -536,6 +718,11 @@ static void expire_request(struct deadline *due)
 {
     struct auth *auth = due->owner;
     struct auth_request *request = CONTAINER_OF(due, struct auth_request, deadline);
+    if (request->state == AUTH_REQUEST_HELD) {
+        struct decision returned = {.code = DECISION_LOST, .is_returned = true};
+        answer_request(auth, request, &returned, (struct span){0}, NULL);
+        return;
+    }
     if (request->origin != 0) { /* its node has the same deadline */
         drop_request(auth, request);
         return;

@@ -1,21 +1,13 @@
 /* auth_handlers.h - delegates logins to authentication handlers, preferably local ones, and
- * validates their decisions. If the handler or its node is lost first, one other handler is
- * tried. */
+ * validates their decisions. A login waits in handler_queue.h until a handler is free. If the
+ * handler or its node is lost first, or it answers "retry later", one other handler is tried. */
 #ifndef WEFT_MESH_AUTH_AUTH_HANDLERS_H
 #define WEFT_MESH_AUTH_AUTH_HANDLERS_H
 
 #include "mesh/auth/auth.h"
 #include "mesh/auth/auth_requests.h"
 
-enum authenticator_outcome {
-    AUTHENTICATOR_PENDING,     /* the login waits; auth.h gets the decision */
-    AUTHENTICATOR_MISSING,     /* no handler has that name */
-    AUTHENTICATOR_LOST,        /* all are disconnected, unreachable or in lost_handlers.h */
-    AUTHENTICATOR_MOVING,      /* as LOST, but the login may wait (moving_handlers.h) */
-    AUTHENTICATOR_UNAVAILABLE, /* a handler was chosen, but it has not decided */
-};
-
-/* Sends the login to a handler of that name, other than the one it tried last. */
+/* Sends the login to a handler of that name, other than the one it tried last, or queues it. */
 enum authenticator_outcome auth_handlers_request(struct auth *auth, struct login *login,
                                                  struct span name);
 
@@ -34,8 +26,14 @@ bool auth_handlers_await(struct auth *auth, struct login *login);
 void auth_handlers_resume(struct auth *auth, struct login *login);
 void auth_handlers_resume_waiting(struct auth *auth);
 
-/* Ends a login's request to a local handler. */
-void auth_handlers_withdraw(struct auth *auth, const struct login *login);
+/* Takes a login out of its queue, or stops waiting for its handler. Accepts any state. */
+void auth_handlers_withdraw(struct auth *auth, struct login *login);
+
+/* Returns whether the handlers of any step have had no time for a login in the last seconds. */
+bool auth_handlers_are_overloaded(const struct auth *auth);
+
+/* Releases what the handlers' slots and queues hold. Call it before auth_requests_destroy. */
+void auth_handlers_clear(struct auth *auth);
 
 /* Handles AUTHENTICATE from the login's node: sends it to a local handler, or replies LOST. An
  * error is a protocol violation. */

@@ -2,6 +2,7 @@
 #include "mesh/auth/auth_requests.h"
 
 #include "mesh/base/hashmap.h"
+#include "proto/kind.h"
 
 struct auth_requests {
     struct context *context;
@@ -70,6 +71,7 @@ struct auth_request *auth_requests_add(struct auth_requests *table, uint64_t ori
         .handler = handler,
         .origin = origin,
         .number = number,
+        .ends_ns = ends_ns,
         .deadline = timer,
     };
     require(hashmap_put(&table->by_origin, origin_key(origin, number), slot));
@@ -78,12 +80,38 @@ struct auth_request *auth_requests_add(struct auth_requests *table, uint64_t ori
     return request;
 }
 
+void auth_requests_abandon(struct auth_requests *table, struct auth_request *request)
+{
+    request->state = AUTH_REQUEST_ABANDONED;
+    hashmap_remove(&table->by_origin, origin_key(request->origin, request->number));
+    list_remove(&table->of_handler[request->handler], &request->link);
+}
+
 void auth_requests_release(struct auth_requests *table, struct auth_request *request)
 {
     timer_wheel_cancel(table->context->deadlines, &request->deadline);
-    hashmap_remove(&table->by_origin, origin_key(request->origin, request->number));
-    list_remove(&table->of_handler[request->handler], &request->link);
+    if (auth_requests_has_login(request))
+        auth_requests_abandon(table, request);
     records_release(table->records, request);
+}
+
+bool auth_requests_has_spare(const struct auth_requests *table)
+{
+    return records_count(table->records) <= AUTH_REQUESTS_MAX / 2;
+}
+
+struct outgoing auth_requests_message(uint64_t number, const struct authenticate *fields,
+                                      struct span properties)
+{
+    return (struct outgoing){
+        .kind = KIND_AUTHENTICATE,
+        .flags = MESSAGE_WANTS_ANSWER,
+        .correlation = number,
+        .schema = &authenticate_schema,
+        .fields = fields,
+        .body = properties,
+        .consumes_credit = true,
+    };
 }
 
 struct auth_request *auth_requests_of_number(struct auth_requests *table, uint64_t number)
@@ -111,17 +139,24 @@ uint32_t auth_requests_count(const struct auth_requests *table, uint32_t handler
 struct auth_request *auth_requests_next(struct auth_requests *table,
                                         const struct auth_request *after)
 {
-    return records_next(table->records, after);
+    struct auth_request *request = records_next(table->records, after);
+    while (request != NULL && !auth_requests_has_login(request))
+        request = records_next(table->records, request);
+    return request;
 }
 
 void auth_requests_check(const struct auth_requests *table)
 {
     const struct auth_request *request = NULL;
+    uint32_t abandoned = 0;
     records_check(table->records);
     while ((request = records_next(table->records, request)) != NULL) {
         require(timer_wheel_is_set(&request->deadline));
-        require(hashmap_get(&table->by_origin, origin_key(request->origin, request->number)) ==
-                request->record.slot);
+        require((request->copy != NULL) == (request->state == AUTH_REQUEST_HELD));
+        abandoned += !auth_requests_has_login(request);
+        require(!auth_requests_has_login(request) ||
+                hashmap_get(&table->by_origin, origin_key(request->origin, request->number)) ==
+                    request->record.slot);
     }
-    require(records_count(table->records) == table->by_origin.count);
+    require(records_count(table->records) == table->by_origin.count + abandoned);
 }

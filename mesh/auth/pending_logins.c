@@ -19,7 +19,7 @@ enum {
  * the devices behind the same proxy or NAT. */
 struct flow {
     uint32_t pending;
-    uint32_t turn; /* of its last password check */
+    uint32_t turn; /* its last one */
 };
 
 struct login_queue {
@@ -33,7 +33,7 @@ struct pending_logins {
     struct records *records; /* of struct login */
     struct login_queue queues[LOGIN_CHECKS];
     uint32_t threads;
-    uint32_t turn; /* counts password checks, modulo 2^32 */
+    uint32_t turn; /* counts turns, modulo 2^32 */
     uint32_t transport_turns[TRANSPORTS];
     struct flow flows[FLOWS];
 };
@@ -143,6 +143,12 @@ static bool is_overdue(const struct pending_logins *logins, const struct login *
            logins->context->now_ns - login->began_ns >= LOGIN_SLOW_MS * MS_NS;
 }
 
+bool pending_logins_may_shed(const struct pending_logins *logins, const struct login *login)
+{
+    return login != NULL && login->state == LOGIN_WAITING && !login->owes_hash &&
+           !logins->context->config->auth_timeout_abstains;
+}
+
 struct login *pending_logins_victim(struct pending_logins *logins, const struct claim *claim)
 {
     if (records_count(logins->records) < LOGINS_OF_ADDRESS_MAX)
@@ -157,15 +163,22 @@ struct login *pending_logins_victim(struct pending_logins *logins, const struct 
         uint32_t pending = logins->flows[login->flow].pending;
         if (login->state == LOGIN_AT_CHECK || (!is_within_share && login->address != address))
             continue;
-        if (victim == NULL || pending > most ||
-            (pending == most && login->began_ns < victim->began_ns)) {
+        bool is_better = victim == NULL || pending > most ||
+                         (pending == most && login->began_ns < victim->began_ns);
+        if (pending_logins_may_shed(logins, login) != pending_logins_may_shed(logins, victim))
+            is_better = pending_logins_may_shed(logins, login);
+        if (is_better) {
             victim = login;
             most = pending;
         }
     }
     /* Among equals, only an overdue login gives way, because the new one may be in the cache. */
     bool has_fewer = logins->flows[flow_of_claim(claim)].pending + 1 < most;
-    return victim != NULL && (has_fewer || is_overdue(logins, victim)) ? victim : NULL;
+    bool has_no_more = logins->flows[flow_of_claim(claim)].pending <= most;
+    return victim != NULL && (has_fewer || is_overdue(logins, victim) ||
+                              (has_no_more && pending_logins_may_shed(logins, victim)))
+               ? victim
+               : NULL;
 }
 
 static uint16_t copy_span(uint8_t *to, struct span from)
@@ -273,12 +286,16 @@ void pending_logins_dequeue(struct pending_logins *logins, struct login *login)
     list_remove(&queue->waiting, &login->link);
 }
 
-/* Ranks a login by how many checks ago its transport had a turn, and then its flow. */
-static uint64_t rank_login(const struct pending_logins *logins, const struct login *login)
+uint64_t pending_logins_rank(const struct pending_logins *logins, const struct login *login)
 {
     uint32_t of_transport = logins->turn - logins->transport_turns[login->transport];
     uint32_t of_flow = logins->turn - logins->flows[login->flow].turn;
     return (uint64_t)of_transport << 32 | of_flow;
+}
+
+void pending_logins_take_turn(struct pending_logins *logins, const struct login *login)
+{
+    logins->flows[login->flow].turn = logins->transport_turns[login->transport] = ++logins->turn;
 }
 
 /* Chooses the next password. Transports take turns, and within each the addresses. Ties follow
@@ -289,11 +306,12 @@ static struct login *schedule_password(struct pending_logins *logins, struct log
     bool takes_newest = is_overdue(logins, first);
     for (struct list_node *at = first->link.next; at != NULL; at = at->next) {
         struct login *login = CONTAINER_OF(at, struct login, link);
-        uint64_t rank = rank_login(logins, login), highest = rank_login(logins, best);
+        uint64_t rank = pending_logins_rank(logins, login),
+                 highest = pending_logins_rank(logins, best);
         if (rank > highest || (rank == highest && takes_newest))
             best = login;
     }
-    logins->flows[best->flow].turn = logins->transport_turns[best->transport] = ++logins->turn;
+    pending_logins_take_turn(logins, best);
     return best;
 }
 

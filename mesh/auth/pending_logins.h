@@ -39,6 +39,7 @@ enum login_state {
     LOGIN_BETWEEN_RULES, /* only while a call lasts */
     LOGIN_QUEUED,        /* in the queue of `check` */
     LOGIN_AT_CHECK,      /* the daemon checks the password or token */
+    LOGIN_WAITING,       /* in the handler_queue of `rule` */
     LOGIN_AT_SESSION,    /* sent to a local handler: `request` */
     LOGIN_AT_NODE,       /* sent to a handler on another node: `node` */
     LOGIN_AT_MOVE,       /* waits for the moving handler of `rule` */
@@ -55,10 +56,19 @@ struct login {
     bool is_opening, is_known; /* as in struct claim */
     uint64_t correlation;
     struct claim_renewal renewal;
-    uint32_t rule;              /* of the chain: the present one */
-    uint8_t tries;              /* handlers tried for this rule */
-    struct session_id handler;  /* the last of them */
-    uint64_t handed_ns;         /* when the login was sent to it */
+    uint32_t rule;                 /* of the chain: the present one */
+    uint8_t tries;                 /* handlers tried for this rule */
+    struct session_id handler;     /* the last of them */
+    uint64_t handed_ns;            /* when the login was sent to it */
+    uint32_t path_key;             /* of its selection, for handler_failures.h */
+    struct handler_window *window; /* in which it counts; NULL: none */
+    struct session_id excluded;    /* the handler of the first try, once that has ended */
+    uint64_t excluded_at;          /* its instance */
+    uint64_t step_ends_ns;         /* auth.step_timeout, including the wait; 0: it has not begun */
+    bool has_waited;               /* it was WAITING, in any rule */
+    bool is_postponed;             /* "retry later" stands, unless another handler decides */
+    bool is_shed;                  /* a rule's handlers had no time for it */
+    bool may_be_program;           /* it is a guest, and guests may register handlers */
     bool is_undecided;          /* an earlier rule's handler was missing, unreachable or silent */
     bool was_undecided;         /* the same, before the first of moving_rules */
     bool owes_hash;             /* the step `users` has abstained without the dummy hash */
@@ -74,7 +84,7 @@ struct login {
     uint64_t began_ns;
     uint32_t flow;         /* see pending_logins.c */
     uint8_t transport;     /* of its session */
-    struct list_node link; /* QUEUED: in its queue */
+    struct list_node link; /* QUEUED, WAITING: in its queue */
     uint16_t principal_bytes, credentials_bytes, offered_bytes;
     uint8_t principal[PRINCIPAL_BYTES_MAX];
     uint8_t offered[LOGIN_OFFERED_BYTES_MAX];
@@ -97,8 +107,13 @@ uint64_t pending_logins_address_key(struct span address);
 struct login *pending_logins_add(struct pending_logins *logins, const struct claim *claim,
                                  uint64_t ends_ns, const char **reason);
 
+/* Returns whether a login (NULL: none) waits for a handler and can be denied at once, which wastes
+ * no work. That is not so if auth.on_timeout abstains, or if it owes the dummy hash. */
+bool pending_logins_may_shed(const struct pending_logins *logins, const struct login *login);
+
 /* Returns the login that must end before the claim is added: the oldest of the address with the
- * most. Returns NULL if there is room, or if the claim itself is to be refused. O(logins). */
+ * most, and preferably one that may be shed. Returns NULL if there is room, or if the claim itself
+ * is to be refused. O(logins). */
 struct login *pending_logins_victim(struct pending_logins *logins, const struct claim *claim);
 
 /* Wipes and releases a login, which must be BETWEEN_RULES. */
@@ -120,6 +135,11 @@ struct claim pending_logins_claim(struct pending_logins *logins, const struct lo
 void pending_logins_enqueue(struct pending_logins *logins, struct login *login,
                             enum login_check check);
 void pending_logins_dequeue(struct pending_logins *logins, struct login *login);
+
+/* Ranks a login by how long ago its transport had a turn, and then its address. The highest is
+ * next, for a password check as for a handler. */
+uint64_t pending_logins_rank(const struct pending_logins *logins, const struct login *login);
+void pending_logins_take_turn(struct pending_logins *logins, const struct login *login);
 
 /* Dequeues the next login, which is then AT_CHECK. Returns NULL if the queue is empty or the
  * daemon is at its limit. Call pending_logins_checked for each later. */

@@ -13,6 +13,9 @@ enum {
     HANDLER_SETTLE_MS = 5000, /* for a handler to fail over, or for its program to restart */
     NODE_RESTART_MS = 60000,  /* for a node to restart, or for an operator to reload all nodes */
     HANDLERS_EXAMINED = 64,
+    LOGINS_PERIOD_MS = 10000,
+    LOGINS_PERIODS = 3,     /* a failover, or a storm that the handlers absorb, is over sooner */
+    LOGINS_ONE_OUT_OF = 10, /* so that a few clients on which a handler fails raise nothing */
 };
 
 static void add_number(struct strbuf *detail, const char *before, uint64_t number,
@@ -245,6 +248,24 @@ static bool is_auth_handler_missing(struct mesh *mesh, struct strbuf *detail)
     return detail->bytes > 0;
 }
 
+static bool are_logins_refused(struct mesh *mesh, struct strbuf *detail)
+{
+    struct refused_logins *logins = &mesh->conditions.logins;
+    if (mesh->context.now_ns - logins->began_ns >= LOGINS_PERIOD_MS * MS_NS) {
+        logins->began_ns = mesh->context.now_ns;
+        logins->last_begun = mesh->context.counters[COUNTER_authentications_begun] - logins->begun;
+        logins->last_refused = mesh->services->auth.refused_for_now - logins->refused;
+        logins->begun += logins->last_begun;
+        logins->refused += logins->last_refused;
+        bool are_many = logins->last_refused > 0 &&
+                        logins->last_refused * LOGINS_ONE_OUT_OF >= logins->last_begun;
+        logins->periods = are_many ? logins->periods + 1 : 0;
+    }
+    add_number(detail, "logins were refused for a temporary reason: ", logins->last_refused, "");
+    add_number(detail, " in ", LOGINS_PERIOD_MS / 1000, " s");
+    return logins->periods >= LOGINS_PERIODS;
+}
+
 /* ---- the list ---- */
 
 struct condition_type {
@@ -288,6 +309,10 @@ static const struct condition_type types[] = {
     {"auth-handler-missing", "An authentication handler is missing",
      "Start the handler's program, preferably on two nodes, or remove its step from auth.chain.",
      .holds = is_auth_handler_missing, .is_critical = true, .settle_ms = HANDLER_SETTLE_MS},
+    {"logins-refused", "Logins keep being refused",
+     "Find the reason with `weftctl events --past`. Repair the authentication handlers or their "
+     "database, or add handlers, auth.threads or nodes if they are overloaded.",
+     .holds = are_logins_refused, .is_critical = true},
 };
 _Static_assert(sizeof types / sizeof types[0] == STATS_CONDITIONS, "each one has a gauge");
 

@@ -32,6 +32,12 @@ struct conditions {
     uint64_t given_up_ns;       /* when the hint window of stranded sessions last ended; 0: never */
     uint64_t gives_up_ns;       /* when the next one ends; 0: no session is stranded */
     struct strbuf stranded, given_up; /* their nodes at the last test, and when a window ended */
+    struct refused_logins {
+        uint64_t began_ns;                 /* of the present period */
+        uint64_t begun, refused;           /* the counts at that time */
+        uint64_t last_begun, last_refused; /* within the last period */
+        uint32_t periods;                  /* consecutive ones with many refusals */
+    } logins;
 };
 
 /* Evaluates all conditions, and logs their changes. Call it about once a second. From the first

@@ -147,6 +147,7 @@ void services_destroy(struct services **services)
     scatter_local_clear(&self->requests);
     local_handlers_destroy(&self->requests.local_handlers);
     pending_logins_destroy(&self->auth.logins);
+    auth_handlers_clear(&self->auth);
     auth_requests_destroy(&self->auth.pending);
     lost_handlers_clear(&self->auth.lost);
     returning_clients_clear(&self->auth.returning);

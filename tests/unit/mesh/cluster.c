@@ -23,6 +23,7 @@ struct cluster_event {
 struct cluster_node cluster_nodes[CLUSTER_NODES];
 struct cluster_client cluster_clients[CLUSTER_CLIENTS];
 enum mesh_address_limit cluster_excess;
+const char *cluster_address;
 bool cluster_repeats;
 bool cluster_takes_packs;
 bool cluster_takes_pieces;
@@ -121,6 +122,7 @@ void cluster_begin(void)
     cluster_client_owner = NULL;
     cluster_transport = MESH_TRANSPORT_ZMQ;
     cluster_cookie = NULL;
+    cluster_address = "127.0.0.9";
     cluster_tap = NULL;
     memset(cluster_clients, 0,
            clients_count * sizeof cluster_clients[0]); /* clearing all of them takes too long */
@@ -654,7 +656,7 @@ void cluster_say_bytes(uint32_t client, const void *bytes, size_t bytes_count)
         .type = MESH_FRAME,
         .channel = CHANNEL_CLIENT,
         .connection = client,
-        .address = span_text("127.0.0.9"),
+        .address = span_text(cluster_address),
         .address_limit = cluster_excess,
         .owner = span_text(cluster_client_owner),
         .transport = cluster_transport,

@@ -90,6 +90,7 @@ extern const char *cluster_owners[CLUSTER_NODES]; /* the name of a node's key; N
 extern const char *cluster_client_owner;          /* the same for frames of clients from now on */
 extern enum mesh_transport cluster_transport;     /* of frames of clients from now on */
 extern const char *cluster_cookie;                /* their mesh_input.credentials; NULL: none */
+extern const char *cluster_address;               /* their mesh_input.address */
 extern bool cluster_repeats;                      /* forward frames come twice */
 extern bool cluster_takes_packs;                  /* sessions that open from now on read packs */
 extern bool cluster_takes_pieces;                 /* the same of pieces */
