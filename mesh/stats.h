@@ -37,6 +37,37 @@ struct mesh_sync_stats {
     uint64_t received_bytes, receive_rate, write_rate;
 };
 
+enum {
+    STATS_PATHS_MAX = 100,      /* that are reported one by one */
+    STATS_PATH_BYTES_MAX = 256, /* of those */
+    STATS_PATH_KINDS = 2,       /* HANDLER_REQUEST and HANDLER_AUTHENTICATION */
+};
+
+enum path_value {
+    /* Gauges of the connected workers on this node, and of its queue: */
+    PATH_WORKERS,
+    PATH_UNLIMITED, /* workers without a concurrency */
+    PATH_CONCURRENCY,
+    PATH_BUSY,
+    PATH_WAITING,
+    PATH_GAUGES,
+    /* Counters: */
+    PATH_REQUESTS = PATH_GAUGES, /* that have ended */
+    PATH_ERRORS,
+    PATH_BUSY_US,
+    PATH_QUEUED,
+    PATH_REFUSED,
+    PATH_VALUES,
+};
+
+/* The load of a path; see mesh/commands/handler_load.h. */
+struct path_stats {
+    uint64_t values[PATH_VALUES];
+    uint8_t kind; /* enum handler_kind */
+    uint16_t path_bytes;
+    char path[STATS_PATH_BYTES_MAX];
+};
+
 struct mesh_stats {
     enum mesh_stage stage;
     const char *obstacle;              /* see lifecycle_obstacle */
@@ -55,6 +86,9 @@ struct mesh_stats {
     struct histogram requests; /* latency of requests from callers on this node */
     uint64_t counters[COUNTERS];
     struct span member_rows; /* groups of struct member_row, STATS_MEMBERS_MAX at most */
+    uint32_t paths_count;
+    struct path_stats paths[STATS_PATHS_MAX];
+    struct path_stats other_paths[STATS_PATH_KINDS]; /* the sums of the rest, by kind - 1 */
 };
 
 #endif

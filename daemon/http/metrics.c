@@ -208,14 +208,15 @@ static void metrics_gauge(struct bytebuf *out, const char *name, const char *hel
 }
 
 /* Writes a label, escaping backslashes, quotes and line breaks. */
-static void metrics_label(struct bytebuf *out, const char *name, const char *value)
+static void metrics_label(struct bytebuf *out, const char *name, struct span value)
 {
     bytebuf_printf(out, "%s=\"", name);
-    for (; *value != '\0'; value++) {
-        if (*value == '\n')
-            bytebuf_printf(out, "\\n");
+    for (size_t i = 0; i < value.bytes; i++) {
+        uint8_t byte = value.data[i];
+        if (byte == '\n' || byte == '"' || byte == '\\')
+            bytebuf_printf(out, "\\%c", byte == '\n' ? 'n' : byte);
         else
-            bytebuf_printf(out, *value == '"' || *value == '\\' ? "\\%c" : "%c", *value);
+            bytebuf_append(out, &byte, 1);
     }
     bytebuf_printf(out, "\"");
 }
@@ -229,11 +230,11 @@ static void metrics_identity(struct bytebuf *out, const struct node_identity *id
     metrics_start(out, "node_info", "gauge",
                   "Always 1; the labels name the node, zone and cluster.");
     bytebuf_printf(out, "weft_node_info{");
-    metrics_label(out, "node", identity->name);
+    metrics_label(out, "node", span_text(identity->name));
     bytebuf_printf(out, ",");
-    metrics_label(out, "zone", identity->zone);
+    metrics_label(out, "zone", span_text(identity->zone));
     bytebuf_printf(out, ",");
-    metrics_label(out, "cluster", identity->cluster);
+    metrics_label(out, "cluster", span_text(identity->cluster));
     bytebuf_printf(out, "} 1\n");
 }
 
@@ -313,6 +314,63 @@ static void metrics_gauges(struct bytebuf *out, const struct node_stats *stats, 
     metrics_memory(out, mesh);
 }
 
+/* -- the load of each path -- */
+
+static const struct metrics_path_family {
+    enum path_value value;
+    const char *name, *help;
+} metrics_path_families[] = {
+    {PATH_WORKERS, "handler_workers", "Connected handlers of the path on this node."},
+    {PATH_CONCURRENCY, "handler_concurrency",
+     "Requests that the path's workers on this node serve at once; +Inf if one has no limit."},
+    {PATH_BUSY, "handler_requests_active",
+     "Requests that occupy the path's workers on this node, including cancelled ones that still "
+     "run."},
+    {PATH_WAITING, "handler_requests_waiting",
+     "Requests of this node's clients that wait for a free worker of the path."},
+    {PATH_REQUESTS, "handler_requests_total",
+     "Requests that have ended at the path's workers on this node."},
+    {PATH_ERRORS, "handler_errors_total",
+     "Requests that have ended at the path's workers on this node with another outcome than OK."},
+    {PATH_BUSY_US, "handler_busy_seconds_total",
+     "Time from delivery to outcome, summed over the requests to the path's workers on this node."},
+    {PATH_QUEUED, "handler_requests_queued_total",
+     "Requests of this node's clients that had to wait for a free worker of the path."},
+    {PATH_REFUSED, "handler_requests_refused_total",
+     "Requests that this node refused with OVERLOADED because the path's workers were busy."},
+};
+
+static void metrics_path_series(struct bytebuf *out, const struct metrics_path_family *family,
+                                unsigned kind, struct span path, const uint64_t *values)
+{
+    uint64_t value = values[family->value];
+    bytebuf_printf(out, "weft_%s{kind=\"%s\",", family->name,
+                   kind == HANDLER_REQUEST ? "request" : "auth");
+    metrics_label(out, "path", path);
+    if (family->value == PATH_CONCURRENCY && values[PATH_UNLIMITED] > 0)
+        bytebuf_printf(out, "} +Inf\n");
+    else if (family->value == PATH_BUSY_US)
+        bytebuf_printf(out, "} %.15g\n", (double)value / 1e6);
+    else
+        bytebuf_printf(out, "} %" PRIu64 "\n", value);
+}
+
+static void metrics_paths(struct bytebuf *out, const struct mesh_stats *mesh)
+{
+    /* No registered path begins with a slash, so none can be mistaken for this one. */
+    const struct span other = span_text("/other");
+    for (size_t i = 0; i < sizeof metrics_path_families / sizeof metrics_path_families[0]; i++) {
+        const struct metrics_path_family *family = &metrics_path_families[i];
+        metrics_start(out, family->name, family->value < PATH_GAUGES ? "gauge" : "counter",
+                      family->help);
+        for (const struct path_stats *at = mesh->paths; at < mesh->paths + mesh->paths_count; at++)
+            metrics_path_series(out, family, at->kind, span_of(at->path, at->path_bytes),
+                                at->values);
+        for (unsigned kind = 1; kind <= STATS_PATH_KINDS; kind++)
+            metrics_path_series(out, family, kind, other, mesh->other_paths[kind - 1].values);
+    }
+}
+
 /* -- the process, under the names that all exporters use -- */
 
 static void metrics_process_row(struct bytebuf *out, const char *name, const char *type,
@@ -350,5 +408,6 @@ void metrics_write(struct bytebuf *out, const struct node_identity *identity,
                       "Duration of event loop iterations, which bounds how long new input waits.",
                       &stats->iterations);
     metrics_counters(out, stats->mesh.counters);
+    metrics_paths(out, &stats->mesh);
     metrics_process(out, stats->mesh.counters, identity->started_ms);
 }

@@ -1,6 +1,6 @@
 /* metrics.h - renders /metrics in Prometheus' text format 0.0.4. Names and units follow its
- * conventions: seconds, bytes, and _total for counters. No label has a value that a client chooses,
- * so the number of series is fixed. */
+ * conventions: seconds, bytes, and _total for counters. Clients choose only the paths of handlers,
+ * of which STATS_PATHS_MAX become labels, so the number of series is bounded. */
 #ifndef WEFT_DAEMON_HTTP_METRICS_H
 #define WEFT_DAEMON_HTTP_METRICS_H
 

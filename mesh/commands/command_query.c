@@ -3,6 +3,7 @@
 
 #include "mesh/base/heapsort.h"
 #include "mesh/commands/command_trace.h"
+#include "mesh/commands/handler_load.h"
 #include "mesh/commands/session_details.h"
 #include "mesh/durable/durable.h"
 #include "mesh/durable/moves/rebalance.h"
@@ -12,6 +13,7 @@
 #include "mesh/node/disk_sync.h"
 #include "mesh/queue/fanout.h"
 #include "mesh/requests/local_handlers.h"
+#include "mesh/requests/request_queues.h"
 #include "mesh/requests/requests.h"
 #include "mesh/service_base/lost_nodes.h"
 #include "mesh/service_base/session_match.h"
@@ -465,16 +467,35 @@ static struct span last_error_of(const struct local_handler *local_handler, stru
     return strbuf_span(text);
 }
 
-/* Adds up to max_rows handlers of local sessions with their statistics, as many as fit. */
-static void add_stats_rows(const struct commands *commands, struct rows *rows, uint32_t max_rows)
+/* The rows of HANDLER_STATS: all are counted, and the first ones are added, as many as fit. */
+struct stats_rows {
+    struct rows rows;
+    uint32_t total;
+};
+
+static void offer_stats_row(struct stats_rows *stats, const struct handler_row *row)
+{
+    struct rows *rows = &stats->rows;
+    if (rows->is_writing ? stats->total < rows->shown : stats->total == rows->shown)
+        rows_add(rows, row);
+    stats->total++;
+}
+
+static void add_registration_rows(const struct commands *commands, bool only_workers,
+                                  struct stats_rows *stats)
 {
     const struct local_handler *local_handler = NULL;
-    uint32_t added = 0;
-    while (added < max_rows && (local_handler = local_handlers_next(
-                                    commands->requests->local_handlers, local_handler)) != NULL) {
+    while ((local_handler =
+                local_handlers_next(commands->requests->local_handlers, local_handler)) != NULL) {
+        if (only_workers && !handler_load_is_worker(local_handler->kind))
+            continue;
+        if (stats->total > stats->rows.shown) { /* the result is full */
+            stats->total++;
+            continue;
+        }
         struct strbuf text;
         const struct session *session = sessions_at(commands->env.sessions, local_handler->session);
-        struct handler_row row = {
+        const struct handler_row row = {
             .kind = local_handler->kind,
             .path = local_handlers_path(local_handler),
             .node = own_name(commands),
@@ -486,21 +507,64 @@ static void add_stats_rows(const struct commands *commands, struct rows *rows, u
             .mean_us = local_handlers_mean_us(local_handler),
             .p99_us = local_handlers_p99_us(local_handler),
             .last_error = last_error_of(local_handler, &text),
+            .concurrency = local_handler->concurrency,
+            .reserved = local_handler->reserved,
+            .refused = local_handler->refused,
         };
-        if (!rows_add(rows, &row))
-            break;
-        added++;
+        offer_stats_row(stats, &row);
     }
 }
 
-static void query_handler_stats(struct commands *commands, struct command_result *reply)
+static void add_queue_rows(const struct commands *commands, struct stats_rows *stats)
 {
-    struct rows rows = {.schema = &handler_row_schema};
-    add_stats_rows(commands, &rows, UINT32_MAX);
-    reply->result.total = local_handlers_count(commands->requests->local_handlers);
-    reply->result.matched = reply->result.total;
-    if (rows_start_writing(commands, &rows, reply))
-        add_stats_rows(commands, &rows, rows.shown);
+    const struct request_queue *queue;
+    uint32_t cursor = 0;
+    while ((queue = request_queues_next(commands->requests, &cursor)) != NULL) {
+        const struct handler_row row = {
+            .subject = HANDLER_ROW_QUEUE,
+            .kind = HANDLER_REQUEST,
+            .path = request_queues_path(queue),
+            .waiting = queue->waiting,
+            .queued = queue->queued,
+            .refused = queue->refused,
+        };
+        offer_stats_row(stats, &row);
+    }
+}
+
+/* Each node judges workers by its own callers' outcomes, so a worker's node may not know that it
+ * fails. */
+static void add_avoided_rows(const struct commands *commands, struct stats_rows *stats)
+{
+    const struct handler_failures *failures = &commands->requests->failures;
+    uint64_t cursor = 0;
+    enum handler_kind kind;
+    struct handler_entry entry;
+    while (failures->suspects > 0 &&
+           directory_next_handler(commands->env.directory, &cursor, &kind, &entry)) {
+        const struct handler_row row = {.subject = HANDLER_ROW_AVOIDED,
+                                        .kind = (uint8_t)kind,
+                                        .path = entry.path,
+                                        .session = entry.session};
+        if (handler_failures_is_failing(failures, entry.session,
+                                        handler_failures_path_key(kind, entry.path)))
+            offer_stats_row(stats, &row);
+    }
+}
+
+static void query_handler_stats(struct commands *commands, const struct command *command,
+                                struct command_result *reply)
+{
+    struct stats_rows stats = {.rows = {.schema = &handler_row_schema}};
+    do {
+        stats.total = 0;
+        if (command->with_details) {
+            add_queue_rows(commands, &stats);
+            add_avoided_rows(commands, &stats);
+        }
+        add_registration_rows(commands, command->with_details, &stats);
+        reply->result.total = reply->result.matched = stats.total;
+    } while (!stats.rows.is_writing && rows_start_writing(commands, &stats.rows, reply));
 }
 
 /* A listing sorts only one page: a heap holds the first sessions so far, with the last on top. */
@@ -637,7 +701,7 @@ void command_query(struct commands *commands, const struct command *command,
         query_handlers(commands, reply);
         break;
     case COMMAND_HANDLER_STATS:
-        query_handler_stats(commands, reply);
+        query_handler_stats(commands, command, reply);
         break;
     case COMMAND_SETTINGS:
         query_settings(commands, reply);

@@ -41,6 +41,7 @@ struct commands {
     struct list_node *unsent; /* the first of them whose records are not all sent */
     struct list committed;    /* results that wait only for wills */
     struct deferred_command deferred;
+    struct handler_load *load; /* for the metrics; NULL until it is needed */
     /* Answers COMMAND_BACKUP, which needs modules above this directory. */
     void (*on_backup)(void *owner, const struct command *command, struct command_result *reply);
     void *backup_owner;

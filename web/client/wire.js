@@ -559,6 +559,12 @@ export const TABLES = {
         '9 mean_us uint',
         '10 p99_us uint',
         '11 last_error text 1024',
+        '12 concurrency uint 65535',
+        '13 reserved uint 4294967295',
+        '14 refused uint',
+        '15 subject uint 255',
+        '16 waiting uint 4294967295',
+        '17 queued uint',
     ],
     status_row: [
         '1 is_ready bool',

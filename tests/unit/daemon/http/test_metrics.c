@@ -57,6 +57,28 @@ Test(metrics, names_are_written_so_that_any_text_can_be_read)
     has("process_start_time_seconds 1.5\n");
 }
 
+Test(metrics, paths_are_escaped_and_the_rest_is_summed_up)
+{
+    stats.mesh.paths_count = 2;
+    stats.mesh.paths[0] = (struct path_stats){
+        .kind = 1,
+        .path = "a\"} 1\n\\%s, and no further",
+        .path_bytes = 9,
+        .values = {[PATH_CONCURRENCY] = 8, [PATH_BUSY_US] = 2500000, [PATH_WAITING] = 3}};
+    stats.mesh.paths[1] =
+        (struct path_stats){.kind = 2,
+                            .path = "corp",
+                            .path_bytes = 4,
+                            .values = {[PATH_CONCURRENCY] = 8, [PATH_UNLIMITED] = 1}};
+    stats.mesh.other_paths[0].values[PATH_REFUSED] = 7;
+    has("\nweft_handler_concurrency{kind=\"request\",path=\"a\\\"} 1\\n\\\\%s\"} 8\n");
+    has("%s\"} 2.5\n");
+    has("\nweft_handler_concurrency{kind=\"auth\",path=\"corp\"} +Inf\n");
+    has("\nweft_handler_requests_refused_total{kind=\"request\",path=\"/other\"} 7\n");
+    has("# TYPE weft_handler_requests_waiting gauge\n");
+    has("# TYPE weft_handler_requests_total counter\n");
+}
+
 Test(metrics, buckets_of_a_histogram_add_up)
 {
     counters_histogram_add(&stats.mesh.requests, 40000, 1);
