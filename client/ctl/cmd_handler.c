@@ -8,6 +8,7 @@
 #include <string.h>
 #include <sys/wait.h>
 
+#include "client/ctl/cmd_load.h"
 #include "client/ctl/cmd_req.h"
 #include "client/ctl/cmd_session.h"
 #include "client/ctl/coverage.h"
@@ -71,9 +72,11 @@ int cmd_handler_ls(struct ctl *ctl)
     return output_finish(&ctl->output, document, &view);
 }
 
-static void stats_add(cJSON *handlers, const struct weft_handler_row *row)
+static void stats_add(cJSON *handlers, const struct weft_handler_row *row, uint16_t concurrency)
 {
     cJSON *entry = entry_of(row);
+    if (concurrency > 0)
+        cJSON_AddNumberToObject(entry, "concurrency", concurrency);
     cJSON_AddNumberToObject(entry, "in_flight", row->in_flight);
     cJSON_AddNumberToObject(entry, "requests", (double)row->requests);
     cJSON_AddNumberToObject(entry, "errors", (double)row->errors);
@@ -100,10 +103,12 @@ int cmd_handler_stats(struct ctl *ctl)
         {"avg_us", "AVG", NULL, OUTPUT_US, false},
         {"p99_us", "P99", NULL, OUTPUT_US, false},
         {"last_error", "LAST ERROR", NULL, OUTPUT_TEXT, false},
+        {"concurrency", "CONCURRENCY", NULL, OUTPUT_NUMBER, false},
     };
     static const struct output_view view = {
         .list = "handlers",
         OUTPUT_COLUMNS(stats_columns),
+        .optional_count = 1,
     };
     int code = ctl_connect(ctl);
     if (code != EXIT_COMPLETE)
@@ -119,8 +124,9 @@ int cmd_handler_stats(struct ctl *ctl)
     while (coverage_next(result, &answer)) {
         total += answer.total;
         (void)coverage_add_node(nodes, &answer);
-        while (weft_next_handler(&answer.rows, &row))
-            stats_add(handlers, &row);
+        for (struct weft_rows at = answer.rows; weft_next_handler(&answer.rows, &row);
+             at = answer.rows)
+            stats_add(handlers, &row, cmd_load_concurrency(at));
     }
     coverage_add(document, result, nodes);
     ctl_note_missing(UINT64_MAX, total, (uint64_t)cJSON_GetArraySize(handlers), "handlers");
