@@ -14,6 +14,7 @@
 #include "client/ctl/cmd_hold.h"
 #include "client/ctl/cmd_init.h"
 #include "client/ctl/cmd_key.h"
+#include "client/ctl/cmd_load.h"
 #include "client/ctl/cmd_migrate.h"
 #include "client/ctl/cmd_node.h"
 #include "client/ctl/cmd_plan.h"
@@ -534,6 +535,8 @@ static const struct subcommand subcommands[] = {
      "Also lists handlers of kind direct. AVG and P99 (accurate to one eighth) measure the time "
      "from delivery to the outcome. ERRORS are outcomes other than OK.\n",
      NULL, cmd_handler_stats},
+    {"handler", "load", NULL, 0, 0, SUBCOMMAND_LISTING,
+     "show each path's workers, waiting requests and refusals", cmd_load_help, NULL, cmd_load_run},
     {"handler", "auth", "NAME", 1, 1, SUBCOMMAND_STREAM,
      "decide all logins at the step handler:NAME of auth.chain",
      "  weftctl handler auth corporate --allow --role desk --claim team=acme\n"
