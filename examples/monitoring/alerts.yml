@@ -89,6 +89,14 @@ groups:
           summary: "{{ $value | humanizePercentage }} of requests fail"
           todo: "The outcome tells why (dashboard: Requests). timeout, overloaded: `weftctl handler stats` shows the slow handler; start more. no_handler: `weftctl handler ls`. handler_lost: look at the handlers' own logs."
 
+      - alert: WeftWorkersOverloaded
+        expr: sum by (job, kind, path) (rate(weft_handler_requests_refused_total[2m])) > 0
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ $value | humanize }} requests a second to {{ $labels.path }} are refused, because its workers are busy"
+          todo: "`weftctl handler load` shows the workers and the waiting requests of each path. Start more workers, or raise their concurrency if they have spare capacity."
+
       - alert: WeftRequestsSlow
         expr: histogram_quantile(0.99, sum by (job, le) (rate(weft_request_duration_seconds_bucket[5m]))) > 1
         for: 10m

@@ -79,6 +79,7 @@ ILL = {
     "WeftLoopSlow": {'weft_loop_turn_seconds_bucket{job="weft",instance="a",le="0.005"}': "0x80"},
     "WeftRequestsFail": {
         'weft_request_outcomes_total{job="weft",instance="a",outcome="timeout"}': "0+2x80"},
+    "WeftWorkersOverloaded": at_a(handler_requests_refused_total="0+1x80"),
     "WeftRequestsSlow": {
         'weft_request_duration_seconds_bucket{job="weft",instance="a",le="0.1"}': "0x80"},
     "WeftMemoryNearLimit": {'weft_memory_bytes{job="weft",instance="a",kind="queues"}': "81x80"},
@@ -151,6 +152,7 @@ FURTHER = [
     (at_a(sessions_unreplicated="3x80") | ALONE, ["WeftSessionsUnreplicated"]),
     (at_a(sessions_unreplicated="0x75 3 0x5"), []),  # replicas are rebuilt after a failover
     (at_a(inbox_bytes="10x70 99x4 10x6"), []),  # a burst that subscribers catch up with
+    (at_a(handler_requests_refused_total="0x66 900x14"), []),  # one spike
     (at_a(tokens_deferred_total="0+1x80"), []),  # tokens with unknown key ids
     (at_a(jwks_fetches_failed_total="0+1x80"), []),  # the cached keys suffice
     # A node that has joined since a loss does not list the dead member.

@@ -22,6 +22,7 @@ VERBS = (
     (("node", "config", "a"), "view_mesh"),
     (("handler", "ls"), "view_mesh"),
     (("handler", "stats"), "view_mesh"),
+    (("handler", "load"), "view_mesh"),
     (("cluster", "status"), "view_mesh"),
     (("req", "no/body"), "send_to_handler"),
     (("req", "--to", "{id}", "no/body"), "send_to_session"),
