@@ -169,6 +169,10 @@ static void on_tick(void *state, struct world *world, uint32_t timer)
     struct pools *pools = state;
     leave_draining_nodes(pools, world);
     sim_workers_tick(&pools->workers, world);
+    for (uint32_t node = 0; node < world->nodes_count; node++)
+        pools->had_faults |= world->nodes[node].is_apart;
+    if (!pools->is_probing)
+        pools->jobs.is_calm = !pools->had_faults && world_agrees(world);
     if (!pools->jobs.clients->is_quiet) {
         pools->load_ms += WORKERS_TICK_MS;
         if (movers_draw(world, pools->pause_ms) < WORKERS_TICK_MS)
@@ -222,8 +226,6 @@ static void probe(void *state, struct world *world)
     struct pools *pools = state;
     if (pools->load_ms < STORM_LEAST_MS)
         return;
-    for (uint32_t node = 0; node < world->nodes_count; node++)
-        pools->had_faults |= world->nodes[node].is_apart;
     for (uint32_t i = 0; i < WORKERS; i++)
         sim_workers_set_mode(world, &pools->workers.all[i], WORKER_HEALTHY);
     pools->is_probing = true;

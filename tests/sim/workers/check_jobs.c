@@ -79,32 +79,31 @@ static bool is_serving(const struct check_jobs *check, const struct world *world
            !node->was_told_to_stop && !node->has_stopped && node->stepped_out != node->instance;
 }
 
-static void find_known_worker(const struct check_jobs *check, const struct world *world,
-                              struct job *job)
+static struct known_worker find_known_worker(const struct check_jobs *check,
+                                             const struct world *world, uint32_t node,
+                                             uint32_t path)
 {
-    job->ask.near = UINT32_MAX;
     for (uint32_t client = 0; client < check->clients->count; client++) {
         const struct sim_client *record = &check->clients->all[client];
-        if ((check->is_calm || record->node == job->ask.caller_node) &&
-            is_serving(check, world, client, job->ask.path)) {
-            job->ask.near = client;
-            job->ask.near_registrations = record->registrations;
-            job->near_line = record->line;
-        }
+        if ((check->is_calm || record->node == node) && is_serving(check, world, client, path))
+            return (struct known_worker){client, path, record->line, record->registrations};
     }
+    return (struct known_worker){.client = UINT32_MAX};
 }
 
-/* Fails the world if the request's path has had a worker all the time (I142). */
+/* Fails the world if that worker has served its path since the request was sent (I142). */
 static void require_no_worker(const struct check_jobs *check, struct world *world,
-                              const struct job *job, const char *what)
+                              const struct job *job, struct known_worker worker, const char *what)
 {
-    if (job->ask.near == UINT32_MAX)
+    if (worker.client == UINT32_MAX)
         return;
-    const struct sim_client *record = &check->clients->all[job->ask.near];
-    if (record->line == job->near_line && record->registrations == job->ask.near_registrations &&
-        is_serving(check, world, job->ask.near, job->ask.path))
-        fail_unless_forged(check->faults, world, "jobs", "job %u %s, but client %u serves its path",
-                           number_of(check, job), what, job->ask.near);
+    const struct sim_client *record = &check->clients->all[worker.client];
+    bool is_known = check->is_calm || record->node == job->ask.caller_node;
+    if (is_known && record->line == worker.line && record->registrations == worker.registrations &&
+        is_serving(check, world, worker.client, worker.path))
+        fail_unless_forged(check->faults, world, "jobs", "job %u %s, but client %u serves %s",
+                           number_of(check, job), what, worker.client,
+                           sim_clients_paths[worker.path]);
 }
 
 /* ---- sending ---------------------------------------------------------------------------------*/
@@ -131,7 +130,9 @@ void check_jobs_send(struct check_jobs *check, struct world *world, uint32_t cli
                         .headers = options.headers,
                         .sent_ns = world->now_ns,
                         .has_older_node = check_jobs_is_older(world, caller->node)};
-    find_known_worker(check, world, job);
+    job->own = job->parent = find_known_worker(check, world, caller->node, options.path);
+    if (options.path == JOB_PATH_POOL)
+        job->parent = find_known_worker(check, world, caller->node, JOB_PATH_PARENT);
     const struct request request = {.path = span_text(sim_clients_paths[options.path]),
                                     .type = VALUE_BINARY,
                                     .timeout_ms = options.timeout_ms,
@@ -236,7 +237,7 @@ static void receive_request(struct check_jobs *check, struct world *world, uint3
         fail_unless_forged(check->faults, world, "jobs", "client %u receives job %u %s", client,
                            number, fault);
     if (worker->asked_path != job->ask.path)
-        require_no_worker(check, world, job, "goes to the parent path");
+        require_no_worker(check, world, job, job->own, "goes to the parent path");
     check_owner(check, world, job, client);
 }
 
@@ -285,8 +286,10 @@ static void receive_outcome(struct check_jobs *check, struct world *world, uint3
         fail_unless_forged(check->faults, world, "jobs",
                            "job %u ends with %s, but client %u has received it", number, name,
                            job->ask.handler);
-    if (job->ask.outcome == ERROR_NO_HANDLER)
-        require_no_worker(check, world, job, "ends with NO_HANDLER");
+    if (job->ask.outcome == ERROR_NO_HANDLER) {
+        require_no_worker(check, world, job, job->own, "ends with NO_HANDLER");
+        require_no_worker(check, world, job, job->parent, "ends with NO_HANDLER");
+    }
 }
 
 /* The caller's session has ended or lost messages, so its pending requests may have no outcome. */

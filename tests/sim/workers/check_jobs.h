@@ -21,11 +21,17 @@ struct job_options {
     bool is_idempotent;
 };
 
-/* A request. Its member `near` is a worker of its path that the caller's node must know. */
+/* A registration that the caller's node must know. The numbers are those of struct sim_client. */
+struct known_worker {
+    uint32_t client; /* UINT32_MAX: none */
+    uint32_t path, line, registrations;
+};
+
+/* A request. */
 struct job {
     struct ask ask;
     uint32_t key, headers;
-    uint32_t near_line;
+    struct known_worker own, parent; /* of its path and of the parent path, when it was sent */
     uint64_t sent_ns;
     bool has_older_node; /* of the caller, or of a worker that has received it */
 };
