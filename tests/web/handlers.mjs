@@ -1,7 +1,7 @@
 // handlers.mjs - the dashboard's share of failed requests.
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { failedShare } from '../../web/dashboard/handlers.js';
+import { byPath, failedShare } from '../../web/dashboard/handlers.js';
 
 const sum = (requests, inFlight, errors) => ({ requests, inFlight, errors });
 
@@ -18,4 +18,11 @@ test('the share stays in its range when a handler leaves with its counts', () =>
     assert.equal(failedShare(sum(100, 0, 9), sum(110, 0, 2)), 0);
     assert.equal(failedShare(sum(100, 0, 0), sum(101, 0, 2)), 1);
     assert.equal(failedShare(sum(100, 0, 0), sum(50, 0, 2)), 0);
+});
+
+test('a path whose requests wait is listed without a worker', () => {
+    const load = { kind: 'request', path: 'jobs', workers: 0, waiting: 3 };
+    const direct = { kind: 'direct', path: 'jobs', node: 'a', ...sum(1, 0, 0), p99Us: 0 };
+    assert.deepEqual(byPath([direct], [load]).map(path => [path.kind, path.nodes, path.load]),
+        [['direct', ['a'], undefined], ['request', [], load]]);
 });

@@ -16,6 +16,7 @@ const SESSION_STATES = ['', 'active', 'disconnected', 'closed'];
 const MEMBER_STATES = ['', 'alive', 'suspect', 'dead', 'left'];
 const LOG_LEVELS = ['error', 'warn', 'info'];
 const HANDLER_KINDS = ['', 'request', 'authentication', 'missing-topic', 'direct'];
+const HANDLER_SUBJECTS = ['registration', 'queue', 'avoided'];
 const CHANGE_OPTIONS = ['dryRun', 'expectMax', 'untilComplete', ...CALL_OPTIONS];
 /** @type {Record<string, string[]>} */
 const VERB_OPTIONS = { CLOSE: ['text', 'reason'], DISCONNECT: ['text', 'reason', 'fireWill'] };
@@ -71,6 +72,33 @@ function handlerRow(row) {
         errors: row.errors ?? 0, meanUs: row.mean_us ?? 0, p99Us: row.p99_us ?? 0,
         lastError: row.last_error ?? '',
     };
+}
+
+/** Sums up the workers and queues of all nodes by path. Nodes before 0.8.0 return registrations of
+ *  every kind, and no queues. @param {Fields[]} rows */
+function sumLoad(rows) {
+    /** @type {Map<string, import('./weft.js').HandlerLoad>} */
+    const paths = new Map(), avoided = new Set();
+    for (const row of rows) {
+        const kind = HANDLER_KINDS[row.kind], key = `${kind} ${row.path}`;
+        if (kind !== 'request' && kind !== 'authentication') continue;
+        const load = paths.get(key) ?? { kind, path: row.path, workers: 0, failing: 0, busy: 0,
+            concurrency: 0, waiting: 0, queued: 0, refused: 0 };
+        paths.set(key, load);
+        load.waiting += row.waiting ?? 0;
+        load.queued += row.queued ?? 0;
+        load.refused += row.refused ?? 0;
+        const subject = HANDLER_SUBJECTS[row.subject ?? 0];
+        if (subject === 'avoided' && !avoided.has(`${row.session} ${key}`)) {
+            avoided.add(`${row.session} ${key}`);
+            load.failing++;
+        } else if (subject === 'registration' && SESSION_STATES[row.state] === 'active') {
+            load.workers++;
+            load.busy += (row.in_flight ?? 0) + (row.reserved ?? 0);
+            load.concurrency += row.concurrency || Infinity;
+        }
+    }
+    return [...paths.values()];
 }
 
 /** Versions of the shared configuration, as people see them. @param {Uint8Array} [bytes] */
@@ -327,6 +355,13 @@ export class Control {
     async handlers(options) {
         return (await this.#askAll('HANDLER_STATS', 'handler_row', {}, options)).rows
             .map(handlerRow);
+    }
+
+    /** @param {CallOptions} [options] */
+    async handlerLoad(options) {
+        const { rows } =
+            await this.#askAll('HANDLER_STATS', 'handler_row', { with_details: true }, options);
+        return sumLoad(rows);
     }
 
     /** @param {CallOptions} [options] */

@@ -654,6 +654,8 @@ export interface Control {
      *  failed. */
     members(options?: CallOptions & { alsoGone?: boolean }): Promise<MemberRow[]>;
     handlers(options?: CallOptions): Promise<HandlerRow[]>;
+    /** Returns the workers and queues of each path, summed over all nodes. */
+    handlerLoad(options?: CallOptions): Promise<HandlerLoad[]>;
     status(options?: CallOptions): Promise<StatusRow[]>;
     /** Returns the counters by node and name, as totals since each node started. */
     counters(node?: string, options?: CallOptions): Promise<Record<string, Record<string, number>>>;
@@ -787,6 +789,19 @@ export interface HandlerRow {
     meanUs: number;
     p99Us: number;
     lastError: string;
+}
+export interface HandlerLoad {
+    kind: string;
+    path: string;
+    workers: number;
+    /** Workers that at least one node avoids. */
+    failing: number;
+    busy: number;
+    /** `Infinity` if a worker has no limit. */
+    concurrency: number;
+    waiting: number;
+    queued: number;
+    refused: number;
 }
 export interface RoomRow {
     path: string;

@@ -109,13 +109,13 @@ async function repeat(what, least) {
 }
 
 async function look() {
-    const [members, counters, serving] = await Promise.all(
-        [weft.control.members(), weft.control.counters(), weft.control.handlers()]);
+    const [members, counters, serving, loads] = await Promise.all([weft.control.members(),
+        weft.control.counters(), weft.control.handlers(), weft.control.handlerLoad()]);
     const now = performance.now();
     rates.note(counters, now);
     const nodes = members.filter(({ state }) => state !== 'left').map(node =>
         ({ ...node, requests: rates.of('requests_received', node.name) }));
-    handlers.show(serving, now);
+    handlers.show(serving, loads, now);
     const problems = findProblems({ nodes, status, served: handlers.served,
         behind: sessions.behind, lost: rates.of('requests_no_handler') ?? 0,
         gone: handlers.gone, counters, inboxes: sessions.fullest,

@@ -10,6 +10,11 @@ export function count(value) {
     return Math.round(value).toLocaleString('en').replace(/,/g, '\u202f');
 }
 
+/** Like count(), but a small rate does not look like none. @param {number} value */
+export function rareCount(value) {
+    return value > 0 && value < 1 ? '< 1' : count(value);
+}
+
 /** @param {number} value @param {string} one @param {string} [many] */
 export function some(value, one, many = `${one}s`) {
     return `${count(value)} ${value === 1 ? one : many}`;

@@ -1,7 +1,7 @@
 // problems.js - what is wrong, the worst first: the first thing that an operator sees.
 import { to } from './address.js';
 import { el, get, say, show } from './dom.js';
-import { age, count, duration, percent, some } from './format.js';
+import { age, count, duration, percent, rareCount, some } from './format.js';
 import { ofSync } from './sync.js';
 
 const LATE_US = 100000, FULL_PERCENT = 90, MANY_FAIL = 0.01, NAMES = 3;
@@ -26,6 +26,21 @@ const VIEWS = new Map([['inbox-nearly-full', () => to('sessions', '', { sort: '$
  *             inboxes?: import('../client/weft.js').SessionRow[] }} State
  *             lost: requests a second for which there is no handler; gone: paths that had one
  */
+
+/** @param {import('./handlers.js').Served} served @returns {Problem[]} */
+function ofWorkers({ path, load, refusalRate }) {
+    /** @type {Problem[]} */
+    const problems = [];
+    if (load && refusalRate > 0) problems.push({ level: 'warn', command: 'weftctl handler load',
+        what: `The workers of ${path} are overloaded`,
+        more: `Requests are refused, ${rareCount(refusalRate)} per second, and `
+            + `${count(load.waiting)} are waiting. Add workers.` });
+    if (load?.failing) problems.push({ level: 'warn', command: 'weftctl handler stats -o wide',
+        what: `${some(load.failing, 'worker')} of ${path} ${load.failing === 1 ? 'is' : 'are'} `
+            + 'failing',
+        more: 'Requests go to the other workers. To see the errors:' });
+    return problems;
+}
 
 /** @param {Node} node @returns {Problem | null} */
 function ofNode({ name, state, isLinkFailed, lagUs }) {
@@ -214,7 +229,7 @@ export function findProblems(state) {
         ...ofExpiry(counters, 'certificate_ends_s', 'A server certificate', 2),
         ...ofExpiry(counters, 'client_ca_ends_s', 'An authority in mqtt.client_ca', 30),
         ...ofExpiry(counters, 'revocation_list_ends_s', 'A revocation list', 2),
-        ...ofHistory(counters), ...ofStatus(state)];
+        ...ofHistory(counters), ...ofStatus(state), ...served.flatMap(ofWorkers)];
     for (const { path, failing, rate, lastError } of served)
         if (failing > MANY_FAIL) problems.push({ level: 'warn',
             what: `${percent(failing)} of the requests to ${path} fail`,

@@ -390,6 +390,33 @@ test("counts a handler's timeouts as failures", () => withMesh(async mesh => {
         + "document.getElementById('problems').textContent)");
 }));
 
+test('shows busy workers, waiting requests and refusals', () => withMesh(async mesh => {
+    const [a, b] = [await mesh.start('a'), await mesh.start('b')];
+    const caller = await mesh.connect(a), gate = [];
+    let isOpen = false;
+    const job = () => isOpen || new Promise(resolve => gate.push(resolve));
+    for (const worker of [await mesh.connect(b), await mesh.connect(b)])
+        await worker.handle('thumbnails', job, { concurrency: 2 });
+    const showsLoad = cells => page.until("[...document.querySelectorAll('#handler-rows td')]"
+        + `.slice(3, 6).map(cell => cell.textContent).join(' ') === '${cells}'`);
+    await page.open(a.page);
+    await showsLoad('2 0/4 0');
+    const calls = Array.from({ length: 7 },
+        () => caller.request('thumbnails', 1, { timeout: 120000 }));
+    await showsLoad('2 4/4 3');
+    await assert.rejects(caller.request('thumbnails', 1, { timeout: 300 }), { code: 'OVERLOADED' });
+    await shows('problems', 'The workers of thumbnails are overloaded');
+    for (const width of [390, 1280]) {
+        await page.size(width, 1000);
+        await page.until("[...document.querySelectorAll('.scroll')]"
+            + '.every(box => box.scrollWidth <= box.clientWidth)');
+    }
+    isOpen = true;
+    for (const open of gate) open(true);
+    await Promise.all(calls);
+    await showsLoad('2 0/4 0');
+}));
+
 test('goes on looking when an answer took long', () => withMesh(async mesh => {
     const slow = ['--set', 'gossip.period_ms=2000']; // so long do the others wait for a lost node
     const [a, , c] = [await mesh.start('a', ...slow), await mesh.start('b', ...slow),
