@@ -71,6 +71,7 @@ static bool deliver_forwarded(struct requests *requests, struct inflight *inflig
         hand_back(requests, inflight, payload, HAND_BACK_AWAY);
         return false;
     }
+    inflight->selection.is_limited = local_handler->concurrency > 0;
     enum slot_verdict verdict = local_handler->concurrency == 0
                                     ? SLOT_GRANTED
                                     : handler_slots_admit(requests, local_handler, inflight, offer);

@@ -229,7 +229,9 @@ void handler_health_scan(struct handler_health *health, struct inflight_table *t
     prune_if_due(health);
     for (uint32_t slot = 0; slot < inflight_used(table); slot++) {
         const struct inflight *inflight = inflight_at(table, slot);
-        if (handler_health_applies(inflight) && now_ns - inflight->handed_ns >= SCAN_NS)
+        /* A handler with a concurrency runs long jobs, and cannot attract many while it hangs. */
+        if (handler_health_applies(inflight) && !inflight->selection.is_limited &&
+            now_ns - inflight->handed_ns >= SCAN_NS)
             add_silence(health, inflight->handler, inflight->handed_ns, false);
     }
 }

@@ -220,3 +220,14 @@ Test(request_queues, finds_the_parent_on_a_node_that_no_longer_serves_the_path)
     cluster_release_all();
     cr_assert_eq(workers_held(parent), 1);
 }
+
+Test(request_queues, does_not_take_a_long_job_for_silence)
+{
+    (void)workers_open(1, "jobs", 1);
+    (void)workers_open(2, "jobs", 1);
+    ask(callers[0], 1, 3);
+    cluster_wait_ms(5000);
+    ask(callers[1], 1, 1);
+    cr_assert_eq(cluster_count(0, COUNTER_handlers_unresponsive), 0);
+    cr_assert_eq(cluster_count(1, COUNTER_handlers_unresponsive), 0);
+}
