@@ -464,12 +464,7 @@ void world_narrow(struct world *world, uint32_t node, uint64_t bytes_per_s)
     struct world_node *n = &world->nodes[node];
     n->uplink_bytes_per_s = bytes_per_s;
     n->uplink_free_ns = world->now_ns;
-    if (bytes_per_s > 0) {
-        n->gossip_wait_ns = 0;
-        n->narrow_until_ns = UINT64_MAX;
-    } else if (n->narrow_until_ns == UINT64_MAX) {
-        n->narrow_until_ns = world->now_ns;
-    }
+    n->gossip_wait_ns = 0;
     if (bytes_per_s == 0)
         network_released(world, node, UINT32_MAX);
 }

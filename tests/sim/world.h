@@ -70,8 +70,7 @@ struct world_node {
     uint64_t service_ns, busy_until_ns; /* time for each input */
     uint64_t behind_until_ns;           /* inputs wait longer than a ping may */
     uint64_t uplink_bytes_per_s, uplink_free_ns;
-    uint64_t gossip_wait_ns;  /* the longest of a gossip frame, when the uplink was last narrow */
-    uint64_t narrow_until_ns; /* the end of that time; UINT64_MAX: it still is */
+    uint64_t gossip_wait_ns; /* the longest of a gossip frame, while the uplink is that narrow */
     uint64_t downlink_bytes_per_s, downlink_free_ns; /* for all frames from peers; 0: no limit */
     struct sim_clock clock;
     int32_t drift_ppm;             /* of its clock on a good day */
