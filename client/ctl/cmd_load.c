@@ -13,10 +13,12 @@
 const char cmd_load_help[] =
     "  weftctl handler load -w\n"
     "  weftctl handler load -o json | jq '.paths[] | select(.waiting > 0) | .path'\n\n"
-    "WORKERS are connected handlers, and FAILING those that a node avoids. BUSY requests occupy "
+    "WORKERS are connected handlers, and FAILING those avoided for their errors. BUSY requests "
+    "occupy "
     "their CONCURRENCY, which is absent if a worker has no limit. WAITING requests are queued at "
     "their callers' nodes. REFUSED counts OVERLOADED outcomes, until the path has had no queue for "
-    "10 minutes. Add workers if requests keep waiting or REFUSED grows.\n";
+    "10 minutes. Add workers if requests keep waiting or REFUSED grows. REQUESTS are those that "
+    "the present workers have received.\n";
 
 struct path_load {
     uint64_t workers, unlimited, failing, concurrency, busy;

@@ -381,6 +381,7 @@ static bool shed_login(struct auth *auth, struct login *login)
     bool is_token = claim.principal.bytes == 0 && claim.credentials.bytes > 0;
     count(auth->env.context, COUNTER_logins_shed);
     auth->queues[login->rule].shed_ns = auth->env.context->now_ns;
+    auth->queues[login->rule].shed++;
     login->is_shed = true;
     return !auth->env.context->config->auth_missing_denies &&
            (is_token || auth_handlers_is_lost_principal(auth, claim.principal));

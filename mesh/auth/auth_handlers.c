@@ -201,6 +201,7 @@ static void enqueue_login(struct auth *auth, struct login *login)
     set_step_deadline(auth, login);
     if (!login->has_waited)
         count(auth->env.context, COUNTER_logins_queued);
+    auth->queues[login->rule].queued += !login->has_waited;
     login->has_waited = true;
     if (timer_wheel_is_set(&auth->tick))
         return;
@@ -348,6 +349,27 @@ bool auth_handlers_are_overloaded(const struct auth *auth)
         is_overloaded |=
             handler_queue_is_overloaded(&auth->queues[rule], auth->env.context->now_ns);
     return is_overloaded;
+}
+
+bool auth_handlers_next_queue(const void *self, uint32_t *step, struct handler_row *row)
+{
+    const struct auth *auth = self;
+    const struct auth_chain *chain = sessions_chain(auth->env.sessions);
+    while (*step < chain->count) {
+        const struct auth_chain_rule *rule = &chain->rules[*step];
+        const struct handler_queue *queue = &auth->queues[(*step)++];
+        if (rule->step != AUTH_STEP_HANDLER ||
+            queue->queued + queue->shed + queue->waiting.count == 0)
+            continue;
+        *row = (struct handler_row){.subject = HANDLER_ROW_QUEUE,
+                                    .kind = HANDLER_AUTHENTICATION,
+                                    .path = auth_chain_name(rule),
+                                    .waiting = queue->waiting.count,
+                                    .queued = queue->queued,
+                                    .refused = queue->shed};
+        return true;
+    }
+    return false;
 }
 
 void auth_handlers_clear(struct auth *auth)

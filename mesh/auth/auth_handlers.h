@@ -6,10 +6,15 @@
 
 #include "mesh/auth/auth.h"
 #include "mesh/auth/auth_requests.h"
+#include "proto/command.h"
 
 /* Sends the login to a handler of that name, other than the one it tried last, or queues it. */
 enum authenticator_outcome auth_handlers_request(struct auth *auth, struct login *login,
                                                  struct span name);
+
+/* Describes the next step at which logins have waited, from *step = 0 until false. `self` is the
+ * struct auth. */
+bool auth_handlers_next_queue(const void *self, uint32_t *step, struct handler_row *row);
 
 /* Returns whether a connected handler has that name. */
 bool auth_handlers_is_available(struct auth *auth, struct span name);

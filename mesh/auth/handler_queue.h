@@ -29,9 +29,10 @@ struct handler_windows {
 
 struct handler_queue {
     struct list waiting;
-    uint64_t latency_ns; /* moving average of what the handlers that decide report */
-    uint64_t shed_ns;    /* when a login last found no handler in time; 0: never */
-    bool served_guest;   /* the last turn was that of a login with may_be_program */
+    uint64_t latency_ns;   /* moving average of what the handlers that decide report */
+    uint64_t shed_ns;      /* when a login last found no handler in time; 0: never */
+    uint64_t queued, shed; /* totals */
+    bool served_guest;     /* the last turn was that of a login with may_be_program */
 };
 
 /* Returns the window of a step's handler, or NULL if it has none. O(windows). */

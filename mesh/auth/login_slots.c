@@ -124,7 +124,9 @@ void login_slots_report(const struct auth *auth, const struct login_slots *slots
                         struct decision *decision)
 {
     uint64_t now_ns = auth->env.context->now_ns, timeout_ns = step_timeout_ns(auth);
-    uint32_t nodes = (uint32_t)__builtin_popcountll(slots->origins[0] | slots->origins[1]);
+    uint32_t nodes = 0;
+    for (uint64_t bits = slots->origins[0] | slots->origins[1]; bits != 0; bits &= bits - 1)
+        nodes++;
     uint32_t limit = handler_pace_limit(&slots->pace, timeout_ns, now_ns);
     uint64_t patience_ns = handler_pace_patience_ns(&slots->pace, timeout_ns, now_ns);
     uint64_t latency_ns = handler_pace_latency_ns(&slots->pace, slots->running.count + 1, now_ns);

@@ -517,19 +517,10 @@ static void add_registration_rows(const struct commands *commands, bool only_wor
 
 static void add_queue_rows(const struct commands *commands, struct stats_rows *stats)
 {
-    const struct request_queue *queue;
-    uint32_t cursor = 0;
-    while ((queue = request_queues_next(commands->requests, &cursor)) != NULL) {
-        const struct handler_row row = {
-            .subject = HANDLER_ROW_QUEUE,
-            .kind = HANDLER_REQUEST,
-            .path = request_queues_path(queue),
-            .waiting = queue->waiting,
-            .queued = queue->queued,
-            .refused = queue->refused,
-        };
+    struct queue_cursor cursor = {0};
+    struct handler_row row;
+    while (handler_load_next_queue(commands, &cursor, &row))
         offer_stats_row(stats, &row);
-    }
 }
 
 /* Each node judges workers by its own callers' outcomes, so a worker's node may not know that it

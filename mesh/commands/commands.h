@@ -42,6 +42,9 @@ struct commands {
     struct list committed;    /* results that wait only for wills */
     struct deferred_command deferred;
     struct handler_load *load; /* for the metrics; NULL until it is needed */
+    /* Lists the queues of logins: auth_handlers_next_queue. */
+    bool (*next_login_queue)(const void *auth, uint32_t *step, struct handler_row *row);
+    const void *auth;
     /* Answers COMMAND_BACKUP, which needs modules above this directory. */
     void (*on_backup)(void *owner, const struct command *command, struct command_result *reply);
     void *backup_owner;

@@ -4,6 +4,7 @@
  * (L2) a counter of a series never decreases while the series has its path */
 #include "mesh/commands/handler_load.h"
 
+#include "mesh/commands/commands.h"
 #include "mesh/requests/local_handlers.h"
 #include "mesh/requests/request_queues.h"
 #include "mesh/requests/requests.h"
@@ -175,19 +176,35 @@ static void record_reading(struct handler_load *load, const struct reading *read
     sample->sweep = load->sweep;
 }
 
-static void sample_queues(struct handler_load *load, const struct requests *requests)
+bool handler_load_next_queue(const struct commands *commands, struct queue_cursor *cursor,
+                             struct handler_row *row)
 {
-    const struct request_queue *queue;
-    uint32_t cursor = 0;
-    while ((queue = request_queues_next(requests, &cursor)) != NULL) {
+    if (commands->next_login_queue(commands->auth, &cursor->step, row))
+        return true;
+    const struct request_queue *queue = request_queues_next(commands->requests, &cursor->queue);
+    if (queue != NULL)
+        *row = (struct handler_row){.subject = HANDLER_ROW_QUEUE,
+                                    .kind = HANDLER_REQUEST,
+                                    .path = request_queues_path(queue),
+                                    .waiting = queue->waiting,
+                                    .queued = queue->queued,
+                                    .refused = queue->refused};
+    return queue != NULL;
+}
+
+static void sample_queues(struct handler_load *load, const struct commands *commands)
+{
+    struct queue_cursor cursor = {0};
+    struct handler_row row;
+    while (handler_load_next_queue(commands, &cursor, &row)) {
         const struct reading reading = {
-            .key = key_of_path(load, HANDLER_REQUEST, request_queues_path(queue)),
-            .kind = HANDLER_REQUEST,
-            .path = request_queues_path(queue),
+            .key = key_of_path(load, row.kind, row.path),
+            .kind = row.kind,
+            .path = row.path,
             .is_limited = true,
-            .values = {[PATH_WAITING] = queue->waiting,
-                       [PATH_QUEUED] = queue->queued,
-                       [PATH_REFUSED] = queue->refused},
+            .values = {[PATH_WAITING] = row.waiting,
+                       [PATH_QUEUED] = row.queued,
+                       [PATH_REFUSED] = row.refused},
         };
         record_reading(load, &reading);
     }
@@ -265,25 +282,25 @@ static void prune_series(struct handler_load *load)
     }
 }
 
-static bool has_anything_to_sample(const struct requests *requests)
+static bool has_anything_to_sample(const struct commands *commands)
 {
-    uint32_t cursor = 0;
-    return local_handlers_count(requests->local_handlers) > 0 ||
-           request_queues_next(requests, &cursor) != NULL;
+    struct handler_row row;
+    return local_handlers_count(commands->requests->local_handlers) > 0 ||
+           handler_load_next_queue(commands, &(struct queue_cursor){0}, &row);
 }
 
-void handler_load_report(struct handler_load **load, const struct requests *requests,
-                         struct mesh_stats *stats)
+void handler_load_report(struct commands *commands, struct mesh_stats *stats)
 {
+    const struct requests *requests = commands->requests;
     struct context *context = requests->env.context;
-    if (*load == NULL && has_anything_to_sample(requests))
-        *load = create_load(context);
-    struct handler_load *self = *load;
+    if (commands->load == NULL && has_anything_to_sample(commands))
+        commands->load = create_load(context);
+    struct handler_load *self = commands->load;
     if (self == NULL)
         return;
     if (self->sampled_ns != context->now_ns) { /* the daemon asks once for each of its threads */
         self->sampled_ns = context->now_ns;
-        sample_queues(self, requests);
+        sample_queues(self, commands);
         continue_sweep(self, requests);
         prune_samples(self);
         prune_series(self);

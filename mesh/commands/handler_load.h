@@ -12,15 +12,23 @@
 #include "mesh/stats.h"
 
 struct handler_load;
-struct requests;
+struct commands;
+struct handler_row;
+
+struct queue_cursor {
+    uint32_t step, queue;
+};
 
 /* Returns whether handlers of that kind are workers, which share the load of a path. */
 bool handler_load_is_worker(uint8_t kind);
 
-/* Takes a sample, and fills in the paths of `stats`. *load is NULL at first. The work per call is
- * bounded, so thousands of registrations take several calls. */
-void handler_load_report(struct handler_load **load, const struct requests *requests,
-                         struct mesh_stats *stats);
+/* Describes the next queue of logins or requests, from a zeroed cursor until false. */
+bool handler_load_next_queue(const struct commands *commands, struct queue_cursor *cursor,
+                             struct handler_row *row);
+
+/* Takes a sample, and fills in the paths of `stats`. The work per call is bounded, so thousands of
+ * registrations take several calls. */
+void handler_load_report(struct commands *commands, struct mesh_stats *stats);
 
 void handler_load_destroy(struct handler_load **load);
 

@@ -43,8 +43,11 @@ static bool is_in_handover(const void *self, const struct session *session)
     return named_control_is_moving(services->durable, session);
 }
 
-static void track_handlers(struct requests *requests)
+static void track_handlers(struct services *services)
 {
+    struct requests *requests = &services->requests;
+    services->commands.next_login_queue = auth_handlers_next_queue;
+    services->commands.auth = &services->auth;
     handler_health_init(&requests->health, &requests->env);
     handler_failures_init(&requests->failures, &requests->env);
     handler_slots_init(requests);
@@ -103,7 +106,7 @@ struct services *services_new(struct context *context, struct sessions *sessions
     auth->logins = pending_logins_new(context, sessions);
     auth->pending = auth_requests_new(context, sessions_capacity(sessions));
     requests->missing = missing_topics_new(requests);
-    track_handlers(requests);
+    track_handlers(services);
     services->env.filters = filter_engine_new(&context->memory);
     distribute_env(services); /* again, now with the filter engine */
     requests->table = inflight_new(context, inflight_max, inflight_max, sessions_capacity(sessions),

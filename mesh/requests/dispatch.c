@@ -260,7 +260,9 @@ void dispatch_cancel(struct requests *requests, struct inflight *inflight, uint6
 
 void dispatch_abandon(struct requests *requests, struct inflight *inflight, uint64_t which)
 {
-    if (handler_health_applies(inflight))
+    if (handler_health_applies(inflight) && inflight->selection.is_limited)
+        handler_health_job_abandoned(&requests->health, inflight->handler, inflight->handed_ns);
+    else if (handler_health_applies(inflight))
         handler_health_abandoned(&requests->health, inflight->handler, inflight->handed_ns);
     dispatch_cancel(requests, inflight, which);
 }

@@ -71,6 +71,8 @@ static bool deliver_forwarded(struct requests *requests, struct inflight *inflig
         hand_back(requests, inflight, payload, HAND_BACK_AWAY);
         return false;
     }
+    if (requests_end_if_away(requests, inflight, local_handler))
+        return false;
     inflight->selection.is_limited = local_handler->concurrency > 0;
     enum slot_verdict verdict = local_handler->concurrency == 0
                                     ? SLOT_GRANTED
@@ -139,7 +141,8 @@ void forwarded_reroute(struct requests *requests, struct inflight *inflight,
     /* Only the caller's node has the properties that another handler wants. */
     if (local_handler->keys_bytes > 0 &&
         handler_select_fallback(requests, local_handler, payload->path) == 0)
-        hand_back(requests, inflight, payload, HAND_BACK_NONE);
+        hand_back(requests, inflight, payload,
+                  local_handler->concurrency > 0 ? HAND_BACK_BUSY : HAND_BACK_NONE);
     else
         (void)deliver_forwarded(requests, inflight, payload, local_handler, 0);
 }

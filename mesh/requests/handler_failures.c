@@ -129,10 +129,10 @@ void handler_failures_record(struct handler_failures *failures, struct session_i
     if (path == NULL || record == NULL)
         return;
     if (!is_failure && is_fresh_start(record, sent_ns, now_ns))
-        record->window = record->last.outcomes = 0;
+        record->window = record->last.outcomes = record->last.failures = 0;
+    record->last.failures += is_failure - (record->window >> (WINDOW - 1));
     record->window = record->window << 1 | is_failure;
     record->last.outcomes += record->last.outcomes < WINDOW;
-    record->last.failures = (uint32_t)__builtin_popcount(record->window);
     record->updated_ns = path->updated_ns = now_ns;
     if (record->state == FAILURES_HEALTHY) {
         path->total.outcomes++;

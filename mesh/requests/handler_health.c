@@ -38,6 +38,7 @@ struct health_record {
     uint64_t tried_ns, interval_ns;  /* of trials; interval 0: the handler is healthy */
     uint64_t window_ns;              /* when counting `answers` began */
     uint32_t answers, pace;
+    uint64_t excused_ns; /* when an abandoned job last did not count */
 };
 
 void handler_health_init(struct handler_health *health, const struct service_env *env)
@@ -218,6 +219,16 @@ void handler_health_abandoned(struct handler_health *health, struct session_id h
                               uint64_t sent_ns)
 {
     add_silence(health, handler, sent_ns, true);
+}
+
+void handler_health_job_abandoned(struct handler_health *health, struct session_id handler,
+                                  uint64_t sent_ns)
+{
+    struct health_record *record = get_record(health, handler);
+    if (record != NULL && record->excused_ns <= record->answered_ns)
+        record->excused_ns = health->env->context->now_ns;
+    else
+        add_silence(health, handler, sent_ns, true);
 }
 
 void handler_health_scan(struct handler_health *health, struct inflight_table *table)

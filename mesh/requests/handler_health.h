@@ -41,6 +41,11 @@ uint32_t handler_health_pace(const struct handler_health *health, struct session
 void handler_health_abandoned(struct handler_health *health, struct session_id handler,
                               uint64_t sent_ns);
 
+/* Does the same for a handler with a concurrency, but not for the first request since its last
+ * answer. That may be one bad job, and avoiding the handler would leave its other slots idle. */
+void handler_health_job_abandoned(struct handler_health *health, struct session_id handler,
+                                  uint64_t sent_ns);
+
 /* Finds unresponsive handlers before their requests time out. Call it before choosing among several
  * handlers. O(requests in flight) twice a second, and otherwise O(1). */
 void handler_health_scan(struct handler_health *health, struct inflight_table *table);

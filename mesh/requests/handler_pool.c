@@ -58,9 +58,11 @@ bool handler_pool_is_busy(const struct requests *requests, const struct handler_
     if (search->kind != HANDLER_REQUEST)
         return search->is_busy != NULL &&
                search->is_busy(search->user, entry->session, entry->instance);
+    if (entry->state != SESSION_ACTIVE) /* its node decides how long requests wait for it */
+        return false;
     if (entry->instance != requests->env.context->instance)
         return request_queues_is_busy(requests, entry->path, entry->session);
-    return handler_value_decode(entry->value).is_limited &&
+    return handler_value_decode(entry->value).concurrency > 0 &&
            !handler_slots_is_open(handler_pool_local(requests, entry));
 }
 
@@ -81,7 +83,7 @@ static void read_options(struct handler_pool *pool)
         const struct handler_value value = handler_value_decode(pool->entries[i].value);
         pool->is_shared |= value.is_shared;
         pool->is_sticky |= value.is_sticky;
-        pool->is_limited |= value.is_limited;
+        pool->is_limited |= value.concurrency > 0;
     }
 }
 

@@ -136,15 +136,17 @@ static void set_choice(const struct requests *requests, const struct handler_ent
 {
     const struct handler_value value = handler_value_decode(entry->value);
     bool is_local = entry->instance == requests->env.context->instance;
+    uint16_t concurrency = entry->state == SESSION_ACTIVE ? value.concurrency : 0;
     *choice = (struct choice){
         .session = entry->session,
         .instance = entry->instance,
         .path = entry->path,
         .keys = value.keys,
         .is_local = is_local,
-        .is_limited = value.is_limited,
-        .is_random = is_local && value.is_limited, /* each request needs a free slot */
-        .load_max = UINT32_MAX,
+        .concurrency = concurrency,
+        .is_random = is_local && concurrency > 0, /* each request needs a free slot */
+        .is_run = concurrency > 0,
+        .load_max = concurrency > 0 ? concurrency : UINT32_MAX,
     };
 }
 
@@ -168,7 +170,7 @@ static void choose_by_load(struct requests *requests, const struct choice_search
         requests, pool, pool->candidates, pool->candidates_count);
     if (search->kind == HANDLER_REQUEST && search->scope == CHOICE_MESH &&
         pool->ranks[entry - pool->entries] == RANK_HERE &&
-        !handler_value_decode(entry->value).is_limited)
+        handler_value_decode(entry->value).concurrency == 0)
         entry = offload_busy_handler(requests, pool, entry, &load_max);
     set_choice(requests, entry, choice);
     choice->path_key = pool->path_key;
@@ -181,7 +183,8 @@ static void choose_by_load(struct requests *requests, const struct choice_search
         choice->is_random = !choice->is_run;
         load_max = end < load_max ? end : load_max;
     }
-    choice->load_max = load_max;
+    if (load_max < choice->load_max)
+        choice->load_max = load_max;
 }
 
 /* Returns the outcome of a search, which is ERROR_OK if the pool has candidates. A node serves no
@@ -327,7 +330,7 @@ enum error handler_select_arrival(struct requests *requests, struct span path,
     enum error error = choose_for_request(requests, &search, &cache->pool, inflight, choice);
     /* A trial changes its handler's rank, and so does a request that takes a local slot. */
     cache->has_pool =
-        error == ERROR_OK && !choice->is_trial && !(choice->is_local && choice->is_limited);
+        error == ERROR_OK && !choice->is_trial && !(choice->is_local && choice->concurrency > 0);
     cache->pool_path = path;
     return error;
 }

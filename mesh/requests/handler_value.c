@@ -6,16 +6,26 @@
 
 #define SHARED "$Shared,"
 #define STICKY "$Sticky,"
-#define LIMITED "$Limited,"
+#define SLOTS "$Slots="
 #define WORKER "$Worker="
 
-enum { IDENTITY_DIGITS = 16, IDENTITY_BYTES = sizeof WORKER - 1 + IDENTITY_DIGITS + 1 };
+enum {
+    SLOTS_DIGITS = 4,
+    IDENTITY_DIGITS = 16,
+    IDENTITY_BYTES = sizeof WORKER - 1 + IDENTITY_DIGITS + 1
+};
 
-_Static_assert(REGISTRATION_POOL_KEYS_BYTES_MAX + sizeof(SHARED STICKY LIMITED) - 1 <=
+_Static_assert(REGISTRATION_POOL_KEYS_BYTES_MAX + sizeof(SHARED STICKY SLOTS) + SLOTS_DIGITS <=
                    OWNERSHIP_VALUE_BYTES_MAX,
-               "the flags always fit");
+               "all but the identity always fits");
 
-static const char digits[] = "0123456789abcdef";
+static void encode_number(struct writer *writer, const char *prefix, uint64_t number, int digits)
+{
+    writer_span(writer, span_text(prefix));
+    for (int shift = 4 * (digits - 1); shift >= 0; shift -= 4)
+        writer_u8(writer, (uint8_t) "0123456789abcdef"[number >> shift & 15]);
+    writer_u8(writer, ',');
+}
 
 struct span handler_value_encode(const struct handler_value *value,
                                  uint8_t text[OWNERSHIP_VALUE_BYTES_MAX])
@@ -24,13 +34,10 @@ struct span handler_value_encode(const struct handler_value *value,
     writer_init(&writer, text, OWNERSHIP_VALUE_BYTES_MAX);
     writer_span(&writer, span_text(value->is_shared ? SHARED : ""));
     writer_span(&writer, span_text(value->is_sticky ? STICKY : ""));
-    writer_span(&writer, span_text(value->is_limited ? LIMITED : ""));
-    if (value->identity != 0 && writer.left >= IDENTITY_BYTES + value->keys.bytes) {
-        writer_span(&writer, span_text(WORKER));
-        for (int shift = 4 * (IDENTITY_DIGITS - 1); shift >= 0; shift -= 4)
-            writer_u8(&writer, (uint8_t)digits[value->identity >> shift & 15]);
-        writer_u8(&writer, ',');
-    }
+    if (value->concurrency > 0)
+        encode_number(&writer, SLOTS, value->concurrency, SLOTS_DIGITS);
+    if (value->identity != 0 && writer.left >= IDENTITY_BYTES + value->keys.bytes)
+        encode_number(&writer, WORKER, value->identity, IDENTITY_DIGITS);
     writer_span(&writer, value->keys);
     return span_of(text, OWNERSHIP_VALUE_BYTES_MAX - writer.left);
 }
@@ -45,19 +52,26 @@ static bool skip_prefix(struct span *text, const char *prefix)
     return true;
 }
 
+/* Removes a number with that prefix, and returns it. Returns 0 if the text begins with none. */
+static uint64_t decode_number(struct span *text, const char *prefix, size_t digits)
+{
+    uint64_t number = 0;
+    if (text->bytes <= strlen(prefix) + digits || !skip_prefix(text, prefix))
+        return 0;
+    for (size_t i = 0; i < digits; i++) {
+        unsigned digit = text->data[i];
+        number = number << 4 | ((digit <= '9' ? digit - '0' : digit - 'a' + 10) & 15);
+    }
+    *text = span_of(text->data + digits + 1, text->bytes - digits - 1);
+    return number;
+}
+
 struct handler_value handler_value_decode_options(struct span text)
 {
     struct handler_value value = {.is_shared = skip_prefix(&text, SHARED)};
     value.is_sticky = skip_prefix(&text, STICKY);
-    value.is_limited = skip_prefix(&text, LIMITED);
-    if (text.bytes >= IDENTITY_BYTES && skip_prefix(&text, WORKER)) {
-        for (size_t i = 0; i < IDENTITY_DIGITS; i++) {
-            unsigned digit = text.data[i] <= '9' ? text.data[i] - (unsigned)'0'
-                                                 : text.data[i] - (unsigned)'a' + 10;
-            value.identity = value.identity << 4 | (digit & 15);
-        }
-        text = span_of(text.data + IDENTITY_DIGITS + 1, text.bytes - IDENTITY_DIGITS - 1);
-    }
+    value.concurrency = (uint16_t)decode_number(&text, SLOTS, SLOTS_DIGITS);
+    value.identity = decode_number(&text, WORKER, IDENTITY_DIGITS);
     value.keys = text;
     return value;
 }

@@ -1,7 +1,7 @@
 /* handler_value.h - a request handler's value in the directory: its options, and then the property
  * keys that it wants.
  *
- *     [$Shared,][$Sticky,][$Limited,][$Worker=16 hex digits,]keys
+ *     [$Shared,][$Sticky,][$Slots=4 hex digits,][$Worker=16 hex digits,]keys
  *
  * Older nodes read an option that they do not know as the key of a property that no session has. */
 #ifndef WEFT_MESH_REQUESTS_HANDLER_VALUE_H
@@ -13,11 +13,11 @@ struct handler_value {
     struct span keys;
     uint64_t identity; /* of a named session (affinity.h); 0: none */
     bool is_shared, is_sticky;
-    bool is_limited; /* it has a concurrency, which its node enforces */
+    uint16_t concurrency; /* 0: no limit */
 };
 
-/* Encodes a value whose keys leave space for the flags. The identity is omitted if it does not fit,
- * and the session ID then stands in for it. */
+/* Encodes a value whose keys leave space for the options. The identity is omitted if it does not
+ * fit, and the session ID then stands in for it. */
 struct span handler_value_encode(const struct handler_value *value,
                                  uint8_t text[OWNERSHIP_VALUE_BYTES_MAX]);
 

@@ -29,7 +29,7 @@ static struct span value_of(const struct session *session, const struct registra
         .identity = session->terms != NULL ? affinity_identity(session) : 0,
         .is_shared = registration->is_shared,
         .is_sticky = registration->is_sticky,
-        .is_limited = registration->concurrency > 0,
+        .concurrency = registration->concurrency,
     };
     if (registration->kind == HANDLER_REQUEST)
         return handler_value_encode(&value, text);

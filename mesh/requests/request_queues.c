@@ -140,15 +140,19 @@ bool request_queues_is_busy(const struct requests *requests, struct span path,
 }
 
 /* Returns the time that must be left when a request starts. Four deviations cover 98% of
- * exponential service times, and an eighth of the timeout allows for a poor estimate. But a request
- * may always wait for half of its timeout, if an average job fits into the rest. */
+ * exponential service times, and an eighth of the timeout allows for a poor estimate. A request may
+ * wait for half of its timeout if an average job fits into the rest. It may always wait for an
+ * eighth, because its caller may know that it is much shorter than the recent jobs. */
 static uint64_t reserve_ns(const struct request_queue *queue, const struct inflight *inflight)
 {
-    uint64_t timeout_ns = inflight->deadline.at_ns - inflight->begun_ns;
+    uint64_t timeout_ns = inflight->deadline.at_ns - inflight->begun_ns, eighth_ns = timeout_ns / 8;
     uint64_t mean_ns = queue->service.mean_us * UINT64_C(1000);
-    uint64_t usual_ns = mean_ns + queue->service.deviation_us * UINT64_C(4000);
-    uint64_t most_ns = mean_ns > timeout_ns / 2 ? mean_ns : timeout_ns / 2;
-    return usual_ns > most_ns ? most_ns : usual_ns > timeout_ns / 8 ? usual_ns : timeout_ns / 8;
+    uint64_t needed_ns = mean_ns + queue->service.deviation_us * UINT64_C(4000);
+    if (needed_ns > timeout_ns / 2)
+        needed_ns = mean_ns > timeout_ns / 2 ? mean_ns : timeout_ns / 2;
+    if (needed_ns > timeout_ns - eighth_ns)
+        return timeout_ns - eighth_ns;
+    return needed_ns > eighth_ns ? needed_ns : eighth_ns;
 }
 
 static struct request_lane *lane_of(const struct inflight *inflight)

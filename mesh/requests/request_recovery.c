@@ -265,9 +265,9 @@ void request_recovery_connection(struct requests *requests, struct session *sess
         dispatch_reclaim_session(requests->env.context, &session->outbound, may_reclaim, &absence);
     detach_reclaimed(requests, reclaimed);
     if (withdraws_all)
-        fail_unsent(
-            requests, session, session->leaving.cause != GOODBYE_CAUSE_NONE ? NULL : is_to_path,
-            ERROR_CLUSTER_ROUTING, "the handler's client was disconnected, and has not returned");
+        fail_unsent(requests, session,
+                    session->leaving.cause != GOODBYE_CAUSE_NONE ? NULL : is_to_path,
+                    ERROR_CLUSTER_ROUTING, REQUESTS_HANDLER_AWAY);
     withdraw_sent(&absence, withdraws_all, &retries, &failed);
     while (failed != NULL) {
         uint32_t next = failed->ends[INFLIGHT_HANDLER].next;
@@ -277,6 +277,21 @@ void request_recovery_connection(struct requests *requests, struct session *sess
     }
     retry_all(requests, retries);
     reroute_all(requests, reclaimed);
+}
+
+/* Returns whether the request is for a handler with a concurrency, and could wait on its node. */
+static bool may_requeue(void *user, uint64_t number)
+{
+    struct requests *requests = user;
+    const struct inflight *inflight = inflight_of_number(requests->table, number);
+    const struct local_handler *handler =
+        inflight == NULL
+            ? NULL
+            : local_handlers_of_number(requests->local_handlers, inflight->local_handler);
+    return handler != NULL && handler->kind == HANDLER_REQUEST && handler->concurrency > 0 &&
+           (inflight->ends[INFLIGHT_CALLER].end_type == INFLIGHT_AT_SESSION ||
+            features_of_peer(&requests->env.context->features, inflight->caller_key,
+                             FEATURE_HAND_BACK));
 }
 
 void request_recovery_returned(struct requests *requests, struct session *session)
@@ -294,6 +309,13 @@ void request_recovery_returned(struct requests *requests, struct session *sessio
             (inflight == NULL || !is_served_by(inflight, session)))
             send_queue_waiting_replace_this(queue, &walk, message.correlation, KIND_CANCEL);
     }
+    if (!session->has_served)
+        return;
+    /* What has waited for the client may exceed its concurrency. */
+    struct reclaimed *reclaimed =
+        dispatch_reclaim_session(requests->env.context, queue, may_requeue, requests);
+    detach_reclaimed(requests, reclaimed);
+    reroute_all(requests, reclaimed);
 }
 
 static void format_node_error(struct strbuf *text, const struct node *node, const char *suffix)

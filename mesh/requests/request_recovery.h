@@ -17,7 +17,8 @@ void request_recovery_connection(struct requests *requests, struct session *sess
                                  bool is_overdue);
 
 /* Handles a resume, after which the queue holds the unreceived messages again. Requests that were
- * withdrawn meanwhile are replaced by CANCELs. */
+ * withdrawn meanwhile are replaced by CANCELs, and unsent ones for a handler with a concurrency are
+ * routed again. */
 void request_recovery_returned(struct requests *requests, struct session *session);
 
 /* Handles a link loss: requests sent on it may be lost. Those from the node's callers continue,

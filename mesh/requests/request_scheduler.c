@@ -19,17 +19,6 @@ static bool is_in_lane(const struct request_lane *lane, const struct choice *cho
            session_id_equal(lane->worker, handler_select_lane(choice));
 }
 
-/* Asks a remote worker for offers, if it has made none. Sending it the lane's requests instead
- * would bring back all but a few. Returns false if the request can be sent. */
-static bool ask_for_offers(struct requests *requests, const struct choice *choice)
-{
-    const struct request_lane *lane = request_queues_find(requests, choice->path, choice->session);
-    return !choice->is_local && choice->is_limited && !choice->is_trial &&
-           (lane == NULL || lane->offer == 0) &&
-           request_queues_await_offer(requests, peers_find(requests->env.peers, choice->instance),
-                                      choice->path, choice->session, true);
-}
-
 /* Serves or sheds the lane's first request. Returns false if it must wait, or there is none. */
 static bool serve_first(struct requests *requests, struct request_lane *lane)
 {
@@ -45,7 +34,9 @@ static bool serve_first(struct requests *requests, struct request_lane *lane)
     enum error error = requests_select(requests, inflight, inflight_copied(inflight), &choice);
     if (error == ERROR_OK && choice.is_busy && is_in_lane(lane, &choice))
         return false;
-    if (error == ERROR_OK && !choice.is_busy && ask_for_offers(requests, &choice))
+    /* Sending the lane's requests without offers would bring back all but a few. */
+    if (error == ERROR_OK && !choice.is_busy && !choice.is_trial &&
+        requests_await_offer(requests, &choice))
         return true;
     if (error == ERROR_OK && !choice.is_busy)
         flow_queue_end_turn(&lane->requests, requests->env.context->now_ns);

@@ -23,6 +23,7 @@
 #include "mesh/service_base/peers.h"
 #include "mesh/service_base/session_lookup.h"
 #include "mesh/sessions/quotas.h"
+#include "mesh/sessions/session_resume.h"
 #include "proto/path.h"
 
 enum { NUMBER_BYTES = 8 };
@@ -44,8 +45,9 @@ static enum error forward_to_node(struct requests *requests, struct inflight *in
         sessions_at(requests->env.sessions, inflight->ends[INFLIGHT_CALLER].slot);
     struct payload forwarded = *payload;
     forwarded.properties = dispatch_properties(requests, caller, choice->keys);
-    struct request_lane *lane =
-        choice->is_limited ? request_queues_find(requests, choice->path, choice->session) : NULL;
+    struct request_lane *lane = choice->concurrency > 0
+                                    ? request_queues_find(requests, choice->path, choice->session)
+                                    : NULL;
     enum error error = dispatch_to_node(requests, inflight, &forwarded, node, choice->session,
                                         lane == NULL ? 0 : lane->offer);
     if (error == ERROR_OK && lane != NULL)
@@ -69,6 +71,17 @@ void requests_shed(struct requests *requests, struct inflight *inflight, struct 
 {
     request_queues_report_shed(requests, path, why);
     requests_end_unserved(requests, inflight, ERROR_OVERLOADED, span_text(why));
+}
+
+bool requests_end_if_away(struct requests *requests, struct inflight *inflight,
+                          const struct local_handler *handler)
+{
+    if (!handler->is_away ||
+        inflight->deadline.at_ns > requests->env.context->now_ns + SESSION_AWAY_MS * MS_NS)
+        return false;
+    requests_end_unserved(requests, inflight, ERROR_CLUSTER_ROUTING,
+                          span_text(REQUESTS_HANDLER_AWAY));
+    return true;
 }
 
 static void end_queue_full(struct requests *requests, struct inflight *inflight)
@@ -144,13 +157,36 @@ static bool hold_if_moving(struct requests *requests, struct inflight *inflight,
     return true;
 }
 
+bool requests_await_offer(struct requests *requests, const struct choice *choice)
+{
+    if (choice->is_local || choice->concurrency == 0)
+        return false;
+    const struct request_lane *lane = request_queues_find(requests, choice->path, choice->session);
+    return (lane == NULL || lane->offer == 0) &&
+           request_queues_await_offer(requests, peers_find(requests->env.peers, choice->instance),
+                                      choice->path, choice->session, true);
+}
+
+/* Returns whether this node's own requests may already fill the chosen worker. It then gets no more
+ * without an offer, so that a frozen node cannot swallow them. The load includes the session's
+ * other paths, in which case the offer comes at once. */
+static bool may_be_full(const struct requests *requests, const struct choice *choice)
+{
+    return choice->concurrency > 0 && !choice->is_busy &&
+           inflight_load(requests->table, choice->session) >= choice->concurrency;
+}
+
 /* Returns ERROR_MOVED if the path's only handlers are moving. */
 enum error requests_select(struct requests *requests, struct inflight *inflight,
                            const struct payload *payload, struct choice *choice)
 {
     if (requests_must_wait(requests, inflight, payload->path))
         return ERROR_MOVED;
-    enum error error = handler_select_request(requests, payload->path, inflight, choice);
+    enum error error;
+    do
+        error = handler_select_request(requests, payload->path, inflight, choice);
+    while (error == ERROR_OK && may_be_full(requests, choice) &&
+           requests_await_offer(requests, choice));
     if (error != ERROR_OK || !choice->is_local ||
         handler_select_fallback(requests, handler_select_record(requests, choice), payload->path) ==
             0)
@@ -203,14 +239,17 @@ bool requests_send(struct requests *requests, struct inflight *inflight,
     inflight->selection = (struct selection){.affinity = choice->affinity,
                                              .path_key = choice->path_key,
                                              .path_bytes = (uint16_t)choice->path.bytes,
-                                             .is_limited = choice->is_limited};
+                                             .is_limited = choice->concurrency > 0};
     if (choice->is_busy || choice->is_moving) {
         hold_request(requests, inflight, payload, choice);
         return false;
     }
-    error = choice->is_local ? dispatch_to_handler(requests, inflight, payload,
-                                                   handler_select_record(requests, choice))
-                             : forward_to_node(requests, inflight, payload, choice);
+    struct local_handler *local_handler =
+        choice->is_local ? handler_select_record(requests, choice) : NULL;
+    if (local_handler != NULL && requests_end_if_away(requests, inflight, local_handler))
+        return false;
+    error = local_handler != NULL ? dispatch_to_handler(requests, inflight, payload, local_handler)
+                                  : forward_to_node(requests, inflight, payload, choice);
     if (error != ERROR_OK)
         end_queue_full(requests, inflight);
     requests->route_cache->route.load_max = choice->load_max;
@@ -239,7 +278,9 @@ static bool route_arrival(struct requests *requests, struct inflight *inflight,
     if (hold_if_moving(requests, inflight, payload))
         return false;
     enum error error = handler_select_arrival(requests, payload->path, inflight, &choice);
-    if (error == ERROR_OK && requests->route_cache->pool.best == RANK_DISCONNECTED)
+    if (error == ERROR_OK &&
+        (requests->route_cache->pool.best == RANK_DISCONNECTED ||
+         (may_be_full(requests, &choice) && requests_await_offer(requests, &choice))))
         error = requests_select(requests, inflight, payload, &choice);
     return requests_send(requests, inflight, payload, error, &choice) &&
            (choice.load_max == UINT32_MAX ||
@@ -286,7 +327,7 @@ static void retry_request(struct requests *requests, struct inflight *inflight)
     struct context *context = requests->env.context;
     inflight->retries++;
     inflight_renumber(inflight); /* the same handler may get it, and still run its first attempt */
-    if (inflight->copy != NULL) /* a request split from a pack may have no copy */
+    if (inflight->copy != NULL)  /* a request split from a pack may have no copy */
         payload = *inflight_copied(inflight);
     if (inflight->copy == NULL || !payload_detach(&payload, &context->scratch)) {
         requests_end_unserved(requests, inflight, ERROR_HANDLER_LOST, (struct span){0});

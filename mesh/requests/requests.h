@@ -12,6 +12,8 @@
 #include "mesh/service_base/service_env.h"
 #include "proto/field_cache.h"
 
+#define REQUESTS_HANDLER_AWAY "the handler's client was disconnected, and has not returned"
+
 struct choice;
 struct emitter;
 struct filter;
@@ -67,6 +69,11 @@ void requests_end_unserved(struct requests *requests, struct inflight *inflight,
 void requests_shed(struct requests *requests, struct inflight *inflight, struct span path,
                    const char *why);
 
+/* Ends a request, and returns true, if the node has stopped waiting for its handler, and the
+ * request would time out before the next check. TIMEOUT would suggest that it may have run. */
+bool requests_end_if_away(struct requests *requests, struct inflight *inflight,
+                          const struct local_handler *handler);
+
 /* Ends a request, and returns true, if its local caller is no longer permitted to resend it. */
 bool requests_end_denied(struct requests *requests, struct inflight *inflight, struct span path);
 
@@ -80,6 +87,10 @@ enum error requests_select(struct requests *requests, struct inflight *inflight,
                            const struct payload *payload, struct choice *choice);
 bool requests_send(struct requests *requests, struct inflight *inflight,
                    const struct payload *payload, enum error error, const struct choice *choice);
+
+/* Marks a remote choice with a concurrency as busy, and asks it for offers. Returns false, and does
+ * nothing, for any other choice, and for one that is offering a slot now. */
+bool requests_await_offer(struct requests *requests, const struct choice *choice);
 
 /* Returns the content of a request that has waited, and drops its copy unless it may be retried.
  * Without memory, ends the request and returns false. */

@@ -138,7 +138,7 @@ class RequestTask {
         try {
             this.#reply({ ...fields, headers: Request.writeHeaders(this.request) });
         } catch (cause) {
-            hint(`a response is sent without its headers: ${/** @type {Error} */ (cause).message}`);
+            hint(`an error is sent without headers: ${/** @type {Error} */ (cause).message}`);
             this.#reply(fields);
         }
     }

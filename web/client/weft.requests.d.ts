@@ -79,8 +79,7 @@ export interface HandleOptions extends KeysOptions, HandleLoginsOptions {
      *  permission. */
     direct?: boolean;
     isDirect?: boolean;
-    /** Distributes requests round-robin among the path's handlers, instead of preferring the
-     *  nearest. */
+    /** Distributes requests among all the path's handlers, instead of preferring the nearest. */
     shared?: boolean;
     isShared?: boolean;
     /** Keeps each caller with one of the path's handlers, by making its session ID the default

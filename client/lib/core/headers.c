@@ -19,6 +19,8 @@ bool weft_next_header(struct weft_rows *rows, struct weft_header *header)
     struct emit_header row;
     if (!query_next_row(&emit_header_schema, rows, &row))
         return false;
+    if (row.name.bytes == 0) /* a program may send the header on, and NULL is no name */
+        row.name = span_text("");
     *header = (struct weft_header){client_text(row.name), client_text(row.value)};
     return true;
 }

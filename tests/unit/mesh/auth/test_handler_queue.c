@@ -386,3 +386,20 @@ Test(handler_queue, lasting_refusals_raise_a_condition)
     decider->decision.retry = DECISION_RETRY_NEVER;
     cr_assert_not(are_logins_refused_after(21), "wrong passwords are no outage");
 }
+
+Test(handler_queue, the_metrics_show_waiting_and_shed_logins_by_handler)
+{
+    static struct mesh_stats stats;
+    visitors_city(2, CHAIN);
+    (void)add_decider(1, 1, JOBS_MAX, 60000);
+    log_in(0, 5);
+    run_ms(500);
+    mesh_get_stats(cluster_nodes[0].mesh, &stats);
+    cr_assert(stats.paths_count == 1 && stats.paths[0].kind == HANDLER_AUTHENTICATION);
+    cr_assert_geq(stats.paths[0].values[PATH_WAITING], 3);
+    run_ms(2000);
+    mesh_get_stats(cluster_nodes[0].mesh, &stats);
+    cr_assert_eq(stats.paths[0].values[PATH_WAITING], 0);
+    cr_assert_eq(stats.paths[0].values[PATH_REFUSED], cluster_count(0, COUNTER_logins_shed));
+    cr_assert_geq(stats.paths[0].values[PATH_REFUSED], 3);
+}

@@ -157,12 +157,14 @@ Test(affinity, has_the_hash_of_the_protocol)
 Test(affinity, encodes_options_before_the_keys)
 {
     uint8_t text[OWNERSHIP_VALUE_BYTES_MAX];
-    const struct handler_value all = {span_text("$Principal,city"), 0x1a2b, true, true, true};
+    const struct handler_value all = {span_text("$Principal,city"), 0x1a2b, true, true, 300};
     struct span encoded = handler_value_encode(&all, text);
     cr_assert(span_equal(
-        encoded, span_text("$Shared,$Sticky,$Limited,$Worker=0000000000001a2b,$Principal,city")));
+        encoded,
+        span_text("$Shared,$Sticky,$Slots=012c,$Worker=0000000000001a2b,$Principal,city")));
     struct handler_value value = handler_value_decode(encoded);
-    cr_assert(value.is_shared && value.is_sticky && value.is_limited && value.identity == 0x1a2b);
+    cr_assert(value.is_shared && value.is_sticky && value.concurrency == 300 &&
+              value.identity == 0x1a2b);
     cr_assert(span_equal(value.keys, all.keys));
     for (size_t bytes = 0; bytes < encoded.bytes; bytes++)
         cr_assert_leq(handler_value_decode(span_of(text, bytes)).keys.bytes, bytes);
@@ -182,8 +184,9 @@ Test(affinity, carries_headers_through_a_hand_back_and_a_retry)
 {
     uint32_t worker = workers_open(1, "jobs", 1);
     const struct request request = {.headers = header_named("traceparent"), .is_idempotent = true};
-    workers_ask(callers[0], 1, request);
+    workers_ask(callers[1], 1, request);
     workers_ask(callers[0], 2, request);
+    cr_assert_eq(cluster_count(1, COUNTER_requests_handed_back), 1);
     (void)workers_answer(worker, ERROR_OK);
     cr_assert(span_equal(received_by(worker).headers, request.headers));
     uint32_t next = workers_open(2, "jobs", 0);

@@ -29,7 +29,7 @@ Test(request_queues, keeps_the_order_of_a_caller_at_a_local_and_at_a_remote_work
         }
         cr_assert_eq(cluster_count(node, COUNTER_requests_queued), 4);
     }
-    cr_assert_eq(cluster_count(0, COUNTER_requests_handed_back), 1);
+    cr_assert_eq(cluster_count(0, COUNTER_requests_handed_back), 0, "a node knows its own load");
 }
 
 Test(request_queues, gives_a_waiting_request_to_whichever_worker_becomes_free)
@@ -230,4 +230,50 @@ Test(request_queues, does_not_take_a_long_job_for_silence)
     ask(callers[1], 1, 1);
     cr_assert_eq(cluster_count(0, COUNTER_handlers_unresponsive), 0);
     cr_assert_eq(cluster_count(1, COUNTER_handlers_unresponsive), 0);
+}
+
+Test(request_queues, loses_no_more_than_the_concurrency_to_a_frozen_node)
+{
+    (void)workers_open(1, "jobs", 1);
+    uint32_t worker = workers_open(0, "jobs", 1);
+    cluster_stop(1);
+    ask(callers[0], 1, 10);
+    for (uint64_t number = 1; number <= 10; number += number == 1 ? 2 : 1)
+        cr_assert_eq(workers_answer(worker, ERROR_OK), number);
+}
+
+Test(request_queues, uses_the_free_slot_of_a_session_that_is_busy_on_another_path)
+{
+    uint32_t worker = workers_open(1, "jobs", 1);
+    workers_register(worker, "mail", (struct registration){.concurrency = 1});
+    ask(callers[0], 1, 1);
+    workers_ask(callers[0], 2, (struct request){.path = span_text("mail")});
+    cr_assert_eq(cluster_letters(worker, KIND_REQUEST), 2);
+}
+
+Test(request_queues, lets_short_requests_wait_after_long_jobs)
+{
+    uint32_t worker = workers_open(0, "jobs", 1);
+    ask(callers[0], 1, 2);
+    for (int i = 0; i < 2; i++) {
+        cluster_wait_ms(2000);
+        (void)workers_answer(worker, ERROR_OK);
+    }
+    for (uint64_t number = 11; number <= 20; number++)
+        workers_ask(callers[0], number, (struct request){.timeout_ms = 1000});
+    for (uint64_t number = 11; number <= 20; number++) {
+        cluster_wait_ms(5);
+        cr_assert_eq(workers_answer(worker, ERROR_OK), number);
+    }
+}
+
+Test(request_queues, avoids_a_worker_only_after_its_second_timeout)
+{
+    (void)workers_open(0, "jobs", 4);
+    (void)workers_open(1, "jobs", 4);
+    for (uint64_t number = 1; number <= 2; number++) {
+        workers_ask(callers[0], number, (struct request){.timeout_ms = 2000});
+        cluster_wait_ms(2100);
+        cr_assert_eq(cluster_count(0, COUNTER_handlers_unresponsive), number - 1);
+    }
 }

@@ -332,6 +332,10 @@ Test(request_recovery, without_a_parent_the_request_fails_as_not_executed)
     cluster_request(caller, 1, "work/eu", "x");
     cluster_wait_ms(SESSION_AWAY_MS);
     cr_assert_eq(cluster_outcome(caller, 1), ERROR_CLUSTER_ROUTING);
+    const struct request brief = {
+        .path = span_text("work/eu"), .type = VALUE_STRING, .timeout_ms = 50};
+    cluster_say(caller, KIND_REQUEST, 2, &request_schema, &brief, span_text("x"));
+    cr_assert_eq(cluster_outcome(caller, 2), ERROR_CLUSTER_ROUTING, "not TIMEOUT");
 }
 
 static struct handler serving_one_at_a_time(uint32_t node)
@@ -370,4 +374,42 @@ Test(request_recovery, a_cancelled_request_that_a_client_never_received_keeps_no
     come_back(&handler, 0, 1);
     ask(caller, 2, false);
     cr_assert_eq(cluster_letters(handler.client, KIND_REQUEST), 1);
+}
+
+Test(request_recovery, the_whole_queue_of_an_ended_worker_goes_to_the_parent)
+{
+    cluster_pair();
+    struct handler handler = serving_one_at_a_time(1);
+    uint32_t parent = cluster_open(0, NULL, NULL), caller = cluster_open(0, NULL, NULL);
+    const struct registration child = {
+        .kind = HANDLER_REQUEST, .path = span_text("shop/eu"), .concurrency = 1};
+    cluster_say(handler.client, KIND_REGISTER, 3, &registration_schema, &child, (struct span){0});
+    cluster_register(parent, "shop");
+    for (uint64_t number = 1; number <= 6; number++)
+        cluster_request(caller, number, "shop/eu", "x");
+    cluster_disconnect(handler.client);
+    cluster_wait_ms(SESSION_AWAY_MS + 100);
+    cr_assert_eq(cluster_outcome(caller, 1), ERROR_HANDLER_LOST);
+    cr_assert_eq(cluster_letters(parent, KIND_REQUEST), 5);
+}
+
+Test(request_recovery, a_handler_that_returns_gets_no_more_than_its_concurrency)
+{
+    cluster_pair();
+    struct handler handler = serving_one_at_a_time(0);
+    uint32_t callers[] = {cluster_open(0, NULL, NULL), cluster_open(1, NULL, NULL)};
+    cluster_disconnect(handler.client);
+    cluster_wait_ms(100);
+    for (uint64_t number = 0; number < 6; number++)
+        ask(callers[number % 2], number + 1, false);
+    come_back(&handler, 0, 1);
+    for (int served = 0; served < 6; served++) {
+        cluster_wait_ms(200);
+        cr_assert_eq(cluster_letters(handler.client, KIND_REQUEST), 1);
+        uint64_t number = cluster_find(handler.client, KIND_REQUEST, 0)->correlation;
+        cluster_forget(handler.client);
+        cluster_respond(handler.client, number, "done");
+    }
+    for (uint64_t number = 0; number < 6; number++)
+        cr_assert_eq(cluster_outcome(callers[number % 2], number + 1), ERROR_OK);
 }
