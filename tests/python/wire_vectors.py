@@ -24,7 +24,7 @@ def numbers(values):
     """The fields of a vector, with its long numbers as numbers, and without zeros."""
     out = {name: int(value, 16) if isinstance(value, str) and value.startswith("0x") else value
            for name, value in values.items()}
-    return {name: value for name, value in out.items() if value not in (0, "", False)}
+    return without_zeros(out)
 
 
 def without_zeros(values):

@@ -20,7 +20,7 @@ function normal(fields) {
         const isInteger = typeof value === 'number' || /^0x/.test(value);
         return [name, isInteger ? BigInt(value) : value];
     }).filter(([, value]) => value !== undefined && value !== false && value !== ''
-        && value !== 0n));
+        && value !== 0n && value !== '0000000000000000-0000000000000000'));
 }
 
 function checkMessage(message, vector) {

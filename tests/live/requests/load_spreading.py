@@ -36,8 +36,13 @@ async def frozen_handler_is_avoided_until_it_recovers(pair):
 
 
 async def slow_handler_keeps_its_share(pair):
-    """One request stays open for longer than a handler may be silent."""
-    held = []
+    """One request stays open for longer than a handler may be silent. The remote handler holds
+    one too, because an idle handler would be preferred."""
+    held, finished = [], asyncio.Event()
+
+    async def hold(request):
+        held.append(request)
+        await finished.wait()
 
     async def respond(request):
         held.append(request)
@@ -45,12 +50,17 @@ async def slow_handler_keeps_its_share(pair):
         return "local"
 
     await (await pair.client(pair.a)).handle("orders", respond)
-    await (await pair.client(pair.b)).handle("orders", lambda request: "remote")
+    await (await pair.client(pair.b)).handle("orders", hold)
     caller = await pair.client(pair.a)
     longest = asyncio.create_task(caller.request("orders", 4, timeout=LIMIT_S))
     await until(lambda: held, "the handler has the long request")
+    await asyncio.sleep(0.2)
+    diverted = asyncio.create_task(caller.request("orders", 0, timeout=LIMIT_S))
+    await until(lambda: len(held) == 2, "a handler has the next request")
     while not longest.done():
         check(await caller.request("orders", 0.5, timeout=LIMIT_S) == "local", "it is preferred")
+    finished.set()
+    await diverted
 
 
 async def hung_authentication_handler_is_avoided(pair):
