@@ -68,7 +68,8 @@ def read_figure(page: str, heading: str, column: str, *row_start: str) -> str:
 
 def headline_results(page: str) -> list[str]:
     """Returns the results that the README's performance table must show, row by row."""
-    throughput = read_figure(page, "Throughput", "Requests/s", "Two nodes", "64", "64")
+    pool_us, pool_ratio = (read_figure(page, "Pools", column, "64", "16").split()[0]
+                           for column in ("CPU per request, µs", "÷ NATS"))
     p50, p99 = (read_figure(page, "Latency", "µs", "Two nodes", "WebSocket", percentile)
                 for percentile in ("p50", "p99"))
     requests = read_figure(page, SECTION, "weft", "Requests/s")
@@ -83,7 +84,8 @@ def headline_results(page: str) -> list[str]:
     longest = cells(fleet.splitlines()[0])[-1]
     return [f"{ratio:.2f} of FlashMQ's CPU time, with the less favorable of two load generators",
             f"Nothing lost; the longest loop iteration takes {longest} of CPU time",
-            f"{throughput} requests/s", f"p50 {p50} µs, p99 {p99} µs",
+            f"p50 {p50} µs, p99 {p99} µs",
+            f"{pool_us} µs of CPU each, {pool_ratio} of the time of a NATS 2.15 queue group",
             f"{requests} requests/s, {relative} times NATS's; {memory} bytes per idle client",
             f"{crash} s for a dead process, {freeze} s for a silent machine"]
 
