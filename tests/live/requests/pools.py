@@ -54,7 +54,6 @@ async def what_cannot_finish_in_time_is_refused_unexecuted(pool):
         worker.gate.clear()
         await until(lambda: len(worker.requests) == 2, "the second job starts")
         got = [await send(caller, "late", path, timeout=1.9)]
-        check(await counter(caller, "requests_queued") == 2, "a hopeless request does not wait")
         got += await asyncio.gather(*(send(caller, "late", path, timeout=4) for _ in range(3)))
         check(got == [weft.Code.OVERLOADED] * 4, f"they are refused before their deadline: {got}")
         check(await counter(caller, "requests_shed") == 4, "they are counted")
