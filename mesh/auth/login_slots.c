@@ -222,8 +222,12 @@ static void send_held(struct auth *auth, struct login_slots *slots)
         if (login_slots_is_full(auth, slots, request->ends_ns) ||
             !sessions_is_permitted(auth->env.sessions,
                                    sessions_at(auth->env.sessions, request->handler),
-                                   PERMISSION_AUTHENTICATE, (struct span){0}) ||
-            !send_request(auth, request, &request->copy->fields, request->copy->properties))
+                                   PERMISSION_AUTHENTICATE, (struct span){0}))
+            return;
+        /* The queue encodes the fields at once, but borrows the body until the pull ends. */
+        struct span properties = arena_copy(&auth->env.context->scratch, request->copy->properties);
+        if (properties.data == NULL ||
+            !send_request(auth, request, &request->copy->fields, properties))
             return;
         free_copy(auth, request);
     }
