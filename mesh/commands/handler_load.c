@@ -72,8 +72,8 @@ static struct handler_load *create_load(struct context *context)
     load->context = context;
     hashmap_init_trusted(&load->series_by_path, &context->memory, MEMORY_TABLES, salt);
     hashmap_init_trusted(&load->samples_by_key, &context->memory, MEMORY_TABLES, salt);
-    for (uint8_t i = 0; i < STATS_PATH_KINDS; i++)
-        load->series[i].stats.kind = i + 1;
+    for (unsigned i = 0; i < STATS_PATH_KINDS; i++)
+        load->series[i].stats.kind = (uint8_t)(i + 1);
     return load;
 }
 

@@ -46,8 +46,7 @@ const struct schema *const message_schemas[] = {
     &emit_delivery_schema, &emit_ack_schema,       &emit_forward_schema,   &emit_target_schema,
     &emit_link_ack_schema, &emit_exception_schema, &emit_barrier_schema,   &session_interest_schema,
     &durable_chunk_schema, &durable_ack_schema,    &durable_op_schema,     &durable_record_schema,
-    &durable_name_schema,  &condition_row_schema,
-    &offer_schema,
+    &durable_name_schema,  &condition_row_schema,  &offer_schema,
 };
 const size_t message_schemas_count = sizeof message_schemas / sizeof message_schemas[0];
 
