@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "mesh/filter/filter.h"
+#include "mesh/filter/filter_pins.h"
 #include "mesh/service_base/lost_nodes.h"
 #include "mesh/service_base/tombstones.h"
 #include "mesh/sessions/session_table.h"
@@ -166,6 +166,14 @@ static bool check_outcome(const struct filter_budget *budget, bool has_memory,
             reply, ERROR_LIMIT_REACHED,
             "no memory for the matches (memory.queues); nothing was changed here");
     return has_memory && !budget->is_spent;
+}
+
+bool session_match_needs_scan(const struct service_env *env, const struct filter *filter)
+{
+    struct filter_pins pins;
+    (void)env;
+    return !filter_pins(filter, KEY_SESSION_ID, &pins) &&
+           !filter_pins(filter, KEY_PRINCIPAL, &pins);
 }
 
 bool session_match_find(struct service_env *env, const struct filter *filter,

@@ -31,6 +31,10 @@ enum error session_match_validate(struct service_env *env, struct session *sessi
 bool session_match_narrow(struct service_env *env, const struct session *session,
                           struct span *text);
 
+/* Returns whether session_match_find would now test all sessions, or a large part of them. It has
+ * no side effects, and does not depend on the number of sessions. */
+bool session_match_needs_scan(const struct service_env *env, const struct filter *filter);
+
 /* Fills a zeroed struct with the matching sessions. If the filter fixes $SessionId or $Principal,
  * only those sessions are tested, in the order of its values. Returns false, with the error in
  * `reply`, if the step budget or memory runs out; the caller must then change nothing. */

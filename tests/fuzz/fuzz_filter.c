@@ -1,7 +1,7 @@
 /* fuzz_filter.c - parses any bytes as a filter. An error must name a place inside the text. An
  * accepted filter is tested on a few sessions, printed, parsed again and tested again: text and
  * answers must be the same. What the filter claims to fix must be true of all matches. */
-#include "mesh/filter/filter.h"
+#include "mesh/filter/filter_pins.h"
 
 #include <stdlib.h>
 

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "mesh/filter/filter_pins.h"
 #include "tests/unit/mesh/filter/sample_sessions.h"
 
 TestSuite(filter, .init = sample_sessions_start, .fini = sample_sessions_end);

@@ -1,6 +1,7 @@
 /* test_filter_random.c - random filters, half of them damaged. A valid one must mean the same to
  * the evaluator, to a naive one, and after it was printed and parsed again. */
 #include "mesh/base/random.h"
+#include "mesh/filter/filter_pins.h"
 #include "mesh/filter/program.h"
 #include "tests/unit/mesh/filter/naive.h"
 #include "tests/unit/mesh/filter/sample_sessions.h"
