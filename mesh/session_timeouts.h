@@ -30,7 +30,7 @@ enum {
     HANDLER_CALLS_MS = 2000,   /* by a handler whose own move has begun; then its calls fail */
     HANDLER_ANSWER_MS = 2000,  /* the return of a direct handler stays published so long */
 
-    /* A node that must close a busy client's connection waits (lifecycle.c): */
+    /* A node that must close a busy client's connection waits (drain.c): */
     BUSY_DIRECT_MS = 1000, /* for a gap between requests to its ID; then new ones wait */
     BUSY_PAUSE_MS = 4000,  /* for its calls, while it accepts no new ones; then it accepts them */
 

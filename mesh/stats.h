@@ -14,7 +14,7 @@ enum mesh_stage {
     MESH_SYNCING,   /* a member, or alone; awaits the peers' logs */
     MESH_EXPECTING, /* synchronized, with fewer members than config.expect */
     MESH_READY,
-    MESH_LEAVING,    /* draining: serves until its clients have moved (lifecycle.h) */
+    MESH_LEAVING,    /* draining: serves until its clients have moved (drain.h) */
     MESH_STOPPING,   /* has notified clients and members that it leaves */
     MESH_TERMINATED, /* MESH_STOPPED was output: inputs are ignored */
 };

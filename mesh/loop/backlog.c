@@ -510,7 +510,7 @@ void backlog_process(struct mesh *mesh)
     backlog->is_ready = process_list(mesh, &backlog->held, work_max, true);
     if (backlog->has_stop && (is_empty(backlog) || mesh->context.now_ns >= backlog->stop_by_ns)) {
         backlog->has_stop = false;
-        lifecycle_stop_begin(mesh);
+        drain_stop(mesh);
         event_pump_run(mesh);
     }
 }
@@ -562,7 +562,7 @@ static bool defer_stop(struct mesh *mesh)
         return false;
     backlog->has_stop = true;
     backlog->stop_by_ns = mesh->context.now_ns + SET_STOPPING_MS * MS_NS;
-    lifecycle_stop_prepare(mesh);
+    shutdown_prepare(mesh);
     return true;
 }
 

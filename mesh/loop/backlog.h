@@ -12,7 +12,7 @@
  *     - a client's message, while its send queue has no space for the reply
  *     - a command, while too many earlier ones wait for other nodes (mesh/commands/commands.h)
  *     - a client's message over its session's rate limit (mesh/sessions/rate_limits.h)
- *     - a call of a client that is about to be moved, until its earlier ones end (lifecycle.c)
+ *     - a call of a client that is about to be moved, until its earlier ones end (drain.c)
  *     - a client's frame, while a node without seeds starts (lifecycle_holds_clients)
  *     - a request from a node that is not yet known as a member
  *     - everything, while a suspension of grants has yet to reach some sessions

@@ -180,7 +180,7 @@ static bool advance_move(struct mesh *mesh, const struct client_move *move)
     /* An unnamed client that does not act on MOVE is disconnected, but between two requests. */
     if (session->leaving.state != SESSION_MOVE_SENT || !holds_request(mesh, session) ||
         passed_ms >= AWAY_MS)
-        lifecycle_advance_move(mesh, session);
+        drain_advance_move(mesh, session);
     if (sessions_state(session) == SESSION_ACTIVE)
         mesh->moves.moving[LOAD_CLIENTS]++;
     else if (session->is_durable)

@@ -1,5 +1,5 @@
 /* client_moves.h - chooses and moves the clients that a rebalancing round evicts from this node.
- * Each goes through the same steps as in a drain (lifecycle.h), but one that cannot move stays. */
+ * Each goes through the same steps as in a drain (drain.h), but one that cannot move stays. */
 #ifndef WEFT_MESH_LOOP_CLIENT_MOVES_H
 #define WEFT_MESH_LOOP_CLIENT_MOVES_H
 

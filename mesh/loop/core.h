@@ -6,10 +6,12 @@
 #include "mesh/loop/backlog.h"
 #include "mesh/loop/client_moves.h"
 #include "mesh/loop/conditions.h"
+#include "mesh/loop/drain.h"
 #include "mesh/loop/lifecycle.h"
 #include "mesh/loop/minority.h"
 #include "mesh/loop/reload.h"
 #include "mesh/loop/services.h"
+#include "mesh/loop/shutdown.h"
 #include "mesh/loop/step_out.h"
 #include "mesh/loop/sync_progress.h"
 #include "mesh/membership/membership.h"
@@ -45,6 +47,7 @@ struct mesh {
     struct backlog backlog;
     bool has_run_timers; /* since the last pull ended */
     struct drain drain;
+    struct shutdown shutdown;
     struct sync_progress sync;
     enum mesh_stage stage;
     bool is_startup_over;                  /* it has been ready, and its files are confirmed */

@@ -235,7 +235,7 @@ static void close_lost_sessions(struct mesh *mesh)
              sessions_extras(session)->handover.until_ns <= mesh->context.now_ns))
             continue;
         auth_session_moved(&mesh->services->auth, session);
-        if (!lifecycle_drain_retain(mesh, session))
+        if (!drain_retain(mesh, session))
             sessions_close(mesh->sessions, session, CLOSE_REASON_MOVED,
                            span_text("the session has moved to another node"));
     }
@@ -296,7 +296,7 @@ void event_pump_run(struct mesh *mesh)
         minority_update(mesh);
     membership_publish(mesh->membership, sessions_open(mesh->sessions), mesh->lag_us,
                        directory_log_version(mesh->directory));
-    lifecycle_stop_update(mesh);
+    shutdown_update(mesh);
 }
 
 bool event_pump_run_if_pending(struct mesh *mesh)

@@ -26,7 +26,7 @@ static bool has_request_before(struct inflight_table *table, const struct sessio
 }
 
 /* A device is disconnected when nothing is in flight, which never happens if its requests or calls
- * overlap. Unlike those of a library (lifecycle.c), they cannot wait for its next node. They are
+ * overlap. Unlike those of a library (drain.c), they cannot wait for its next node. They are
  * still accepted while one from before the move is running, which may depend on them. */
 bool direct_target_is_leaving(const struct requests *requests, const struct session *session)
 {

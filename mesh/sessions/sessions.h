@@ -51,7 +51,7 @@ enum session_change {
 };
 
 /* Progress of an open session's migration in a drain or a rebalancing round
- * (mesh/loop/lifecycle.h).
+ * (mesh/loop/drain.h).
  *
  *     STAYS -> MOVE_SENT                     the drain reaches it
  *     MOVE_SENT -> UNLISTED                  its client cannot move, or has not moved in time
@@ -479,7 +479,7 @@ void sessions_note_departure(struct sessions *sessions, const struct session *se
 void sessions_watch_departures(struct sessions *sessions, session_departure_fn *call, void *owner);
 const struct session_moves *sessions_moves(const struct sessions *sessions);
 
-/* Sends MOVE, which asks the client to migrate. mesh/loop/lifecycle.h schedules the drain. */
+/* Sends MOVE, which asks the client to migrate. mesh/loop/drain.h schedules the drain. */
 void sessions_drain_send_move(struct sessions *sessions, struct session *session);
 
 uint32_t

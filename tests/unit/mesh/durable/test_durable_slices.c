@@ -241,12 +241,12 @@ Test(slices, a_departure_counts_the_sessions_at_risk_in_slices)
     cluster_hold(0, 1, CHANNEL_FORWARD); /* no session can leave */
     cluster_hold(0, 2, CHANNEL_FORWARD);
     cluster_tell(cluster_connect(0), MESH_DRAIN);
-    for (uint32_t ms = 0, before = 0; ms < 5000 && mesh->drain.at_risk == 0; ms++) {
+    for (uint32_t ms = 0, before = 0; ms < 5000 && mesh->shutdown.at_risk == 0; ms++) {
         cluster_wait_ms(1);
         cr_assert_leq(departure->at_risk, before + AUDITED);
         before = departure->at_risk;
     }
-    cr_assert_eq(mesh->drain.at_risk, DEVICES);
+    cr_assert_eq(mesh->shutdown.at_risk, DEVICES);
     cluster_wait_ms(3000);
     cr_assert_eq(cluster_nodes[0].stopped_with, NOTICE_DRAIN_INCOMPLETE);
 }

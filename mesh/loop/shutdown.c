@@ -1,0 +1,140 @@
+/* shutdown.c - closes the sessions in slices, and then leaves the cluster. */
+#include "mesh/loop/shutdown.h"
+
+#include "mesh/auth/auth.h"
+#include "mesh/durable/moves/departure.h"
+#include "mesh/durable/named.h"
+#include "mesh/failover/failover.h"
+#include "mesh/loop/core.h"
+#include "mesh/loop/event_pump.h"
+#include "mesh/loop/services.h"
+#include "mesh/sessions/sessions.h"
+#include "mesh/write_timeouts.h"
+
+/* A node that stops waits this long for the replicas of its named sessions. */
+#define FLUSH_NS (1000 * MS_NS)
+#define FLUSH_POLL_NS (5 * MS_NS)
+
+void shutdown_refuse_clients(struct mesh *mesh, bool is_stopping)
+{
+    sessions_set_ready(mesh->sessions, false);
+    auth_stop(&mesh->services->auth);
+    failover_stop(&mesh->services->failover, is_stopping);
+    durable_refuse_logins(mesh->services->durable);
+}
+
+/* Visits that many sessions, and closes them unless their input is still to be processed. */
+static void close_sessions(struct mesh *mesh, uint32_t visits, bool has_backlog)
+{
+    struct session *session;
+    for (; visits > 0 && (session = sessions_rotate_unparked(mesh->sessions)) != NULL; visits--) {
+        if (session->terms != NULL && session->is_connection_lost)
+            continue; /* its replicas adopt it */
+        if (!has_backlog || session->is_connection_lost ||
+            !backlog_has(&mesh->backlog, CHANNEL_CLIENT, session->connection))
+            sessions_close(mesh->sessions, session,
+                           sessions_drain_has_moved(session) ? CLOSE_REASON_MOVED
+                                                             : CLOSE_REASON_NODE_STOPPING,
+                           (struct span){0});
+    }
+    event_pump_dispatch(mesh);
+}
+
+static bool is_confirmed(struct mesh *mesh)
+{
+    return departure_confirm_log(mesh->services->durable) && mesh->context.disk.held.count == 0 &&
+           durable_is_flushed(mesh->services->durable);
+}
+
+/* Leaves the mesh when the timer expires: peers know that this node sequences no topic. */
+static void leave_when_settled(struct deadline *due)
+{
+    struct mesh *mesh = due->owner;
+    struct context *context = &mesh->context;
+    struct durable *durable = mesh->services->durable;
+    bool may_wait = context->now_ns < mesh->shutdown.ends_ns;
+    if (durable->stage != DURABLE_LEFT && (!may_wait || is_confirmed(mesh)) &&
+        departure_audit(durable, may_wait)) {
+        mesh->shutdown.at_risk = departure_finish(durable);
+        durable_leave(durable);
+    }
+    if (durable->stage == DURABLE_LEFT && departure_trim_file(durable)) {
+        topics_seal(mesh->topics);
+        membership_stop(mesh->membership);
+    } else {
+        context_set_timer(context, &mesh->shutdown.deadline, FLUSH_POLL_NS);
+    }
+}
+
+static void stop_services(struct mesh *mesh)
+{
+    durable_stop(mesh->services->durable);
+    mesh->shutdown.deadline = deadline_make(leave_when_settled, mesh);
+    mesh->shutdown.ends_ns = mesh->context.now_ns + FLUSH_NS;
+    if (topics_retire(mesh->topics))
+        context_set_timer(&mesh->context, &mesh->shutdown.deadline, SET_RETIRE_MS * MS_NS);
+    else
+        leave_when_settled(&mesh->shutdown.deadline);
+}
+
+static void close_slice(struct deadline *due)
+{
+    struct mesh *mesh = due->owner;
+    uint32_t visits = mesh->shutdown.unclosed < SHUTDOWN_CLOSED_AT_ONCE ? mesh->shutdown.unclosed
+                                                                        : SHUTDOWN_CLOSED_AT_ONCE;
+    mesh->shutdown.unclosed -= visits;
+    close_sessions(mesh, visits, mesh->stage != MESH_STOPPING);
+    if (mesh->shutdown.unclosed > 0)
+        timer_wheel_set(mesh->context.deadlines, due, mesh->context.now_ns);
+    else if (mesh->stage == MESH_STOPPING)
+        stop_services(mesh);
+}
+
+static void begin_closing(struct mesh *mesh)
+{
+    shutdown_refuse_clients(mesh, true);
+    timer_wheel_cancel(mesh->context.deadlines, &mesh->shutdown.closing);
+    mesh->shutdown.closing = deadline_make(close_slice, mesh);
+    mesh->shutdown.unclosed = sessions_unparked(mesh->sessions);
+    close_slice(&mesh->shutdown.closing);
+}
+
+void shutdown_prepare(struct mesh *mesh)
+{
+    if (mesh->stage != MESH_STOPPING)
+        begin_closing(mesh);
+}
+
+void shutdown_begin(struct mesh *mesh)
+{
+    if (mesh->stage == MESH_STOPPING)
+        return;
+    mesh->stage = MESH_STOPPING;
+    begin_closing(mesh);
+}
+
+static void emit_stopped(struct mesh *mesh, enum mesh_notice_code code, const struct span texts[2])
+{
+    struct mesh_output output = {
+        .type = MESH_STOPPED,
+        .notice = {.code = code, .values = {mesh->shutdown.at_risk}, .texts = {texts[0], texts[1]}},
+    };
+    outbox_action(mesh->context.outbox, &output);
+    mesh->stage = MESH_TERMINATED;
+}
+
+void shutdown_update(struct mesh *mesh)
+{
+    struct span texts[2] = {{0}};
+    enum mesh_notice_code code;
+    if (mesh->stage == MESH_TERMINATED)
+        return;
+    if (membership_is_refused(mesh->membership, &code, texts)) {
+        shutdown_refuse_clients(mesh, true);
+        close_sessions(mesh, sessions_unparked(mesh->sessions), false); /* its last iteration */
+        emit_stopped(mesh, code, texts);
+    } else if (mesh->stage == MESH_STOPPING && membership_has_left(mesh->membership)) {
+        emit_stopped(mesh, mesh->shutdown.at_risk > 0 ? NOTICE_DRAIN_INCOMPLETE : NOTICE_LEFT,
+                     texts);
+    }
+}
