@@ -14,6 +14,7 @@
 #include "mesh/commands/command_query.h"
 #include "mesh/commands/command_trace.h"
 #include "mesh/service_base/authorize.h"
+#include "mesh/service_base/caller_filter.h"
 #include "mesh/service_base/lost_nodes.h"
 #include "mesh/service_base/peers.h"
 #include "mesh/service_base/session_match.h"
@@ -625,7 +626,7 @@ static bool start_next_round(struct commands *commands, struct pending_command *
                                     .body = arena_copy(&context->scratch, body)};
     if (context->now_ns >= round_ends_ns(pending) || message.body.bytes < body.bytes ||
         !is_still_authorized(commands, pending) ||
-        !session_match_narrow(&commands->env,
+        !caller_filter_narrow(&commands->env,
                               sessions_at(commands->env.sessions, pending->requester),
                               &command.filter) ||
         !update_members(commands, pending))
@@ -684,7 +685,7 @@ enum error command_gather_by_filter(struct commands *commands, struct session *r
     }
     struct command validated = *command;
     enum error error =
-        session_match_validate(&commands->env, requester, &validated.filter, message->correlation);
+        caller_filter_validate(&commands->env, requester, &validated.filter, message->correlation);
     if (error == ERROR_OK)
         command_gather_start(commands, requester, &validated, message, NULL, timeout_ms);
     else if (error != ERROR_INVALID_FILTER)

@@ -20,6 +20,7 @@
 #include "mesh/requests/scatter_follow.h"
 #include "mesh/requests/scatter_local.h"
 #include "mesh/requests/scatter_window.h"
+#include "mesh/service_base/caller_filter.h"
 #include "mesh/service_base/session_match.h"
 #include "mesh/sessions/session_terms.h"
 
@@ -528,7 +529,7 @@ void scatter_from_session(struct requests *requests, struct session *session,
                           struct request *request, struct payload *payload, uint64_t number,
                           uint32_t timeout_ms)
 {
-    enum error error = session_match_validate(&requests->env, session, &request->filter, number);
+    enum error error = caller_filter_validate(&requests->env, session, &request->filter, number);
     if (error == ERROR_INVALID_FILTER)
         count(requests->env.context, COUNTER_requests_other);
     else if (error != ERROR_OK)

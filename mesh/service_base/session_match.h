@@ -21,16 +21,6 @@ struct matching {
 bool session_match_parse(struct service_env *env, struct span text, struct filter **filter,
                          struct command_result *reply);
 
-/* Validates a local session's filter before it is forwarded. On ERROR_INVALID_FILTER the session
- * has received the diagnostic; other errors mean no memory or no budget. For an HTTP API call,
- * *text is narrowed to exclude the sessions of such calls, and is valid until the pull ends. */
-enum error session_match_validate(struct service_env *env, struct session *session,
-                                  struct span *text, uint64_t correlation);
-
-/* Narrows a filter as session_match_validate does. Returns false without memory. */
-bool session_match_narrow(struct service_env *env, const struct session *session,
-                          struct span *text);
-
 /* Returns whether session_match_find would now test all sessions, or a large part of them. It has
  * no side effects, and does not depend on the number of sessions. */
 bool session_match_needs_scan(const struct service_env *env, const struct filter *filter);
