@@ -17,6 +17,7 @@ enum {
     CREDENTIALS_BYTES_MAX = 16 * 1024, /* tokens of some providers list all of a user's groups */
     PASSWORD_BYTES_MAX = 4096,         /* credentials for any step other than `jwt` */
     NAME_BYTES_MAX = 128,              /* of a node, mesh or zone */
+    NODE_NAMES_BYTES_MAX = 4096,       /* of a list of nodes, with commas */
     ADDRESS_BYTES_MAX = 255,           /* host:port or [v6]:port */
     TOKEN_BYTES = 32,
     TEXT_BYTES_MAX = 1024, /* a human-readable message or close reason */

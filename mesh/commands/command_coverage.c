@@ -94,11 +94,11 @@ const struct node *command_coverage_absent_node(const struct commands *commands,
 /* After sessions.reconnect, results no longer wait for a silent node either, so the presumption
  * stops making a difference. Naming a node for longer would teach users to ignore the field. */
 struct span command_coverage_presumed_crashed(const struct commands *commands,
-                                              uint8_t names[CRASHED_NAMES_BYTES_MAX])
+                                              uint8_t names[NODE_NAMES_BYTES_MAX])
 {
     const struct context *context = commands->env.context;
     struct writer writer;
-    writer_init(&writer, names, CRASHED_NAMES_BYTES_MAX);
+    writer_init(&writer, names, NODE_NAMES_BYTES_MAX);
     for (uint32_t i = 0; i < commands->env.lost_nodes->count; i++) {
         const struct lost_node *lost = &commands->env.lost_nodes->all[i];
         uint64_t age_ns = context->now_ns - lost->lost_ns + lost->age_ns;
@@ -106,11 +106,11 @@ struct span command_coverage_presumed_crashed(const struct commands *commands,
         if (!lost_node_is_presumed_crashed(lost) || name.bytes == 0 || name.bytes >= writer.left ||
             age_ns >= context->config->session_reconnect_ms * MS_NS)
             continue;
-        if (writer.left < CRASHED_NAMES_BYTES_MAX)
+        if (writer.left < NODE_NAMES_BYTES_MAX)
             writer_u8(&writer, ',');
         writer_span(&writer, name);
     }
-    return span_of(names, CRASHED_NAMES_BYTES_MAX - writer.left);
+    return span_of(names, NODE_NAMES_BYTES_MAX - writer.left);
 }
 
 const char *command_coverage_errmsg(uint8_t gaps)

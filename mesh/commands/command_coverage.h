@@ -26,7 +26,7 @@ const struct node *command_coverage_absent_node(const struct commands *commands,
 /* Lists the lost nodes that would make a result incomplete if they were silent instead of refusing
  * connections, with commas. Omits the names that do not fit. */
 struct span command_coverage_presumed_crashed(const struct commands *commands,
-                                              uint8_t names[CRASHED_NAMES_BYTES_MAX]);
+                                              uint8_t names[NODE_NAMES_BYTES_MAX]);
 
 /* Returns the explanation for bits of enum result_gap. */
 const char *command_coverage_errmsg(uint8_t gaps);

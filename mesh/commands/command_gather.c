@@ -524,7 +524,7 @@ static void send_result(struct commands *commands, struct pending_command *pendi
 {
     struct context *context = commands->env.context;
     struct result *result = &reply->result;
-    uint8_t crashed[CRASHED_NAMES_BYTES_MAX];
+    uint8_t crashed[NODE_NAMES_BYTES_MAX];
     if (pending->closes_requester && context->now_ns > pending->ends_ns + CLOSE_LATE_MS_MAX * MS_NS)
         spare_requester(commands, pending);
     command_page_finish(&pending->page, reply);

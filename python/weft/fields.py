@@ -114,7 +114,10 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
         (6, "answered", "uint", False, False, 4294967295),
         (7, "nodes_asked", "uint", False, False, 4294967295),
         (8, "nodes_answered", "uint", False, False, 4294967295),
-        (10, "headers", "groups", False, False, 65535)],
+        (10, "headers", "groups", False, False, 65535),
+        (12, "silent_nodes", "text", False, False, 4096),
+        (13, "stranded_nodes", "text", False, False, 4096),
+        (14, "stranded_sessions", "uint", False, False, 4294967295)],
     "registration": [
         (1, "kind", "uint", True, False, 255),
         (2, "path", "text", True, False, 1024),
@@ -387,7 +390,9 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
         (16, "id", "bytes", False, False, 16),
         (17, "versions", "bytes", False, False, 64),
         (18, "ended", "uint", False, False, 4294967295),
-        (19, "presumed_crashed", "text", False, False, 4096)],
+        (19, "presumed_crashed", "text", False, False, 4096),
+        (23, "silent_nodes", "text", False, False, 4096),
+        (24, "is_gone", "bool", False, False, 0)],
     "node_answer": [
         (1, "node", "text", True, False, 128),
         (2, "instance", "uint", False, False, 18446744073709551615),

@@ -175,6 +175,9 @@ export const TABLES = {
         '7 nodes_asked uint 4294967295',
         '8 nodes_answered uint 4294967295',
         '10 headers groups 65535',
+        '12 silent_nodes text 4096',
+        '13 stranded_nodes text 4096',
+        '14 stranded_sessions uint 4294967295',
     ],
     registration: [
         '1 kind! uint 255',
@@ -474,6 +477,8 @@ export const TABLES = {
         '17 versions bytes 64',
         '18 ended uint 4294967295',
         '19 presumed_crashed text 4096',
+        '23 silent_nodes text 4096',
+        '24 is_gone bool',
     ],
     node_answer: [
         '1 node! text 128',
