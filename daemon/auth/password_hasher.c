@@ -6,6 +6,7 @@
 #include <sys/mman.h>
 
 #include "daemon/auth/password_verify.h"
+#include "daemon/base/thread_load.h"
 #include "proto/client.h"
 
 enum { HASHER_ROLES_BYTES = 4096 };
@@ -61,6 +62,7 @@ bool password_hasher_open(struct password_hasher *hasher, struct poller *poller,
             .bytes = sizeof(struct password_job),
             .count = MESH_PASSWORDS_AT_ONCE,
             .is_nice = true,
+            .name = THREAD_LOAD_PASSWORDS,
         };
         if (!worker_open(worker, poller, POLLER_HASHER))
             return false;

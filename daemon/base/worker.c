@@ -26,6 +26,8 @@ static void *worker_run(void *worker_in)
 {
     struct worker *worker = worker_in;
     uint8_t index = 0;
+    if (worker->name != NULL)
+        (void)pthread_setname_np(pthread_self(), worker->name);
     if (worker->is_nice)
         (void)setpriority(PRIO_PROCESS, 0, WORKER_NICENESS); /* of this thread alone, on Linux */
     zsock_signal(worker->thread_pipe, 0);

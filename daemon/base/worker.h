@@ -18,7 +18,8 @@ struct worker {
     uint8_t *jobs; /* `count` of them, each of `bytes` bytes; NULL: not needed so far */
     size_t bytes;
     uint32_t count;
-    bool is_nice; /* runs at a low priority */
+    bool is_nice;     /* runs at a low priority */
+    const char *name; /* of the thread, or NULL */
     bool is_in_progress[WORKER_JOBS_MAX];
     /* Each side increments it when it gives or takes a job. The pipe orders their accesses too, but
      * sanitizers cannot see that. */

@@ -1,5 +1,6 @@
 #include "daemon/gateway/io_thread.h"
 
+#include "daemon/base/thread_load.h"
 #include "daemon/gateway/frontends.h"
 #include "daemon/gateway/mqtt_frontend.h"
 #include "daemon/gateway/native.h"
@@ -10,6 +11,7 @@
 #include <openssl/ssl.h>
 #include <pthread.h>
 #include <sched.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 enum { YIELD_MESSAGES_MIN = 2 }; /* in an iteration; a lone client must not wait for others' work */
@@ -168,6 +170,16 @@ static void *run_thread(void *argument)
     return NULL;
 }
 
+static bool spawn_thread(struct io_thread *thread, unsigned index)
+{
+    char name[THREAD_LOAD_NAME_BYTES];
+    if (pthread_create(&thread->thread, NULL, run_thread, thread) != 0)
+        return false;
+    (void)snprintf(name, sizeof(name), THREAD_LOAD_WEB_PREFIX "%u", index - IO_POOL_FIRST + 1);
+    (void)pthread_setname_np(thread->thread, name);
+    return true;
+}
+
 void io_thread_handle(struct io_thread *thread, const struct epoll_event *events, unsigned count)
 {
     stream_loop_handle(&thread->io.loop, events, count);
@@ -234,8 +246,7 @@ static bool open_loop(struct io_thread *thread, const struct io_thread_setup *se
            (!is_inline || stream_loop_share(&io->loop, setup->inline_epoll_fd)) &&
            (setup->index != IO_POOL_FIRST || open_listeners(thread, setup->ports)) &&
            stream_loop_watch(&io->loop, &thread->mail) &&
-           (is_inline || (setup->stats != NULL &&
-                          pthread_create(&thread->thread, NULL, run_thread, thread) == 0));
+           (is_inline || (setup->stats != NULL && spawn_thread(thread, setup->index)));
 }
 
 struct io_thread *io_thread_new(const struct io_thread_setup *setup)

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "daemon/base/thread_load.h"
 #include "daemon/http/health.h"
 #include "mesh/mesh.h"
 #include "proto/command.h"
@@ -371,6 +372,18 @@ static void metrics_paths(struct bytebuf *out, const struct mesh_stats *mesh)
     }
 }
 
+static void metrics_threads(struct bytebuf *out)
+{
+    struct thread_load loads[THREAD_LOADS_MAX];
+    size_t count = thread_load_measure(loads);
+    metrics_start(out, "thread_cpu_seconds_total", "counter",
+                  "CPU time by thread: main, zmq, zmq-gossip, web-N, and the sums passwords and "
+                  "other. A single thread is saturated at a rate of 1.");
+    for (size_t i = 0; i < count; i++)
+        bytebuf_printf(out, "weft_thread_cpu_seconds_total{thread=\"%s\"} %.15g\n", loads[i].name,
+                       loads[i].cpu_s);
+}
+
 /* -- the process, under the names that all exporters use -- */
 
 static void metrics_process_row(struct bytebuf *out, const char *name, const char *type,
@@ -409,5 +422,6 @@ void metrics_write(struct bytebuf *out, const struct node_identity *identity,
                       &stats->iterations);
     metrics_counters(out, stats->mesh.counters);
     metrics_paths(out, &stats->mesh);
+    metrics_threads(out);
     metrics_process(out, stats->mesh.counters, identity->started_ms);
 }
