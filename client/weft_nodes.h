@@ -21,7 +21,7 @@ extern "C" {
 
 struct weft_setting_row {
     struct weft_text name, value; /* as in the operator's file, such as memory.topics and 1GiB */
-    struct weft_text from;        /* where it was set: default, file, env or flag */
+    struct weft_text from;        /* where it was set: default, file, shared, env or flag */
 };
 
 /* Queries the effective settings, without secrets: rows for weft_next_setting. The session needs

@@ -268,6 +268,7 @@ static void apply_config(struct loop *loop, const struct settings_fresh *fresh,
         if (is_live)
             config_set(loop->config, key, then, fresh->config->origins[key], &error);
     }
+    loop->config->local_expect = fresh->config->local_expect;
     config_apply_reloadable(loop->config);
 }
 

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "common/permission_hint.h"
 #include "daemon/loop.h"
@@ -280,6 +281,19 @@ static bool copy_documents(struct shared_file *copy, struct span documents)
     return copy->block != NULL;
 }
 
+/* Lets the documents override the file's `expect`. Flags and the environment still win, so that an
+ * operator can start a cluster that no longer has as many nodes as its documents expect. */
+static void apply_expect(struct span documents, struct config *config)
+{
+    enum config_origin *origin = &config->origins[CONFIG_EXPECT];
+    if (*origin != CONFIG_SHARED)
+        config->local_expect = (struct config_local_number){config->mesh.expect, *origin};
+    uint32_t shared = MIN(shared_text_highest_expect(documents), config->mesh.gossip.members_max);
+    bool is_shared = shared > 0 && *origin <= CONFIG_SHARED;
+    config->mesh.expect = is_shared ? shared : config->local_expect.value;
+    *origin = is_shared ? CONFIG_SHARED : config->local_expect.origin;
+}
+
 /* -- start -- */
 
 /* Checks the documents of a file as the core checks those that come over the network. */
@@ -409,6 +423,7 @@ bool shared_reload_rebuild_acl(struct shared_settings *shared, const struct shar
     *acl = NULL;
     if (!shared->is_on)
         return true;
+    apply_expect(shared->current.documents, config);
     *acl = shared_reload_build_acl(&shared->memory, shared->current.documents, files, &fault);
     if (*acl != NULL && format_unknown_warning(&fault.message, unknown))
         config_warn(config, "%s", unknown);
@@ -518,6 +533,8 @@ static bool apply_documents(struct loop *loop, uint64_t number, struct shared_fi
     shared->current = *documents;
     *documents = (struct shared_file){.block = NULL};
     shared_reload_replace_acl(shared, loop->config, fresh.acl);
+    apply_expect(shared->current.documents, loop->config);
+    reload_export_update(&loop->exported_settings, loop->config);
     jwt_verifier_set_shared(&loop->jwt, loop->config, shared->current.documents);
     reload_update_revoked(loop);
     core_input_shared(&loop->core, MESH_SHARED_VALIDATED, number, (struct span){0}, 0);
@@ -560,6 +577,9 @@ void shared_reload_list_overridden(const struct loop *loop, const struct shared_
     const struct shared_files before = {
         .config = loop->config, .users = &loop->users, .keyring = loop->keyring};
     shared_reload_find_overridden(loop->shared.current.documents, &before, now, list);
+    if (now->config->origins[CONFIG_EXPECT] == CONFIG_SHARED &&
+        now->config->local_expect.value != loop->config->local_expect.value)
+        logger_name_list_add(list, "expect");
 }
 
 void shared_reload_retry(struct loop *loop)

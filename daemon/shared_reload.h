@@ -69,8 +69,8 @@ struct span shared_reload_documents(const struct shared_settings *shared);
 void shared_reload_on_output(struct loop *loop, const struct mesh_output *output);
 
 /* Derives an ACL from the current documents and local files that are not applied yet; NULL if
- * shared.file is not set. Returns false if they conflict. config: receives a warning if only a
- * later version can read all of the documents. */
+ * shared.file is not set. Returns false if they conflict. config: receives the documents'
+ * `expect`, and a warning if only a later version can read all of them. */
 bool shared_reload_rebuild_acl(struct shared_settings *shared, const struct shared_files *files,
                                struct config *config, struct shared_acl **acl,
                                struct config_error *error);

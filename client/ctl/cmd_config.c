@@ -285,9 +285,7 @@ static void warn_lost_roles(const char *old, const char *lines)
     }
 }
 
-/* Pulls the highest version, merges the lines and pushes it, retrying after a concurrent push.
- * During a conflict the other versions remain, and only removals take effect at once. */
-static int set_lines(struct ctl *ctl, const char *lines)
+int cmd_config_set_lines(struct ctl *ctl, const char *lines)
 {
     int code = -1;
     for (int i = 1; code < 0; i++) {
@@ -320,7 +318,7 @@ int cmd_config_set(struct ctl *ctl)
     if (code == EXIT_COMPLETE)
         code = ctl_connect(ctl);
     if (code == EXIT_COMPLETE)
-        code = set_lines(ctl, lines);
+        code = cmd_config_set_lines(ctl, lines);
     free(lines);
     return code;
 }

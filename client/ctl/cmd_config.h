@@ -9,6 +9,10 @@ int cmd_config_push(struct ctl *ctl);
 int cmd_config_set(struct ctl *ctl);
 int cmd_config_log(struct ctl *ctl);
 
+/* Pulls the highest version, merges the lines and pushes it, retrying after a concurrent push.
+ * During a conflict the other versions remain, and only removals take effect at once. */
+int cmd_config_set_lines(struct ctl *ctl, const char *lines);
+
 /* Builds the shared configuration from a node's local files. */
 
 int cmd_config_import(struct ctl *ctl);

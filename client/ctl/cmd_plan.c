@@ -4,12 +4,12 @@
 
 #include <stdarg.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 
 #include "client/ctl/coverage.h"
 #include "client/ctl/resize.h"
+#include "client/ctl/setting_rows.h"
 #include "client/ctl/values.h"
 #include "client/weft_nodes.h"
 #include "proto/command.h"
@@ -37,8 +37,10 @@ struct survey {
     struct resize_cluster cluster;
     struct resize_range replicas; /* copies.number */
     struct names absent, unready;
-    struct names pinned; /* members whose file does not determine the settings of a plan */
-    struct names older;  /* members before 0.6.0 */
+    struct names pinned;    /* members whose file does not determine the settings of a plan */
+    struct names older;     /* members before 0.6.0 */
+    bool has_shared_expect; /* a member's `expect` comes from the shared configuration */
+    bool needs_files;       /* a member takes `expect` only from its file, or a tool writes that */
 };
 
 /* ---- reading the cluster ---- */
@@ -62,30 +64,6 @@ static void add_name(struct names *names, struct weft_text name)
                        text);
 }
 
-static bool is_text(struct weft_text text, const char *expected)
-{
-    return span_equal(span_of(text.data, text.bytes), span_text(expected));
-}
-
-/* Returns a row with an empty value if the node's release lacks the setting. */
-static struct weft_setting_row find_setting(struct weft_rows rows, const char *name)
-{
-    struct weft_setting_row row;
-    while (weft_next_setting(&rows, &row)) {
-        if (is_text(row.name, name))
-            return row;
-    }
-    return (struct weft_setting_row){0};
-}
-
-static uint32_t parse_number(struct weft_text value)
-{
-    char text[VALUE_BYTES] = "";
-    if (value.bytes > 0)
-        memcpy(text, value.data, MIN(value.bytes, sizeof text - 1));
-    return (uint32_t)strtoul(text, NULL, 10);
-}
-
 static void widen_range(struct resize_range *range, uint32_t value)
 {
     range->lowest = MIN(range->lowest, value);
@@ -95,25 +73,30 @@ static void widen_range(struct resize_range *range, uint32_t value)
 static void read_planned_setting(struct survey *survey, const struct weft_node_answer *answer,
                                  const char *name, struct resize_range *range)
 {
-    const struct weft_setting_row row = find_setting(answer->rows, name);
-    widen_range(range, MAX(parse_number(row.value), 1));
-    if (is_text(row.from, "flag") || is_text(row.from, "env"))
+    const struct weft_setting_row row = setting_rows_find(answer->rows, name);
+    widen_range(range, MAX(setting_rows_number(answer->rows, name), 1));
+    if (setting_rows_is_pinned(&row))
         add_name(&survey->pinned, answer->node);
 }
 
 static void read_settings(struct survey *survey, const struct weft_node_answer *answer)
 {
     struct resize_cluster *cluster = &survey->cluster;
-    const struct weft_text safety = find_setting(answer->rows, "sessions.safety").value;
+    const struct weft_text safety = setting_rows_find(answer->rows, "sessions.safety").value;
     cluster->nodes++;
     read_planned_setting(survey, answer, "writes.min_members", &cluster->min_members);
     read_planned_setting(survey, answer, "expect", &cluster->expect);
-    widen_range(&survey->replicas, parse_number(find_setting(answer->rows, "copies.number").value));
-    cluster->has_majority_sessions |= is_text(safety, "majority");
-    cluster->has_files |= find_setting(answer->rows, "topics.file").value.bytes > 0;
-    cluster->lacks_drain |= parse_number(find_setting(answer->rows, "drain.limit").value) == 0;
+    widen_range(&survey->replicas, setting_rows_number(answer->rows, "copies.number"));
+    cluster->has_majority_sessions |=
+        span_equal(span_of(safety.data, safety.bytes), span_text("majority"));
+    cluster->has_files |= setting_rows_find(answer->rows, "topics.file").value.bytes > 0;
+    cluster->lacks_drain |= setting_rows_number(answer->rows, "drain.limit") == 0;
     if (safety.bytes == 0)
         add_name(&survey->older, answer->node);
+    const struct weft_setting_row expect = setting_rows_find(answer->rows, "expect");
+    survey->has_shared_expect |= setting_rows_is_from(&expect, "shared");
+    survey->needs_files |= setting_rows_find(answer->rows, "shared.file").value.bytes == 0 ||
+                           setting_rows_number(answer->rows, "reload.interval") > 0;
 }
 
 /* A member that has started since a loss does not list the dead node, but expects it. */
@@ -158,6 +141,13 @@ static int read_answers(struct survey *survey, const struct weft_result *result,
     return EXIT_COMPLETE;
 }
 
+static bool supports_shared_expect(struct weft_text version)
+{
+    char text[VALUE_BYTES];
+    (void)snprintf(text, sizeof text, "%.*s", (int)version.bytes, version.data);
+    return strverscmp(text, "0.8") >= 0;
+}
+
 /* Lists the dead last, so that a node that dies meanwhile is counted twice instead of never. */
 static int read_cluster(const struct ctl *ctl, struct survey *survey)
 {
@@ -174,6 +164,8 @@ static int read_cluster(const struct ctl *ctl, struct survey *survey)
     for (struct weft_rows rows = members->rows; weft_next_member(&rows, &row);) {
         if (row.state == WEFT_MEMBER_DEAD)
             add_name(&survey->absent, row.name);
+        if (row.state != WEFT_MEMBER_DEAD && row.state != WEFT_MEMBER_LEFT)
+            survey->needs_files |= !supports_shared_expect(row.version);
     }
     survey->cluster.absent = (uint32_t)cJSON_GetArraySize(survey->absent.list);
     return EXIT_COMPLETE;
@@ -208,18 +200,40 @@ static cJSON *describe_recovery(const struct survey *survey)
         MAX(cluster->nodes / 2 + 1, 2), cluster->nodes == 1 ? ", and start one new node" : "");
 }
 
+/* Returns whether `weftctl cluster expect` is the way to change `expect`. With majority writes,
+ * the files must be edited anyway. */
+static bool shares_expect(const struct survey *survey)
+{
+    return survey->has_shared_expect ||
+           (!survey->needs_files && !resize_uses_majority(&survey->cluster));
+}
+
+static cJSON *describe_setting(const struct survey *survey, uint32_t quorum, uint32_t expect)
+{
+    if (shares_expect(survey) && quorum > 1)
+        return format_text("Set writes.min_members to %u on every node, and reload each (SIGHUP). "
+                           "Then run `weftctl cluster expect %u`.",
+                           quorum, expect);
+    if (shares_expect(survey))
+        return format_text("Run `weftctl cluster expect %u`.", expect);
+    if (quorum > 1)
+        return format_text("Set writes.min_members to %u and expect to %u on every node, and "
+                           "reload each (SIGHUP).",
+                           quorum, expect);
+    return format_text("Set expect to %u on every node, and reload each (SIGHUP).", expect);
+}
+
 static cJSON *describe_step(const struct survey *survey, const struct resize_step *step)
 {
     uint32_t quorum = step->after.min_members.highest, expect = step->after.expect.highest;
     const char *plural = step->count == 1 ? "" : "s";
     switch (step->action) {
     case RESIZE_SET:
-        if (!resize_uses_majority(&step->after))
-            return format_text("Set expect to %u on every node, and reload each (SIGHUP).", expect);
-        return format_text("Set writes.min_members to %u and expect to %u on every node, and "
-                           "reload each (SIGHUP).",
-                           quorum, expect);
+        return describe_setting(survey, quorum, expect);
     case RESIZE_START:
+        if (shares_expect(survey) && quorum == 1)
+            return format_text("Start %u new node%s with the same files as the others.",
+                               step->count, plural);
         return format_text("Start %u new node%s with writes.min_members %u and expect %u.",
                            step->count, plural, quorum, expect);
     case RESIZE_STOP:
@@ -268,6 +282,10 @@ static struct resize_step add_steps(cJSON *steps, const struct survey *survey, u
         cJSON_AddNumberToObject(row, "count", step.count);
         add_state(row, &step.after);
         cJSON_AddItemToObject(row, "text", describe_step(survey, &step));
+        if (step.action == RESIZE_SET && shares_expect(survey))
+            cJSON_AddItemToObject(
+                row, "command",
+                format_text("weftctl cluster expect %u", step.after.expect.highest));
         if (step.action == RESIZE_VERIFY || step.action == RESIZE_RECOVER)
             return step;
         cluster = step.after;

@@ -290,7 +290,7 @@ static void warn_unknown_directives(const struct config_change *change)
             (void)snprintf(location, sizeof location, "%s:%u: ", change->file, number);
         output_error_note("IGNORED",
                           "%sthe line `%.*s ..` is only a comment; directives are written `#+ keep "
-                          "SELECTOR ..` and `#+ jwt KID KEY`",
+                          "SELECTOR ..`, `#+ jwt KID KEY` and `#+ set expect N`",
                           location, (int)start.bytes, (const char *)start.data);
     }
 }

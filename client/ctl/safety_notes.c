@@ -210,9 +210,10 @@ static void print_low_expect(const struct weft_result *settings, bool includes_d
         unsigned long expect = strtoul(find_setting(answer.rows, "expect", value), NULL, 10);
         if ((expect > 1 || includes_default) && expect < settings->nodes_asked &&
             *find_setting(answer.rows, "topics.file", value) != '\0') {
-            PRINT_NOTE("expect is %lu with %u nodes; raise it, or a restart of all nodes can lose "
-                       "messages for durable sessions\n",
-                       expect, settings->nodes_asked);
+            PRINT_NOTE(
+                "expect is %lu with %u nodes; raise it, as with `weftctl cluster expect %u`, "
+                "or a restart of all nodes can lose messages for durable sessions\n",
+                expect, settings->nodes_asked, settings->nodes_asked);
             return;
         }
     }

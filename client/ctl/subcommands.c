@@ -8,6 +8,7 @@
 #include "client/ctl/cmd_config.h"
 #include "client/ctl/cmd_emit.h"
 #include "client/ctl/cmd_events.h"
+#include "client/ctl/cmd_expect.h"
 #include "client/ctl/cmd_filter.h"
 #include "client/ctl/cmd_handler.h"
 #include "client/ctl/cmd_history.h"
@@ -400,6 +401,9 @@ static const struct subcommand subcommands[] = {
     {"cluster", "plan", NULL, 0, 0, SUBCOMMAND_ACTION,
      "print the remaining steps to grow or shrink the cluster to N nodes", cmd_plan_help,
      cmd_plan_options, cmd_plan_run},
+    {"cluster", "expect", "N", 1, 1, SUBCOMMAND_ACTION,
+     "set the expected number of nodes on all of them, after a resize", cmd_expect_help, NULL,
+     cmd_expect_run},
     {"cluster", "backup", "FILE", 1, 1, SUBCOMMAND_ACTION,
      "save all topics, durable sessions and the shared configuration",
      "  weftctl cluster backup weft.backup --nodes 3\n"

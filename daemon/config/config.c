@@ -121,7 +121,8 @@ static const struct config_row rows[CONFIG_KEYS] = {
 
 #define CONFIG_OPEN_PERMISSIONS "{\"*\":[\"*\"]}"
 
-const char *const config_origin_names[CONFIG_ORIGINS] = {"default", "file", "env", "flag"};
+const char *const config_origin_names[CONFIG_ORIGINS] = {"default", "file", "shared", "env",
+                                                         "flag"};
 
 bool config_fail(struct config_error *error, const char *format, ...)
 {

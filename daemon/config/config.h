@@ -105,7 +105,8 @@ enum config_type {
       "Gossip addresses of up to 64 nodes, as `HOST[:7311]`. All addresses of a name are "         \
       "tried.")                                                                                    \
     X(EXPECT, "expect", NUMBER, mesh.expect, 1, 10000,                                             \
-      "Number of live members, including this node, required before the node is ready.")           \
+      "Number of live members, including this node, required before the node is ready. "           \
+      "`weftctl cluster expect` overrides the file's value on all nodes.")                         \
     X(EXPECT_STRICT, "expect_strict", SWITCH, mesh.expects_strictly, 0, 1,                         \
       "Keeps a node without data unready beyond `topics.wait`, until it has synchronized with a "  \
       "serving member or has met `expect` members.")                                               \
@@ -539,7 +540,15 @@ enum config_key {
         CONFIG_KEYS
 };
 
-enum config_origin { CONFIG_DEFAULT, CONFIG_FILE, CONFIG_ENV, CONFIG_FLAG, CONFIG_ORIGINS };
+/* In rising order of precedence. Only `expect` can come from the shared configuration. */
+enum config_origin {
+    CONFIG_DEFAULT,
+    CONFIG_FILE,
+    CONFIG_SHARED,
+    CONFIG_ENV,
+    CONFIG_FLAG,
+    CONFIG_ORIGINS
+};
 
 extern const char *const config_origin_names[CONFIG_ORIGINS];
 
@@ -595,7 +604,11 @@ struct config {
     enum logger_level log_level;
     uint64_t random_seed;
     enum config_origin origins[CONFIG_KEYS];
-    const char *file;                            /* NULL: none was read */
+    struct config_local_number {
+        uint32_t value;
+        enum config_origin origin;
+    } local_expect;   /* applies while the shared configuration has none */
+    const char *file; /* NULL: none was read */
     struct json_position positions[CONFIG_KEYS]; /* in the file, of the keys that it sets */
     char warnings[CONFIG_WARNINGS_MAX][CONFIG_WARNING_BYTES];
     unsigned warnings_count;

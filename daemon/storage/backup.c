@@ -23,6 +23,7 @@
 #include "daemon/storage/stale_lock.h"
 #include "daemon/storage/state_file.h"
 #include "daemon/storage/topics_file.h"
+#include "mesh/shared_config/shared_text.h"
 #include "proto/durable.h"
 #include "proto/topic_entry.h"
 
@@ -609,6 +610,17 @@ static bool collect_record(void *shard, struct span content)
     return true;
 }
 
+/* With too low a value, the restored cluster would serve before all shards are present. */
+static void report_shared_expect(struct pass *pass)
+{
+    uint32_t expect = shared_text_highest_expect(pass->shared.documents);
+    if (expect > 0 && expect != pass->shard.count)
+        add_report(pass,
+                   ". Its shared configuration expects %u nodes; for another number N, start all "
+                   "of them with --expect N, and run `weftctl cluster expect N`",
+                   expect);
+}
+
 /* Makes the first pass of a shard. The second one reports any damage. */
 static enum backup_result collect_shard(struct pass *pass)
 {
@@ -656,6 +668,7 @@ static enum backup_result restore_source(struct pass *pass, const struct config 
         add_report(pass, ", into:");
         for (int i = 0; i < TARGETS; i++)
             report_target(pass, &targets[i], targets[i].path);
+        report_shared_expect(pass);
     }
     return result;
 }

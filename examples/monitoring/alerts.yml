@@ -256,7 +256,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "the cluster has fewer nodes than expected"
-          todo: "Start the missing nodes, or lower expect on all nodes and reload, as `weftctl cluster plan --nodes N` describes."
+          todo: "Start the missing nodes, or run `weftctl cluster expect N`. With majority writes or without shared.file, follow `weftctl cluster plan --nodes N`."
 
       - alert: WeftExpectTooLow
         expr: max by (job) (weft_condition{name="expect-too-low"}) == 1
@@ -264,7 +264,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "the cluster has more nodes than expected"
-          todo: "Raise expect on all nodes and reload, as `weftctl cluster plan --nodes N` describes."
+          todo: "Run `weftctl cluster expect N`. With majority writes or without shared.file, follow `weftctl cluster plan --nodes N`."
 
       - alert: WeftAuthHandlerMissing
         expr: max by (job) (weft_condition{name="auth-handler-missing"}) == 1

@@ -300,11 +300,12 @@ static const struct condition_type types[] = {
      "remove NAME` for an absent node that is gone for good.",
      .holds = is_quorum_too_small},
     {"expect-too-high", "The cluster has fewer nodes than expected",
-     "Start the missing nodes, or lower expect on all nodes and reload, as `weftctl cluster plan "
-     "--nodes N` describes.",
+     "Start the missing nodes, or run `weftctl cluster expect N`. With majority writes or without "
+     "shared.file, follow `weftctl cluster plan --nodes N`.",
      .holds = is_expect_too_high, .quiet_ms = NODE_RESTART_MS},
     {"expect-too-low", "The cluster has more nodes than expected",
-     "Raise expect on all nodes and reload, as `weftctl cluster plan --nodes N` describes.",
+     "Run `weftctl cluster expect N`. With majority writes or without shared.file, follow `weftctl "
+     "cluster plan --nodes N`.",
      .holds = is_expect_too_low, .quiet_ms = NODE_RESTART_MS},
     {"auth-handler-missing", "An authentication handler is missing",
      "Start the handler's program, preferably on two nodes, or remove its step from auth.chain.",

@@ -12,6 +12,7 @@ enum {
     HASH_BYTES_MAX = 127,                  /* of libsodium */
     KEY_CHARACTERS = 40,                   /* 32 bytes in Z85 */
     ENTRY_BYTES_MAX = PATH_BYTES_MAX + 32, /* permission:selector */
+    EXPECT_MAX = 10000,                    /* as for the setting */
 };
 
 struct span shared_text_word(struct span *rest)
@@ -139,8 +140,42 @@ bool shared_text_token_key(struct span line, struct span *kid, struct span *key,
     return *error == NULL;
 }
 
+bool shared_text_expect(struct span line, uint32_t *expect, const char **error)
+{
+    uint64_t number = 0;
+    *error = NULL;
+    if (!span_equal(shared_text_word(&line), span_text("#+")) ||
+        !span_equal(shared_text_word(&line), span_text("set")) ||
+        !span_equal(shared_text_word(&line), span_text("expect")))
+        return false;
+    if (!amount_read(line, false, &number) || number == 0 || number > EXPECT_MAX)
+        *error = "expected #+ set expect N, with a number of nodes from 1 to 10000";
+    *expect = (uint32_t)number;
+    return *error == NULL;
+}
+
+uint32_t shared_text_highest_expect(struct span documents)
+{
+    struct shared_document document;
+    enum error wire = ERROR_OK;
+    uint32_t highest = 0, expect = 0;
+    const char *error;
+    while (schema_group_next(&shared_document_schema, &documents, &document, &wire)) {
+        struct shared_line line = {0};
+        while (shared_text_next(&document.text, &line)) {
+            if (shared_text_expect(line.whole, &expect, &error) && expect > highest)
+                highest = expect;
+        }
+    }
+    return highest;
+}
+
 bool shared_text_is_directive(struct span line)
 {
+    uint32_t expect = 0;
+    const char *error;
+    if (shared_text_expect(line, &expect, &error) || error != NULL)
+        return true;
     bool is_marked = span_equal(shared_text_word(&line), span_text("#+"));
     struct span name = shared_text_word(&line);
     return is_marked && (span_equal(name, span_text("keep")) || span_equal(name, span_text("jwt")));
@@ -263,10 +298,13 @@ static bool validate_line(const struct shared_line *line, uint32_t *permissions,
 {
     struct topic_rule rule;
     struct span kid, key;
+    uint32_t expect = 0;
     const char *why;
     switch (line->kind) {
     case SHARED_LINE_NOTHING:
         if (shared_text_rule(line->whole, &rule, &why) || why != NULL)
+            return why == NULL || set_error(error, why);
+        if (shared_text_expect(line->whole, &expect, &why) || why != NULL)
             return why == NULL || set_error(error, why);
         (void)shared_text_token_key(line->whole, &kid, &key, &why);
         return why == NULL || set_error(error, why);

@@ -50,7 +50,15 @@ bool shared_text_rule(struct span line, struct topic_rule *rule, const char **er
 bool shared_text_token_key(struct span line, struct span *kid, struct span *key,
                            const char **error);
 
-/* Returns whether the line is a directive that this version knows: `#+ keep` or `#+ jwt`. */
+/* Parses the cluster's size, `#+ set expect N`, with results as for shared_text_rule. */
+bool shared_text_expect(struct span line, uint32_t *expect, const char **error);
+
+/* Returns the highest `#+ set expect` in groups of struct shared_document, or 0 if they have none.
+ * In a conflict, the highest is the safe choice: it only delays a restart. */
+uint32_t shared_text_highest_expect(struct span documents);
+
+/* Returns whether the line is a directive that this version knows: `#+ keep`, `#+ jwt` or
+ * `#+ set expect`. */
 bool shared_text_is_directive(struct span line);
 
 /* Returns whether the line looks like a directive, but is ignored as a comment: `#+keep`, `#+ kep`,

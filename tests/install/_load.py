@@ -53,6 +53,11 @@ class Load:
                 self.parked[name] = self.rounds + 1
         asyncio.run(leave())
 
+    def stop(self):
+        self.check_progress()
+        self.is_over = True
+        self.running.result()
+
     def finish(self):
         async def resume(name, missing):
             async with self.client(name=name, expiry=3600) as device:
@@ -61,9 +66,8 @@ class Load:
                                        emitted=True, delivery=1)
                 await until(lambda: not missing, f"{name} receives all its messages")
 
-        self.check_progress()
-        self.is_over = True
-        self.running.result()
+        if not self.is_over:
+            self.stop()
         for name, first in self.parked.items():
             asyncio.run(resume(name, set(range(first, self.rounds))))
         queued = sum(self.rounds - first for first in self.parked.values())

@@ -154,6 +154,49 @@ def migration_and_rotation_fail_no_request(mesh):
     load.finish()
 
 
+def resizing_needs_no_edit_of_any_machine(mesh):
+    hosts = Hosts(mesh)
+    hosts.start(*hosts.first)
+    hosts.check_cluster()
+    load = Load(",".join(hosts.first), hosts.secrets / "server.key", hosts.secrets / "password")
+    load.park(*hosts.first)
+
+    def admin(command):
+        return run_shell(hosts.folder, f". prod/admin/env; {command}")
+
+    def check_size():
+        admin(f"weftctl -t {PATIENCE_S}s check cluster --nodes {len(hosts.nodes)} --strict")
+        step, = json.loads(admin(f"weftctl -t 30s -o json cluster plan --nodes "
+                                 f"{len(hosts.nodes)}"))["steps"]
+        check(step["action"] == "verify" and step["expect"] == len(hosts.nodes), f"{step}")
+
+    def set_size():
+        plan = json.loads(admin(f"weftctl -t 30s -o json cluster plan --nodes {len(hosts.nodes)}"))
+        admin(plan["steps"][0]["command"] + " -t 30s")
+        check_size()
+
+    def stop(*addresses):
+        for host in addresses:
+            hosts.nodes[host].signal(signal.SIGTERM)
+        for host in addresses:
+            check(hosts.nodes.pop(host).wait_exit(PATIENCE_S) == 0, f"{host} stops cleanly")
+
+    added = [hosts.runtime.add_host() for _ in range(2)]
+    hosts.install(*added)
+    hosts.start(*added)
+    hosts.check_cluster()
+    set_size()
+    load.park(*added)
+    stop(*added)
+    set_size()
+    load.stop()
+    stop(*hosts.first)
+    hosts.start(*reversed(hosts.first))
+    check_size()
+    load.finish()
+
+
 enter_own_network()
 run_tests([four_commands_start_a_secure_cluster_that_can_grow,
+           resizing_needs_no_edit_of_any_machine,
            migration_and_rotation_fail_no_request])

@@ -236,6 +236,20 @@ Test(shared_text, rules_for_messages_are_comments)
     cr_assert_null(fault, "of a later version");
 }
 
+Test(shared_text, expect_is_a_directive_with_one_number)
+{
+    static const char *const invalid[] = {"#+ set expect", "#+ set expect 0", "#+ set expect 10001",
+                                          "#+ set expect 3 4", "#+ set expect 4294967299"};
+    uint32_t nodes = 0;
+    const char *fault;
+    cr_assert(shared_text_expect(span_text("#+ set  expect 5"), &nodes, &fault) && nodes == 5);
+    for (size_t i = 0; i < sizeof invalid / sizeof invalid[0]; i++) {
+        cr_assert_not(shared_text_expect(span_text(invalid[i]), &nodes, &fault), "%s", invalid[i]);
+        cr_assert(fault != NULL && shared_text_is_directive(span_text(invalid[i])));
+    }
+    cr_assert(shared_text_is_unknown_directive(span_text("#+ set later 5")));
+}
+
 Test(shared_text, keys_of_tokens_are_comments)
 {
     struct span kid, key;
