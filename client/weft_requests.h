@@ -68,6 +68,11 @@ struct weft_part {
  * `part`. It is empty for an unnamed session, and if the caller lacks view_session. */
 WEFT_EXPORT struct weft_text weft_part_name(const struct weft_client *client);
 
+/* Returns the principal of the part's session, inside the callback `part`. Unlike the name, the
+ * client cannot choose it. It is empty for an anonymous session, and if the caller lacks
+ * view_session. */
+WEFT_EXPORT struct weft_text weft_part_principal(const struct weft_client *client);
+
 /* The end of the request. */
 struct weft_end {
     enum weft_error outcome; /* WEFT_OK: there was a part for every session that got the request.

@@ -110,6 +110,7 @@ static const struct notice_form forms[] = {
 #define NOTICES_MESSAGES_ABANDONED                                                                 \
     .texts = {"principal"}, .values = {NULL, NULL, "messages"}, .is_rate_limited = true
 #define NOTICES_MESSAGES_DENIED .texts = {"principal", "path"}, .is_rate_limited = true
+#define NOTICES_RECIPIENT_DENIED .texts = {"principal", "path", "why"}, .is_rate_limited = true
 #define NOTICES_MESSAGES_LEFT_BEHIND .values = {NULL, NULL, "messages"}, .is_rate_limited = true
 #define NOTICES_TOPICS_OUTDATED .values = {"entries"}
 #define NOTICES_GRANTS_SUSPENDED .values = {"members", "min_members"}
@@ -195,6 +196,7 @@ static bool has_session(enum mesh_notice_code code)
     case NOTICE_RETAIN_FAILED:
     case NOTICE_MESSAGES_ABANDONED:
     case NOTICE_MESSAGES_DENIED:
+    case NOTICE_RECIPIENT_DENIED:
     case NOTICE_MESSAGES_LEFT_BEHIND:
     case NOTICE_COMMAND_FORGOTTEN:
     case NOTICE_HINTS_DROPPED:

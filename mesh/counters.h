@@ -138,6 +138,7 @@
     X(requests_unhandled, "Requests that ended with UNHANDLED.")                                   \
     X(requests_no_such_session, "Requests that ended with NO_SUCH_SESSION.")                       \
     X(requests_denied, "Requests that ended with DENIED.")                                         \
+    X(request_recipients_denied, "Requests withheld from a session that lacks read_topic.")        \
     X(requests_overloaded, "Requests that ended with OVERLOADED.")                                 \
     X(requests_handler_lost, "Requests that ended with HANDLER_LOST.")                             \
     X(requests_timeout, "Requests that ended with TIMEOUT.")                                       \

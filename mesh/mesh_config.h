@@ -155,6 +155,7 @@ struct mesh_config {
     uint32_t copies_number;      /* replicas of each session: 0 to 3 */
     bool sessions_need_majority; /* sessions.safety: min_members nodes store each named session */
     uint32_t request_timeout_ms; /* when the caller names none */
+    bool requests_require_read;  /* recipients need read_topic on all paths: request_access.h */
     uint32_t direct_collect_max; /* members; a larger cluster uses collector.h */
     uint32_t topic_ring_bytes;   /* for tests; 0: eight of the largest messages */
     uint32_t emit_window;        /* emitted messages that await acknowledgement */

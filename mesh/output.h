@@ -504,6 +504,12 @@ static inline const char *mesh_denial_text(uint64_t denial)
       "A message was discarded because its session has lost read_topic for the path, while it "    \
       "was queued or with a role that the node lacks. At most once per minute for each tenant.",   \
       "if the change of permissions was a mistake, revert it and resend the messages")             \
+    /* texts: principal, path, why; values: session */                                             \
+    X(RECIPIENT_DENIED, warn, "recipient-denied", "principal path why session name address",       \
+      "A request was withheld from a session that lacks read_topic for the path, which "           \
+      "`mqtt.requests` or `requests.require_read` protects. At most once per minute for each "     \
+      "set of roles.",                                                                             \
+      "if the session is meant to receive these requests, give its role read for the path")        \
     /* values: session, messages */                                                                \
     X(MESSAGES_LEFT_BEHIND, info, "messages-left-behind", "messages session",                      \
       "A session left while this node was routing its messages. A crash now can lose those for "   \

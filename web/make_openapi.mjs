@@ -144,6 +144,7 @@ const SCHEMAS = {
         revision: number('The stored revision, which is higher.') }),
     Part: object({ session: text('The responding session.'), value: anything,
         name: text('Its name, such as an MQTT client identifier. Needs view_session.'),
+        principal: text('Its principal, unless it is anonymous. Needs view_session.'),
         type: text('binary: the value is in base64.'), error: ref('Reason'),
         headers: responseHeaders }, ['session']),
     Rule: object({ selector: text('The paths that the rule covers.'),

@@ -192,13 +192,14 @@ static const struct output_view part_view = {
     OUTPUT_COLUMNS(part_columns),
 };
 
-/* Tables also show the name. Scripts rely on the columns of CSV, so those stay as they are. */
+/* Tables also show who answered. Scripts rely on the columns of CSV, so those stay as they are. */
 static const struct output_column named_part_columns[] = {
     {"session", "SESSION", NULL, OUTPUT_TEXT, false},
     {"outcome", "OUTCOME", NULL, OUTPUT_STATE, false},
     {"type", "TYPE", NULL, OUTPUT_TEXT, true},
     {"value", "VALUE", NULL, OUTPUT_TEXT, false},
     {"name", "NAME", NULL, OUTPUT_TEXT, false},
+    {"principal", "PRINCIPAL", NULL, OUTPUT_TEXT, false},
     {"message", "MESSAGE", NULL, OUTPUT_TEXT, false},
 };
 static const struct output_view named_part_view = {
@@ -217,6 +218,8 @@ static void on_part(struct weft_client *client, const struct weft_part *part, vo
     values_add_text(line, "message", part->message);
     if (weft_part_name(client).bytes > 0)
         values_add_text(line, "name", weft_part_name(client));
+    if (weft_part_principal(client).bytes > 0)
+        values_add_text(line, "principal", weft_part_principal(client));
     add_headers(line, client);
     (void)output_stream(&stream->ctl->output, line,
                         stream->ctl->output.format == OUTPUT_CSV ? &part_view : &named_part_view);

@@ -76,6 +76,13 @@ static bool hash_permissions(struct weft_rows status, struct span name, uint64_t
     return *hash != 0;
 }
 
+static void append_name(char names[NAMES_BYTES], struct weft_text node)
+{
+    size_t used = strlen(names);
+    (void)snprintf(names + used, NAMES_BYTES - used, "%s%.*s", used == 0 ? "" : ", ",
+                   (int)node.bytes, node.data);
+}
+
 /* Names the nodes whose value differs from that of the first node, in the order of their names. */
 static void print_difference(const struct weft_result *result, struct span name, setting_fn *read)
 {
@@ -90,9 +97,7 @@ static void print_difference(const struct weft_result *result, struct span name,
             first = answer.node;
             expected = hash;
         } else if (hash != expected) {
-            size_t used = strlen(others);
-            (void)snprintf(others + used, sizeof others - used, "%s%.*s", used == 0 ? "" : ", ",
-                           (int)answer.node.bytes, answer.node.data);
+            append_name(others, answer.node);
         }
     }
     if (others[0] != '\0')
@@ -110,12 +115,10 @@ static bool print_lacking(const struct weft_result *settings, const char *name,
     char lacking[NAMES_BYTES] = "", value[VALUE_BYTES];
     bool is_used = false;
     while (coverage_next(settings, &answer)) {
-        size_t used = strlen(lacking);
         if (*find_setting(answer.rows, name, value) != '\0')
             is_used = true;
         else if (answer.error == WEFT_OK)
-            (void)snprintf(lacking + used, sizeof lacking - used, "%s%.*s", used == 0 ? "" : ", ",
-                           (int)answer.node.bytes, answer.node.data);
+            append_name(lacking, answer.node);
     }
     if (!is_used || lacking[0] == '\0')
         return false;
@@ -128,6 +131,34 @@ static void print_unequal(const struct weft_result *settings, const char *name,
 {
     if (!print_lacking(settings, name, consequence))
         print_difference(settings, span_text(name), hash_setting);
+}
+
+/* Names the nodes on which a session without `read` receives requests that the settings are meant
+ * to protect. The releases that do not know requests.require_read check only MQTT clients. */
+static void print_unprotected(const struct weft_result *settings)
+{
+    struct weft_node_answer answer = {0};
+    char older[NAMES_BYTES] = "", off[NAMES_BYTES] = "", value[VALUE_BYTES];
+    bool is_required = false, has_devices = false;
+    while (coverage_next(settings, &answer)) {
+        if (answer.error != WEFT_OK)
+            continue;
+        has_devices |= *find_setting(answer.rows, "mqtt.requests", value) != '\0';
+        if (strcmp(find_setting(answer.rows, "requests.require_read", value), "true") == 0)
+            is_required = true;
+        else
+            append_name(value[0] == '\0' ? older : off, answer.node);
+    }
+    if (is_required && off[0] != '\0')
+        output_error_note("note",
+                          "requests.require_read is off on %s, so sessions there receive requests "
+                          "on paths that they may not read",
+                          off);
+    if ((is_required || has_devices) && older[0] != '\0')
+        output_error_note("note",
+                          "recipients of requests do not need the permission read on %s, despite "
+                          "%s; upgrade to 0.8.0 or later",
+                          older, is_required ? "requests.require_read" : "mqtt.requests");
 }
 
 static void widen_range(struct range *range, const char *value)
@@ -247,13 +278,15 @@ const char *safety_notes_print(const struct ctl *ctl, const struct weft_result *
                       "weftctl: warning: writes.min_members %u is no majority of %u nodes\n",
                       lowest, members);
     print_difference(status, span_text("permissions"), hash_permissions);
+    const struct weft_result *settings = weft_settings_wait(ctl->client, NULL, ctl->timeout_ms);
+    print_unprotected(settings);
     if (members == 1 && highest <= 1)
         return NULL;
-    const struct weft_result *settings = weft_settings_wait(ctl->client, NULL, ctl->timeout_ms);
     for (struct span rest = span_text(equal_settings); rest.bytes > 0;)
         print_difference(settings, span_split(&rest, ','), hash_setting);
     print_unequal(settings, "mqtt.requests",
-                  "MQTT clients there receive no requests, and publishers can pose as callers");
+                  "MQTT clients there receive no requests, publishers can pose as callers, and "
+                  "other clients need no permission to receive those requests");
     print_unequal(settings, "mqtt.calls", "MQTT clients there cannot call handlers");
     bool is_strict = ctl_flag(ctl, FLAG_STRICT) != NULL;
     print_low_expect(settings, is_strict);

@@ -149,8 +149,8 @@ struct weft_client {
     struct config_versions config_versions;
     struct result_coverage coverage;
     struct wait_result wait_result;
-    bool *is_gone;         /* set by teardown_release for a running *_wait call; NULL: none */
-    struct span part_name; /* during the callback for a part */
+    bool *is_gone; /* set by teardown_release for a running *_wait call; NULL: none */
+    struct span part_name, part_principal; /* during the callback for a part */
 };
 
 /* Returns whether a message queued now reaches the current session, perhaps only after a resume. */

@@ -242,6 +242,7 @@ bool config_is_reloadable(enum config_key key)
            key == CONFIG_RELOAD_INTERVAL || key == CONFIG_QUOTAS || key == CONFIG_TOPICS_QUOTAS ||
            key == CONFIG_INBOX_OVERFLOW || key == CONFIG_SESSIONS_SAFETY ||
            key == CONFIG_MQTT_CIPHERS || key == CONFIG_DORMANT_AFTER ||
+           key == CONFIG_REQUIRE_READ ||
            (key >= CONFIG_MQTT_WEBSOCKET && key <= CONFIG_MQTT_PAYLOADS) ||
            (key >= CONFIG_REBALANCE_AUTO && key <= CONFIG_REBALANCE_EXCLUDE) ||
            strncmp(rows[key].name, "rooms.", 6) == 0;

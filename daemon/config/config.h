@@ -314,6 +314,10 @@ enum config_type {
       SETTING_IN_FLIGHT_MAX,                                                                       \
       "Maximum requests in flight from all callers on this node. Further ones fail with "          \
       "`OVERLOADED`.")                                                                             \
+    X(REQUIRE_READ, "requests.require_read", SWITCH, mesh.requests_require_read, 0, 1,             \
+      "A session receives a request to its ID or to a filter only if it may read the path, and "   \
+      "is otherwise hidden from callers without `view_session`. This always applies on the paths " \
+      "of `mqtt.requests`. Set it equally on all nodes.")                                          \
     X(SYNC_GRACE, "requests.sync_grace", DURATION, mesh.sync_grace_ms, 0, 60000,                   \
       "Deprecated and without effect, because no session opens before the node has "               \
       "synchronized. Files that set it remain valid.")                                             \
@@ -458,7 +462,7 @@ enum config_type {
       "header.")                                                                                   \
     X(MQTT_REQUESTS, "mqtt.requests", LIST_OF, mqtt_requests, 0, 4095,                             \
       "Selectors of the paths on which requests reach MQTT 5 clients. MQTT clients receive no "    \
-      "other messages there.")                                                                     \
+      "other messages there, and every recipient needs `read`, whatever its protocol.")            \
     X(MQTT_CALLS, "mqtt.calls", LIST_OF, mqtt_calls, 0, 4095,                                      \
       "Selectors of the topics on which a PUBLISH with a Response Topic calls a handler.")         \
     X(MQTT_WEBSOCKET, "mqtt.websocket", SWITCH, mqtt_websocket, 0, 1,                              \

@@ -384,6 +384,8 @@ void api_routes_collect_part(struct api_parts *parts, const struct message *mess
     api_values_add_session(out, "session", part.session);
     if (part.name.bytes > 0)
         json_write_text(out, "name", part.name);
+    if (part.principal.bytes > 0)
+        json_write_text(out, "principal", part.principal);
     bool may_have_run = error_may_have_run(part.outcome);
     if (part.outcome == ERROR_OK &&
         out->bytes - parts->headers_bytes + message->body.bytes > PARTS_BYTES_MAX)

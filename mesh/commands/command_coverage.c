@@ -70,10 +70,12 @@ void command_coverage_report(const struct commands *commands, const struct comma
 
 /* A request has no further round, because it must not be delivered twice. So only sessions with
  * handlers count as moving; otherwise every reconnecting device would make requests fail. */
-void command_coverage_of_request(void *self, const struct filter *filter, struct spread *spread)
+void command_coverage_of_request(void *self, const struct filter *filter, struct span scope,
+                                 struct spread *spread)
 {
     struct commands *commands = self;
-    struct stranded_command stranded = {.filter = filter, .replicas_max = REQUEST_REPLICAS_MAX};
+    struct stranded_command stranded = {
+        .filter = filter, .scope = scope, .replicas_max = REQUEST_REPLICAS_MAX};
     uint64_t left_ns = commands->failover->handler_left_ns;
     failover_match_stranded(commands->failover, &stranded);
     spread->gaps =

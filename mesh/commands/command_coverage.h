@@ -17,7 +17,8 @@ struct filter;
 struct spread;
 
 /* Fills in `gaps` and `departed_ms` for a request to a filter. `self` is the struct commands. */
-void command_coverage_of_request(void *self, const struct filter *filter, struct spread *spread);
+void command_coverage_of_request(void *self, const struct filter *filter, struct span scope,
+                                 struct spread *spread);
 
 /* Returns the absent node whose sessions a command has missed, and adds the gap that only the
  * coordinator reports. Returns NULL if there is none, or if this node does not know its name. */

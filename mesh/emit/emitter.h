@@ -68,7 +68,8 @@ void emitter_goodbye_queued(struct emitter *emitter, const struct session *sessi
 /* Frees all state of a session. Its groups' messages go to other members. */
 void emitter_session_ended(struct emitter *emitter, struct session *session);
 
-/* Returns whether the session may read the path, and subscribes to it outside of groups. */
+/* Returns whether the session subscribes to the path outside of groups. The caller must check that
+ * it may read the path. */
 bool emitter_is_subscribed(struct emitter *emitter, const struct session *session,
                            struct span path);
 

@@ -712,7 +712,7 @@ void failover_match_stranded(struct failover *failover, struct stranded_command 
     while (!failover->env.sessions->is_ready && command->replicas_max == 0 &&
            (command->gaps & RESULT_GAP_SETTLING) == 0 &&
            session_replicas_next_own(failover, &cursor, &closed, &(uint64_t){0})) {
-        if (session_snapshot_matches(failover, &closed, command->filter, &command->budget))
+        if (session_snapshot_matches(failover, &closed, command))
             command->gaps |= RESULT_GAP_SETTLING;
     }
     while ((arrival = records_next(failover->arrivals->records, arrival)) != NULL) {
@@ -725,7 +725,7 @@ void failover_match_stranded(struct failover *failover, struct stranded_command 
             (arrival->queried_ns == 0 && peers_find(failover->env.peers, arrival->owner) != NULL))
             continue;
         struct session_record record = read_best(failover, arrival);
-        if (!session_snapshot_matches(failover, &record, command->filter, &command->budget))
+        if (!session_snapshot_matches(failover, &record, command))
             continue;
         if (command->to_edit == NULL && session_snapshot_is_revoked(&record, command))
             drop_arrival(failover, arrival); /* its client reconnects, and finds no replica */

@@ -56,6 +56,7 @@ void failover_follow(struct failover *failover, struct session *session);
 /* What a command by filter does with the sessions of lost nodes, which exist only as replicas. */
 struct stranded_command {
     const struct filter *filter;
+    struct span scope; /* of a request: only sessions within it match (request_access.h) */
     struct filter_budget budget;
     uint32_t replicas, replicas_max; /* tested so far; beyond a maximum above 0, all match */
     /* If not NULL, it receives the matches, for session_replicas_edit. */

@@ -445,7 +445,7 @@ static void list_stranded(struct failover *failover, struct session_replica *rep
     if (replica->arrived <= command->to_edit->arrived_after)
         return;
     const struct session_record record = read_replica(replica);
-    if (!session_snapshot_matches(failover, &record, command->filter, &command->budget))
+    if (!session_snapshot_matches(failover, &record, command))
         return;
     bool is_newest = awaits_client(failover, replica);
     bool is_listed = !command->budget.is_spent && !(command->is_pinned && is_newest) &&
@@ -464,7 +464,7 @@ static void match_stranded(struct failover *failover, struct session_replica *re
     if (!is_newest && !command->revokes)
         return;
     const struct session_record record = read_replica(replica);
-    if (!session_snapshot_matches(failover, &record, command->filter, &command->budget))
+    if (!session_snapshot_matches(failover, &record, command))
         return;
     bool is_closed = command->closes && is_newest && !command->budget.is_spent;
     if (is_closed)

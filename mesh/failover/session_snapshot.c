@@ -2,6 +2,7 @@
 #include "mesh/failover/session_snapshot.h"
 
 #include "mesh/emit/subscriptions/emit_subscriptions.h"
+#include "mesh/service_base/request_access.h"
 #include "mesh/sessions/reauth.h"
 #include "mesh/sessions/restoration.h"
 #include "mesh/sessions/session_import.h"
@@ -186,9 +187,10 @@ bool session_snapshot_is_revoked(const struct session_record *record,
 }
 
 bool session_snapshot_matches(struct failover *failover, const struct session_record *record,
-                              const struct filter *filter, struct filter_budget *budget)
+                              struct stranded_command *command)
 {
     struct memory *memory = &failover->env.context->memory;
+    struct filter_budget *budget = &command->budget;
     struct properties properties = {0};
     struct property_set set;
     if (session_import_read(record, &set) != ERROR_OK ||
@@ -196,7 +198,10 @@ bool session_snapshot_matches(struct failover *failover, const struct session_re
         budget->is_spent = true;
         return true;
     }
-    bool matches = filter_matches(filter, properties.subject, budget) || budget->is_spent;
+    bool matches =
+        (filter_matches(command->filter, properties.subject, budget) &&
+         request_access_is_visible(&failover->env, command->scope, properties.subject)) ||
+        budget->is_spent;
     properties_clear(&properties, memory);
     return matches;
 }

@@ -34,10 +34,10 @@ bool session_snapshot_is_expired(const struct context *context,
 bool session_snapshot_is_revoked(const struct session_record *record,
                                  const struct stranded_command *command);
 
-/* Returns whether the session matches a filter. Without the budget or the memory to decide,
- * returns true and leaves the budget spent. */
+/* Returns whether the session matches the command's filter and scope. Without the budget or the
+ * memory to decide, returns true and leaves the budget spent. */
 bool session_snapshot_matches(struct failover *failover, const struct session_record *record,
-                              const struct filter *filter, struct filter_budget *budget);
+                              struct stranded_command *command);
 
 /* Subscribes an open session to the record's selectors that it lacks. One beyond a limit is
  * skipped, and its client subscribes again. `applied` is the record from which the session has

@@ -129,6 +129,13 @@ static inline struct span subject_value(const struct subject *subject,
     return span_of((const uint8_t *)subject + entry->at, entry->value_bytes);
 }
 
+/* Returns the value of a fixed key; empty if it is absent, or the subject is NULL. */
+static inline struct span subject_fixed_value(const struct subject *subject, enum key key)
+{
+    const struct subject_entry *entry = subject == NULL ? NULL : subject_fixed(subject, key);
+    return entry == NULL ? span_of(NULL, 0) : subject_value(subject, entry);
+}
+
 /* Returns a hash that is used only within this process. Clients can make values collide; that makes
  * tests of their own session slightly slower. */
 uint32_t subject_hash(struct span bytes);

@@ -420,6 +420,7 @@ void services_permissions_changed(struct services *services, struct session *ses
     missing_topics_review(&services->requests);
     emitter_permissions_changed(services->emitter, session);
     registrations_permissions_changed(&services->requests, session);
+    request_recovery_permissions(&services->requests, session);
     listeners_permissions_changed(&services->events, session);
     room_members_permissions_changed(&services->presence, session);
     room_watchers_permissions_changed(&services->presence, session);

@@ -1,7 +1,11 @@
 #include "mesh/requests/direct_target.h"
 
+#include "mesh/service_base/request_access.h"
 #include "mesh/session_timeouts.h"
+#include "mesh/sessions/client_events.h"
+#include "mesh/sessions/session_table.h"
 #include "mesh/sessions/session_terms.h"
+#include "proto/hash.h"
 
 enum {
     MQTT_VERSION_WITH_PROPERTIES = 5,
@@ -64,7 +68,7 @@ static enum error check_device(const struct requests *requests, const struct ses
     if (session->terms->mqtt_version < MQTT_VERSION_WITH_PROPERTIES)
         return explain_unhandled(text, "the device needs MQTT 5 to receive requests on ", path);
     if (!requests->is_subscribed(requests->emitter, session, path))
-        return explain_unhandled(text, "the device is not subscribed to, or may not read, ", path);
+        return explain_unhandled(text, "the device is not subscribed to ", path);
     if (direct_target_is_leaving(requests, session)) {
         strbuf_start(text, "the device is moving to another node; try again");
         return ERROR_OFFLINE;
@@ -72,9 +76,46 @@ static enum error check_device(const struct requests *requests, const struct ses
     return ERROR_OK;
 }
 
+/* Counts and logs a session that may not read the path, if it would otherwise get the request. The
+ * limit is per set of roles, because a fleet of devices has a principal each. Devices that
+ * subscribe with a wildcard must not hide a client that has registered for another tenant's
+ * path. */
+static void report_denied(struct requests *requests, const struct session *session,
+                          struct span path)
+{
+    struct context *context = requests->env.context;
+    struct strbuf why;
+    bool has_handler =
+        local_handlers_find(requests->local_handlers, session->slot, HANDLER_DIRECT, path) != NULL;
+    if (!has_handler && !(is_device(session) && direct_target_is_for_devices(requests, path) &&
+                          requests->is_subscribed(requests->emitter, session, path)))
+        return;
+    count(context, COUNTER_request_recipients_denied);
+    uint64_t source = hash_fnv1a(HASH_FNV1A_SEED + has_handler,
+                                 properties_fixed(&session->properties, KEY_ROLES));
+    if (!log_limiter_admit(&requests->denied_recipients, source | 1, context->now_ns))
+        return;
+    (void)sessions_format_denied(requests->env.sessions, session, PERMISSION_READ_TOPIC, path,
+                                 &why);
+    client_events_log(requests->env.sessions, session, NOTICE_RECIPIENT_DENIED,
+                      (uint64_t[4]){session->id.instance, session->id.serial},
+                      (struct span[3]){session_table_principal(session), path, strbuf_span(&why)});
+}
+
+bool direct_target_authorize(struct requests *requests, const struct session *session,
+                             struct span path)
+{
+    if (request_access_may_receive(&requests->env, session, path))
+        return true;
+    report_denied(requests, session, path);
+    return false;
+}
+
 enum error direct_target_find(struct requests *requests, const struct session *session,
                               struct span path, struct local_handler **handler, struct strbuf *text)
 {
+    if (!direct_target_authorize(requests, session, path))
+        return explain_unhandled(text, "the session lacks the permission read_topic for ", path);
     *handler = local_handlers_find(requests->local_handlers, session->slot, HANDLER_DIRECT, path);
     if (*handler != NULL)
         return ERROR_OK;
@@ -82,4 +123,33 @@ enum error direct_target_find(struct requests *requests, const struct session *s
         return explain_unhandled(text, "the session does not listen on ", path);
     *handler = &requests->device_handler;
     return check_device(requests, session, path, text);
+}
+
+bool direct_target_is_hidden(const struct requests *requests, const struct inflight *inflight,
+                             const struct payload *payload, const struct session *session)
+{
+    const struct service_env *env = &requests->env;
+    const struct inflight_end *caller = &inflight->ends[INFLIGHT_CALLER];
+    if (request_access_may_receive(env, session, payload->path))
+        return false;
+    if (caller->end_type != INFLIGHT_AT_SESSION)
+        return request_access_scope(env, payload->path, payload->properties).bytes > 0;
+    return !sessions_is_permitted(env->sessions, sessions_at(env->sessions, caller->slot),
+                                  PERMISSION_VIEW_SESSION, (struct span){0});
+}
+
+void direct_target_hide(struct requests *requests, struct span scope, struct matching *matching,
+                        struct spread *spread)
+{
+    uint32_t kept = 0;
+    if (scope.bytes == 0)
+        return;
+    for (uint32_t i = 0; i < matching->count; i++) {
+        const struct session *session = sessions_find(requests->env.sessions, matching->ids[i]);
+        if (direct_target_authorize(requests, session, scope))
+            matching->ids[kept++] = matching->ids[i];
+    }
+    matching->count = kept;
+    if (request_access_is_undecided(&requests->env, scope))
+        spread->gaps |= RESULT_GAP_SETTLING;
 }

@@ -1,7 +1,8 @@
 /* direct_target.h - decides whether a local session can receive a request that is addressed to it.
  *
  * A native client must have registered the path. An MQTT device registers nothing: on the paths of
- * mqtt.requests, its subscription counts instead, and its front end translates the request. */
+ * mqtt.requests, its subscription counts instead, and its front end translates the request. Both
+ * may also need a permission (request_access.h). */
 #ifndef WEFT_MESH_REQUESTS_DIRECT_TARGET_H
 #define WEFT_MESH_REQUESTS_DIRECT_TARGET_H
 
@@ -12,6 +13,19 @@
 enum error direct_target_find(struct requests *requests, const struct session *session,
                               struct span path, struct local_handler **handler,
                               struct strbuf *text);
+
+/* Returns whether the session has the permission to receive the request, and logs a refusal. */
+bool direct_target_authorize(struct requests *requests, const struct session *session,
+                             struct span path);
+
+/* Returns whether the session must look absent to the caller of a request to its ID. */
+bool direct_target_is_hidden(const struct requests *requests, const struct inflight *inflight,
+                             const struct payload *payload, const struct session *session);
+
+/* Removes the sessions outside of the scope from a filter's matches. Adds a gap to `spread` if this
+ * node cannot know at present which those are. O(matches), unless the scope is empty. */
+void direct_target_hide(struct requests *requests, struct span scope, struct matching *matching,
+                        struct spread *spread);
 
 /* Returns whether a device must begin no more requests or calls, because a drain or a rebalancing
  * round has waited in vain for a gap between them. */

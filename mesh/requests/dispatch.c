@@ -378,7 +378,7 @@ struct reclaimed *dispatch_reclaim_session(struct context *context, struct send_
     struct message message;
     while (send_queue_waiting_next(queue, &walk, &message)) {
         if (message.kind != KIND_COMMAND && is_reclaimable(queue, &walk, &message) &&
-            (predicate == NULL || predicate(user, message.correlation)) &&
+            (predicate == NULL || predicate(user, &message)) &&
             append_unpacked(context, &wanted, &message))
             send_queue_waiting_replace_this(queue, &walk, message.correlation, KIND_CANCEL);
     }

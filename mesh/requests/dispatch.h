@@ -81,8 +81,8 @@ struct reclaimed {
  * memory a message is dropped as if sent. O(queued); copies nothing if there are none. */
 struct reclaimed *dispatch_reclaim_link(struct context *context, struct send_queue *queue);
 
-/* Returns whether to reclaim the request, or the pack, that starts with this number. */
-typedef bool reclaim_predicate(void *user, uint64_t number);
+/* Returns whether to reclaim a queued request or pack. */
+typedef bool reclaim_predicate(void *user, const struct message *message);
 
 /* Removes the REQUESTs that `predicate` selects (NULL: all) from a session's queue, in order, and
  * replaces each by a CANCEL. Without memory a request stays and is sent. */

@@ -10,6 +10,7 @@
 #include "mesh/base/blake2b.h"
 #include "mesh/queue/outbox.h"
 #include "mesh/requests/affinity.h"
+#include "mesh/service_base/request_access.h"
 #include "mesh/session_timeouts.h"
 #include "mesh/sessions/session_table.h"
 #include "mesh/sessions/session_terms.h"
@@ -244,7 +245,9 @@ static void announce_direct_as(struct moving_handlers *moving, struct session *s
     const struct local_handler *at = NULL;
     uint8_t digest[DIGEST_BYTES];
     while ((at = local_handlers_next_of(moving->local, session->slot, at)) != NULL) {
-        if (at->kind != HANDLER_DIRECT)
+        /* A request that waited for a session without the permission would reveal it. */
+        if (at->kind != HANDLER_DIRECT ||
+            !request_access_may_receive(moving->env, session, local_handlers_path(at)))
             continue;
         session->leaving.is_direct_announced = true;
         (void)publish_entry(moving, session, KIND_MOVING_DIRECT,

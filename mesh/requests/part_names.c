@@ -1,17 +1,18 @@
 #include "mesh/requests/part_names.h"
 
-#include "mesh/sessions/session_terms.h"
+#include "mesh/filter/subject.h"
 #include "proto/reader.h"
 
 enum {
     NAMES_FIRST = 64,
-    GROUP_BYTES_MAX = SESSION_NAME_BYTES_MAX + 64, /* with the ID, the tags and the lengths */
+    /* with the ID, the tags and the lengths */
+    GROUP_BYTES_MAX = SESSION_NAME_BYTES_MAX + PRINCIPAL_BYTES_MAX + 64,
 };
 
 struct part_name {
     struct session_id session;
-    uint8_t *text;
-    size_t bytes;
+    uint8_t *text; /* the name, then the principal */
+    uint32_t bytes, name_bytes;
 };
 
 void part_names_init(struct part_names *names, const struct service_env *env)
@@ -39,22 +40,33 @@ void part_names_release(struct part_names *names)
     part_names_init(names, names->env);
 }
 
-void part_names_add(struct part_names *names, struct session_id session, struct span name)
+struct part part_names_of(struct session_id session, const struct subject *subject)
+{
+    return (struct part){.session = session,
+                         .name = subject_fixed_value(subject, KEY_NAME),
+                         .principal = subject_fixed_value(subject, KEY_PRINCIPAL)};
+}
+
+void part_names_add(struct part_names *names, const struct part *part)
 {
     struct memory *memory = &names->env->context->memory;
+    struct hashmap_key key = hashmap_key_of_id(part->session);
     bool is_full = names->count == PART_NAMES_MAX;
     uint32_t at = is_full ? names->oldest : names->count;
-    if (names->users == 0 || name.bytes == 0 ||
-        hashmap_get(&names->by_session, hashmap_key_of_id(session)) != HASHMAP_NONE)
+    size_t bytes = part->name.bytes + part->principal.bytes;
+    struct writer writer;
+    if (names->users == 0 || bytes == 0 || hashmap_get(&names->by_session, key) != HASHMAP_NONE)
         return;
     if (!MEMORY_GROW(memory, MEMORY_QUEUES, names->all, at, &names->capacity, NAMES_FIRST))
         return;
-    uint8_t *text = memory_new(memory, MEMORY_QUEUES, name.bytes);
-    if (text == NULL || !hashmap_put(&names->by_session, hashmap_key_of_id(session), at)) {
-        memory_free(memory, MEMORY_QUEUES, text, name.bytes);
+    uint8_t *text = memory_new(memory, MEMORY_QUEUES, bytes);
+    if (text == NULL || !hashmap_put(&names->by_session, key, at)) {
+        memory_free(memory, MEMORY_QUEUES, text, bytes);
         return;
     }
-    memcpy(text, name.data, name.bytes);
+    writer_init(&writer, text, bytes);
+    writer_span(&writer, part->name);
+    writer_span(&writer, part->principal);
     if (is_full) {
         hashmap_remove(&names->by_session, hashmap_key_of_id(names->all[at].session));
         memory_free(memory, MEMORY_QUEUES, names->all[at].text, names->all[at].bytes);
@@ -62,17 +74,40 @@ void part_names_add(struct part_names *names, struct session_id session, struct 
     } else {
         names->count++;
     }
-    names->all[at] = (struct part_name){.session = session, .text = text, .bytes = name.bytes};
+    names->all[at] = (struct part_name){.session = part->session,
+                                        .text = text,
+                                        .bytes = (uint32_t)bytes,
+                                        .name_bytes = (uint32_t)part->name.bytes};
 }
 
-struct span part_names_find(const struct part_names *names, struct session_id session)
+void part_names_add_session(struct part_names *names, const struct session *session)
 {
-    const struct session *local = sessions_find(names->env->sessions, session);
-    if (local != NULL)
-        return local->terms == NULL ? ((struct span){0}) : session_terms_name(local);
-    uint32_t at = hashmap_get(&names->by_session, hashmap_key_of_id(session));
-    return at == HASHMAP_NONE ? ((struct span){0})
-                              : span_of(names->all[at].text, names->all[at].bytes);
+    if (names->users == 0)
+        return;
+    const struct part part = part_names_of(session->id, session->properties.subject);
+    part_names_add(names, &part);
+}
+
+void part_names_fill(const struct part_names *names, struct part *part)
+{
+    const struct session *local = sessions_find(names->env->sessions, part->session);
+    if (local != NULL) {
+        part->name = properties_fixed(&local->properties, KEY_NAME);
+        part->principal = properties_fixed(&local->properties, KEY_PRINCIPAL);
+        return;
+    }
+    uint32_t at = hashmap_get(&names->by_session, hashmap_key_of_id(part->session));
+    if (at == HASHMAP_NONE)
+        return;
+    const struct part_name *known = &names->all[at];
+    part->name = span_of(known->text, known->name_bytes);
+    part->principal = span_of(known->text + known->name_bytes, known->bytes - known->name_bytes);
+}
+
+void part_names_write(const struct part *part, struct writer *writer)
+{
+    if (part->name.bytes + part->principal.bytes > 0 && writer->left >= GROUP_BYTES_MAX)
+        schema_group_encode(&part_schema, part, writer);
 }
 
 struct span part_names_encode(const struct part_names *names, struct span ids)
@@ -89,9 +124,8 @@ struct span part_names_encode(const struct part_names *names, struct span ids)
     while (reader.left >= SPREAD_ID_BYTES && writer.left >= GROUP_BYTES_MAX) {
         struct part part = {.session.instance = reader_u64(&reader)};
         part.session.serial = reader_u64(&reader);
-        part.name = part_names_find(names, part.session);
-        if (part.name.bytes > 0)
-            schema_group_encode(&part_schema, &part, &writer);
+        part_names_fill(names, &part);
+        part_names_write(&part, &writer);
     }
     return span_of(memory, space - writer.left);
 }
@@ -101,5 +135,5 @@ void part_names_decode(struct part_names *names, struct span groups)
     struct part part;
     enum error error;
     while (schema_group_next(&part_schema, &groups, &part, &error))
-        part_names_add(names, part.session, part.name);
+        part_names_add(names, &part);
 }

@@ -1,12 +1,14 @@
-/* part_names.h - remembers the names of sessions that end or move during a request to a filter, so
- * that their parts still show which client they are about.
- * Memory: at most PART_NAMES_MAX names in MEMORY_QUEUES, and none while no such request is open. */
+/* part_names.h - remembers the names and principals of sessions that end or move during a request
+ * to a filter, so that their parts still show which client they are about.
+ * Memory: at most PART_NAMES_MAX entries in MEMORY_QUEUES, and none while no such request is
+ * open. */
 #ifndef WEFT_MESH_REQUESTS_PART_NAMES_H
 #define WEFT_MESH_REQUESTS_PART_NAMES_H
 
 #include "mesh/service_base/service_env.h"
+#include "proto/request.h"
 
-enum { PART_NAMES_MAX = 65536 }; /* a further name replaces the oldest */
+enum { PART_NAMES_MAX = 65536 }; /* a further entry replaces the oldest */
 
 struct part_names {
     const struct service_env *env;
@@ -18,17 +20,27 @@ struct part_names {
 
 void part_names_init(struct part_names *names, const struct service_env *env);
 
-/* Count a user. The names are freed when the last one has ended. */
+/* Count a user. The entries are freed when the last one has ended. */
 void part_names_retain(struct part_names *names);
 void part_names_release(struct part_names *names);
 
-/* Remembers a name, unless it is empty, or there is no user or no memory. */
-void part_names_add(struct part_names *names, struct session_id session, struct span name);
+/* Returns a part that has only the ID, and the name and principal from these properties. */
+struct part part_names_of(struct session_id session, const struct subject *subject);
 
-/* Returns the name of a local or remembered session; empty if there is none. */
-struct span part_names_find(const struct part_names *names, struct session_id session);
+/* Remembers a part's name and principal, unless both are empty, or there is no user or no
+ * memory. */
+void part_names_add(struct part_names *names, const struct part *part);
 
-/* Returns the known names for the IDs of a recount as groups of struct part, in scratch memory. */
+/* Does the same for a local session. */
+void part_names_add_session(struct part_names *names, const struct session *session);
+
+/* Sets the name and principal of a part whose session is local or remembered. */
+void part_names_fill(const struct part_names *names, struct part *part);
+
+/* Appends a part from part_names_of as a group, if it has a name or a principal, and fits. */
+void part_names_write(const struct part *part, struct writer *writer);
+
+/* Returns what is known of the IDs of a recount as groups of struct part, in scratch memory. */
 struct span part_names_encode(const struct part_names *names, struct span ids);
 void part_names_decode(struct part_names *names, struct span groups);
 

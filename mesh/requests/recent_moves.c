@@ -5,8 +5,8 @@
 
 #include "mesh/filter/filter.h"
 #include "mesh/service_base/lost_nodes.h"
+#include "mesh/service_base/request_access.h"
 #include "mesh/session_timeouts.h"
-#include "mesh/sessions/session_terms.h"
 
 #define POLL_NS (50 * MS_NS)
 #define RECENT_NS (RECENT_MOVES_MS * MS_NS)
@@ -76,7 +76,7 @@ static void add_departure(struct recent_moves *moves, const struct session *sess
     struct context *context = moves->env->context;
     const struct subject *subject = session->properties.subject;
     struct departed_session *departure = NULL;
-    part_names_add(&moves->names, session->id, session_terms_name(session));
+    part_names_add_session(&moves->names, session);
     if (subject == NULL || !features_of_all(&context->features, FEATURE_FOLLOWED_PARTS)) {
         note_unlisted(moves, context->now_ns, false);
         return;
@@ -146,9 +146,11 @@ void recent_moves_session_ended(struct recent_moves *moves, const struct session
 
 struct move_report {
     const struct recent_moves *moves;
+    struct span scope; /* request_access.h */
     struct spread *spread;
     uint8_t (*entries)[SPREAD_MOVE_BYTES];
     uint32_t count, capacity;
+    struct writer names; /* of spread->movers */
 };
 
 /* Returns the time since then, at most RECENT_MOVES_MS, which also stands for never. */
@@ -187,6 +189,21 @@ static bool add_entry(struct move_report *report, struct session_id id, uint32_t
     return true;
 }
 
+/* Adds a session's name and principal to the SPREAD, as far as there is space. */
+static void name_mover(struct move_report *report, const struct departed_session *departure)
+{
+    struct span *movers = &report->spread->movers;
+    const struct part part =
+        part_names_of(departure->id, (const struct subject *)departure->subject);
+    if (movers->data == NULL)
+        movers->data = arena_new_writer(&report->moves->env->context->scratch,
+                                        SPREAD_MOVERS_BYTES_MAX, &report->names);
+    if (movers->data == NULL)
+        return;
+    part_names_write(&part, &report->names);
+    movers->bytes = SPREAD_MOVERS_BYTES_MAX - report->names.left;
+}
+
 static void list_departures(struct move_report *report, const struct list *list,
                             const struct filter *filter)
 {
@@ -198,8 +215,13 @@ static void list_departures(struct move_report *report, const struct list *list,
     for (struct list_node *at = list->first; at != NULL; at = at->next) {
         const struct departed_session *departure = departure_of(at);
         uint32_t age_ms = age_of(report->moves, departure->settled_ns);
-        if (filter_matches(filter, (const struct subject *)departure->subject, &budget) &&
-            !add_entry(report, departure->id, age_ms))
+        const struct subject *subject = (const struct subject *)departure->subject;
+        if (!filter_matches(filter, subject, &budget) ||
+            !request_access_is_visible(env, report->scope, subject))
+            continue;
+        if (add_entry(report, departure->id, age_ms))
+            name_mover(report, departure);
+        else
             note_missed(report->spread, age_ms);
     }
     if (budget.is_spent)
@@ -227,7 +249,8 @@ static void list_session(void *self, const struct session *session, bool is_matc
         age_ms = 0;
     if (age_ms == RECENT_MOVES_MS)
         return;
-    if (is_match)
+    if (is_match && (report->scope.bytes == 0 ||
+                     request_access_may_receive(report->moves->env, session, report->scope)))
         (void)add_entry(report, session->id, age_ms);
     else if (!session->is_as_arrived)
         (void)add_entry(report, session->id, SPREAD_MOVE_NO_MATCH);
@@ -243,11 +266,11 @@ static bool may_have_rivals(const struct service_env *env)
 }
 
 bool recent_moves_match(const struct recent_moves *moves, const struct filter *filter,
-                        struct matching *matching, struct spread *spread, struct span *report,
-                        struct command_result *reply)
+                        struct span scope, struct matching *matching, struct spread *spread,
+                        struct span *report, struct command_result *reply)
 {
     struct service_env env = *moves->env;
-    struct move_report found = {.moves = moves, .spread = spread};
+    struct move_report found = {.moves = moves, .scope = scope, .spread = spread};
     if (!features_of_all(&env.context->features, FEATURE_FOLLOWED_PARTS))
         return session_match_find(&env, filter, matching, reply);
     spread->listed_ms = may_have_rivals(&env) ? 0 : age_of(moves, moves->unlisted_ns);
@@ -282,10 +305,9 @@ static void recall_names(struct recent_moves *moves, const struct list *list)
 {
     for (struct list_node *at = list->first; at != NULL; at = at->next) {
         const struct departed_session *departure = departure_of(at);
-        struct span name;
-        if (subject_get((const struct subject *)departure->subject, subject_key_text(KEY_NAME),
-                        &name))
-            part_names_add(&moves->names, departure->id, name);
+        const struct part part =
+            part_names_of(departure->id, (const struct subject *)departure->subject);
+        part_names_add(&moves->names, &part);
     }
 }
 

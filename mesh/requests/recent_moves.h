@@ -38,11 +38,12 @@ void recent_moves_clear(struct recent_moves *moves);
 /* Remembers a named session without an expiry, if its client is expected to log in again. */
 void recent_moves_session_ended(struct recent_moves *moves, const struct session *session);
 
-/* Does what session_match_find does, and also reports the moves: sets `listed_ms`, updates `gaps`
- * and `departed_ms`, and returns the body of SPREAD in *report, in scratch memory. */
+/* Does what session_match_find does, and also reports the moves within the scope
+ * (request_access.h): sets `listed_ms` and `movers`, updates `gaps` and `departed_ms`, and returns
+ * the body of SPREAD in *report, in scratch memory. */
 bool recent_moves_match(const struct recent_moves *moves, const struct filter *filter,
-                        struct matching *matching, struct spread *spread, struct span *report,
-                        struct command_result *reply);
+                        struct span scope, struct matching *matching, struct spread *spread,
+                        struct span *report, struct command_result *reply);
 
 /* Makes the result incomplete if the report lacks a move of any session, also one without handlers,
  * such as an MQTT device. */

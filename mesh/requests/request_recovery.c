@@ -6,6 +6,7 @@
 #include "mesh/base/strbuf.h"
 #include "mesh/node/links.h"
 #include "mesh/queue/send_queue.h"
+#include "mesh/requests/direct_target.h"
 #include "mesh/requests/dispatch.h"
 #include "mesh/requests/forwarded.h"
 #include "mesh/requests/handler_select.h"
@@ -133,10 +134,10 @@ static void cancel_own_requests(struct requests *requests, uint32_t slot)
     }
 }
 
-static bool is_to_path(void *requests, uint64_t number)
+static bool is_to_path(void *requests, const struct message *message)
 {
     const struct inflight *inflight =
-        inflight_of_number(((struct requests *)requests)->table, number);
+        inflight_of_number(((struct requests *)requests)->table, message->correlation);
     return inflight != NULL && !inflight->is_to_session;
 }
 
@@ -171,6 +172,28 @@ void request_recovery_session(struct requests *requests, struct session *session
     reroute_all(requests, reclaimed);
 }
 
+static bool is_denied(void *user, const struct message *message)
+{
+    struct requests *requests = user;
+    const struct inflight *inflight = inflight_of_number(requests->table, message->correlation);
+    struct request request;
+    if (inflight == NULL || !inflight->is_to_session ||
+        inflight->ends[INFLIGHT_HANDLER].end_type != INFLIGHT_AT_SESSION ||
+        schema_decode(&request_schema, message->fields, &request) != ERROR_OK)
+        return false;
+    const struct session *session =
+        sessions_at(requests->env.sessions, inflight->ends[INFLIGHT_HANDLER].slot);
+    return !direct_target_authorize(requests, session, request.path);
+}
+
+void request_recovery_permissions(struct requests *requests, struct session *session)
+{
+    if (inflight_first(requests->table, INFLIGHT_HANDLER, INFLIGHT_AT_SESSION, session->slot) !=
+        NULL)
+        fail_unsent(requests, session, is_denied, ERROR_UNHANDLED,
+                    "the session lost the permission read_topic before it received the request");
+}
+
 /* A disconnected session, with the result for the last registration: most requests share one. */
 struct absence {
     struct requests *requests;
@@ -202,10 +225,11 @@ static bool is_served_by(const struct inflight *inflight, const struct session *
     return handler->end_type == INFLIGHT_AT_SESSION && handler->slot == session->slot;
 }
 
-static bool may_reclaim(void *user, uint64_t number)
+static bool may_reclaim(void *user, const struct message *message)
 {
     struct absence *absence = user;
-    const struct inflight *inflight = inflight_of_number(absence->requests->table, number);
+    const struct inflight *inflight =
+        inflight_of_number(absence->requests->table, message->correlation);
     return inflight != NULL && is_served_by(inflight, absence->session) &&
            has_other_handler(absence, inflight);
 }
@@ -280,10 +304,10 @@ void request_recovery_connection(struct requests *requests, struct session *sess
 }
 
 /* Returns whether the request is for a handler with a concurrency, and could wait on its node. */
-static bool may_requeue(void *user, uint64_t number)
+static bool may_requeue(void *user, const struct message *message)
 {
     struct requests *requests = user;
-    const struct inflight *inflight = inflight_of_number(requests->table, number);
+    const struct inflight *inflight = inflight_of_number(requests->table, message->correlation);
     const struct local_handler *handler =
         inflight == NULL
             ? NULL

@@ -31,4 +31,7 @@ void request_recovery_moves(struct requests *requests);
 /* Ends a request that has timed out. */
 void request_recovery_due(struct deadline *due);
 
+/* Fails the unsent requests to a session that it is no longer permitted to receive. */
+void request_recovery_permissions(struct requests *requests, struct session *session);
+
 #endif

@@ -505,6 +505,7 @@ static __attribute__((noinline)) bool admit_device_call(struct requests *request
     struct strbuf text;
     struct span parsed;
     if (path_parse(response_path, &parsed) != ERROR_OK ||
+        !sessions_is_permitted(requests->env.sessions, session, PERMISSION_READ_TOPIC, parsed) ||
         !requests->is_subscribed(requests->emitter, session, parsed)) {
         strbuf_start(&text,
                      "the caller is not subscribed to, or may not read, its response topic ");
@@ -621,6 +622,11 @@ void requests_cancel_from_node(struct requests *requests, const struct node *nod
     responses_forget(requests, withdraw_request(requests, inflight, correlation), ERROR_CANCELLED);
 }
 
+static void end_not_found(struct requests *requests, struct inflight *inflight, enum error code)
+{
+    responses_end(requests, inflight, code, span_text(session_lookup_errmsg(code)));
+}
+
 static void send_direct(struct requests *requests, struct inflight *inflight,
                         const struct payload *payload, struct session *session)
 {
@@ -628,18 +634,15 @@ static void send_direct(struct requests *requests, struct inflight *inflight,
     struct local_handler *local_handler;
     enum error outcome =
         direct_target_find(requests, session, payload->path, &local_handler, &text);
-    if (outcome != ERROR_OK) {
+    if (outcome != ERROR_OK && direct_target_is_hidden(requests, inflight, payload, session)) {
+        end_not_found(requests, inflight, ERROR_NO_SUCH_SESSION);
+    } else if (outcome != ERROR_OK) {
         responses_end(requests, inflight, outcome, strbuf_span(&text));
     } else if (dispatch_to_session(requests, inflight, payload, session, local_handler) !=
                ERROR_OK) {
         responses_end(requests, inflight, ERROR_OVERLOADED,
                       span_text("the session's queue is full; try again later"));
     }
-}
-
-static void end_not_found(struct requests *requests, struct inflight *inflight, enum error code)
-{
-    responses_end(requests, inflight, code, span_text(session_lookup_errmsg(code)));
 }
 
 /* Sends the request to the session's node, with all properties of the caller: only that node knows

@@ -3,6 +3,7 @@
 #ifndef WEFT_MESH_REQUESTS_REQUESTS_H
 #define WEFT_MESH_REQUESTS_REQUESTS_H
 
+#include "mesh/node/log_limiter.h"
 #include "mesh/requests/handler_failures.h"
 #include "mesh/requests/handler_health.h"
 #include "mesh/requests/moving_handlers.h"
@@ -33,7 +34,8 @@ struct requests {
     struct hashmap shares_by_origin;
     struct recent_moves recent;
     /* Reports the sessions that a filter may miss here: command_coverage_of_request. */
-    void (*report_gaps)(void *owner, const struct filter *filter, struct spread *spread);
+    void (*report_gaps)(void *owner, const struct filter *filter, struct span scope,
+                        struct spread *spread);
     void *gaps_owner;
     struct missing_topics *missing;
     struct handler_health health;
@@ -45,6 +47,7 @@ struct requests {
     struct emitter *emitter;
     /* Stands for the registration that MQTT devices lack. Its number is LOCAL_HANDLERS_NONE. */
     struct local_handler device_handler;
+    struct log_limiter denied_recipients;
     struct strbuf default_key;                    /* of the cached route */
     uint8_t sender[REQUEST_PROPERTIES_BYTES_MAX]; /* properties of a caller (dispatch.h) */
 };

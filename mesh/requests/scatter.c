@@ -22,7 +22,6 @@
 #include "mesh/requests/scatter_window.h"
 #include "mesh/service_base/caller_filter.h"
 #include "mesh/service_base/session_match.h"
-#include "mesh/sessions/session_terms.h"
 
 enum { POLL_PAUSE_NS = 2000 }; /* for each waiting entry, whose visit takes a quarter of that */
 
@@ -289,12 +288,13 @@ static bool relay_part(struct requests *requests, struct scatter *scatter, const
     struct send_queue *queue = &requester->outbound;
     struct part relayed = *part;
     relayed.number = 0; /* only for this node */
-    if (part->name.bytes > 0 && !sessions_is_permitted(requests->env.sessions, requester,
-                                                       PERMISSION_VIEW_SESSION, (struct span){0}))
-        relayed.name = (struct span){0};
+    if (!sessions_is_permitted(requests->env.sessions, requester, PERMISSION_VIEW_SESSION,
+                               (struct span){0}))
+        relayed.name = relayed.principal = (struct span){0};
     struct part without_value = {
         .session = part->session,
         .name = relayed.name,
+        .principal = relayed.principal,
         .outcome = ERROR_OUTCOME_UNKNOWN,
         .message = span_text("it responded, but the response did not fit into the caller's queue"),
     };
@@ -328,7 +328,7 @@ static bool relay_part(struct requests *requests, struct scatter *scatter, const
 static void end_followed(struct requests *requests, struct scatter *scatter, struct part part,
                          struct span body)
 {
-    part.name = part_names_find(&requests->recent.names, part.session);
+    part_names_fill(&requests->recent.names, &part);
     if (!relay_part(requests, scatter, &part, body)) {
         fail_followed(requests, scatter, ERROR_LIMIT_REACHED, queue_full);
         return;
@@ -634,7 +634,7 @@ void scatter_part(struct requests *requests, const struct node *node, uint64_t n
     bool is_moved = has_moved(requests, node, part);
     if (scatter->follows == FOLLOW_ALL && (is_moved || part->outcome == ERROR_CLUSTER_ROUTING)) {
         from->returned++;
-        part_names_add(&requests->recent.names, part->session, part->name);
+        part_names_add(&requests->recent.names, part);
         scatter->followed.open++;
         scatter_window_reserve(requests, scatter);
         follow_session(requests, scatter, part->session);
@@ -698,8 +698,7 @@ void scatter_node_lost(struct requests *requests, const struct node *node)
 void scatter_session_ended(struct requests *requests, const struct session *session)
 {
     struct scatter *scatter = NULL;
-    if (session->terms != NULL)
-        part_names_add(&requests->recent.names, session->id, session_terms_name(session));
+    part_names_add_session(&requests->recent.names, session);
     while ((scatter = scatter_table_next_of(requests, session->slot, NULL)) != NULL) {
         abort_nodes(requests, scatter, ERROR_CANCELLED, NULL);
         count(requests->env.context, COUNTER_requests_cancelled);

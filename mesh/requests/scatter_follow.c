@@ -55,6 +55,7 @@ void scatter_follow_collect(struct requests *requests, struct scatter *scatter, 
             instance != context->instance)
             scatter->gaps |= RESULT_GAP_MOVING;
     }
+    part_names_decode(&requests->recent.names, spread->movers);
     reader_init(&reader, report);
     while (scatter->follows != FOLLOW_NONE && reader.left >= SPREAD_MOVE_BYTES) {
         struct session_id id = {.instance = reader_u64(&reader)};

@@ -15,6 +15,7 @@
 #include "mesh/requests/dispatch.h"
 #include "mesh/requests/responses.h"
 #include "mesh/requests/scatter.h"
+#include "mesh/service_base/request_access.h"
 #include "mesh/service_base/session_match.h"
 #include "proto/reader.h"
 
@@ -92,18 +93,24 @@ static struct scatter_share *find_share(struct requests *requests, struct scatte
     return slot == HASHMAP_NONE ? NULL : records_at(requests->scatter_shares, slot);
 }
 
-/* Finds the sessions that match now. On failure, sets the error in `spread`. */
-static bool match_sessions(struct requests *requests, struct span text, struct matching *matching,
+/* Finds the sessions that match now, and that the caller may learn of. On failure, sets the error
+ * in `spread`. */
+static bool match_sessions(struct requests *requests, struct span text,
+                           const struct payload *payload, struct matching *matching,
                            struct spread *spread, struct span *report)
 {
     struct filter *filter = NULL;
     struct command_result reply;
+    struct span scope = request_access_scope(&requests->env, payload->path, payload->properties);
     bool is_found = session_match_parse(&requests->env, text, &filter, &reply);
     if (is_found) {
-        requests->report_gaps(requests->gaps_owner, filter, spread);
-        is_found = recent_moves_match(&requests->recent, filter, matching, spread, report, &reply);
+        requests->report_gaps(requests->gaps_owner, filter, scope, spread);
+        is_found =
+            recent_moves_match(&requests->recent, filter, scope, matching, spread, report, &reply);
     }
-    if (!is_found)
+    if (is_found)
+        direct_target_hide(requests, scope, matching, spread);
+    else
         *spread = (struct spread){.code = reply.result.code, .text = reply.result.text};
     filter_destroy(&filter);
     return is_found;
@@ -141,7 +148,7 @@ struct spread scatter_local_begin(struct requests *requests, struct scatter_orig
 {
     struct matching matching = {0};
     struct spread spread = {0};
-    bool is_found = match_sessions(requests, request->filter, &matching, &spread, report);
+    bool is_found = match_sessions(requests, request->filter, payload, &matching, &spread, report);
     if (is_found && direct_target_is_for_devices(requests, payload->path))
         recent_moves_report_unlisted(&requests->recent, &spread);
     if (!is_found || matching.count == 0) {
@@ -174,6 +181,7 @@ struct spread scatter_local_begin(struct requests *requests, struct scatter_orig
     }
     wake_at(requests, share, share->ends_ns);
     spread.sent = matching.count;
+    spread.movers = (struct span){0}; /* a recount follows if they are needed */
     return spread;
 }
 
@@ -274,7 +282,7 @@ static bool continues_elsewhere(const struct requests *requests, const struct pa
 static void send_part(struct requests *requests, const struct scatter_share *share,
                       struct part *part, struct span body)
 {
-    part->name = part_names_find(&requests->recent.names, part->session);
+    part_names_fill(&requests->recent.names, part);
     if (continues_elsewhere(requests, part)) {
         part->outcome = ERROR_CLUSTER_ROUTING;
         part->message = span_text(is_moving);

@@ -62,7 +62,7 @@ enum permission authorize_of_listen(uint8_t what)
 enum permission authorize_of_handler(uint8_t kind)
 {
     if (kind == HANDLER_DIRECT)
-        return PERMISSION_NONE; /* the sender of a request needs one */
+        return PERMISSION_NONE; /* each request is checked instead: request_access.h */
     if (kind == HANDLER_ROOM)
         return PERMISSION_ENTER_ROOM;
     return kind == HANDLER_AUTHENTICATION ? PERMISSION_AUTHENTICATE : PERMISSION_REGISTER_HANDLER;

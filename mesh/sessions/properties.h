@@ -88,9 +88,7 @@ bool properties_find(const struct properties *properties, struct span key, struc
 /* Returns the value of a fixed key; it is empty if the key is absent. O(1). */
 static inline struct span properties_fixed(const struct properties *properties, enum key key)
 {
-    const struct subject *subject = properties->subject;
-    const struct subject_entry *entry = subject == NULL ? NULL : subject_fixed(subject, key);
-    return entry == NULL ? span_of(NULL, 0) : subject_value(subject, entry);
+    return subject_fixed_value(properties->subject, key);
 }
 
 /* Parses "a,b,*F,*U"; empty selects all properties. Returns ERROR_INVALID_ARGUMENT for more than

@@ -136,7 +136,8 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
         (3, "type", "uint", False, False, 255),
         (4, "message", "text", False, False, 1024),
         (6, "name", "text", False, False, 256),
-        (7, "headers", "groups", False, False, 65535)],
+        (7, "headers", "groups", False, False, 65535),
+        (8, "principal", "text", False, False, 256)],
     "subscription": [
         (1, "selector", "text", True, False, 1024),
         (2, "wants_end", "bool", False, False, 0),

@@ -87,6 +87,7 @@ class Part:
     text: str = ""
     name: str = field(default="", compare=False)  # of a named session; needs view_session
     headers: tuple[Header, ...] = field(default=(), compare=False)
+    principal: str = field(default="", compare=False)  # empty if anonymous; needs view_session
 
 
 @dataclass(frozen=True)
@@ -509,7 +510,7 @@ def _part_of(message: Message) -> Part:
     code = code_of(fields["outcome"])
     value = value_decode(fields.get("type", 0), message.body) if code == Code.OK else None
     return Part(fields["session"], code, value, fields.get("message", ""), fields.get("name", ""),
-                _headers_of(fields))
+                _headers_of(fields), fields.get("principal", ""))
 
 
 def _parts_of(message: Message, parts: list[Part]) -> Parts:

@@ -36,6 +36,18 @@ test('an incomplete request to a filter has the responses that arrived', async (
     client.close();
 });
 
+test('a part has the name and the principal of its session', async () => {
+    const mesh = new FakeMesh(), client = await mesh.connect();
+    const who = { session: '1111111111111111-2222222222222222', name: 'pump-7', principal: 'ada' };
+    const call = client.requestMatching('all', 'a');
+    const { correlation } = await mesh.heard('REQUEST');
+    mesh.say({ kind: 'PART', correlation, fields: { ...who, outcome: HANDLER_LOST } },
+        { kind: 'RESPONSE', correlation, fields: { outcome: 0 } });
+    assert.deepEqual((await call).parts,
+        [{ ...who, outcome: 'HANDLER_LOST', value: undefined, message: '' }]);
+    client.close();
+});
+
 test('a property that is undefined is left out', async () => {
     const properties = { order: undefined, seat: 7 }, sent = [{ key: 'seat', value: '7' }];
     const mesh = new FakeMesh(), client = await mesh.connect({ properties });

@@ -313,6 +313,7 @@ export class Client {
                 session: fields.session, outcome: errorName(fields.outcome),
                 value: isOk ? fromWire(fields.type, body) : undefined,
                 message: fields.message ?? '', ...(fields.name && { name: fields.name }),
+                ...(fields.principal && { principal: fields.principal }),
                 ...(fields.headers && { headers: readRequestHeaders(fields.headers) }),
             };
             if (options.onPart) this.#wire.tell(options.onPart, one);

@@ -40,6 +40,8 @@ export interface Part {
     session: SessionId;
     /** The name of a named session, such as an MQTT client identifier. Needs view_session. */
     name?: string;
+    /** Who the session has logged in as; absent if it is anonymous. Needs view_session. */
+    principal?: string;
     /** OK, or the error code for this session. */
     outcome: string;
     value?: any;

@@ -200,6 +200,7 @@ export const TABLES = {
         '4 message text 1024',
         '6 name text 256',
         '7 headers groups 65535',
+        '8 principal text 256',
     ],
     subscription: [
         '1 selector! text 1024',

@@ -447,15 +447,21 @@ void calls_scatter_on_part(struct weft_client *client, const struct message *mes
     if (decoded.outcome == ERROR_OK)
         calls_value_decode(&what.value, decoded.type, message->body);
     client->part_name = decoded.name;
+    client->part_principal = decoded.principal;
     client->context->received.headers = decoded.headers;
     slot->of.matching->part(client, &what, slot->user);
     client->context->received.headers = (struct span){0};
-    client->part_name = (struct span){0};
+    client->part_name = client->part_principal = (struct span){0};
 }
 
 struct weft_text weft_part_name(const struct weft_client *client)
 {
     return client_text(client->part_name);
+}
+
+struct weft_text weft_part_principal(const struct weft_client *client)
+{
+    return client_text(client->part_principal);
 }
 
 static enum weft_error
