@@ -38,6 +38,8 @@ FIELDS(client_hello) = {
     FIELD(client_hello, 42, resends_calls, BOOL, OPTIONAL, 0),
     FIELD(client_hello, 43, takes_mergeable, BOOL, OPTIONAL, 0),
     FIELD(client_hello, 44, takes_progress, BOOL, OPTIONAL, 0),
+    FIELD(client_hello, 45, takes_any_node, BOOL, OPTIONAL, 0),
+    FIELD(client_hello, 46, nodes, TEXT, OPTIONAL, MOVE_NODES_BYTES_MAX),
 };
 SCHEMA(client_hello);
 
@@ -86,6 +88,12 @@ FIELDS(client_pong) = {
 };
 SCHEMA(client_pong);
 
+FIELDS(client_move) = {
+    FIELD(client_move, 1, nodes, TEXT, OPTIONAL, MOVE_NODES_BYTES_MAX),
+    FIELD(client_move, 2, is_optional, BOOL, OPTIONAL, 0),
+};
+SCHEMA(client_move);
+
 FIELDS(client_goodbye) = {
     FIELD(client_goodbye, 1, reason, UINT, REQUIRED, UINT8_MAX),
     FIELD(client_goodbye, 2, text, TEXT, OPTIONAL, TEXT_BYTES_MAX),
@@ -132,4 +140,13 @@ bool client_role_is_valid(struct span name)
             return false;
     }
     return true;
+}
+
+bool client_lists_node(struct span nodes, struct span name)
+{
+    while (nodes.bytes > 0) {
+        if (span_equal(span_split(&nodes, ','), name))
+            return true;
+    }
+    return false;
 }

@@ -22,6 +22,7 @@ enum {
     TOKEN_BYTES = 32,
     TEXT_BYTES_MAX = 1024, /* a human-readable message or close reason */
     SESSION_NAME_BYTES_MAX = 256,
+    MOVE_NODES_BYTES_MAX = 2048, /* of the node names in MOVE, which HELLO repeats */
     /* of a will; with the credentials, they must fit into the fields of a HELLO */
     WILL_FIELDS_BYTES_MAX = 8 * 1024,
     WILL_VALUE_BYTES_MAX = 32 * 1024,
@@ -66,6 +67,8 @@ struct client_hello {
     bool resends_calls;   /* it sends the messages after GOODBYE's received_seq to the next node */
     bool takes_mergeable; /* it wants MESSAGE_MERGEABLE and MESSAGE_UNCONFLATED */
     bool takes_progress;  /* it wants PONGs about large transfers: see daemon/gateway/progress.h */
+    bool takes_any_node;  /* it was given several nodes, and understands optional moves */
+    struct span nodes;    /* as in MOVE: a node that is not listed refuses; empty: any */
 };
 
 /* KIND_WELCOME, the answer to HELLO. Body: groups of struct node_address: all known members, this
@@ -116,6 +119,12 @@ struct client_pong {
     uint32_t next_bytes; /* for takes_progress: the size of the large frame that follows */
 };
 
+/* KIND_MOVE: the client is to continue at another node. Body: groups of struct node_address. */
+struct client_move {
+    struct span nodes; /* comma-separated names of the nodes to try first; empty: any */
+    bool is_optional;  /* a client that reaches none of those stays */
+};
+
 /* Why a node that keeps running sends NODE_STOPPING, after which every client reconnects. */
 enum goodbye_cause { GOODBYE_CAUSE_NONE, GOODBYE_CAUSE_REBALANCE, GOODBYE_CAUSE_CONTROLLER };
 
@@ -159,6 +168,7 @@ extern const struct schema client_welcome_schema;
 extern const struct schema client_refused_schema;
 extern const struct schema client_grant_schema;
 extern const struct schema client_pong_schema;
+extern const struct schema client_move_schema;
 extern const struct schema client_goodbye_schema;
 extern const struct schema client_error_schema;
 extern const struct schema property_schema;
@@ -167,6 +177,9 @@ extern const struct schema node_address_schema;
 /* Returns whether a role name is UTF-8 without white space, control characters, quotes,
  * backslashes, parentheses, brackets or commas. `*` is reserved for all sessions. */
 bool client_role_is_valid(struct span name);
+
+/* Returns whether `nodes` of MOVE or HELLO has that name. */
+bool client_lists_node(struct span nodes, struct span name);
 
 /* In the correlation of a PING to a front end: the PONG must follow all that the client has
  * sent. */

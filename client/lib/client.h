@@ -32,6 +32,7 @@
 #include "client/lib/core/slot_table.h"
 #include "client/lib/core/timer_heap.h"
 #include "client/lib/net/servers.h"
+#include "client/lib/session/destination.h"
 #include "client/lib/session/keepalive.h"
 #include "client/lib/session/migration.h"
 #include "client/lib/session/session.h"
@@ -100,6 +101,7 @@ struct weft_client {
     const struct reader *unread;    /* the rest of that message's frame */
     struct pending_input pending;
     struct servers servers;
+    struct destination destination;
     struct dialer dialer; /* for the current server */
     struct keys keys;
     struct slot_table slots;

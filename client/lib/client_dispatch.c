@@ -93,14 +93,6 @@ static void dispatch_emit(struct weft_client *client, const struct message *mess
 }
 
 /* Keeps the addresses of MOVE, which are needed all the more if the move fails. */
-static void on_move(struct weft_client *client, struct span addresses)
-{
-    if (client->reading_from != SLOT_CURRENT)
-        return;
-    session_learn_addresses(client, addresses);
-    migration_begin(client);
-}
-
 /* Catches up with the socket if the client may have fallen behind. Returns false if a shutdown has
  * run out of time, so that no handler is to be started. */
 static bool prepare_handler(struct weft_client *client, struct connection *connection)
@@ -203,7 +195,8 @@ static void dispatch_numbered(struct weft_client *client, const struct message *
         dispatch_reply(client, message);
         break;
     case KIND_MOVE:
-        on_move(client, message->body);
+        if (client->reading_from == SLOT_CURRENT)
+            migration_on_move(client, message);
         break;
     default:
         dispatch_emit(client, message);

@@ -107,7 +107,7 @@ static void begin_move(struct mesh *mesh, struct session *session, struct span r
 {
     struct client_moves *moves = &mesh->moves;
     struct outgoing message = {.kind = KIND_MOVE};
-    moves->all[moves->count++] = (struct client_move){session->id, mesh->context.now_ns};
+    moves->all[moves->count++] = (struct begun_move){session->id, mesh->context.now_ns};
     moves->moving[LOAD_CLIENTS]++;
     session->leaving.state = session->terms != NULL ? SESSION_UNLISTED : SESSION_MOVE_SENT;
     session_extras_edit(mesh->sessions, session)->leaving_since_ns = mesh->context.now_ns;
@@ -157,7 +157,7 @@ static uint32_t evict_clients(void *self, uint32_t wanted)
 }
 
 /* Advances a move, and counts it. Returns false if it is over. */
-static bool advance_move(struct mesh *mesh, const struct client_move *move)
+static bool advance_move(struct mesh *mesh, const struct begun_move *move)
 {
     struct session *session = sessions_find(mesh->sessions, move->session);
     uint64_t passed_ms = (mesh->context.now_ns - move->began_ns) / MS_NS;

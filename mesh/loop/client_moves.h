@@ -8,7 +8,7 @@
 enum { CLIENT_MOVES_MAX = 1024 }; /* at once; 100 per second if clients need 10 s to reconnect */
 
 struct client_moves {
-    struct client_move {
+    struct begun_move {
         struct session_id session;
         uint64_t began_ns;
     } all[CLIENT_MOVES_MAX];

@@ -73,6 +73,9 @@ static void check_hello(const struct sessions *sessions, const struct client_hel
         check_mesh(sessions, hello, refusal);
     if (refusal->code == ERROR_OK)
         check_name(hello, refusal);
+    if (refusal->code == ERROR_OK && hello->nodes.bytes > 0 &&
+        !client_lists_node(hello->nodes, span_text(sessions->context->config->name)))
+        set_refusal(refusal, ERROR_MOVED, "the client was sent to another node");
     if (refusal->code == ERROR_OK && !sessions->is_ready)
         /* older clients know only NOT_READY */
         set_refusal(refusal,
@@ -190,6 +193,7 @@ static enum error begin_session(struct sessions *sessions, uint32_t connection, 
     session->supports_deltas = hello->takes_pieces && hello->takes_deltas;
     session->outbound.marks_mergeable = hello->takes_mergeable;
     session->can_move = hello->can_move;
+    session->takes_any_node = hello->takes_any_node;
     session->takes_addresses = hello->takes_addresses;
     session->takes_rechecks = hello->takes_rechecks;
     session->has_cookie = opening->has_cookie;

@@ -118,6 +118,7 @@ static void send_resume_welcome(struct sessions *sessions, struct session *sessi
         restoration_begin(sessions, session);
     session->has_missed = false;
     session->resends_calls = hello->resends_calls;
+    session->takes_any_node = hello->takes_any_node;
     session->acknowledged_seq = session->received_seq;
     session->unacknowledged_bytes = 0;
     send_queue_unblock(queue);

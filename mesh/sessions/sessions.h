@@ -166,6 +166,7 @@ struct session {
     bool supports_pieces : 1;    /* its client understands appended pieces */
     bool supports_deltas : 1;    /* its client retains large values, and applies deltas to them */
     bool can_move : 1;           /* its client supports failover to other nodes */
+    bool takes_any_node : 1;     /* as in HELLO */
     bool takes_rechecks : 1;     /* its client wants PERMISSIONS_CHANGED */
     bool takes_addresses : 1;    /* its client wants those of members that join */
     bool returns_at_once : 1;    /* its client reconnects as soon as its connection is lost */

@@ -38,7 +38,9 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
         (41, "mqtt_version", "uint", False, False, 255),
         (42, "resends_calls", "bool", False, False, 0),
         (43, "takes_mergeable", "bool", False, False, 0),
-        (44, "takes_progress", "bool", False, False, 0)],
+        (44, "takes_progress", "bool", False, False, 0),
+        (45, "takes_any_node", "bool", False, False, 0),
+        (46, "nodes", "text", False, False, 2048)],
     "client_welcome": [
         (1, "version", "uint", True, False, 255),
         (2, "session", "id", True, False, 0),
@@ -94,6 +96,9 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
         (3, "line", "uint", False, False, 4294967295),
         (4, "column", "uint", False, False, 4294967295),
         (5, "retry_after_ms", "uint", False, False, 4294967295)],
+    "client_move": [
+        (1, "nodes", "text", False, False, 2048),
+        (2, "is_optional", "bool", False, False, 0)],
     "request": [
         (1, "path", "text", True, False, 1024),
         (2, "type", "uint", True, False, 255),

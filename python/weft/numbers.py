@@ -263,6 +263,7 @@ SCHEMAS: dict[int, str] = {
     9: "client_error",
     10: "request",
     11: "response",
+    12: "client_move",
     16: "request",
     17: "response",
     19: "registration",

@@ -31,6 +31,7 @@ static const struct schema *const frame_schemas[] = {
     [KIND_WELCOME] = &client_welcome_schema,
     [KIND_REFUSED] = &client_refused_schema,
     [KIND_PONG] = &client_pong_schema,
+    [KIND_MOVE] = &client_move_schema,
     [KIND_GRANT] = &client_grant_schema,
     [KIND_GOODBYE] = &client_goodbye_schema,
     [KIND_ERROR] = &client_error_schema,

@@ -11,7 +11,7 @@ export const KINDS = {
     GOODBYE: { number: 7, table: 'client_goodbye' },
     DONE: { number: 8, table: '' },
     ERROR: { number: 9, table: 'client_error' },
-    MOVE: { number: 12, table: '' },
+    MOVE: { number: 12, table: 'client_move' },
     REQUEST: { number: 16, table: 'request' },
     RESPONSE: { number: 17, table: 'response' },
     CANCEL: { number: 18, table: '' },
@@ -89,6 +89,8 @@ export const TABLES = {
         '42 resends_calls bool',
         '43 takes_mergeable bool',
         '44 takes_progress bool',
+        '45 takes_any_node bool',
+        '46 nodes text 2048',
     ],
     client_welcome: [
         '1 version! uint 255',
@@ -152,6 +154,10 @@ export const TABLES = {
         '3 line uint 4294967295',
         '4 column uint 4294967295',
         '5 retry_after_ms uint 4294967295',
+    ],
+    client_move: [
+        '1 nodes text 2048',
+        '2 is_optional bool',
     ],
     request: [
         '1 path! text 1024',

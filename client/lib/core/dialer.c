@@ -361,6 +361,9 @@ bool dialer_on_resolved(struct weft_client *client)
     for (uint32_t i = 0; i < answer.count; i++)
         v6 += answer.addresses[i][0] == '[';
     client->dialer.current.names_others = v6 > 1 || answer.count - v6 > 1;
+    if (client->dialer.current.names_others &&
+        client->servers.list[client->servers.current].is_given)
+        client->servers.names_several = true;
     client->dialer.current.first = choose_first(client, &answer);
     return connect_to_next(client, &answer);
 }

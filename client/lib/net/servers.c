@@ -507,6 +507,42 @@ void servers_restart(struct servers *servers, bool is_stopping, uint64_t random)
     servers->current = 0;
 }
 
+uint32_t servers_promote(struct servers *servers, struct span address, uint32_t placed,
+                         uint64_t random)
+{
+    servers_learn(servers, address);
+    char *copy = address_from((const char *)address.data, address.bytes, SERVERS_DEFAULT_PORT);
+    uint32_t at = copy == NULL ? servers->count : servers_find(servers, copy);
+    free(copy);
+    if (at == servers->count || at < placed)
+        return placed;
+    swap_servers(servers, at, placed);
+    swap_servers(servers, placed, (uint32_t)(random % (placed + 1)));
+    return placed + 1;
+}
+
+uint32_t servers_promote_unknown(struct servers *servers, uint32_t placed)
+{
+    for (uint32_t i = placed; i < servers->count; i++) {
+        if (rank_of(&servers->list[i]) == RANK_GIVEN && !servers->list[i].is_advertised)
+            swap_servers(servers, i, placed++);
+    }
+    return placed;
+}
+
+bool servers_has_several(const struct servers *servers)
+{
+    const char *first = NULL;
+    for (uint32_t i = 0; i < servers->count; i++) {
+        if (!servers->list[i].is_given)
+            continue;
+        if (first != NULL && strcmp(first, servers->list[i].address) != 0)
+            return true;
+        first = servers->list[i].address;
+    }
+    return servers->names_several;
+}
+
 void servers_shuffle(struct servers *servers, uint64_t random)
 {
     (void)place_rank(servers, RANK_GIVEN, 0, random);

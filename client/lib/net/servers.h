@@ -58,6 +58,7 @@ struct servers {
     bool is_return;        /* this is the first round after a session was lost */
     bool is_home_first;    /* that round begins with the session's node */
     bool is_moving;        /* the session's node drains */
+    bool names_several;    /* a configured name has had several addresses of one family */
     uint32_t keys;         /* how many keys a node may have */
     uint32_t guesses;      /* keys that the current server has refused in a row */
     uint32_t pause_min_ms; /* minimum for the next backoff */
@@ -117,6 +118,18 @@ struct server_parts servers_parts(const char *address);
  * session; then configured, advertised and departed addresses. If the node is stopping,
  * its address comes last, but a load balancer's stays before all advertised ones. */
 void servers_restart(struct servers *servers, bool is_stopping, uint64_t random);
+
+/* Moves an address, which is added if necessary, to a random place among the first `placed` + 1.
+ * Returns how many are placed then. Call it after servers_restart, as the next function. */
+uint32_t servers_promote(struct servers *servers, struct span address, uint32_t placed,
+                         uint64_t random);
+
+/* Moves the configured addresses that no node advertises behind the first `placed`. Returns how
+ * many are placed then. */
+uint32_t servers_promote_unknown(struct servers *servers, uint32_t placed);
+
+/* Returns whether the program has given several addresses, or a name that has had several. */
+bool servers_has_several(const struct servers *servers);
 
 /* Shuffles the configured addresses and restarts the first round, to spread clients over them. */
 void servers_shuffle(struct servers *servers, uint64_t random);

@@ -334,6 +334,11 @@ static void begin_search(struct weft_client *client, bool is_quorum_search)
     client->migration = migration;
     servers_restart(&scout->servers, true, reactor_random(client->context));
     scout->servers.is_moving = !is_quorum_search;
+    if (!is_quorum_search) {
+        scout->destination = client->destination;
+        client->destination = (struct destination){0};
+        destination_begin(scout);
+    }
     /* Any address may lead to the session's own node, which would replace the working connection.
      * Nodes of all releases refuse to resume from this position. */
     if (is_quorum_search)
@@ -347,17 +352,44 @@ static void end_quorum_search(struct weft_client *client)
         migration_clear(client);
 }
 
-void migration_begin(struct weft_client *client)
+static void end_optional_search(struct weft_client *client)
+{
+    const struct migration *migration = client->migration;
+    if (migration != NULL && migration->scout != NULL && migration->scout->destination.is_optional)
+        migration_clear(client);
+}
+
+static void migration_begin(struct weft_client *client)
 {
     end_quorum_search(client);
+    end_optional_search(client);
     if (client->migration == NULL)
         begin_search(client, false);
     else
         client->migration->must_move_again = client->migration->scout == NULL;
 }
 
+void migration_on_move(struct weft_client *client, const struct message *message)
+{
+    struct client_move move;
+    if (schema_decode(&client_move_schema, message->fields, &move) != ERROR_OK)
+        move = (struct client_move){.is_optional = false};
+    if (!move.is_optional) {
+        session_learn_addresses(client, message->body);
+        destination_set(client, &move, message->body);
+        migration_begin(client);
+    } else if (client->migration == NULL) {
+        destination_set(client, &move, message->body);
+        if (client->destination.is_optional)
+            begin_search(client, false);
+        destination_clear(&client->destination); /* only a scout may have an optional one */
+    }
+}
+
 void migration_update_quorum_search(struct weft_client *client)
 {
+    if (client->wants_quorum_search)
+        end_optional_search(client);
     if (!client->wants_quorum_search)
         end_quorum_search(client);
     else if (client->migration == NULL && client->state == CLIENT_OPEN)

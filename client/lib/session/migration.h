@@ -81,8 +81,8 @@ struct migration {
 };
 
 /* Handles MOVE: begins the search for another node, once an earlier move has ended. Without memory
- * the session stays until its node ends it. */
-void migration_begin(struct weft_client *client);
+ * the session stays until its node ends it. An optional move gives way to any other search. */
+void migration_on_move(struct weft_client *client, const struct message *message);
 
 /* Begins or ends a quorum search, following wants_quorum_search. A drain takes precedence. */
 void migration_update_quorum_search(struct weft_client *client);

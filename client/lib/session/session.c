@@ -117,6 +117,8 @@ static void reconnect(struct weft_client *client, bool is_stopping)
             close_permanently(client, WEFT_CLOSED_CONNECTION_LOST, WEFT_SESSION_CLOSED);
             return;
         }
+        if (is_stopping)
+            destination_begin(client);
     }
     try_next_server(client);
 }
@@ -156,6 +158,8 @@ static void dial_server(struct weft_client *client)
     /* A program may give up its first connect when `lost` was called once per server. The next
      * round therefore waits for the parked attempts, whose results restart the timer. */
     if (!has_been_open(client) && client->servers.current == 0 && client->dialer.parked_count > 0)
+        return;
+    if (!destination_admits_dial(client))
         return;
     enum credentials_state state = credentials_prepare(client);
     if (state == CREDENTIALS_LATE) {
@@ -247,6 +251,7 @@ void session_send_hello(struct weft_client *client)
     struct client_hello hello = client->hello;
     credentials_fill_hello(client, &hello);
     hello.takes_addresses = !client->options.no_reconnect;
+    destination_fill_hello(client, &hello);
     if (client->named.name != NULL)
         hello.previous = client->session;
     if (client->has_session) {
@@ -397,6 +402,7 @@ static void mark_open(struct weft_client *client, const struct client_welcome *w
     client->state = CLIENT_OPEN;
     copy_text(client->node, sizeof client->node, welcome->node);
     dialer_on_success(client);
+    destination_clear(&client->destination);
     credentials_accepted(&client->credentials);
     emit_on_open(client, welcome->takes_emit);
     credentials_set_principal(client, welcome->principal);

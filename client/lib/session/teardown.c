@@ -24,6 +24,7 @@
 void teardown_free(struct weft_client *client)
 {
     send_buffer_clear(&client->connection.buffer);
+    destination_clear(&client->destination);
     servers_clear(&client->servers);
     servers_keys_clear(&client->keys);
     handlers_clear(&client->handlers);
