@@ -25,6 +25,10 @@ HOME_DELAY_S = 1.25
 Target = tuple[str, str]  # a server and one of its IP addresses; without one, the name's lookup
 
 
+class Declined(Exception):
+    """An optional move has reached none of its nodes."""
+
+
 async def _resolve(server: str) -> list[str]:
     parts = parts_of(server)
     try:
@@ -37,13 +41,13 @@ async def _resolve(server: str) -> list[str]:
 
 class Attempts:
     """The search for a node. hello() is awaited before each server is dialled, because a node waits
-    only 5 s for HELLO, and credentials may take longer."""
+    only 5 s for HELLO, and credentials may take longer. It returns a function that encodes it."""
 
-    def __init__(self, servers: Servers, dialer: Dialer, hello: Callable[[], Awaitable[bytes]]
-                 ) -> None:
+    def __init__(self, servers: Servers, dialer: Dialer,
+                 hello: Callable[[], Awaitable[Callable[[], bytes]]]) -> None:
         self._servers, self._dialer, self._make_hello = servers, dialer, hello
         self._loop = asyncio.get_running_loop()
-        self._hello = b""
+        self._hello: Callable[[], bytes] = bytes
         self._pending: dict[Target, asyncio.Task[Any]] = {}
         self._queue: list[Target] = []
         self._newest: Target | None = None  # the attempt that delays the next one
@@ -65,7 +69,7 @@ class Attempts:
                 self._queue[:0] = [(server, each) for each in self._servers.sort(task.result())]
                 continue
             try:
-                await channel.greet(task.result(), self._hello)
+                await channel.greet(task.result(), self._hello())
             except Unreachable:
                 if all(server != other or not ip for other, ip in (*self._pending, *self._queue)):
                     raise
@@ -79,6 +83,13 @@ class Attempts:
         now = self._loop.time()
         if self._newest in self._pending and now < self._delay_end:
             await self._wait(self._delay_end - now)
+        elif not self._queue and (left := self._servers.destination_wait()) is not None:
+            if self._pending and left > 0:
+                await self._wait(left)
+            elif self._servers.is_move_optional():
+                raise Declined
+            else:
+                self._servers.end_destination()
         elif not self._queue:
             server, pause = self._servers.next()
             self._queue.append((server, ""))

@@ -8,8 +8,10 @@ that a node named, and last the program's servers that have left the cluster."""
 from __future__ import annotations
 
 import ipaddress
+import math
 import random
 import re
+import time
 from collections.abc import Iterable
 from typing import NamedTuple
 
@@ -18,6 +20,7 @@ DEFAULT_PATH = "/weft"  # of the WebSocket on a node's web port
 PAUSE_S, PAUSE_MAX_S = 0.2, 10.0  # after a round without a session; doubles
 MOVING_PAUSE_MAX_S = 0.5  # a draining node waits only 5 s for the move
 RETURN_S = 0.1  # spreads the clients of a lost node over so much time
+DESTINATION_S = 2.5  # for the nodes that MOVE names: half of what a node waits for the move
 SERVERS_MAX = 512
 
 _HOST = re.compile(r"[A-Za-z0-9._-]*")
@@ -81,6 +84,15 @@ def is_web(address: str) -> bool:
     return "://" in address
 
 
+class Destination(NamedTuple):
+    """The nodes to which MOVE sends a client. In an ordinary search the nearest node wins, so this
+    one begins with a round in which HELLO repeats the names, and all other nodes refuse."""
+
+    nodes: str
+    addresses: list[str]
+    is_optional: bool  # a client that reaches none of them stays
+
+
 class Servers:
     """The servers of one client."""
 
@@ -97,26 +109,65 @@ class Servers:
         self._home = ""  # its server, if the session is to resume there
         self._nodes: set[str] = set()  # given servers that were advertised at some time
         self._hosts: list[str] = []  # of the name that was resolved last
+        self._names_several = False  # a given name has had several addresses of one family
+        self._next_destination: Destination | None = None
+        self.destination: Destination | None = None  # of this round
+        self._destination_end = 0.0
         self._pause_max = PAUSE_MAX_S
         self._rounds = 0
         self._is_return = False
         self._pause_min = 0.0
+        self._ordinary_round: list[str] = []  # follows that of a destination
         self._round = random.sample(self.given, len(self.given))
 
     def learn(self, addresses: Iterable[str]) -> None:
         """Replaces the nodes that a node named, unless it names none: then it only keeps them to
         itself. They are addresses for ZeroMQ: if the program named WebSockets alone, it may have no
         way there, and no encryption."""
-        if all(map(is_web, self.given)):
-            return
-        told = []
-        for address in addresses:
-            try:
-                told.append(address_of(address))
-            except ValueError:
-                pass  # a node without a client port that others can reach
+        told = self._usable(addresses)
         self.told = told[:SERVERS_MAX] or self.told
         self._nodes |= set(self.given).intersection(told)
+
+    def _usable(self, addresses: Iterable[str]) -> list[str]:
+        usable = []
+        for address in () if all(map(is_web, self.given)) else addresses:
+            try:
+                usable.append(address_of(address))
+            except ValueError:
+                pass  # a node without a client port that others can reach
+        return usable
+
+    def has_several(self) -> bool:
+        """Whether the program has given several addresses, or a name that has had several."""
+        return len(set(self.given)) > 1 or self._names_several
+
+    def set_destination(self, destination: Destination | None) -> bool:
+        """Sets where the client goes when it next leaves its node. Returns False, and sets none, if
+        no node is named or the client's only address may be a load balancer."""
+        is_set = bool(destination and destination.nodes and (self.has_several() or self._nodes))
+        self._next_destination = destination if is_set else None
+        return is_set
+
+    def is_move_optional(self) -> bool:
+        destination = self._next_destination or self.destination
+        return destination is not None and destination.is_optional
+
+    def wanted_nodes(self) -> str:
+        """Returns `nodes` for HELLO."""
+        is_wanted = time.monotonic() < self._destination_end
+        return self.destination.nodes if self.destination and is_wanted else ""
+
+    def destination_wait(self) -> float | None:
+        """Returns how long a destination's round still waits for slow attempts, once it has dialled
+        all of its servers. Otherwise returns None."""
+        if self.destination is None or self._round:
+            return None
+        return self._destination_end - time.monotonic()
+
+    def end_destination(self) -> None:
+        """Continues with an ordinary search."""
+        self.destination = None
+        self._round = self._ordinary_round
 
     def next(self) -> tuple[str, float]:
         """Returns the next server, and how long to wait before dialling it."""
@@ -153,6 +204,8 @@ class Servers:
     def sort(self, hosts: list[str]) -> list[str]:
         """Orders the addresses of a name as a round orders the servers."""
         self._hosts = hosts
+        v6 = sum(":" in host for host in hosts)
+        self._names_several |= self.current in self.given and max(v6, len(hosts) - v6) > 1
         if not self.host:
             return hosts
         return sorted(random.sample(hosts, len(hosts)), key=lambda host: host == self.host,
@@ -169,6 +222,7 @@ class Servers:
     def opened(self) -> None:
         """Notes that the current server gave a session."""
         self._rounds = 0
+        self.destination = self._next_destination = None
 
     def lost(self, is_last: bool, is_moving: bool = False) -> None:
         """Begins a new round, to leave the current server or to resume there. is_last: its node is
@@ -182,6 +236,17 @@ class Servers:
         if is_last and self.current in self.given and self.current not in self._nodes:
             at = sum(self._rank(each) == 0 for each in self._round)  # it may be a load balancer
         self._round.insert(at, self.current)
+        self.destination, self._next_destination = self._next_destination if is_last else None, None
+        if self.destination is not None:
+            self._begin_destination(self.destination)
+
+    def _begin_destination(self, destination: Destination) -> None:
+        """Covers the nodes' addresses, and the given ones that may lead to them."""
+        first = self._usable(random.sample(destination.addresses, len(destination.addresses)))
+        unknown = [each for each in self._round if each in self.given and each not in self._nodes]
+        self._ordinary_round, self._round = self._round, list(dict.fromkeys(first + unknown))
+        self._destination_end = (math.inf if destination.is_optional
+                                 else time.monotonic() + DESTINATION_S)
 
     def _rank(self, server: str) -> int:
         if server not in self.given:

@@ -21,7 +21,7 @@ from typing import Any
 
 from . import ownership, wire
 from .acks import Acks
-from .attempts import Attempts
+from .attempts import Attempts, Declined
 from .backlog import Backlog
 from .callbacks import LOG, notify
 from .channel import Channel
@@ -34,7 +34,7 @@ from .link import NoSocket, Unreachable
 from .numbers import VERSION, Code, Kind, Reason
 from .options import Opened, Options, Secret
 from .outbox import number_of
-from .servers import Servers
+from .servers import Destination, Servers
 from .silence import SILENCE_S, Silence
 from .standing import Standings
 from .wire import Message
@@ -416,7 +416,7 @@ class Session:
     def _learn(self, nodes: bytes) -> None:
         self.servers.learn(row["address"] for row in wire.groups_decode("node_address", nodes))
 
-    async def _hello(self) -> bytes:
+    async def _hello(self) -> Callable[[], bytes]:
         is_known = self.id is not None and bool(self._token)
         credentials = await (self._credentials.latest() if is_known else self._credentials.fresh())
         options = self.options
@@ -436,8 +436,14 @@ class Session:
             received = QUORUM_SEARCH_SEQ if self._quorum_search else self.here.credit.received
             fields.update(session=self.id, token=self._token, epoch=self._epoch,
                           received_seq=received)
-        return wire.message(Kind.HELLO, fields_of(fields, "client_hello"), self._offered(), 1,
-                            wire.WANTS_ANSWER)
+
+        def encode() -> bytes:
+            fields.update(takes_any_node=self.servers.has_several(),  # known after the lookup
+                          nodes=self.servers.wanted_nodes())
+            return wire.message(Kind.HELLO, fields_of(fields, "client_hello"), self._offered(), 1,
+                                wire.WANTS_ANSWER)
+        encode()  # a wrong option raises here, before a server is dialled
+        return encode
 
     def _offered(self) -> bytes:
         """Encodes the properties that each login offers."""
@@ -588,11 +594,22 @@ class Session:
     # ---- going to another node because this one drains or lacks members ----
 
     def _asked_to_move(self, channel: Channel, message: Message) -> None:
-        if channel is self.here:
+        if channel is not self.here:
+            return
+        fields = wire.decode("client_move", message.fields)
+        nodes = fields.get("nodes", "")
+        destination = Destination(nodes, [
+            row["address"] for row in wire.groups_decode("node_address", message.body)
+            if row["node"] in nodes.split(",")], fields.get("is_optional", False))
+        if not destination.is_optional:
             self._learn(message.body)
-            self.end_quorum_search()
+            if self._quorum_search is not None or self.servers.is_move_optional():
+                self._stop_search()
+            self.servers.set_destination(destination)
             self._is_draining = True
             self._move_if_due()
+        elif self._token and not self.is_moving() and self.servers.set_destination(destination):
+            self._move = self.loop.create_task(self._search())
 
     def _move_if_due(self) -> None:
         """Begins to leave a draining node, once an earlier move has ended."""
@@ -634,7 +651,9 @@ class Session:
             self._end_former()
 
     async def _search(self) -> None:
-        """Dials until another node takes the session, or _stop_search() is called."""
+        """Dials until another node takes the session, an optional move fails, or _stop_search() is
+        called."""
+        self.servers.current = self._server
         self.servers.lost(True, is_moving=self._is_draining)
         channel = self._new_channel()
         while channel is not self.here:
@@ -642,6 +661,10 @@ class Session:
                 await self._attempts.reach(channel)
             except _NO_SESSION as why:
                 LOG.info("can't move to %s: %s", self.servers.current, why)
+            except Declined:
+                self.servers.current = self._server
+                self.servers.opened()
+                break
             finally:
                 if channel is not self.here:  # also if the client closes meanwhile
                     channel.hang_up()
@@ -651,6 +674,8 @@ class Session:
     def _stop_search(self) -> None:
         if self._move is not None:
             self._move.cancel()
+        if self.servers.is_move_optional():
+            self.servers.opened()
         self._move, self._is_draining = None, False
         self._cancel_quorum_timer()
         self._attempts.drop()

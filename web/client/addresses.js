@@ -7,6 +7,11 @@ import { mistake } from './errors.js';
 
 const PAUSE_FIRST_MS = 200, PAUSE_MAX_MS = 10000;
 const MOVING_PAUSE_MAX_MS = 500; // a draining node waits only 5 s for the move
+const DESTINATION_MS = 2500; // for the nodes that MOVE names: half of what a node waits
+
+/** The nodes to which MOVE sends a client. In an ordinary search the nearest node wins, so this one
+ *  begins with a round in which HELLO repeats the names, and all other nodes refuse.
+ *  @typedef {{ nodes: string, isOptional: boolean }} Destination */
 
 /** @template T @param {T[]} list */
 function shuffle(list) {
@@ -41,6 +46,9 @@ export class Addresses {
     /** Of the last session. @type {{ url: string, host: string } | undefined} */ #home;
     #isHomeFirst = false;
     /** Of the name that was resolved last. @type {string[]} */ #hosts = [];
+    /** @type {Destination | undefined} */ #nextDestination;
+    /** Of this round. @type {Destination | undefined} */ destination;
+    #destinationEnd = 0;
     current = ''; // of the attempt that has just ended
 
     /** @param {string | string[]} urls @param {boolean} isInOrder begins with the first one */
@@ -64,6 +72,31 @@ export class Addresses {
     /** Notes that the current address has the session. @param {string} host */
     opened(host) {
         this.#home = { url: this.current, host };
+        this.destination = this.#nextDestination = undefined;
+    }
+
+    /** Sets where the client goes when it next leaves its node. Returns false, and sets none, if no
+     *  node is named or the only address may be a load balancer. @param {Destination} destination */
+    setDestination(destination) {
+        this.#nextDestination = destination.nodes && this.hasOthers ? destination : undefined;
+        return this.#nextDestination !== undefined;
+    }
+
+    /** `nodes` for HELLO. */
+    get wantedNodes() {
+        return performance.now() < this.#destinationEnd ? this.destination?.nodes : undefined;
+    }
+
+    /** How long a destination's round still waits for slow attempts, once it has dialled all
+     *  addresses; otherwise undefined. */
+    get destinationWaitMs() {
+        return this.destination && this.#round.length === 0
+            ? this.#destinationEnd - performance.now() : undefined;
+    }
+
+    /** Continues with an ordinary search. */
+    endDestination() {
+        this.restart(true, this.#pauseMaxMs === MOVING_PAUSE_MAX_MS);
     }
 
     /** Begins anew after a session was open: with its node, unless that is stopping.
@@ -75,6 +108,10 @@ export class Addresses {
         this.#rounds = 0;
         this.#isHomeFirst = !isStopping;
         this.#pauseMaxMs = isMoving ? MOVING_PAUSE_MAX_MS : PAUSE_MAX_MS;
+        this.destination = isStopping ? this.#nextDestination : undefined;
+        this.#nextDestination = undefined;
+        this.#destinationEnd = this.destination?.isOptional
+            ? Infinity : performance.now() + DESTINATION_MS;
     }
 
     /** Returns whether this is the first attempt to resume at the session's node, or its lookup.

@@ -23,6 +23,7 @@ const HOME_DELAY_MS = 1250;
  *     continues unless this calls end()
  * @property {(why: string, how?: 'refused' | 'silent', cause?: unknown) => void} failed
  * @property {(error: any) => void} broke no attempt can succeed, because an option is wrong
+ * @property {() => void} declined an optional move has reached none of its nodes
  */
 
 export class Attempts {
@@ -32,6 +33,7 @@ export class Attempts {
     /** @type {Attempt | undefined} */ #greeting;
     /** @type {ReturnType<typeof setTimeout> | undefined} */ #delay;
     /** @type {ReturnType<typeof setTimeout> | undefined} */ #backoff;
+    /** @type {ReturnType<typeof setTimeout> | undefined} */ #destinationTimer;
     #isOver = false;
     #addresses;
     #owner;
@@ -51,6 +53,7 @@ export class Attempts {
         this.#isOver = true;
         clearTimeout(this.#delay);
         clearTimeout(this.#backoff);
+        clearTimeout(this.#destinationTimer);
         for (const { link, host = '' } of this.#pending) {
             if (kept && link === kept) this.#addresses.opened(host);
             else link?.close();
@@ -78,7 +81,7 @@ export class Attempts {
         const attempt = this.#queue.shift();
         if (attempt) {
             this.#start(attempt);
-        } else if (this.#backoff === undefined) {
+        } else if (this.#backoff === undefined && this.#mayTakeNext()) {
             const { url, pause } = this.#addresses.next();
             this.#backoff = setTimeout(() => {
                 this.#backoff = undefined;
@@ -86,6 +89,22 @@ export class Attempts {
                 this.#advance();
             }, pause);
         }
+    }
+
+    /** Returns whether the next address is due. After the last one of a destination's round, this
+     *  first waits for slow attempts, and then ends that round. */
+    #mayTakeNext() {
+        const waitMs = this.#addresses.destinationWaitMs;
+        if (waitMs === undefined) return true;
+        clearTimeout(this.#destinationTimer);
+        if (this.#pending.size > 0 && waitMs > 0) {
+            if (waitMs < Infinity)
+                this.#destinationTimer = setTimeout(() => this.#advance(), waitMs);
+            return false;
+        }
+        if (this.#addresses.destination?.isOptional) this.#owner.declined();
+        else this.#addresses.endDestination();
+        return !this.#isOver;
     }
 
     /** @param {Attempt} attempt */

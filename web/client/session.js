@@ -294,6 +294,7 @@ export class Session {
             answered: (link, answer) => this.#answered(link, answer),
             failed: (why, how, cause) => this.#failed(why, how, cause),
             broke: error => (this.#state === 'open' ? this.#search?.end() : this.#finish(error)),
+            declined: () => this.#endOptionalMove(),
         }, node);
     }
 
@@ -393,6 +394,7 @@ export class Session {
                 reconnect_ms: this.#reconnectMs, takes_rechecks: true, takes_mergeable: true,
                 takes_large: true, resends_calls: true, window: INBOX_WINDOW, takes_progress: true,
                 can_move: true, returns_at_once: true, ...resumed, ...this.#named,
+                takes_any_node: this.#addresses.hasOthers, nodes: this.#addresses.wantedNodes,
                 previous: (this.#named && this.id) || undefined,
             },
             body: this.offered(),
@@ -456,7 +458,7 @@ export class Session {
         }
         connection.credit.note(message.bytes);
         if (kind !== 'MOVE') this.#deliver(message, connection);
-        else if (isHere) this.#move();
+        else if (isHere) this.#askedToMove(fields);
         if (this.#state === 'open' || !isHere) connection.grantIfDue();
     }
 
@@ -631,6 +633,21 @@ export class Session {
         return this.#search !== null && this.#state === 'open' && !this.#isDraining;
     }
 
+    /** @param {Fields} fields of MOVE */
+    #askedToMove({ nodes = '', is_optional: isOptional = false }) {
+        if (isOptional && (!this.#token || this.#search || this.isMoving)) return;
+        this.#endOptionalMove();
+        if (this.#addresses.setDestination({ nodes, isOptional }) || !isOptional) this.#move();
+    }
+
+    #endOptionalMove() {
+        if (!this.#addresses.destination?.isOptional) return;
+        this.#addresses.destination = undefined;
+        this.#search?.end();
+        this.#search = null;
+        this.#isDraining = false;
+    }
+
     /** Searches another node, once an earlier move has ended. */
     #move() {
         if (!this.#token) return;
@@ -638,7 +655,8 @@ export class Session {
         this.#isDraining = true;
         if (this.#search || this.#former) return;
         this.#addresses.restart(true, true);
-        this.#dial();
+        const nodes = this.#addresses.wantedNodes ?? '';
+        this.#dial(nodes.includes(',') ? '' : nodes);
     }
 
     /** @param {Link} link @param {Fields} welcome */
