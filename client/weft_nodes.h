@@ -39,7 +39,8 @@ enum weft_rebalance_action { WEFT_REBALANCE_QUERY, WEFT_REBALANCE_START, WEFT_RE
 
 /* Starts, stops or queries a rebalancing round, without waiting for its end. Each node returns rows
  * for weft_next_counter: `state` (0 idle, 1 running, 2 balanced, 3 stalled, 4 stopped), `serving`,
- * `clients`, `offline`, `evicted` and `migrated`. The session needs the permission modify_session.
+ * `clients`, `offline`, `evicted`, `migrated` and `zone` (equal among nodes that are balanced
+ * together). The session needs the permission modify_session.
  *   rate  clients per second in the cluster; 0: the setting rebalance.rate */
 WEFT_EXPORT enum weft_error weft_rebalance(struct weft_client *client,
                                            enum weft_rebalance_action action, uint32_t rate,

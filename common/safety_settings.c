@@ -27,8 +27,8 @@ const struct safety_setting safety_settings[] = {
      .consequence = "A node stops without handing over its clients and offline sessions, so "
                     "removing several nodes at once can lose durable sessions."},
     {"rebalance.auto", "true", SAFETY_LITERAL,
-     .consequence = "A new or restarted node gets no share of the existing sessions, so the other "
-                    "nodes keep the whole load."},
+     .consequence = "A new or restarted node gets only clients that were given several nodes, and "
+                    "no named, MQTT or offline sessions. With false, it gets no share at all."},
     {"mqtt.silent_close", "true", SAFETY_LITERAL,
      .consequence = "Some MQTT clients give up instead of reconnecting when their node stops."},
     {"mqtt.payloads", "content_type", SAFETY_TEXT,

@@ -134,6 +134,7 @@ static const struct notice_form forms[] = {
 #define NOTICES_CONDITION_RAISED .texts = {"name", "why", "remedy"}
 #define NOTICES_CONDITION_CLEARED .texts = {"name"}
 #define NOTICES_REBALANCE_STARTED .values = {"clients", "offline", "rate"}
+#define NOTICES_CLIENTS_UNEVEN .values = {"clients"}, .texts = {"why", "remedy"}
 #define NOTICES_REBALANCE_FINISHED                                                                 \
     .texts = {"outcome"}, .values = {"clients", "offline", "evicted", "migrated"}
 #define NOTICES_DRAINED .values = {"moved", "finished", "cut", "took_ms", "migrated"}

@@ -120,6 +120,7 @@ void mesh_config_defaults(struct mesh_config *config)
         .rooms_node_grace_ms = 120000, /* clients notice it after up to 90 s */
         .rooms_users_max = 1000,
         .rooms_everyone = "",
+        .rebalances_by_default = true,
         .rebalance_rate = 100,
         .rebalance_exclude = "",
         .queue_memory_max = UINT64_C(1024) * 1024 * 1024,

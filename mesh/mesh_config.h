@@ -218,10 +218,12 @@ struct mesh_config {
     const struct mesh_quota *quotas;
     const struct mesh_prefix_quota *prefix_quotas;
     uint32_t quotas_count, prefix_quotas_count;
-    bool inbox_drops_oldest;       /* a full inbox drops its oldest message instead of a new one */
-    bool logs_connections;         /* each connect and disconnect is logged */
-    bool only_counts_rates;        /* calls over these limits are counted, but executed */
-    bool rebalances;               /* a change of the members starts a round */
+    bool inbox_drops_oldest;    /* a full inbox drops its oldest message instead of a new one */
+    bool logs_connections;      /* each connect and disconnect is logged */
+    bool only_counts_rates;     /* calls over these limits are counted, but executed */
+    bool rebalances;            /* a change of the members starts a round */
+    bool rebalances_by_default; /* rebalance.auto is not set: see default_round.h */
+    bool rebalances_by_zone;
     uint32_t rebalance_rate;       /* clients per second, in the cluster */
     const char *rebalance_exclude; /* a filter; empty: none */
     uint32_t rooms_grace_ms;       /* users stay in a room this long after a connection loss .. */

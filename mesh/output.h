@@ -476,6 +476,9 @@ static inline const char *mesh_denial_text(uint64_t denial)
       "A rebalancing round has begun. The counts are this node's.", "")                            \
     X(REBALANCE_FINISHED, info, "rebalance-finished", "outcome clients offline evicted migrated",  \
       "The round has ended as `balanced`, `stalled` or `stopped`.", "")                            \
+    X(CLIENTS_UNEVEN, info, "clients-uneven", "clients why remedy",                                \
+      "Clients remain unevenly spread after a change of the members. The count is this node's.",   \
+      "")                                                                                          \
     /* values: moved, finished, cut, took_ms, migrated */                                          \
     X(DRAINED, info, "drained", "moved finished cut took_ms migrated",                             \
       "Draining ended: sessions that moved, sessions that could not move and had nothing in "      \

@@ -162,3 +162,19 @@ bool check_notes_print(const struct ctl *ctl, const struct weft_result *status, 
     (void)snprintf(text + used, text_bytes - used, "; %s", weakness);
     return true;
 }
+
+void check_notes_print_spread(const struct weft_result *status)
+{
+    struct weft_node_answer answer = {0};
+    for (unsigned printed = 0; printed < NODES_NAMED && coverage_next(status, &answer);) {
+        if (answer.error != WEFT_OK)
+            continue;
+        struct status_row node = coverage_status(answer.rows);
+        if (node.uneven.bytes == 0)
+            continue;
+        output_error_note("note", "clients are uneven (on %.*s): %.*s. %.*s",
+                          SPAN_ARGUMENTS(answer.node), SPAN_ARGUMENTS(node.uneven),
+                          SPAN_ARGUMENTS(node.uneven_remedy));
+        printed++;
+    }
+}

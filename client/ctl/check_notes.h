@@ -17,4 +17,7 @@ bool check_notes_append_conditions(const struct weft_result *status, char *text,
 bool check_notes_print(const struct ctl *ctl, const struct weft_result *status, bool has_passed,
                        char *text, size_t text_bytes);
 
+/* Prints why the clients are unevenly spread, as the first few of the fuller nodes report it. */
+void check_notes_print_spread(const struct weft_result *status);
+
 #endif

@@ -665,6 +665,7 @@ int cmd_node_cluster_status(struct ctl *ctl)
                                               : sizeof status_columns / sizeof status_columns[0],
                                       .footer = footer};
     code = output_finish(&ctl->output, document, &shown);
+    check_notes_print_spread(result);
     if (code == EXIT_COMPLETE)
         code = coverage_check(result);
     if (code == EXIT_COMPLETE && expected > 0)

@@ -39,6 +39,26 @@ static bool next_serving(struct weft_rows *nodes, struct weft_node_answer *answe
     return false;
 }
 
+/* With rebalance.by_zone, a node is compared only with those that report the same zone. */
+static struct summary sum_zone(const struct weft_result *result, uint64_t zone)
+{
+    struct summary summary = {.nodes = 0};
+    struct weft_node_answer answer;
+    for (struct weft_rows nodes = result->nodes; next_serving(&nodes, &answer);) {
+        if (value_of(&answer, "zone") != zone)
+            continue;
+        summary.nodes++;
+        for (int kind = 0; kind < KINDS; kind++)
+            summary.totals[kind] += value_of(&answer, counts[kind]);
+    }
+    for (struct weft_rows nodes = result->nodes; next_serving(&nodes, &answer);) {
+        for (int kind = 0; kind < KINDS && value_of(&answer, "zone") == zone; kind++)
+            summary.is_uneven[kind] |= !command_is_balanced(value_of(&answer, counts[kind]),
+                                                            summary.totals[kind], summary.nodes);
+    }
+    return summary;
+}
+
 static struct summary summarize(const struct weft_result *result)
 {
     struct summary summary = {.nodes = 0};
@@ -52,11 +72,6 @@ static struct summary summarize(const struct weft_result *result)
         for (int kind = 0; kind < KINDS; kind++)
             summary.totals[kind] += value_of(&answer, counts[kind]);
     }
-    for (struct weft_rows nodes = result->nodes; next_serving(&nodes, &answer);) {
-        for (int kind = 0; kind < KINDS; kind++)
-            summary.is_uneven[kind] |= !command_is_balanced(value_of(&answer, counts[kind]),
-                                                            summary.totals[kind], summary.nodes);
-    }
     return summary;
 }
 
@@ -68,12 +83,15 @@ static const char *name_outcome(const struct summary *summary, bool is_dry)
     return summary->state <= REBALANCE_STOPPED ? names[summary->state] : "unknown";
 }
 
+/* Also notes in the summary whether the node's zone is uneven. */
 static void add_node(cJSON *entry, const struct weft_node_answer *answer,
-                     const struct summary *summary, bool is_dry)
+                     const struct weft_result *result, struct summary *summary, bool is_dry)
 {
+    const struct summary zone = sum_zone(result, value_of(answer, "zone"));
     for (int kind = 0; kind < KINDS && answer->error == WEFT_OK; kind++) {
         uint64_t count = value_of(answer, counts[kind]);
-        uint64_t mean = summary->is_uneven[kind] ? summary->totals[kind] / summary->nodes : count;
+        uint64_t mean = zone.is_uneven[kind] ? zone.totals[kind] / zone.nodes : count;
+        summary->is_uneven[kind] |= zone.is_uneven[kind];
         cJSON_AddNumberToObject(entry, counts[kind], (double)count);
         if (is_dry)
             cJSON_AddNumberToObject(entry, excesses[kind],
@@ -99,9 +117,9 @@ static int write_result(struct ctl *ctl, const struct weft_result *result, bool 
     struct weft_node_answer answer = {0};
     cJSON *document = cJSON_CreateObject(), *nodes = cJSON_CreateArray();
     char footer[128];
-    cJSON_AddStringToObject(document, "outcome", name_outcome(&summary, is_dry));
     while (coverage_next(result, &answer))
-        add_node(coverage_add_node(nodes, &answer), &answer, &summary, is_dry);
+        add_node(coverage_add_node(nodes, &answer), &answer, result, &summary, is_dry);
+    cJSON_AddStringToObject(document, "outcome", name_outcome(&summary, is_dry));
     coverage_add(document, result, nodes);
     (void)snprintf(footer, sizeof footer, "%s: %llu clients, %llu offline sessions, nodes %u/%u",
                    name_outcome(&summary, is_dry), (unsigned long long)summary.totals[0],

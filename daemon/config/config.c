@@ -633,6 +633,7 @@ void config_apply_reloadable(struct config *config)
     mesh->non_mqtt_roles = config->non_mqtt_roles;
     mesh->mqtt_requests = config->mqtt_requests;
     mesh->rooms_everyone = config->rooms_everyone;
+    mesh->rebalances_by_default = config->origins[CONFIG_REBALANCE_AUTO] == CONFIG_DEFAULT;
     mesh->rebalance_exclude = config->rebalance_exclude;
     mesh->permissions = config->permissions.entries;
     mesh->permissions_count = config->permissions.count;

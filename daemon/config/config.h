@@ -328,8 +328,11 @@ enum config_type {
       "Time for clients and offline sessions to move to other nodes after `stop.delay`. 0 stops "  \
       "the node immediately.")                                                                     \
     X(REBALANCE_AUTO, "rebalance.auto", SWITCH, mesh.rebalances, 0, 1,                             \
-      "Starts a rebalancing round in the cluster once membership has been stable for 30 s after "  \
-      "a change.")                                                                                 \
+      "What moves once membership has been stable for 30 s after a change. `true`: a full "        \
+      "rebalancing round. Explicitly `false`: nothing. Not set: only clients that were given "     \
+      "several nodes and lose nothing by it, within their zone.")                                  \
+    X(REBALANCE_BY_ZONE, "rebalance.by_zone", SWITCH, mesh.rebalances_by_zone, 0, 1,               \
+      "Full rounds balance each zone by itself, and move no session to another zone.")             \
     X(REBALANCE_RATE, "rebalance.rate", NUMBER, mesh.rebalance_rate, 1,                            \
       SETTING_REBALANCE_RATE_MAX, "Clients that a round moves per second, in the whole cluster.")  \
     X(REBALANCE_EXCLUDE, "rebalance.exclude", TEXT, rebalance_exclude, 0, 4095,                    \

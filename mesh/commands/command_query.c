@@ -273,6 +273,10 @@ static void query_status(struct commands *commands, struct command_result *reply
     writer_init(&writer, conditions, sizeof conditions);
     if (commands->write_conditions != NULL)
         commands->write_conditions(commands->conditions_owner, &writer);
+    struct strbuf uneven = {0};
+    const char *remedy = NULL;
+    if (commands->describe_spread != NULL)
+        commands->describe_spread(commands->conditions_owner, &uneven, &remedy);
     struct status_row row = {
         .is_ready = commands->env.status->is_ready &&
                     !disk_sync_is_failing(commands->env.context) &&
@@ -302,6 +306,8 @@ static void query_status(struct commands *commands, struct command_result *reply
         .everyone = span_text(config->rooms_everyone),
         .reports_conditions = commands->write_conditions != NULL,
         .conditions = span_of(conditions, sizeof conditions - writer.left),
+        .uneven = strbuf_span(&uneven),
+        .uneven_remedy = span_text(remedy),
     };
     rows_add(&rows, &row);
     if (rows_start_writing(commands, &rows, reply))
@@ -324,6 +330,7 @@ static void run_rebalance(struct commands *commands, const struct command *comma
         {span_text("offline"), status.counts[LOAD_OFFLINE]},
         {span_text("evicted"), status.moved[LOAD_CLIENTS]},
         {span_text("migrated"), status.moved[LOAD_OFFLINE]},
+        {span_text("zone"), rebalance_zone_number(commands->durable)},
     };
     struct rows rows = {.schema = &counter_row_schema};
     do {

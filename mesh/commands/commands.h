@@ -50,7 +50,9 @@ struct commands {
     void *backup_owner;
     /* Writes status_row.conditions, likewise. NULL: the node does not evaluate them. */
     void (*write_conditions)(void *owner, struct writer *writer);
-    void *conditions_owner;
+    /* Writes status_row.uneven and its remedy, or else an empty text and NULL. */
+    void (*describe_spread)(void *owner, struct strbuf *why, const char **remedy);
+    void *conditions_owner; /* of both */
 };
 
 /* Authorizes and handles COMMAND from a local session. Returns ERROR_OK if the session has or will

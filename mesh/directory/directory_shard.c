@@ -30,6 +30,7 @@ void directory_shard_totals_add(struct directory_totals *totals,
                                 const struct directory_totals *part)
 {
     totals->sessions += part->sessions;
+    totals->connected += part->connected;
     totals->handlers += part->handlers;
     totals->hash += part->hash;
 }
@@ -39,6 +40,7 @@ void directory_shard_totals_subtract(struct directory_totals *totals,
 {
     require(totals->sessions >= part->sessions && totals->handlers >= part->handlers);
     totals->sessions -= part->sessions;
+    totals->connected -= part->connected;
     totals->handlers -= part->handlers;
     totals->hash -= part->hash;
 }
@@ -135,7 +137,9 @@ static struct directory_totals session_part(const struct directory_shard *shard,
                                             struct session_id session, struct session_value value)
 {
     uint64_t hash = hash_key(shard, session, value.state);
-    return (struct directory_totals){.sessions = 1, .hash = hash_mix(hash ^ value.claim)};
+    return (struct directory_totals){.sessions = 1,
+                                     .connected = value.state == SESSION_ACTIVE,
+                                     .hash = hash_mix(hash ^ value.claim)};
 }
 
 static uint64_t hash_bytes(uint64_t hash, struct span bytes)
@@ -393,7 +397,7 @@ void directory_shard_check(const struct directory_shard *shard)
     }
     require(registrations == shard->registrations);
     require(sum.sessions == shard->totals.sessions && sum.handlers == shard->totals.handlers);
-    require(sum.hash == shard->totals.hash);
+    require(sum.connected == shard->totals.connected && sum.hash == shard->totals.hash);
 }
 
 struct chunk {

@@ -18,7 +18,8 @@
 
 struct directory_totals {
     uint32_t sessions, handlers;
-    uint64_t hash; /* sum of the entries' hashes, so the order of adding does not matter */
+    uint32_t connected; /* of the sessions */
+    uint64_t hash;      /* sum of the entries' hashes, so the order of adding does not matter */
 };
 
 /* Progress of the scan for sessions lost to other nodes (see the claims in directory.h). */

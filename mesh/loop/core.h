@@ -6,6 +6,7 @@
 #include "mesh/loop/backlog.h"
 #include "mesh/loop/client_moves.h"
 #include "mesh/loop/conditions.h"
+#include "mesh/loop/default_round.h"
 #include "mesh/loop/drain.h"
 #include "mesh/loop/lifecycle.h"
 #include "mesh/loop/minority.h"
@@ -62,6 +63,7 @@ struct mesh {
     bool has_new_addresses;     /* membership changed since sessions got the address list */
     uint64_t drops, dropped_ns; /* for report_inboxes: the last sum, and when it changed */
     struct client_moves moves;
+    struct default_round round;
     struct conditions conditions;
 };
 

@@ -279,7 +279,8 @@ bool drain_retain(struct mesh *mesh, struct session *session)
 {
     if (sessions_drain_has_moved(session))
         return true;
-    if ((mesh->drain.stage != DRAIN_ON && session->leaving.state == SESSION_STAYS) ||
+    if ((mesh->drain.stage != DRAIN_ON && session->leaving.state == SESSION_STAYS &&
+         !session->leaving.is_invited) ||
         session->is_connection_lost)
         return false;
     set_drain_state(mesh, session, SESSION_MOVED);

@@ -47,6 +47,7 @@ enum feature {
     FEATURE_RESERVATIONS = 7,   /* its logins treat a reserved session name as taken */
 
     FEATURE_HAND_BACK = 8, /* queues the requests that a busy handler returns, and reads OFFER */
+    FEATURE_OPTIONAL_MOVES = 8, /* refuses a HELLO that is meant for other nodes */
 };
 
 /* This build's release. Later ones count as this one, because it knows no later feature. */

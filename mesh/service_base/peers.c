@@ -150,3 +150,8 @@ struct node *peers_sender(struct peers *peers, uint64_t instance)
         peers->last_sender = peers_find(peers, instance);
     return peers->last_sender;
 }
+
+bool peers_shares_zone(const struct peers *peers, const struct node *node)
+{
+    return span_equal(peers_zone(node), span_text(peers->context->config->zone));
+}

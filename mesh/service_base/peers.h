@@ -70,4 +70,7 @@ bool peers_send(const struct peers *peers, const struct node *node, const struct
 struct span peers_name(const struct node *node);
 struct span peers_zone(const struct node *node);
 
+/* Returns whether a member has this node's zone. Unlike for is_in_zone, both may have none. */
+bool peers_shares_zone(const struct peers *peers, const struct node *node);
+
 #endif

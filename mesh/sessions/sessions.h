@@ -228,6 +228,8 @@ struct session {
         uint32_t sent;        /* MOVE_SENT: messages sent to it by the last poll .. */
         bool had_backlog : 1; /* .. and whether more were waiting for credit */
         bool withholds_will : 1;
+        bool
+            is_invited : 1; /* STAYS: it was sent an optional MOVE, and may be about to follow it */
         bool is_drained : 1;          /* MOVED_UNLISTED: see emitter_drain_inbox */
         bool is_direct_announced : 1; /* see moving_handlers_announce_direct */
         bool is_paused : 1; /* UNLISTED: its new calls stay in the backlog, for the next node */

@@ -511,7 +511,9 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
         (27, "expected", "text", False, False, 512),
         (28, "links_failed", "uint", False, False, 4294967295),
         (29, "reports_conditions", "bool", False, False, 0),
-        (30, "conditions", "groups", False, False, 32768)],
+        (30, "conditions", "groups", False, False, 32768),
+        (33, "uneven", "text", False, False, 1024),
+        (34, "uneven_remedy", "text", False, False, 1024)],
     "condition_row": [
         (1, "name", "text", True, False, 128),
         (2, "summary", "text", False, False, 1024),

@@ -605,6 +605,8 @@ export const TABLES = {
         '28 links_failed uint 4294967295',
         '29 reports_conditions bool',
         '30 conditions groups 32768',
+        '33 uneven text 1024',
+        '34 uneven_remedy text 1024',
     ],
     condition_row: [
         '1 name! text 128',

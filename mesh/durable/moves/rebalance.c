@@ -4,9 +4,9 @@
 #include "mesh/durable/moves/rebalance.h"
 
 #include "mesh/durable/durable_state.h"
+#include "proto/envelope.h"
 
 enum {
-    STABLE_MS = 30000,
     SAME_CHANGE_MS = 5000, /* members see one change within this time */
     STEP_MS = 100,
     RATE_MAX = 100000,
@@ -41,10 +41,31 @@ void rebalance_set_hooks(struct durable *durable, struct rebalance_hooks hooks)
 
 void rebalance_members_changed(struct durable *durable)
 {
+    durable->rebalance.changed_ns = durable_now_ns(durable);
     if (!durable->env.context->config->rebalances)
         return;
-    durable->rebalance.auto_ns = durable_now_ns(durable) + STABLE_MS * MS_NS;
-    durable_review_in(durable, STABLE_MS);
+    durable->rebalance.auto_ns = durable_now_ns(durable) + REBALANCE_STABLE_MS * MS_NS;
+    durable_review_in(durable, REBALANCE_STABLE_MS);
+}
+
+static bool is_in_zone(const struct durable *durable, const struct durable_peer *peer)
+{
+    const struct node *node = peers_find(durable->env.peers, peer->instance);
+    return node != NULL && peers_shares_zone(durable->env.peers, node);
+}
+
+static bool takes_part(const struct durable *durable, const struct durable_peer *peer)
+{
+    return !durable->env.context->config->rebalances_by_zone || is_in_zone(durable, peer);
+}
+
+/* Iterates over the peers that this node is balanced with, from *slot = 0 to NULL. */
+static struct durable_peer *next_partner(const struct durable *durable, uint32_t *slot)
+{
+    struct durable_peer *peer = slots_next(&durable->peers, slot);
+    while (peer != NULL && !takes_part(durable, peer))
+        peer = slots_next(&durable->peers, slot);
+    return peer;
 }
 
 static uint64_t surplus(uint64_t value, uint64_t limit)
@@ -80,6 +101,7 @@ static void join_round(struct durable *durable, uint32_t number, uint32_t rate)
     bool covers_change = round->auto_ns <= context->now_ns + SAME_CHANGE_MS * MS_NS;
     *round = (struct rebalance){.hooks = round->hooks,
                                 .auto_ns = covers_change ? 0 : round->auto_ns,
+                                .changed_ns = round->changed_ns,
                                 .began_ns = context->now_ns,
                                 .active_ns = context->now_ns};
     count_sessions(durable, own);
@@ -118,7 +140,7 @@ static uint32_t follow_members(struct durable *durable)
 {
     const struct member_status *own = &durable->status.own, *latest = own;
     const struct durable_peer *peer;
-    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+    for (uint32_t slot = 0; (peer = next_partner(durable, &slot)) != NULL;) {
         const struct member_status *status = &peer->status;
         if (peer->is_member &&
             (status->round > latest->round ||
@@ -147,13 +169,15 @@ struct member_status rebalance_command(struct durable *durable, uint8_t action, 
     if (action == REBALANCE_START)
         start_round(durable, rate);
     if (action == REBALANCE_STOP) {
-        durable->rebalance.auto_ns = 0;
+        durable->rebalance.auto_ns = durable->rebalance.changed_ns = 0;
         finish_round(durable, REBALANCE_STOPPED);
     }
     if (action != REBALANCE_QUERY)
         durable_review_in(durable, 0);
     struct member_status status = durable->status.own;
     count_sessions(durable, &status);
+    if (action == REBALANCE_STOP && durable->env.context->counters[COUNTER_rebalance_active] != 0)
+        status.round_state = REBALANCE_STOPPED; /* a default round, which ends at its next step */
     return status;
 }
 
@@ -165,7 +189,7 @@ static const struct member_status *next_serving(const struct durable *durable, u
     const struct durable_peer *peer;
     if (*cursor == UINT32_MAX)
         return NULL;
-    while ((peer = slots_next(&durable->peers, cursor)) != NULL) {
+    while ((peer = next_partner(durable, cursor)) != NULL) {
         if (member_status_is_supported(durable, peer) && peer->status.state == STATUS_SERVING)
             return &peer->status;
     }
@@ -184,7 +208,7 @@ static void survey_members(const struct durable *durable, struct survey *survey)
     uint32_t round = durable->status.own.round;
     survey->is_paused = durable->status.own.is_busy || durable->sync.lacks_members;
     survey->is_incomplete = durable->status.published.round != round;
-    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+    for (uint32_t slot = 0; (peer = next_partner(durable, &slot)) != NULL;) {
         const struct node *node = peers_find(durable->env.peers, peer->instance);
         if (node == NULL)
             continue;
@@ -268,7 +292,7 @@ static void plan_pushes(struct durable *durable, const struct survey *survey)
     uint64_t left =
         own_share(durable, survey, LOAD_OFFLINE, survey->excess[LOAD_OFFLINE] / survey->members);
     durable->rebalance.plan_ns = durable_now_ns(durable) + REBALANCE_PLAN_MS * MS_NS;
-    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+    for (uint32_t slot = 0; (peer = next_partner(durable, &slot)) != NULL;) {
         if (!peer->is_member || peer->status.state != STATUS_SERVING)
             continue;
         uint64_t deficit = surplus(survey->totals[LOAD_OFFLINE] / survey->members,
@@ -342,11 +366,42 @@ void rebalance_update(struct durable *durable)
     durable_arm(durable, &durable->status.timer, round->step_ns);
 }
 
+bool rebalance_is_running(const struct durable *durable)
+{
+    return durable->status.own.round_state == REBALANCE_RUNNING;
+}
+
+bool rebalance_is_settled(const struct durable *durable)
+{
+    const struct durable_peer *peer;
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+        if (peer->status.state == STATUS_LEAVING && is_in_zone(durable, peer))
+            return false;
+    }
+    return !rebalance_is_running(durable) && durable->rebalance.auto_ns == 0 &&
+           !durable->sync.lacks_members;
+}
+
+uint32_t rebalance_zone_number(const struct durable *durable)
+{
+    const struct mesh_config *config = durable->env.context->config;
+    return config->rebalances_by_zone ? (uint32_t)envelope_mesh_name_hash(span_text(config->zone))
+                                      : 0;
+}
+
+bool rebalance_can_receive(const struct durable *durable, uint64_t instance)
+{
+    const struct durable_peer *peer = durable_peer_of(durable, instance);
+    const struct node *node = peers_find(durable->env.peers, instance);
+    return peer != NULL && node != NULL && !node->is_suspected && !peer->status.is_full;
+}
+
 bool rebalance_is_receiver(const struct durable *durable, uint64_t instance)
 {
     const struct durable_peer *peer = durable_peer_of(durable, instance);
-    return peer != NULL && peer->is_member && peer->status.state == STATUS_SERVING &&
-           !peer->status.is_full && peer->status.counts[LOAD_CLIENTS] < durable->rebalance.mean;
+    return peer != NULL && peer->is_member && takes_part(durable, peer) &&
+           peer->status.state == STATUS_SERVING && !peer->status.is_full &&
+           peer->status.counts[LOAD_CLIENTS] < durable->rebalance.mean;
 }
 
 bool rebalance_may_evict(const struct durable *durable, const struct session *session)

@@ -2,11 +2,15 @@
  *
  * A node that starts a round publishes its number (member_status.h), and the others join it. From
  * the published counts, each computes the same means and moves only its own excess. The first node
- * to see the cluster balanced or stalled publishes that, which ends the round everywhere. */
+ * to see the cluster balanced or stalled publishes that, which ends the round everywhere.
+ * With rebalance.by_zone, a node considers only the members of its zone, so that each zone has rounds
+ * of its own. Without rebalance.auto, mesh/loop/default_round.h takes the place of automatic ones. */
 #ifndef WEFT_MESH_DURABLE_MOVES_REBALANCE_H
 #define WEFT_MESH_DURABLE_MOVES_REBALANCE_H
 
 #include "mesh/durable/moves/member_status.h"
+
+enum { REBALANCE_STABLE_MS = 30000 }; /* from a change of the members to an automatic round */
 
 /* How clients are moved, which needs the layers above this one. */
 struct rebalance_hooks {
@@ -18,7 +22,8 @@ struct rebalance_hooks {
 
 struct rebalance {
     struct rebalance_hooks hooks;
-    uint64_t auto_ns; /* when membership will have been stable for long enough; 0: no change */
+    uint64_t auto_ns;    /* when membership will have been stable for long enough; 0: no change */
+    uint64_t changed_ns; /* when the members last changed; 0: rounds were stopped since */
     uint64_t began_ns, step_ns;
     uint64_t active_ns;         /* when the round last moved something, or was paused */
     uint64_t plan_ns;           /* when the counts of offline sessions are reliable again */
@@ -41,6 +46,18 @@ struct member_status rebalance_command(struct durable *durable, uint8_t action, 
 
 /* Starts, joins, advances or ends a round. O(members). */
 void rebalance_update(struct durable *durable);
+
+bool rebalance_is_running(const struct durable *durable);
+
+/* Returns whether this node has enough members, none in its zone is leaving, and no round of this
+ * kind is running or due. */
+bool rebalance_is_settled(const struct durable *durable);
+
+/* Returns a number that is equal among the nodes that are balanced together. */
+uint32_t rebalance_zone_number(const struct durable *durable);
+
+/* Returns whether nothing is known that would keep another member from accepting a client. */
+bool rebalance_can_receive(const struct durable *durable, uint64_t instance);
 
 /* Returns whether a member has fewer clients than the mean, and room for more. */
 bool rebalance_is_receiver(const struct durable *durable, uint64_t instance);
