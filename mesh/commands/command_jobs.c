@@ -341,6 +341,7 @@ static uint8_t reach_stranded(struct commands *commands, struct job_start *start
 {
     const struct command *command = start->command;
     struct stranded_command stranded = {.filter = filter,
+                                        .changes = !only_counts,
                                         .is_pinned = command->phase == COMMAND_APPLY_PINNED,
                                         .revokes = !only_counts && is_revoking(command),
                                         .closes = !only_counts && command->verb == COMMAND_CLOSE &&

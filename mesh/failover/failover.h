@@ -61,6 +61,7 @@ struct stranded_command {
     uint32_t replicas, replicas_max; /* tested so far; beyond a maximum above 0, all match */
     /* If not NULL, it receives the matches, for session_replicas_edit. */
     struct matching *to_edit;
+    bool changes;   /* it is no listing, count or request */
     bool is_pinned; /* the command must spare the sessions that its first round has not counted */
     bool revokes;   /* a replica would undo the command, so it is dropped unless edited */
     struct span roles; /* groups of role; if not empty, only those that have one of them */

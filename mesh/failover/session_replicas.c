@@ -11,6 +11,11 @@
  * after a complete one it does not matter which replica a failover uses. An owner that returns
  * replaces its replicas, and therefore receives the edited ones first.
  *
+ * After sessions.reconnect a replica is *overdue*, and no longer makes any result incomplete. A
+ * late client can still resume from it until the sweep drops it. Changes therefore still apply to
+ * it, and one that cannot be applied drops it, so that no session continues without a confirmed
+ * change.
+ *
  * (K1) by_id has exactly the replicas in `slots`, and each is in the list of its bucket */
 #include "mesh/failover/session_replicas.h"
 
@@ -384,6 +389,28 @@ static bool awaits_client(const struct failover *failover, const struct session_
            !tombstones_has_ended(&failover->env, replica->session);
 }
 
+static bool has_reconnect_ended(const struct failover *failover, uint64_t lost_ns)
+{
+    const struct context *context = failover->env.context;
+    return context->now_ns - lost_ns >= context->config->session_reconnect_ms * MS_NS;
+}
+
+/* Returns whether a replica that awaits its client is overdue. */
+static bool is_overdue(const struct failover *failover, const struct session_replica *replica)
+{
+    return has_reconnect_ended(failover,
+                               directory_locate(failover->env.directory, replica->session).lost_ns);
+}
+
+/* Handles a replica that awaits its client, but does not get a change. Returns the gap. */
+static uint8_t miss_replica(struct failover *failover, struct session_replica *replica)
+{
+    if (!is_overdue(failover, replica))
+        return RESULT_GAP_STRANDED;
+    drop_replica(failover->replicas, replica);
+    return 0;
+}
+
 static struct session_record read_replica(const struct session_replica *replica)
 {
     struct span rest = span_of(replica->group, replica->bytes), group;
@@ -430,7 +457,7 @@ size_t session_replicas_edit(struct failover *failover, struct session_id sessio
     if (group.bytes > 0 && rewrite_replica(failover->replicas, replica, group))
         return group.bytes;
     if (awaits_client(failover, replica))
-        *gaps |= RESULT_GAP_STRANDED;
+        *gaps |= miss_replica(failover, replica);
     return 0;
 }
 
@@ -451,14 +478,19 @@ static void list_stranded(struct failover *failover, struct session_replica *rep
     bool is_listed = !command->budget.is_spent && !(command->is_pinned && is_newest) &&
                      session_match_append(env, command->to_edit, replica->session);
     /* The coordinator may have joined too late to know that the owner can still be running. */
-    if (is_newest && (!is_listed || lost_nodes_is_silent(env, lost_nodes_find(env, replica->from))))
+    if (is_newest && lost_nodes_is_silent(env, lost_nodes_find(env, replica->from)))
         command->gaps |= RESULT_GAP_STRANDED;
+    if (is_newest && !is_listed)
+        command->gaps |= miss_replica(failover, replica);
 }
 
 static void match_stranded(struct failover *failover, struct session_replica *replica,
                            struct stranded_command *command)
 {
     bool is_newest = awaits_client(failover, replica);
+    bool is_late = is_newest && is_overdue(failover, replica);
+    if (is_late && !command->changes)
+        return;
     if (is_newest && command->replicas_max > 0 && ++command->replicas > command->replicas_max)
         command->gaps |= RESULT_GAP_STRANDED;
     if (!is_newest && !command->revokes)
@@ -469,31 +501,34 @@ static void match_stranded(struct failover *failover, struct session_replica *re
     bool is_closed = command->closes && is_newest && !command->budget.is_spent;
     if (is_closed)
         tombstones_add(&failover->env, replica->session, record.token_hash.data, command->text);
-    else if (is_newest)
+    else if (is_newest && !is_late)
         command->gaps |= RESULT_GAP_STRANDED;
     /* Dropping it would give the client a new session, without the changes of earlier commands. */
     bool is_kept = is_newest && !is_closed &&
                    features_of_all(&failover->env.context->features, FEATURE_REPLICA_EDITS);
-    if (!is_kept && session_snapshot_is_revoked(&record, command))
+    if (is_late || (!is_kept && session_snapshot_is_revoked(&record, command)))
         drop_replica(failover->replicas, replica);
 }
 
-static bool has_lost_lease(const struct failover *failover, uint32_t bucket)
+/* Returns whether the bucket has replicas of a lost node that concern the command. */
+static bool has_lost_lease(const struct failover *failover, uint32_t bucket,
+                           const struct stranded_command *command)
 {
     const struct replica_lease *lease = failover->replicas->leases[bucket];
-    while (lease != NULL && lease->lost_ns == 0)
+    while (lease != NULL && (lease->lost_ns == 0 ||
+                             (!command->changes && has_reconnect_ended(failover, lease->lost_ns))))
         lease = lease->next;
     return lease != NULL;
 }
 
 void session_replicas_match_stranded(struct failover *failover, struct stranded_command *command)
 {
-    bool changes = command->revokes || command->to_edit != NULL;
+    bool visits_all = command->revokes || command->to_edit != NULL;
     for (uint32_t i = 0; i < RECORD_BUCKETS; i++) {
-        if (!command->revokes && !has_lost_lease(failover, i))
+        if (!command->revokes && !has_lost_lease(failover, i, command))
             continue; /* a revocation must also find the replicas from 0.2.0, which have no lease */
         struct session_replica *next, *replica = replica_of(failover->replicas->buckets[i].first);
-        for (; replica != NULL && (changes || command->gaps == 0); replica = next) {
+        for (; replica != NULL && (visits_all || command->gaps == 0); replica = next) {
             next = replica_of(replica->link.next);
             if (peers_find(failover->env.peers, replica->from) != NULL)
                 continue;
