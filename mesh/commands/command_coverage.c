@@ -83,6 +83,12 @@ void command_coverage_of_request(void *self, const struct filter *filter, struct
     spread->departed_ms = left_ns == 0 ? 0 : (commands->env.context->now_ns - left_ns) / MS_NS + 1;
 }
 
+uint32_t command_coverage_count_stranded(void *self, struct lost_names *keepers)
+{
+    const struct commands *commands = self;
+    return named_control_count_stranded(commands->durable, keepers);
+}
+
 const struct node *command_coverage_absent_node(const struct commands *commands, uint8_t *gaps)
 {
     const struct node *node = session_match_silent_node(&commands->env);
@@ -91,28 +97,6 @@ const struct node *command_coverage_absent_node(const struct commands *commands,
     if ((*gaps & RESULT_GAP_UNREACHABLE) != 0)
         (void)named_control_lost_gaps(commands->durable, &node);
     return node != NULL && node->name_bytes > 0 ? node : NULL;
-}
-
-/* After sessions.reconnect, results no longer wait for a silent node either, so the presumption
- * stops making a difference. Naming a node for longer would teach users to ignore the field. */
-struct span command_coverage_presumed_crashed(const struct commands *commands,
-                                              uint8_t names[NODE_NAMES_BYTES_MAX])
-{
-    const struct context *context = commands->env.context;
-    struct writer writer;
-    writer_init(&writer, names, NODE_NAMES_BYTES_MAX);
-    for (uint32_t i = 0; i < commands->env.lost_nodes->count; i++) {
-        const struct lost_node *lost = &commands->env.lost_nodes->all[i];
-        uint64_t age_ns = context->now_ns - lost->lost_ns + lost->age_ns;
-        struct span name = peers_name(&lost->node);
-        if (!lost_node_is_presumed_crashed(lost) || name.bytes == 0 || name.bytes >= writer.left ||
-            age_ns >= context->config->session_reconnect_ms * MS_NS)
-            continue;
-        if (writer.left < NODE_NAMES_BYTES_MAX)
-            writer_u8(&writer, ',');
-        writer_span(&writer, name);
-    }
-    return span_of(names, NODE_NAMES_BYTES_MAX - writer.left);
 }
 
 const char *command_coverage_errmsg(uint8_t gaps)

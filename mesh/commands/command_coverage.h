@@ -14,20 +14,19 @@ void command_coverage_report(const struct commands *commands, const struct comma
                              struct result *result);
 
 struct filter;
+struct lost_names;
 struct spread;
 
 /* Fills in `gaps` and `departed_ms` for a request to a filter. `self` is the struct commands. */
 void command_coverage_of_request(void *self, const struct filter *filter, struct span scope,
                                  struct spread *spread);
 
+/* Calls named_control_count_stranded for such a request. */
+uint32_t command_coverage_count_stranded(void *self, struct lost_names *keepers);
+
 /* Returns the absent node whose sessions a command has missed, and adds the gap that only the
  * coordinator reports. Returns NULL if there is none, or if this node does not know its name. */
 const struct node *command_coverage_absent_node(const struct commands *commands, uint8_t *gaps);
-
-/* Lists the lost nodes that would make a result incomplete if they were silent instead of refusing
- * connections, with commas. Omits the names that do not fit. */
-struct span command_coverage_presumed_crashed(const struct commands *commands,
-                                              uint8_t names[NODE_NAMES_BYTES_MAX]);
 
 /* Returns the explanation for bits of enum result_gap. */
 const char *command_coverage_errmsg(uint8_t gaps);

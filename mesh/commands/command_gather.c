@@ -15,6 +15,7 @@
 #include "mesh/commands/command_trace.h"
 #include "mesh/service_base/authorize.h"
 #include "mesh/service_base/caller_filter.h"
+#include "mesh/service_base/lost_names.h"
 #include "mesh/service_base/lost_nodes.h"
 #include "mesh/service_base/peers.h"
 #include "mesh/service_base/session_match.h"
@@ -524,7 +525,7 @@ static void send_result(struct commands *commands, struct pending_command *pendi
 {
     struct context *context = commands->env.context;
     struct result *result = &reply->result;
-    uint8_t crashed[NODE_NAMES_BYTES_MAX];
+    struct lost_names crashed, silent;
     if (pending->closes_requester && context->now_ns > pending->ends_ns + CLOSE_LATE_MS_MAX * MS_NS)
         spare_requester(commands, pending);
     command_page_finish(&pending->page, reply);
@@ -541,8 +542,10 @@ static void send_result(struct commands *commands, struct pending_command *pendi
         result->id = span_of(pending->id, sizeof pending->id);
     result->is_complete = pending->replied == result->nodes_asked &&
                           (pending->members == 0 || pending->first_error == ERROR_OK);
-    if (pending->members != 0)
-        result->presumed_crashed = command_coverage_presumed_crashed(commands, crashed);
+    if (pending->members != 0) {
+        result->presumed_crashed = lost_names_crashed(&commands->env, &crashed);
+        result->silent_nodes = lost_names_silent(&commands->env, &silent);
+    }
     if (pending->members != 0 && !result->is_complete)
         count(context, COUNTER_commands_incomplete);
     result->took_us = took_us(commands, pending);
@@ -555,7 +558,7 @@ static void send_result(struct commands *commands, struct pending_command *pendi
     }
     struct session *requester = sessions_at(commands->env.sessions, pending->requester);
     commands_reply(commands, requester, pending->correlation, reply);
-    result->presumed_crashed = (struct span){0}; /* it points into this frame */
+    result->presumed_crashed = result->silent_nodes = (struct span){0}; /* of this frame */
     close_requester_if_matched(commands, pending);
     command_gather_release(commands, pending);
 }

@@ -559,6 +559,20 @@ static void finish_by_id(struct commands *commands, struct pending_command *pend
     command_gather_release(commands, pending);
 }
 
+/* Ends a command whose lookup has found no node to try. */
+static void finish_not_found(struct commands *commands, struct pending_command *pending,
+                             enum error code)
+{
+    struct command_result reply;
+    make_not_found(&reply, code);
+    if (code == ERROR_CLUSTER_ROUTING && session_lookup_is_gone(&commands->env, pending->session)) {
+        reply.result.is_gone = true;
+        reply.result.text = span_text("the session's node has been lost for longer than "
+                                      "sessions.reconnect; try again if that node returns");
+    }
+    finish_by_id(commands, pending, &reply);
+}
+
 /* Ends a command without a result from the session's node. is_sent: that node may have it. */
 static void fail_by_id(struct commands *commands, struct pending_command *pending, bool is_sent)
 {
@@ -621,14 +635,12 @@ static void attempt_by_id(struct commands *commands, struct pending_command *pen
     struct session *here = find_settled(commands, pending->session);
     const struct node *node =
         peers_find(env->peers, here != NULL ? env->context->instance : pending->hint);
-    struct command_result reply;
     struct command forwarded;
     enum error code = ERROR_CLUSTER_ROUTING;
     if (node == NULL)
         node = session_lookup_node(env, pending->session, &code);
     if (node == NULL && session_lookup_local(env, pending->session) == NULL) {
-        make_not_found(&reply, code);
-        finish_by_id(commands, pending, &reply);
+        finish_not_found(commands, pending, code);
         return;
     }
     if (node == NULL || !has_turn(commands, pending, node->instance)) {
@@ -815,7 +827,6 @@ enum error commands_by_id_from_node(struct commands *commands, const struct node
 static void handle_moved(struct commands *commands, struct pending_command *pending,
                          const struct node *previous, const struct result *moved)
 {
-    struct command_result reply;
     enum error code;
     if (!reauthorize(commands, pending))
         return;
@@ -828,8 +839,7 @@ static void handle_moved(struct commands *commands, struct pending_command *pend
     const struct node *node = session_lookup_next(&commands->env, pending->session, previous,
                                                   moved->owner, pending->is_redirected, &code);
     if (node == NULL) {
-        make_not_found(&reply, code);
-        finish_by_id(commands, pending, &reply);
+        finish_not_found(commands, pending, code);
         return;
     }
     pending->is_redirected = true;

@@ -6,6 +6,7 @@
 #include "mesh/durable/named.h"
 #include "mesh/durable/replicas/peer_stream.h"
 #include "mesh/emit/recovery/lost_hosts.h"
+#include "mesh/service_base/lost_names.h"
 #include "mesh/service_base/lost_nodes.h"
 #include "mesh/sessions/session_terms.h"
 #include "mesh/sessions/will_state.h"
@@ -56,14 +57,35 @@ const struct node *named_control_find_keeper(const struct service_env *env,
     return is_absent ? &host->node : other;
 }
 
+/* Returns the absent node that may bring back sessions of the host; NULL: it has none. */
+static const struct node *find_stranded(const struct durable *durable, struct lost_host *host)
+{
+    return lost_hosts_has_unreachable(durable->emitter, host)
+               ? named_control_find_keeper(&durable->env, host)
+               : NULL;
+}
+
+uint32_t named_control_count_stranded(const struct durable *durable, struct lost_names *keepers)
+{
+    uint32_t sessions = 0;
+    keepers->bytes = 0;
+    for (struct lost_host *host = lost_hosts_at(durable->emitter->lost.hosts.first); host != NULL;
+         host = lost_hosts_at(host->link.next)) {
+        const struct node *node = find_stranded(durable, host);
+        if (node == NULL)
+            continue;
+        lost_names_add(keepers, node);
+        sessions += host->missing > 0 ? host->missing : 1; /* its first scan may still be running */
+    }
+    return sessions;
+}
+
 uint8_t named_control_lost_gaps(const struct durable *durable, const struct node **keeper)
 {
     uint8_t gaps = 0;
     for (struct lost_host *host = lost_hosts_at(durable->emitter->lost.hosts.first); host != NULL;
          host = lost_hosts_at(host->link.next)) {
-        const struct node *node = lost_hosts_has_unreachable(durable->emitter, host)
-                                      ? named_control_find_keeper(&durable->env, host)
-                                      : NULL;
+        const struct node *node = find_stranded(durable, host);
         if (node == NULL)
             continue;
         /* Shortly after the loss, a replica is probably about to be adopted, or this node has yet

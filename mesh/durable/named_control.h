@@ -13,6 +13,7 @@ bool named_control_is_moving(const struct durable *durable, const struct session
 uint8_t named_control_gaps(const struct durable *durable);
 
 struct lost_host;
+struct lost_names;
 
 /* Returns an absent node that may still have the unreachable sessions of a lost host; NULL: none.
  *
@@ -26,6 +27,10 @@ const struct node *named_control_find_keeper(const struct service_env *env,
  * continued. Any filter may match these, because the directory does not have their properties. If
  * `keeper` is not NULL, *keeper is set to an absent node that may bring them back. */
 uint8_t named_control_lost_gaps(const struct durable *durable, const struct node **keeper);
+
+/* Returns the number of these sessions at their last count, and replaces `keepers` with the absent
+ * nodes that may bring them back. O(lost nodes) if there are none. */
+uint32_t named_control_count_stranded(const struct durable *durable, struct lost_names *keepers);
 
 /* Returns whether this node has replicas from a member that is suspected or unreachable. */
 bool named_control_may_adopt(const struct durable *durable);

@@ -63,6 +63,14 @@ static void track_moves(struct services *services)
     requests->recent.owner = services;
 }
 
+/* Requests to filters report what they miss as commands do, which are in a higher layer. */
+static void connect_coverage(struct requests *requests, struct commands *commands)
+{
+    requests->report_gaps = command_coverage_of_request;
+    requests->count_stranded = command_coverage_count_stranded;
+    requests->gaps_owner = commands;
+}
+
 struct services *services_new(struct context *context, struct sessions *sessions,
                               struct directory *directory, struct topics *topics)
 {
@@ -83,8 +91,7 @@ struct services *services_new(struct context *context, struct sessions *sessions
     struct auth *auth = &services->auth;
     auth->requests = commands->requests = requests;
     commands->failover = failover;
-    requests->report_gaps = command_coverage_of_request;
-    requests->gaps_owner = commands;
+    connect_coverage(requests, commands);
     requests->is_subscribed = emitter_is_subscribed;
     requests->device_handler.kind = HANDLER_DIRECT;
     tombstones_init(&services->env);

@@ -10,6 +10,7 @@
 #include "mesh/requests/recent_moves.h"
 #include "mesh/requests/request_queues.h"
 #include "mesh/requests/route_cache.h"
+#include "mesh/service_base/lost_names.h"
 #include "mesh/service_base/service_env.h"
 #include "proto/field_cache.h"
 
@@ -36,6 +37,8 @@ struct requests {
     /* Reports the sessions that a filter may miss here: command_coverage_of_request. */
     void (*report_gaps)(void *owner, const struct filter *filter, struct span scope,
                         struct spread *spread);
+    /* Reports the durable sessions of absent nodes: command_coverage_count_stranded. */
+    uint32_t (*count_stranded)(void *owner, struct lost_names *keepers);
     void *gaps_owner;
     struct missing_topics *missing;
     struct handler_health health;

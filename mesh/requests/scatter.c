@@ -199,8 +199,12 @@ static void send_response(struct requests *requests, struct scatter *scatter, en
     };
     struct session *requester = sessions_at(requests->env.sessions, scatter->requester);
     count(requests->env.context, responses_counter(outcome));
+    struct scatter_unreached *unreached = scatter->unreached;
+    scatter->unreached = NULL; /* it must outlast the record */
+    scatter_unreached_report(requests, unreached, requester, &response);
     scatter_table_release(requests, scatter);
     sessions_send(requests->env.sessions, requester, &message);
+    scatter_unreached_destroy(requests, &unreached);
 }
 
 /* Ends a request whose nodes have all finished or failed. */

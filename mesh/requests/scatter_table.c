@@ -71,6 +71,7 @@ void scatter_table_release(struct requests *requests, struct scatter *scatter)
     memory_free(memory, MEMORY_QUEUES, scatter->content, scatter->content_bytes);
     session_match_clear(&requests->env, &scatter->movers);
     hashmap_clear(&scatter->mover_flags);
+    scatter_unreached_destroy(requests, &scatter->unreached);
     reply_tracker_clear(&scatter->replies, memory);
     records_release(requests->scatters, scatter);
     part_names_release(&requests->recent.names);
@@ -204,6 +205,7 @@ struct scatter *scatter_table_alloc(struct requests *requests, const struct sess
     requests->first_scatter[session->slot] = scatter->record.slot + 1;
     hashmap_init_trusted(&scatter->mover_flags, &context->memory, MEMORY_QUEUES, context->instance);
     if (!copy_content(requests, scatter, payload) ||
+        !scatter_unreached_new(requests, &scatter->unreached) ||
         !reply_tracker_init(&scatter->replies, requests->env.peers, NULL,
                             sizeof(struct scatter_node))) {
         *errmsg = "no memory for the filter request (memory.queues)";

@@ -6,6 +6,7 @@
 
 #include "mesh/base/records.h"
 #include "mesh/requests/requests.h"
+#include "mesh/requests/scatter_unreached.h"
 #include "mesh/service_base/reply_tracker.h"
 
 enum { SCATTER_PART_BYTES = 128 }; /* assumed size of a PART without a value */
@@ -46,9 +47,10 @@ struct scatter {
     uint64_t correlation;
     uint64_t started_ns, expires_ns, aged_ns;
     uint8_t gaps; /* bits of enum result_gap: matching sessions may not have been counted */
-    struct deadline deadline;     /* the next poll of the queue, or the timeout */
-    struct reply_tracker replies; /* struct scatter_node */
-    struct matching movers;       /* until it is SENDING */
+    struct scatter_unreached *unreached; /* may be NULL */
+    struct deadline deadline;            /* the next poll of the queue, or the timeout */
+    struct reply_tracker replies;        /* struct scatter_node */
+    struct matching movers;              /* until it is SENDING */
     struct hashmap mover_flags;
     struct {
         uint32_t open, answered, failed;

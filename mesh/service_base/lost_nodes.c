@@ -354,10 +354,14 @@ bool lost_nodes_is_expected(const struct service_env *env, const struct lost_nod
     return left_ns(env, lost) > 0 && lost->source != LOST_FILE_MEMBER;
 }
 
+bool lost_nodes_is_recent(const struct service_env *env, const struct lost_node *lost)
+{
+    return age_ns(env, lost) < env->context->config->session_reconnect_ms * MS_NS;
+}
+
 bool lost_nodes_is_silent(const struct service_env *env, const struct lost_node *lost)
 {
-    return lost_node_is_presumed_running(lost) &&
-           age_ns(env, lost) < env->context->config->session_reconnect_ms * MS_NS;
+    return lost_node_is_presumed_running(lost) && lost_nodes_is_recent(env, lost);
 }
 
 bool lost_nodes_any_since(const struct service_env *env, uint64_t lost_ns, uint64_t returned_ns)

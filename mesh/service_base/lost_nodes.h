@@ -141,6 +141,9 @@ void lost_nodes_review_at(const struct service_env *env, uint64_t at_ns);
 struct lost_node *lost_nodes_find(const struct service_env *env, uint64_t instance);
 bool lost_nodes_is_expected(const struct service_env *env, const struct lost_node *lost);
 
+/* Returns whether the node was lost less than sessions.reconnect ago. */
+bool lost_nodes_is_recent(const struct service_env *env, const struct lost_node *lost);
+
 /* Returns whether the node may only be paused or cut off, and so may have sessions that no other
  * node knows of. After sessions.reconnect they count as gone, as they do for listeners. */
 bool lost_nodes_is_silent(const struct service_env *env, const struct lost_node *lost);

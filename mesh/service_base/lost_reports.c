@@ -164,11 +164,13 @@ static bool must_list(const struct service_env *env, const struct lost_node *los
                       struct tally tally, bool has_absent)
 {
     bool has_evidence = features_of_all(&env->context->features, FEATURE_LINK_CHECKS);
-    bool is_needed =
-        lost->state == LOST_REMOVED || lost->has_stranded ||
-        (has_evidence && lost_nodes_is_silent(env, lost) && last_join_ns(env) >= lost->lost_ns) ||
-        (env->lost_nodes->is_shared &&
-         (lost_nodes_is_expected(env, lost) || (lost->state == LOST_ENDED && has_absent)));
+    /* A joiner's results wait for a node that may still run, and later name it (lost_names.h). */
+    bool may_run = lost_nodes_is_silent(env, lost) ||
+                   (lost_node_is_presumed_running(lost) && lost_nodes_is_expected(env, lost));
+    bool is_needed = lost->state == LOST_REMOVED || lost->has_stranded ||
+                     (has_evidence && may_run && last_join_ns(env) >= lost->lost_ns) ||
+                     (env->lost_nodes->is_shared && (lost_nodes_is_expected(env, lost) ||
+                                                     (lost->state == LOST_ENDED && has_absent)));
     return (is_needed || tally.needs_correction) && tally.listers < LISTERS &&
            lost->source <= LOST_LEARNED;
 }

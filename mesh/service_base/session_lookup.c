@@ -90,6 +90,12 @@ const struct node *session_lookup_next(const struct service_env *env, struct ses
     return next == owner ? node : ask_origin(node, code);
 }
 
+bool session_lookup_is_gone(const struct service_env *env, struct session_id id)
+{
+    const struct session_location at = directory_locate(env->directory, id);
+    return at.is_host_down && !is_recent(env, at.lost_ns);
+}
+
 uint64_t session_lookup_owner(const struct service_env *env, struct session_id id)
 {
     bool is_host_down;

@@ -22,6 +22,10 @@ const struct node *session_lookup_next(const struct service_env *env, struct ses
                                        const struct node *previous, uint64_t owner,
                                        bool is_redirected, enum error *code);
 
+/* Returns whether only a node that was lost over sessions.reconnect ago lists the session.
+ * Listeners then regard it as gone, although it may still exist there. */
+bool session_lookup_is_gone(const struct service_env *env, struct session_id id);
+
 /* Returns the instance that hosts the session as far as this node knows, or 0. */
 uint64_t session_lookup_owner(const struct service_env *env, struct session_id id);
 

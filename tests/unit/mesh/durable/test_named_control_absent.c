@@ -1,5 +1,5 @@
 /* test_named_control_absent.c - a change by filter is incomplete for as long as a durable session
- * exists only on absent nodes, and no longer. */
+ * exists only on absent nodes, and no longer. A request to a filter reports such sessions. */
 #include <stdio.h>
 
 #include "mesh/loop/core.h"
@@ -126,6 +126,56 @@ Test(absent_sessions, every_change_listing_and_dry_run_is_incomplete)
     cr_assert_not(RUN(.verb = COMMAND_LIST_SESSIONS));
     cr_assert_not(RUN(.verb = COMMAND_CLOSE, .dry_run = true));
     cr_assert_not(RUN(.verb = COMMAND_CLOSE, .dry_run = true, .expect_max = 5));
+}
+
+/* Sends a request to all named sessions from NEAR, and checks its RESPONSE. */
+static void expect_stranded(const char *nodes, uint32_t sessions)
+{
+    const struct request request = {.path = span_text("rpc"),
+                                    .type = VALUE_STRING,
+                                    .timeout_ms = 1000,
+                                    .filter = span_text("has $Name")};
+    struct response response;
+    uint32_t caller = emitters_open(NEAR);
+    cluster_say(caller, KIND_REQUEST, 1, &request_schema, &request, span_text("x"));
+    devices_await(caller, KIND_RESPONSE);
+    cr_assert_eq(
+        schema_decode(&response_schema, cluster_find(caller, KIND_RESPONSE, 1)->fields, &response),
+        ERROR_OK);
+    cr_assert_eq(response.outcome, ERROR_OK);
+    cr_assert(span_equal(response.stranded_nodes, span_text(nodes)));
+    cr_assert_eq(response.stranded_sessions, sessions);
+}
+
+Test(absent_sessions, a_request_succeeds_and_reports_the_sessions_until_their_host_restarts)
+{
+    open_session(0);
+    expect_stranded("", 0);
+    crash(HOST);
+    cluster_wait_ms(FAILOVER_MS);
+    expect_stranded("b", 1);
+    restore(HOST);
+    expect_stranded("", 0);
+}
+
+Test(absent_sessions, a_caller_without_view_session_does_not_learn_their_number)
+{
+    static const struct mesh_permission rules[] = {{"*", "send_to_session"}};
+    open_session(0);
+    crash(HOST);
+    cluster_wait_ms(FAILOVER_MS);
+    cluster_nodes[NEAR].config.permissions = rules;
+    cluster_nodes[NEAR].config.permissions_count = 1;
+    cluster_tell(cluster_connect(NEAR), MESH_RECONFIGURED);
+    expect_stranded("b", 0);
+}
+
+Test(absent_sessions, a_request_does_not_report_adopted_sessions)
+{
+    open_session(1);
+    crash(HOST);
+    cluster_wait_ms(FAILOVER_MS);
+    expect_stranded("", 0);
 }
 
 /* The command is sent in the millisecond in which its node declares the host dead. */
