@@ -106,8 +106,8 @@ struct weft_matching {
  * are complete. Their timeout then covers all attempts, and `error` alone is the verdict:
  * - WEFT_OK: every matching session has the change, or has ended. `applied` is the sum of all
  *   attempts for a close, and otherwise the largest count of one. `nodes` is of the last attempt.
- *   A node that has been silent for longer than sessions.reconnect is no longer waited for. If it
- *   was only frozen or cut off, repeat the command when it is back.
+ *   A node that has been silent for longer than sessions.reconnect is no longer waited for, and
+ *   weft_silent_nodes names it. Repeat the command if it returns.
  * - WEFT_TIMEOUT: sessions may have been missed, and `text` has the last reason.
  * - Another error cannot be resolved by repeating; weft_may_have_run applies to all attempts.
  * A repeated close spares the caller's own session.
@@ -119,6 +119,18 @@ WEFT_EXPORT void weft_set_until_complete(struct weft_client *client, bool is_on)
  * sessions that the command has missed. The next result with `nodes` replaces the text, so call
  * this in the callback if several commands are pending. */
 WEFT_EXPORT const char *weft_presumed_crashed(const struct weft_client *client);
+
+/* Returns the lost nodes that may only be frozen or cut off, joined by ',', or "". The last
+ * command, listing or request by filter has missed their sessions, even if it is complete. The next
+ * result with `nodes`, or end of such a request, replaces the text. Since 0.8.0. */
+WEFT_EXPORT const char *weft_silent_nodes(const struct weft_client *client);
+
+/* Return the absent nodes that have the only copies of durable sessions, joined by ',', or "", and
+ * the number of those sessions, which is 0 without view_session. The last request to a filter has
+ * no parts for them, even with WEFT_OK, and it is unknown which of them match. The end of the next
+ * one replaces both, so call these in the callback `end`. Nodes before 0.8.0 report none. */
+WEFT_EXPORT const char *weft_stranded_nodes(const struct weft_client *client);
+WEFT_EXPORT uint32_t weft_stranded_sessions(const struct weft_client *client);
 
 /* End the connection of one session, or of all others that match, so that their clients reconnect.
  * A session continues if it would outlive a lost connection. Unless fires_will, its will is

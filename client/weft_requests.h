@@ -73,7 +73,8 @@ WEFT_EXPORT struct weft_text weft_part_name(const struct weft_client *client);
  * view_session. */
 WEFT_EXPORT struct weft_text weft_part_principal(const struct weft_client *client);
 
-/* The end of the request. */
+/* The end of the request. Even WEFT_OK does not cover the sessions that weft_silent_nodes and
+ * weft_stranded_nodes (weft_control.h) report. */
 struct weft_end {
     enum weft_error outcome; /* WEFT_OK: there was a part for every session that got the request.
                                 WEFT_HANDLER_LOST: a node was lost or did not do its part, see

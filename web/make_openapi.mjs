@@ -87,11 +87,15 @@ const amendment = object({ version: text('The version of the amendment itself.')
 const dropped = number('Subscribers whose inbox was full.');
 const presumedCrashed = { type: 'array', items: { type: 'string' },
     description: 'Recently lost nodes that count as crashed because they refuse connections.' };
+const silentNodes = { type: 'array', items: { type: 'string' },
+    description: 'Lost nodes that may only be frozen or cut off. Their sessions were missed.' };
+const strandedNodes = { type: 'array', items: { type: 'string' },
+    description: 'Absent nodes with the only copies of durable sessions, which were missed.' };
 const changed = object({
     matched: number('Sessions that match.'), applied: number('Sessions that were changed.'),
     failed: number('Sessions that could not be changed.'),
     isComplete: flag('Every live node responded. It can be false only in a dry run.'),
-    presumedCrashed, nodes: listOf('NodeAnswer'),
+    presumedCrashed, silentNodes, nodes: listOf('NodeAnswer'),
 }, ['matched', 'applied', 'failed', 'isComplete', 'nodes']);
 
 /** @type {Schema} */
@@ -224,14 +228,17 @@ const CALLS = [
         object({ value: anything, type: text('binary: the value is in base64.'),
             headers: responseHeaders,
             sent: number('With a filter: sessions that were sent the request.'),
-            answered: number('Sessions that responded.'), isComplete: flag('No node was lost.'),
+            answered: number('Sessions that responded.'),
+            isComplete: flag('Every matching session on the live nodes has an answer.'),
+            silentNodes, strandedNodes,
+            strandedSessions: number('The number of those sessions; requires view_session.'),
             answers: listOf('Part') }, [])],
     ['members', 'Lists the nodes.', '', '', {}, object({ members: listOf('Member') }), true],
     ['sessions', 'Lists sessions of all nodes.', '', 'filter keys sort after limit',
         { filter: "tier is 'gold'", keys: 'tier', limit: 10 },
         object({ total: number('Total matches.'), isComplete: flag('Every live node answered.'),
             next: text('The `after` of the next page; absent on the last one.'), presumedCrashed,
-            sessions: listOf('Session') }, ['total', 'isComplete', 'sessions']), true],
+            silentNodes, sessions: listOf('Session') }, ['total', 'isComplete', 'sessions']), true],
     ['sessions/close', 'Closes a session, or all matching sessions.', '',
         'session filter dryRun expectMax reason',
         { filter: "tier is 'trial'", expectMax: 100, reason: 'the trial is over' }, changed],

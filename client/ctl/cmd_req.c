@@ -229,9 +229,12 @@ static void on_part(struct weft_client *client, const struct weft_part *part, vo
 /* Notes on stderr why a node's sessions did not all answer. */
 static void node_note(const struct weft_node_answer *answer)
 {
-    output_error_note("PARTIAL", "%.*s: %s: of %u sessions there, %u did not respond",
-                      (int)answer->node.bytes, answer->node.data, weft_error_name(answer->error),
-                      answer->matched, answer->failed);
+    if (answer->error == WEFT_CLUSTER_ROUTING && answer->instance == 0)
+        coverage_report_missed(answer);
+    else
+        output_error_note("PARTIAL", "%.*s: %s: of %u sessions there, %u did not respond",
+                          (int)answer->node.bytes, answer->node.data,
+                          weft_error_name(answer->error), answer->matched, answer->failed);
 }
 
 static void write_end(const struct req_stream *stream, const struct weft_end *end)
@@ -256,6 +259,7 @@ static void write_end(const struct req_stream *stream, const struct weft_end *en
         cJSON_AddNumberToObject(node, "failed", answer.failed);
     }
     coverage_add(line, &reached, nodes);
+    coverage_report_unreached(stream->ctl, line);
     if (output_is_json(&stream->ctl->output))
         (void)output_stream(&stream->ctl->output, line, &part_view);
     cJSON_Delete(line);

@@ -418,7 +418,7 @@ static int write_vector(struct ctl *ctl, const struct change *change,
     char footer[160];
     cJSON *rows = cJSON_CreateArray();
     cJSON *document = vector_document(change, result, rows);
-    coverage_report_crashed(ctl, document);
+    coverage_report_lost(ctl, document);
     bool is_table = ctl->output.format == OUTPUT_TABLE || ctl->output.format == OUTPUT_WIDE;
     (void)snprintf(footer, sizeof footer, "%smatched %u, applied %u, failed %u, nodes %u/%u",
                    result->is_complete ? "" : "PARTIAL ", result->matched, result->applied,
@@ -467,7 +467,7 @@ static bool confirm_change(struct ctl *ctl, const struct change *change, change_
     }
     write_dry_line(stderr, &trial, result);
     if (result->matched == 0 && (result->is_complete || !change->repeats)) {
-        coverage_report_crashed(ctl, NULL);
+        coverage_report_lost(ctl, NULL);
         int coverage = coverage_check(result);
         *code = coverage == EXIT_COMPLETE ? EXIT_NOTHING : coverage;
         return false;

@@ -360,7 +360,7 @@ static int list_sessions(struct ctl *ctl, struct listing *listing)
         return output_error_result(result);
     bool is_nothing = listing->filter != NULL && result->total == 0;
     bool is_whole = start_listing(listing, result, requested);
-    coverage_report_crashed(ctl, listing->document);
+    coverage_report_lost(ctl, listing->document);
     if (listing->entries == NULL || (!is_whole && !fetch_pages(ctl, listing)) ||
         !write_sessions(ctl, listing))
         return output_error_report("INTERNAL", "out of memory");

@@ -8,6 +8,8 @@
 #include "client/weft_control.h"
 #include "proto/command.h"
 
+static const char too_late[] = "did not answer in time"; /* a reason that would add nothing */
+
 void coverage_add(cJSON *document, const struct weft_result *result, cJSON *nodes)
 {
     cJSON_AddNumberToObject(document, "nodes_asked", result->nodes_asked);
@@ -53,6 +55,18 @@ bool coverage_next(const struct weft_result *result, struct weft_node_answer *an
     return is_found;
 }
 
+void coverage_report_missed(const struct weft_node_answer *answer)
+{
+    const struct weft_text node = answer->node, text = answer->text;
+    bool is_gap = answer->instance == 0 && text.bytes > 0; /* the row `?` */
+    if (!is_gap)
+        output_error_note("PARTIAL", "%.*s did not answer; see `weftctl node ls`, then run again",
+                          (int)node.bytes, node.data);
+    if (text.bytes > 0 && !span_equal(span_of(text.data, text.bytes), span_text(too_late)))
+        output_error_note("PARTIAL", "%.*s%s%.*s", is_gap ? 0 : (int)node.bytes, node.data,
+                          is_gap ? "" : ": ", (int)text.bytes, text.data);
+}
+
 int coverage_check(const struct weft_result *result)
 {
     struct weft_node_answer answer = {0};
@@ -63,9 +77,7 @@ int coverage_check(const struct weft_result *result)
             continue;
         is_partial = is_named = true;
         if (answer.error == WEFT_CLUSTER_ROUTING)
-            output_error_note("PARTIAL",
-                              "%.*s did not answer; see `weftctl node ls`, then run again",
-                              (int)answer.node.bytes, answer.node.data);
+            coverage_report_missed(&answer);
         else
             output_error_note("PARTIAL", "%.*s: %s: %.*s", (int)answer.node.bytes, answer.node.data,
                               weft_error_name(answer.error), (int)answer.text.bytes,
@@ -78,22 +90,60 @@ int coverage_check(const struct weft_result *result)
     return is_partial ? EXIT_PARTIAL : EXIT_COMPLETE;
 }
 
-void coverage_report_crashed(const struct ctl *ctl, cJSON *document)
+/* Adds a list of names with commas to the document, which may be NULL, as an array. */
+static void add_names(cJSON *document, const char *key, const char *names)
 {
-    const char *names = weft_presumed_crashed(ctl->client);
-    if (*names == '\0')
-        return;
-    output_error_note("NOTE",
-                      "presumed crashed, because connections are refused: %s; if a firewall "
-                      "rejects them instead, sessions there were missed",
-                      names);
-    cJSON *list = cJSON_AddArrayToObject(document, "presumed_crashed");
+    cJSON *list = cJSON_AddArrayToObject(document, key);
     while (list != NULL && names != NULL && *names != '\0') {
         char name[NAME_BYTES_MAX + 1];
         struct span next = comma_list_next(&names);
         (void)snprintf(name, sizeof name, "%.*s", (int)next.bytes, (const char *)next.data);
         cJSON_AddItemToArray(list, cJSON_CreateString(name));
     }
+}
+
+static void report_silent(const struct ctl *ctl, cJSON *document)
+{
+    const char *names = weft_silent_nodes(ctl->client);
+    if (*names == '\0')
+        return;
+    output_error_note("NOTE",
+                      "silent, and perhaps only frozen or cut off: %s; sessions there were not "
+                      "reached. Run again when they are back, or use `weftctl node remove`",
+                      names);
+    add_names(document, "silent_nodes", names);
+}
+
+void coverage_report_lost(const struct ctl *ctl, cJSON *document)
+{
+    const char *names = weft_presumed_crashed(ctl->client);
+    report_silent(ctl, document);
+    if (*names == '\0')
+        return;
+    output_error_note("NOTE",
+                      "presumed crashed, because connections are refused: %s; if a firewall "
+                      "rejects them instead, sessions there were missed",
+                      names);
+    add_names(document, "presumed_crashed", names);
+}
+
+void coverage_report_unreached(const struct ctl *ctl, cJSON *document)
+{
+    const char *names = weft_stranded_nodes(ctl->client);
+    uint32_t sessions = weft_stranded_sessions(ctl->client);
+    char number[16] = "";
+    report_silent(ctl, document);
+    if (*names == '\0')
+        return;
+    add_names(document, "stranded_nodes", names);
+    if (sessions > 0) {
+        (void)snprintf(number, sizeof number, " (%u)", sessions);
+        cJSON_AddNumberToObject(document, "stranded_sessions", sessions);
+    }
+    output_error_note("NOTE",
+                      "durable sessions%s that may match were not reached, because they exist only "
+                      "on absent nodes: %s; start those, or use `weftctl node remove`",
+                      number, names);
 }
 
 uint32_t coverage_count_dead(const struct ctl *ctl)

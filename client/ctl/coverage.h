@@ -16,6 +16,9 @@ bool coverage_next(const struct weft_result *result, struct weft_node_answer *an
 /* Adds an entry {node,error} for the answer to the array, and returns it. error may be null. */
 cJSON *coverage_add_node(cJSON *nodes, const struct weft_node_answer *answer);
 
+/* Explains a row with WEFT_CLUSTER_ROUTING on stderr. */
+void coverage_report_missed(const struct weft_node_answer *answer);
+
 /* Returns EXIT_COMPLETE, or EXIT_PARTIAL after naming on stderr the nodes that did not answer. */
 int coverage_check(const struct weft_result *result);
 
@@ -30,8 +33,11 @@ int coverage_report_empty(const struct ctl *ctl);
  * 0 for nodes of 0.1. */
 struct status_row coverage_status(struct weft_rows rows);
 
-/* Names the nodes that the last result has presumed crashed, if there are any: on standard error,
- * and in the document unless that is NULL. */
-void coverage_report_crashed(const struct ctl *ctl, cJSON *document);
+/* Names the nodes that were silent or presumed crashed in the last result, if there are any: on
+ * standard error, and in the document unless that is NULL. */
+void coverage_report_lost(const struct ctl *ctl, cJSON *document);
+
+/* Likewise for the silent nodes and stranded sessions of the last request to a filter. */
+void coverage_report_unreached(const struct ctl *ctl, cJSON *document);
 
 #endif

@@ -93,18 +93,10 @@ static void add_session(struct bytebuf *out, const struct session_row *row, stru
     json_write_close(out, "}}");
 }
 
-static void add_presumed_crashed(struct bytebuf *out, struct span names)
+static void add_lost_nodes(struct bytebuf *out, const struct result *result)
 {
-    if (names.bytes == 0)
-        return;
-    json_write_open(out, "presumedCrashed", '[');
-    for (size_t start = 0, end = 0; end <= names.bytes; end++) {
-        if (end < names.bytes && names.data[end] != ',')
-            continue;
-        json_write_text(out, NULL, span_of(names.data + start, end - start));
-        start = end + 1;
-    }
-    json_write_close(out, "]");
+    api_values_add_nodes(out, "presumedCrashed", result->presumed_crashed);
+    api_values_add_nodes(out, "silentNodes", result->silent_nodes);
 }
 
 void api_admin_render_sessions(struct bytebuf *out, const struct message *reply,
@@ -121,7 +113,7 @@ void api_admin_render_sessions(struct bytebuf *out, const struct message *reply,
         if (!session_id_is_none(result.session))
             api_values_add_session(out, "next", result.session);
         json_write_bool(out, "isComplete", result.is_complete);
-        add_presumed_crashed(out, result.presumed_crashed);
+        add_lost_nodes(out, &result);
     }
     json_write_open(out, "sessions", '[');
     while (schema_group_next(&node_answer_schema, &nodes, &node, &error)) {
@@ -311,7 +303,7 @@ void api_admin_render_changed(struct bytebuf *out, const struct message *reply,
     json_write_number(out, "applied", is_one ? 1 : result.applied);
     json_write_number(out, "failed", result.failed);
     json_write_bool(out, "isComplete", is_one || result.is_complete);
-    add_presumed_crashed(out, result.presumed_crashed);
+    add_lost_nodes(out, &result);
     json_write_open(out, "nodes", '[');
     while (!is_one && schema_group_next(&node_answer_schema, &nodes, &node, &error)) {
         json_write_open(out, NULL, '{');

@@ -364,6 +364,10 @@ static void render_response(struct bytebuf *out, const struct message *reply,
         json_write_number(out, "sent", response.sent);
         json_write_number(out, "answered", response.answered);
         json_write_bool(out, "isComplete", response.outcome == ERROR_OK);
+        api_values_add_nodes(out, "silentNodes", response.silent_nodes);
+        api_values_add_nodes(out, "strandedNodes", response.stranded_nodes);
+        if (response.stranded_sessions > 0)
+            json_write_number(out, "strandedSessions", response.stranded_sessions);
     }
 }
 

@@ -127,3 +127,17 @@ void api_values_add_session(struct bytebuf *out, const char *name, struct sessio
     json_write_name(out, name);
     bytebuf_printf(out, "\"%016" PRIx64 "-%016" PRIx64 "\"", id.instance, id.serial);
 }
+
+void api_values_add_nodes(struct bytebuf *out, const char *name, struct span nodes)
+{
+    if (nodes.bytes == 0)
+        return;
+    json_write_open(out, name, '[');
+    for (size_t start = 0, end = 0; end <= nodes.bytes; end++) {
+        if (end < nodes.bytes && nodes.data[end] != ',')
+            continue;
+        json_write_text(out, NULL, span_of(nodes.data + start, end - start));
+        start = end + 1;
+    }
+    json_write_close(out, "]");
+}

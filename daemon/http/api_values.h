@@ -18,4 +18,7 @@ void api_values_add_base64(struct bytebuf *out, struct span bytes);
 
 void api_values_add_session(struct bytebuf *out, const char *name, struct session_id id);
 
+/* Adds node names that are separated by commas as an array, unless there are none. */
+void api_values_add_nodes(struct bytebuf *out, const char *name, struct span nodes);
+
 #endif

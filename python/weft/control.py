@@ -14,7 +14,7 @@ from .errors import Error, error_of
 from .numbers import Code, Kind, MemberState, Verb, named
 from .paths import normal_path, normal_selector
 from .records import (CounterRow, HandlerRow, LogRow, MemberRow, Previous, Result, RoomRow,
-                      SessionRow, StatusRow, VerdictRow, answers_of, record_of, rows_of)
+                      SessionRow, StatusRow, VerdictRow, answers_of, nodes_of, record_of, rows_of)
 from .session import Session, check_target, fields_of
 from .until_complete import excluding, repeat
 from .wire import SessionId
@@ -237,8 +237,8 @@ class Control:
         said, answer = await self._ask(verb, timeout, body, **fields)
         if "state" in said:
             said["state"] = named(MemberState, said["state"])
-        if "presumed_crashed" in said:
-            said["presumed_crashed"] = tuple(said["presumed_crashed"].split(","))
+        for name in ("presumed_crashed", "silent_nodes"):
+            said[name] = nodes_of(said, name)
         if "session" in fields:  # only its node is asked, and that has answered
             said["is_complete"] = True
         if verb in _ASK_ONE_NODE or "session" in fields:
@@ -261,7 +261,9 @@ class Control:
             raise error_of(answer)
         said = wire.decode("result", answer.fields)
         if said["code"] != Code.OK:
-            raise Error(said["code"], said.get("text", ""))
+            error = Error(said["code"], said.get("text", ""))
+            error._is_gone = said.get("is_gone", False)
+            raise error
         return said, answer.body
 
 

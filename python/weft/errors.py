@@ -35,6 +35,7 @@ class Error(Exception):
     headers: the (name, value) pairs that the handler set before it rejected a request or failed"""
 
     headers: tuple[tuple[str, Any], ...] = ()
+    _is_gone = False  # the command was for a session that listeners regard as gone
 
     def __new__(cls, code: int, *_: Any, **__: Any) -> Error:
         if cls is Error and code == Code.TIMEOUT:

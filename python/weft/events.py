@@ -99,7 +99,10 @@ class _KnownSessions:
                 f"({self._matching}) and $SessionId is '{session}'", keys="$SessionId")
             end = SessionEvent.LEFT if found.is_complete and not found.rows else None
         except Error as why:
-            end = SessionEvent.CLOSED if why.code == Code.NO_SUCH_SESSION else None
+            if why.code == Code.NO_SUCH_SESSION:
+                end = SessionEvent.CLOSED
+            elif why._is_gone:
+                end = SessionEvent.GONE
         last = self._unnamed.pop(session, None)
         if last is None:
             return

@@ -220,6 +220,8 @@ class Result(Generic[Row]):
     ended: int = 0  # those of `failed` that are known to have ended meanwhile
     # Recently lost nodes that refuse connections. Behind a firewall, they may still have sessions.
     presumed_crashed: tuple[str, ...] = ()
+    # Lost nodes that may only be frozen or cut off. Even a complete result has missed them.
+    silent_nodes: tuple[str, ...] = ()
 
     @property
     def next(self) -> SessionId | None:
@@ -243,6 +245,11 @@ class TopicRow:
 
 _SCHEMAS: dict[type, str] = {Previous: "property", LogRow: "log_line_row"}
 _LEVELS = {0: "error", 1: "warn", 2: "info"}
+
+
+def nodes_of(fields: Mapping[str, Any], name: str) -> tuple[str, ...]:
+    """Splits a field that lists nodes, and may be absent."""
+    return tuple(fields[name].split(",")) if fields.get(name) else ()
 
 
 def record_of(record: type[Row], values: Mapping[str, Any]) -> Row:

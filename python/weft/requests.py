@@ -21,7 +21,7 @@ from .feed import Feed
 from .jobs import Job, Jobs, Work
 from .numbers import Code, Kind, Type
 from .paths import normal_path
-from .records import NOBODY, NodeAnswer, Previous, answers_of
+from .records import NOBODY, NodeAnswer, Previous, answers_of, nodes_of
 from .session import Session, check_target, fields_of
 from .slots import Limited, Slots, check_concurrency
 from .standing import Standing
@@ -92,7 +92,8 @@ class Part:
 
 @dataclass(frozen=True)
 class Parts:
-    """The result of request_matching(). With the code OK, every session has a part."""
+    """The result of request_matching(). With the code OK, every matching session has a part,
+    except for those of `silent_nodes` and `stranded_nodes`."""
 
     code: Code
     text: str = ""
@@ -102,6 +103,9 @@ class Parts:
     nodes_answered: int = 0
     nodes: list[NodeAnswer[Any]] = field(default_factory=list)
     parts: list[Part] = field(default_factory=list)  # empty if a callback took them
+    silent_nodes: tuple[str, ...] = ()  # lost nodes that may only be frozen or cut off
+    stranded_nodes: tuple[str, ...] = ()  # absent nodes with the only copies of durable sessions
+    stranded_sessions: int = 0  # those sessions, whether or not they match; needs view_session
 
 
 RequestHandler = Callable[[Request], Any]
@@ -519,4 +523,6 @@ def _parts_of(message: Message, parts: list[Part]) -> Parts:
     fields: Mapping[str, Any] = wire.decode("response", message.fields)
     return Parts(code_of(fields["outcome"]), fields.get("message", ""), fields.get("sent", 0),
                  fields.get("answered", 0), fields.get("nodes_asked", 0),
-                 fields.get("nodes_answered", 0), answers_of(Previous, message.body), parts)
+                 fields.get("nodes_answered", 0), answers_of(Previous, message.body), parts,
+                 nodes_of(fields, "silent_nodes"), nodes_of(fields, "stranded_nodes"),
+                 fields.get("stranded_sessions", 0))

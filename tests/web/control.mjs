@@ -94,3 +94,23 @@ test('setConflated understands the strings of a form', async context => {
     }
     assert.deepEqual(sent, [true, 1, 'on', 'true']);
 });
+
+test('results name the lost nodes and stranded sessions that they have missed', async () => {
+    const mesh = new FakeMesh(), client = await mesh.connect();
+    const closing = client.control.close({ filter: 'all' });
+    await reply(mesh, { ...COMPLETE, silent_nodes: 'c,d' });
+    assert.deepEqual((await closing).silentNodes, ['c', 'd']);
+    const missed = { silent_nodes: 'c', stranded_nodes: 'c,d', stranded_sessions: 7 };
+    const named = { silentNodes: ['c'], strandedNodes: ['c', 'd'], strandedSessions: 7 };
+    const broadcast = async fields => {
+        const call = client.requestMatching('all', 'notice');
+        const { correlation } = await mesh.heard('REQUEST');
+        mesh.say({ kind: 'RESPONSE', correlation, fields });
+        return call;
+    };
+    const empty = { sent: 0, answered: 0, parts: [] };
+    assert.deepEqual(await broadcast({ outcome: 0 }), empty);
+    assert.deepEqual(await broadcast({ outcome: 0, ...missed }), { ...empty, ...named });
+    await assert.rejects(broadcast({ outcome: 42, ...missed }), named);
+    client.close();
+});

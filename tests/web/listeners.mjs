@@ -7,6 +7,7 @@ import { FakeMesh, turn, until } from './_fake_node.mjs';
 
 const [A, B, C] = ['a', 'b', 'c'].map(digit => `${digit.repeat(16)}-${digit.repeat(16)}`);
 const OPENED = 1, UPDATED = 2, CLOSED = 5, UNREACHABLE = 8, JOINED = 1, INVALID_FILTER = 35;
+const CLUSTER_ROUTING = 42;
 
 /** A client that listens to sessions, and what it is told. */
 async function listening() {
@@ -51,6 +52,23 @@ test('sessions that end while the node changes are told', async () => {
     assert.equal(filter, `(desk is 'eu') and $SessionId in ['${C}']`);
     await until(() => told.length === 3, 'three events');
     assert.deepEqual(told, [['opened', B, true], ['closed', A, true], ['left', C, true]]);
+    client.close();
+});
+
+test('sessions of a node that has been lost for the reconnect time are gone', async () => {
+    const { mesh, client, told } = await listening();
+    mesh.welcome = { ...mesh.welcome, epoch: 1, node: 'b' };
+    mesh.cut();
+    await mesh.done('LISTEN');
+    told.length = 0;
+    for (let i = 0; i < 3; i++) {
+        const { correlation, fields: { session } } = await mesh.heard('COMMAND');
+        const fields = { code: CLUSTER_ROUTING, is_gone: session === B };
+        mesh.say({ kind: 'RESULT', correlation, fields });
+    }
+    await until(() => told.length > 0, 'an event');
+    await turn();
+    assert.deepEqual(told, [['gone', B, true]]);
     client.close();
 });
 

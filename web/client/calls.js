@@ -2,7 +2,7 @@
 // deadline, or because the node that had it is lost.
 import { WANTS_ANSWER } from './codec.js';
 import { after, milliseconds } from './durations.js';
-import { errorName, mistake, WeftError } from './errors.js';
+import { errorName, mistake, readUnreached, WeftError } from './errors.js';
 import { readRequestHeaders } from './headers.js';
 
 export const TIMEOUT_MS = 10000;
@@ -137,7 +137,7 @@ export class Calls {
             const error = new WeftError(errorName(code), fields.text ?? fields.message,
                 { ...fields, mayHaveRun: call.wasCutOff || undefined });
             const headers = fields.headers && { headers: readRequestHeaders(fields.headers) };
-            call.reject(Object.assign(error, headers));
+            call.reject(Object.assign(error, headers, readUnreached(fields)));
         }
         return call !== undefined;
     }

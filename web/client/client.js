@@ -5,7 +5,7 @@ import { Control } from './control.js';
 import { isDevelopment, probeEmitted } from './debug.js';
 import { after, milliseconds, pause } from './durations.js';
 import { Emitter, reportRefusal } from './emitter.js';
-import { errorName, mistake, WeftError } from './errors.js';
+import { errorName, mistake, readUnreached, WeftError } from './errors.js';
 import { Handlers } from './handlers.js';
 import { readRequestHeaders, writeRequestHeaders } from './headers.js';
 import { checkEvent, checkSelector } from './hints.js';
@@ -322,7 +322,9 @@ export class Client {
         const { fields } = await this.#ask(path, value, options, { filter }, part).catch(error => {
             throw Object.assign(error, { parts });
         });
-        return { sent: fields.sent ?? 0, answered: fields.answered ?? 0, parts };
+        return {
+            sent: fields.sent ?? 0, answered: fields.answered ?? 0, parts, ...readUnreached(fields),
+        };
     }
 
     /** @param {string} path @param {any} value @param {import('./weft.js').RequestOptions} options

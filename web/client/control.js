@@ -148,6 +148,7 @@ function summary(fields, answers) {
         matched: fields.matched ?? 0, applied: fields.applied ?? 0, failed: fields.failed ?? 0,
         total: fields.total ?? 0, isComplete: !!fields.is_complete,
         ...fields.presumed_crashed && { presumedCrashed: fields.presumed_crashed.split(',') },
+        ...fields.silent_nodes && { silentNodes: fields.silent_nodes.split(',') },
         nodes: answers.map(({ node, code, text = '', matched = 0, applied = 0 }) =>
             ({ node, isOk: code === 0, text, matched, applied })),
     };

@@ -3,7 +3,7 @@
 // That one tells what is there, and not what has ended meanwhile. So this client knows what it has
 // told the program. Whatever the new node does not name is asked for, until it is named or has
 // ended.
-import { errorName, WeftError } from './errors.js';
+import { errorName, GONE, WeftError } from './errors.js';
 import { readProperties } from './properties.js';
 import { restore, stand } from './standing.js';
 import { REASONS } from './wire.js';
@@ -201,8 +201,9 @@ export class Listeners {
     async #askSessions(listener, ids) {
         const properties = ['$SessionId'];
         const isThere = await Promise.all(ids.map(id =>
-            this.#control.session(id, { properties }).then(() => true, ({ code }) => {
-                if (code === 'NO_SUCH_SESSION') this.#tellEnd(listener, id, 'closed');
+            this.#control.session(id, { properties }).then(() => true, error => {
+                if (error.code === 'NO_SUCH_SESSION') this.#tellEnd(listener, id, 'closed');
+                else if (GONE.has(error)) this.#tellEnd(listener, id, 'gone');
                 return false;
             })));
         const there = ids.filter((_, at) => isThere[at]);

@@ -266,6 +266,10 @@ export class WeftError extends Error {
     reason: string | undefined;
     /** Of `requestMatching()`: the responses that had arrived. */
     parts?: Part[];
+    /** Of `requestMatching()`, as in its result. */
+    silentNodes?: string[];
+    strandedNodes?: string[];
+    strandedSessions?: number;
     /** With REJECTED or HANDLER_ERROR: the response's headers, if it has any. */
     headers?: RequestHeader[];
 }
@@ -597,6 +601,8 @@ export interface Changed {
     isComplete: boolean;
     /** Recently lost nodes that refuse connections. Behind a firewall, they may have sessions. */
     presumedCrashed?: string[];
+    /** Lost nodes that may only be frozen or cut off. Even a complete result has missed them. */
+    silentNodes?: string[];
     /** Of `setProperties()` by ID: the earlier values of those that changed; null means absent. */
     previous?: Record<string, string | null>;
     nodes: { node: string; isOk: boolean; text: string; matched: number; applied: number }[];

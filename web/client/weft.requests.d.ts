@@ -35,6 +35,12 @@ export interface Matched {
     sent: number;
     answered: number;
     parts: Part[];
+    /** Lost nodes that may only be frozen or cut off. Their sessions have no parts. */
+    silentNodes?: string[];
+    /** Absent nodes that have the only copies of durable sessions, which have no parts. */
+    strandedNodes?: string[];
+    /** The number of those sessions, whether or not they match. Requires `view_session`. */
+    strandedSessions?: number;
 }
 export interface Part {
     session: SessionId;

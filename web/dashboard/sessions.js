@@ -88,6 +88,17 @@ function sessionRow(session, last) {
         el('td.n.soft', lastCell(session, last)));
 }
 
+/** Describes the lost nodes that a result has missed, and that none of its rows names.
+ *  @param {import('../client/weft.js').Changed} result */
+function lostNotes({ nodes, silentNodes = [], presumedCrashed = [] }) {
+    const note = (/** @type {string[]} */ names, /** @type {string} */ why) => {
+        const unnamed = names.filter(name => !nodes.some(({ node }) => node === name));
+        return unnamed.length > 0 ? [`Without the sessions of ${unnamed.join(', ')}: ${why}`] : [];
+    };
+    return [...note(silentNodes, 'silent, and perhaps only frozen or cut off'),
+        ...note(presumedCrashed, 'presumed crashed')];
+}
+
 export class Sessions {
     /** How many sessions are behind, as far as was counted. */
     behind = { count: 0, isMore: false };
@@ -191,8 +202,9 @@ export class Sessions {
         get('view-sessions').classList.toggle('sorted', last !== '');
         show(get('session-rows'), shown.map(session => sessionRow(session, last)));
         this.#more.update(shown.length, this.#isBehind ? rows.length : total, isLeast);
-        say(get('wrong'), silent.map(({ node, text }) =>
-            `Without the sessions of ${node}: ${text || 'no answer'}`).join('\n'));
+        say(get('wrong'), [...silent.map(({ node, text }) =>
+            `Without the sessions of ${node}: ${text || 'no answer'}`), ...lostNotes(found)]
+            .join('\n'));
         say(get('matched'), this.#isBehind
             ? `${count(rows.length)}${isLeast ? ' or more' : ''} falling behind`
             : filter ? `${count(total)} found` : `${count(total)} in the cluster`);
@@ -215,7 +227,8 @@ export class Sessions {
      *  counted. */
     async #close() {
         const { filter, rows } = this.#shown, { control } = this.#weft();
-        const { matched, nodes } = await control.close({ filter }, { dryRun: true });
+        const counted = await control.close({ filter }, { dryRun: true });
+        const { matched, nodes } = counted;
         const most = Math.max(...nodes.map(node => node.matched), 1);
         const names = [...new Set(rows.map(nameOf))];
         const { isYes, reason } = await ask({
@@ -228,14 +241,17 @@ export class Sessions {
                     el('span', node.node),
                     el('meter', { max: most, value: node.matched, 'aria-label': node.node }),
                     el('span.n', count(node.matched))))),
+                ...lostNotes(counted).map(text => el('p.error', text)),
                 el('p.fine', 'Nothing has been closed yet. If more sessions match by the time you '
                     + 'confirm, or a node does not answer, none is.'),
             ],
             yes: `Close ${count(matched)}`, no: 'Keep them', reason: 'closed by an operator',
         });
         if (!isYes) return;
-        const { applied } = await control.close({ filter }, { expectMax: matched, text: reason });
-        tell('', some(applied, 'session'), `closed from here: ${this.#find.value.trim()}`);
+        const closed = await control.close({ filter }, { expectMax: matched, text: reason });
+        const notes = lostNotes(closed);
+        tell(notes.length > 0 ? 'warn' : '', some(closed.applied, 'session'),
+            [`closed from here: ${this.#find.value.trim()}`, ...notes].join('. '));
         await this.show();
     }
 }

@@ -60,6 +60,21 @@ const char *weft_presumed_crashed(const struct weft_client *client)
     return client->coverage.presumed_crashed == NULL ? "" : client->coverage.presumed_crashed;
 }
 
+const char *weft_silent_nodes(const struct weft_client *client)
+{
+    return client->coverage.silent_nodes == NULL ? "" : client->coverage.silent_nodes;
+}
+
+const char *weft_stranded_nodes(const struct weft_client *client)
+{
+    return client->coverage.stranded_nodes == NULL ? "" : client->coverage.stranded_nodes;
+}
+
+uint32_t weft_stranded_sessions(const struct weft_client *client)
+{
+    return client->coverage.stranded_sessions;
+}
+
 /* ---- close ---- */
 
 enum weft_error weft_close_matching(struct weft_client *client,

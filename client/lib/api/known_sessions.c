@@ -108,8 +108,11 @@ static bool ask_filter(struct weft_client *client, void *round)
 /* Any other error leaves the question open: the session's node may be lost only for now. */
 static void on_found(struct weft_client *client, const struct weft_result *result, void *round)
 {
-    if ((uintptr_t)round == client->known_sessions.round &&
-        (result->error != WEFT_OK || !ask_filter(client, round)))
+    if ((uintptr_t)round != client->known_sessions.round)
+        return;
+    if (client->coverage.is_gone)
+        conclude(client, true, WEFT_SESSION_GONE);
+    else if (result->error != WEFT_OK || !ask_filter(client, round))
         conclude(client, result->error == WEFT_NO_SUCH_SESSION, WEFT_SESSION_ENDED);
 }
 

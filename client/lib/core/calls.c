@@ -391,6 +391,7 @@ static void on_scatter_reply(struct slot *slot, const struct client_error *reply
         .line = reply->line,
         .column = reply->column,
     };
+    result_coverage_of_response(&slot->client->coverage, &(struct response){0});
     end_scatter(slot, &what);
 }
 
@@ -413,6 +414,7 @@ void calls_scatter_on_response(struct weft_client *client, const struct message 
         .nodes_answered = decoded.nodes_answered,
         .nodes = client_rows(message->body),
     };
+    result_coverage_of_response(&client->coverage, &decoded);
     end_scatter(slot, &what);
 }
 

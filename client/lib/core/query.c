@@ -19,15 +19,6 @@ static void query_store_versions(struct config_versions *current, struct span ve
         current->list[current->count++] = reader_u64(&reader);
 }
 
-static void store_coverage(struct result_coverage *coverage, const struct result *result)
-{
-    struct span names = result->presumed_crashed;
-    free(coverage->presumed_crashed);
-    coverage->presumed_crashed =
-        names.bytes == 0 ? NULL : strndup((const char *)names.data, names.bytes);
-    coverage->ended = result->ended;
-}
-
 static void end_query(struct slot *slot, struct weft_result *result)
 {
     struct weft_client *client = slot->client;
@@ -49,6 +40,7 @@ static void on_reply(struct slot *slot, const struct client_error *reply)
         .line = reply->line,
         .column = reply->column,
     };
+    result_coverage_of_result(&slot->client->coverage, &(struct result){.code = reply->code});
     end_query(slot, &result);
 }
 
@@ -79,8 +71,7 @@ void query_on_result(struct weft_client *client, const struct message *message)
         .member_state = (enum weft_member_state)decoded.state,
     };
     query_store_versions(&client->config_versions, decoded.versions);
-    if (decoded.nodes_asked > 0)
-        store_coverage(&client->coverage, &decoded);
+    result_coverage_of_result(&client->coverage, &decoded);
     if (decoded.id.bytes == sizeof result.id)
         memcpy(result.id, decoded.id.data, sizeof result.id);
     if (decoded.nodes_asked > 0) /* the body has one answer per node instead of rows */

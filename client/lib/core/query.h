@@ -3,6 +3,7 @@
 #define WEFT_CLIENT_LIB_CORE_QUERY_H
 
 #include "client/lib/core/calls.h"
+#include "client/lib/core/result_coverage.h"
 #include "client/weft.h"
 #include "proto/command.h"
 #include "proto/shared.h"
@@ -23,12 +24,6 @@ enum weft_error query_send_command(struct weft_client *client, struct command *c
 
 /* Decodes the next row with that schema and advances `rows`. Returns false at the end. */
 bool query_next_row(const struct schema *schema, struct weft_rows *rows, void *row);
-
-/* The fields of the last RESULT from all nodes for which struct weft_result has no room. */
-struct result_coverage {
-    uint32_t ended;
-    char *presumed_crashed; /* owned; NULL: none */
-};
 
 /* The current versions of the shared configuration, as the last RESULT reported them. */
 

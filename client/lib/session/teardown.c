@@ -37,7 +37,7 @@ void teardown_free(struct weft_client *client)
     free(client->named.will);
     free(client->wait_result.memory);
     free(client->dropped);
-    free(client->coverage.presumed_crashed);
+    result_coverage_clear(&client->coverage);
     free(client->pending.data);
     credentials_clear(&client->credentials);
     if (client->hello_memory != NULL) /* it has the credentials */
