@@ -93,6 +93,7 @@ struct bench_settings {
     uint32_t runs;       /* how many times the command runs */
     bool checks;
     bool reconnects; /* sessions reconnect after a lost connection */
+    bool fails_over; /* and they are given all servers, and must keep their IDs */
     struct weft_property properties[BENCH_PROPERTIES]; /* properties that each session offers */
     uint32_t properties_count;
     enum bench_route route;

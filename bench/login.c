@@ -74,3 +74,23 @@ struct weft_client *login_new_client(const struct bench_settings *settings,
         (void)weft_trust(client, settings->ca_file); /* login_load has validated the file */
     return client;
 }
+
+struct weft_client *login_new_client_at(const struct bench_settings *settings,
+                                        const struct weft_options *options, uint32_t server)
+{
+    struct weft_options all = *options;
+    char *list = NULL;
+    size_t bytes = 0;
+    FILE *out = open_memstream(&list, &bytes);
+    if (out == NULL)
+        return NULL;
+    for (uint32_t i = 0; i < (settings->fails_over ? settings->servers_count : 1); i++)
+        fprintf(out, "%s%s", i == 0 ? "" : ",",
+                settings->servers[(server + i) % settings->servers_count]);
+    bool is_listed = fclose(out) == 0;
+    all.servers = list;
+    all.no_reconnect = !settings->reconnects;
+    struct weft_client *client = is_listed ? login_new_client(settings, &all) : NULL;
+    free(list);
+    return client;
+}

@@ -39,6 +39,7 @@ enum option_key {
     KEY_KEY,
     KEY_SERVER_KEY,
     KEY_RECONNECT,
+    KEY_FAILOVER,
     KEY_RUNS,
     KEY_COMPARE,
     KEY_PUBLISHERS,
@@ -102,6 +103,7 @@ static const struct {
     {KEY_CHECK, "--check", CALLS ", pubsub, emit, mqtt and nats"},
     {KEY_TIMEOUT, "--timeout", CALLS ", pubsub, emit, mqtt, nats and fleet"},
     {KEY_MAX_FAILED, "--max-failed", CALLS},
+    {KEY_FAILOVER, "--failover", CALLS},
     {KEY_PUBLISHERS, "--publishers", "pubsub, emit, mqtt and nats"},
     {KEY_TOPICS, "--topics", "pubsub and mqtt"},
     {KEY_PAYLOAD, "--payload", "req, emit, mqtt and nats"},
@@ -210,6 +212,10 @@ static const struct argp_option options[] = {
      0},
     {"check", KEY_CHECK, NULL, 0,
      "verify every payload: sequence, sender, checksum (only req needs this option)", 0},
+    {"failover", KEY_FAILOVER, NULL, 0,
+     "give every caller and handler all of --servers, and fail the run if a session ID changes; "
+     "implies --reconnect and a default --max-failed of 0",
+     0},
     {"timeout", KEY_TIMEOUT, "TIME", 0, "timeout of a request or update (default 10s)", 0},
     {"max-failed", KEY_MAX_FAILED, "PERCENT", 0,
      "fail the run if more than this share of calls fails (default 0; a single run of req: 100)",
@@ -567,6 +573,9 @@ static error_t parse_option(int key, char *text, struct argp_state *state)
     case KEY_CONFLATE:
         settings->conflates = true;
         return 0;
+    case KEY_FAILOVER:
+        settings->fails_over = settings->reconnects = true;
+        return 0;
     case KEY_RECONNECT:
         settings->reconnects = true;
         return 0;
@@ -644,6 +653,8 @@ static void apply_defaults(const struct arguments *arguments)
         if (!is_given(arguments, KEY_MAX_FAILED))
             settings->failed_percent_max = 0;
     }
+    if (settings->fails_over && !is_given(arguments, KEY_MAX_FAILED))
+        settings->failed_percent_max = 0;
     if (bench_is(settings, "broadcast") && !is_given(arguments, KEY_HANDLERS))
         settings->handlers = 10;
     if (!is_single && settings->rate == 0 && !is_given(arguments, KEY_PIPELINE))

@@ -22,9 +22,8 @@ static void on_opened(struct weft_client *client, const struct weft_opened *open
 {
     struct pool_link *link = user;
     struct worker_report *report = &link->side->report;
-    (void)opened;
     if (link->is_ready)
-        report->tally.reconnects++;
+        tally_reconnect(&report->tally, link->side->worker.settings, opened);
     else
         snprintf(report->nodes[link->server], BENCH_NAME_BYTES, "%s", weft_node(client));
     link->is_ready |= !link->is_worker;
@@ -84,13 +83,11 @@ static void open_link(struct pool_link *link)
     const struct pool_side *side = link->side;
     const struct bench_settings *settings = side->worker.settings;
     const struct weft_options options = {.context = side->worker.context,
-                                         .servers = settings->servers[link->server],
                                          .request_timeout_ms = settings->timeout_ms,
-                                         .no_reconnect = !settings->reconnects,
                                          .opened = on_opened,
                                          .closed = on_closed,
                                          .user = link};
-    link->client = login_new_client(settings, &options);
+    link->client = login_new_client_at(settings, &options, link->server);
     if (link->client == NULL) {
         perror("weftbench: can't make a session");
         link->side->has_failed = true;

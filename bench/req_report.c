@@ -74,6 +74,8 @@ static void print_checks(const struct bench_settings *settings, const struct ben
                checks->lost, checks->duplicate, checks->reordered, checks->corrupt);
     else
         printf("checks     ");
+    if (settings->fails_over)
+        printf("%" PRIu64 " changed session IDs, ", checks->changed_sessions);
     printf("%" PRIu64 " without outcome\n", checks->no_outcome);
 }
 
@@ -148,7 +150,8 @@ static void add_requests(cJSON *to, const struct bench_settings *settings,
         cJSON_AddNumberToObject(spread, report->nodes[i], (double)tally->answered[i]);
 }
 
-static void add_checks(cJSON *to, const struct bench_checks *counted)
+static void add_checks(cJSON *to, const struct bench_settings *settings,
+                       const struct bench_checks *counted)
 {
     cJSON *checks = cJSON_AddObjectToObject(to, "checks");
     cJSON_AddNumberToObject(checks, "lost", (double)counted->lost);
@@ -156,6 +159,8 @@ static void add_checks(cJSON *to, const struct bench_checks *counted)
     cJSON_AddNumberToObject(checks, "reordered", (double)counted->reordered);
     cJSON_AddNumberToObject(checks, "corrupt", (double)counted->corrupt);
     cJSON_AddNumberToObject(checks, "no_outcome", (double)counted->no_outcome);
+    if (settings->fails_over)
+        cJSON_AddNumberToObject(checks, "changed_sessions", (double)counted->changed_sessions);
 }
 
 bool req_report_write(const struct bench_settings *settings, struct req_report *report)
@@ -164,6 +169,6 @@ bool req_report_write(const struct bench_settings *settings, struct req_report *
     add_requests(object, settings, report);
     cost_json(object, &report->meter, done(settings, report) * bench_recipients(settings),
               report->seconds);
-    add_checks(object, &report->tally.checks);
+    add_checks(object, settings, &report->tally.checks);
     return report_json_end(object, settings, req_report_has_passed(settings, report));
 }

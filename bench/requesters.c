@@ -206,9 +206,8 @@ static void on_opened(struct weft_client *client, const struct weft_opened *open
 {
     struct requester *requester = user;
     (void)client;
-    (void)opened;
-    requester->requesters->tally->reconnects +=
-        ++requester->openings > 1u + (requester->target != NULL);
+    if (++requester->openings > 1u + (requester->target != NULL))
+        tally_reconnect(requester->requesters->tally, requester->requesters->settings, opened);
 }
 
 static uint64_t share(const struct requesters *requesters, uint64_t count)
@@ -241,13 +240,12 @@ static struct weft_client *open_client(struct requester *requester, uint32_t ser
 {
     const struct bench_settings *settings = requester->requesters->settings;
     const struct weft_options options = {.context = requester->requesters->context,
-                                         .servers = settings->servers[server],
                                          .request_timeout_ms = settings->timeout_ms,
-                                         .no_reconnect = !settings->reconnects,
                                          .opened = on_opened,
                                          .user = requester};
-    struct weft_client *client = login_new_client(settings, &options);
-    weft_begin_anywhere(client); /* among a host name's addresses */
+    struct weft_client *client = login_new_client_at(settings, &options, server);
+    if (!settings->fails_over)       /* it would shuffle the servers */
+        weft_begin_anywhere(client); /* among a host name's addresses */
     return client;
 }
 

@@ -54,8 +54,8 @@ static void on_opened(struct weft_client *client, const struct weft_opened *open
 {
     struct responder *responder = user;
     (void)client;
-    (void)opened;
-    responder->responders->tally->reconnects += responder->was_open;
+    if (responder->was_open)
+        tally_reconnect(responder->responders->tally, responder->responders->settings, opened);
     responder->was_open = true;
 }
 
@@ -67,9 +67,7 @@ static bool open_one(struct responders *responders, struct responder *responder,
         (struct responder){.responders = responders, .server = number % settings->servers_count};
     requesters_path(settings, responder->server, path);
     const struct weft_options options = {.context = responders->context,
-                                         .servers = settings->servers[responder->server],
                                          .environment = path, /* broadcasts select by it */
-                                         .no_reconnect = !settings->reconnects,
                                          .opened = on_opened,
                                          .user = responder};
     if (responders->seen != NULL) {
@@ -77,8 +75,9 @@ static bool open_one(struct responders *responders, struct responder *responder,
         if (responder->callers == NULL)
             return false;
     }
-    responder->client = login_new_client(settings, &options);
-    weft_begin_anywhere(responder->client); /* among a host name's addresses */
+    responder->client = login_new_client_at(settings, &options, responder->server);
+    if (!settings->fails_over)                  /* it would shuffle the servers */
+        weft_begin_anywhere(responder->client); /* among a host name's addresses */
     return responder->client != NULL && responders->operation->serve(responder) == WEFT_OK;
 }
 

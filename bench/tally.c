@@ -16,6 +16,7 @@ void tally_add(struct tally *tally, const struct tally *from)
     tally->checks.reordered += from->checks.reordered;
     tally->checks.corrupt += from->checks.corrupt;
     tally->checks.no_outcome += from->checks.no_outcome;
+    tally->checks.changed_sessions += from->checks.changed_sessions;
 }
 
 void tally_outcome(struct tally *tally, uint32_t outcome)
@@ -23,11 +24,19 @@ void tally_outcome(struct tally *tally, uint32_t outcome)
     tally->outcomes[outcome < BENCH_OUTCOMES ? outcome : BENCH_OUTCOMES - 1]++;
 }
 
+void tally_reconnect(struct tally *tally, const struct bench_settings *settings,
+                     const struct weft_opened *opened)
+{
+    tally->reconnects++;
+    tally->checks.changed_sessions += settings->fails_over && !opened->is_resumed;
+}
+
 bool tally_has_passed(const struct tally *tally)
 {
     const struct bench_checks *checks = &tally->checks;
     return tally->sent > 0 && checks->lost + checks->duplicate + checks->reordered +
-                                      checks->corrupt + checks->no_outcome ==
+                                      checks->corrupt + checks->no_outcome +
+                                      checks->changed_sessions ==
                                   0;
 }
 

@@ -7,6 +7,7 @@
 
 struct bench_checks {
     uint64_t lost, duplicate, reordered, corrupt, no_outcome;
+    uint64_t changed_sessions; /* reconnects that got a new session ID; only with --failover */
 };
 
 /* Measured requests. The checks also count requests of the warm-up. */
@@ -23,6 +24,10 @@ struct tally {
 void tally_add(struct tally *tally, const struct tally *from);
 
 void tally_outcome(struct tally *tally, uint32_t outcome);
+
+/* Counts a session that has opened again, on the same node or another. */
+void tally_reconnect(struct tally *tally, const struct bench_settings *settings,
+                     const struct weft_opened *opened);
 
 /* Returns whether no check failed and at least one request was counted. */
 bool tally_has_passed(const struct tally *tally);
