@@ -24,7 +24,7 @@ const struct safety_setting safety_settings[] = {
      .consequence =
          "A load balancer still sends new connections to a node that is stopping, and they fail."},
     {"drain.limit", "25s", SAFETY_TEXT, .is_in_chart = true,
-     .consequence = "A node stops without handing over its clients and offline sessions, so "
+     .consequence = "A node stops without handing over its named clients and offline sessions, so "
                     "removing several nodes at once can lose durable sessions."},
     {"rebalance.auto", "true", SAFETY_LITERAL,
      .consequence = "A new or restarted node gets only clients that were given several nodes, and "

@@ -69,6 +69,7 @@ void mesh_config_defaults(struct mesh_config *config)
         .cluster = "weft",
         .zone = "",
         .version = "",
+        .drain_limit_ms = MESH_DRAIN_AUTO,
         .client_address = "",
         .gossip_address = "",
         .forward_address = "",

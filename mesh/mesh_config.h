@@ -168,13 +168,14 @@ struct mesh_config {
     uint64_t inbox_memory_max;            /* node-wide */
     uint64_t subscription_memory_max;     /* node-wide */
     uint32_t requests_in_flight_max;
-    uint32_t sync_grace_ms;  /* how long a lookup waits for the first synchronization */
-    uint32_t stop_delay_ms;  /* after MESH_DRAIN the node keeps serving for this long */
-    uint32_t drain_limit_ms; /* then clients have this long to move; 0: no draining */
-    uint32_t work_budget;    /* work budget of one loop iteration: mesh/loop/backlog.h */
-    bool persists_topics;    /* the daemon has a topics file: mesh_persist_changes */
-    bool syncs_always;       /* acknowledgements wait for that file: mesh/node/disk_sync.h */
-    bool has_crashed;        /* the previous run did not write all its changes to that file */
+    uint32_t sync_grace_ms; /* how long a lookup waits for the first synchronization */
+    uint32_t stop_delay_ms; /* after MESH_DRAIN the node keeps serving for this long */
+    uint32_t
+        drain_limit_ms;   /* then clients have this long to move; 0: no draining; MESH_DRAIN_AUTO */
+    uint32_t work_budget; /* work budget of one loop iteration: mesh/loop/backlog.h */
+    bool persists_topics; /* the daemon has a topics file: mesh_persist_changes */
+    bool syncs_always;    /* acknowledgements wait for that file: mesh/node/disk_sync.h */
+    bool has_crashed;     /* the previous run did not write all its changes to that file */
     uint32_t topics_wait_ms; /* then it serves clients with fewer members than `expect` */
     bool expects_strictly;   /* unless it has no data, and has met no serving member */
     bool steps_out;          /* if its links to most members are broken; see step_out.h */
@@ -291,5 +292,14 @@ bool mesh_config_is_revoked(const struct mesh_config *config, uint64_t credentia
 /* Validates auth_chain, anonymous_roles, client_properties and permissions, as mesh_new and
  * MESH_RECONFIGURED require. On failure, errmsg names the entry and the valid form. */
 bool mesh_config_validate(const struct mesh_config *config, char errmsg[MESH_CONFIG_ERRMSG_BYTES]);
+
+/* The default of drain_limit_ms: a brief drain, which moves only connected clients. */
+#define MESH_DRAIN_AUTO UINT32_MAX
+
+/* Returns how long a drain may last. A brief one fits the 10 s that container runtimes allow. */
+static inline uint32_t mesh_config_drain_ms(const struct mesh_config *config)
+{
+    return config->drain_limit_ms == MESH_DRAIN_AUTO ? 5000 : config->drain_limit_ms;
+}
 
 #endif

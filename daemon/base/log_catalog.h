@@ -116,7 +116,8 @@
     X(info, "stopped", "",                                                                         \
       "The node has shut down.", "")                                                               \
     X(info, "stopping", "",                                                                        \
-      "The node is closing its sessions and leaving the cluster.", "")                             \
+      "The node is closing its sessions and leaving the cluster. With `drain.limit: auto`, it "  \
+      "first moves its connected clients.", "")                             \
     X(warn, "stopping", "how",                                                                     \
       "A further signal forced an immediate exit.",                                                \
       "a repeated signal forced the exit; send only one for a graceful shutdown")                  \

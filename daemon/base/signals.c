@@ -50,6 +50,8 @@ enum signals_request signals_next(int fd, struct signals_sender *sender)
         return SIGNALS_RELOAD;
     if (signal.ssi_signo == SIGALRM)
         return SIGNALS_CPU_TIME;
+    if (signal.ssi_signo == SIGINT)
+        return SIGNALS_INTERRUPT;
     bool is_free = signal.ssi_signo == SIGUSR1 || signal.ssi_signo == SIGUSR2;
     return is_free ? SIGNALS_UNUSED : SIGNALS_STOP;
 }

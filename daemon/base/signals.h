@@ -6,7 +6,8 @@
 
 enum signals_request {
     SIGNALS_NONE,
-    SIGNALS_STOP,
+    SIGNALS_STOP,      /* SIGTERM */
+    SIGNALS_INTERRUPT, /* SIGINT */
     SIGNALS_RELOAD,
     SIGNALS_UNUSED,
     SIGNALS_CPU_TIME

@@ -282,7 +282,8 @@ static const char *config_expectation(enum config_type type)
 static bool config_refuse(const struct config_row *row, const char *text, const char *expected,
                           struct config_error *error)
 {
-    return config_fail(error, "%s is '%.80s'; it must be %s", row->name, text, expected);
+    return config_fail(error, "%s is '%.80s'; it must be %s%s", row->name, text, expected,
+                       row == &rows[CONFIG_DRAIN_LIMIT] ? ", or auto" : "");
 }
 
 static bool config_refuse_range(const struct config_row *row, const char *text,
@@ -432,6 +433,8 @@ bool config_set(struct config *config, enum config_key key, const char *text,
     } else if (row->type == CONFIG_REAL) {
         if (!config_set_real(config, row, text, error))
             return false;
+    } else if (key == CONFIG_DRAIN_LIMIT && strcmp(text, "auto") == 0) {
+        config_store(config, row, MESH_DRAIN_AUTO, text);
     } else {
         uint64_t value = 0;
         if (!config_parse(row, text, &value))
@@ -486,7 +489,9 @@ void config_get(const struct config *config, enum config_key key, char text[CONF
         snprintf(text, CONFIG_VALUE_BYTES, "%s", ((const struct role_limits *)member)->text);
         return;
     }
-    if (row->type == CONFIG_DURATION)
+    if (key == CONFIG_DRAIN_LIMIT && wide == MESH_DRAIN_AUTO)
+        snprintf(text, CONFIG_VALUE_BYTES, "auto");
+    else if (row->type == CONFIG_DURATION)
         units_format_duration_ms(wide, text);
     else if (row->type == CONFIG_SIZE || row->type == CONFIG_SIZE64)
         units_format_size(wide, text);

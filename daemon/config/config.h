@@ -326,7 +326,8 @@ enum config_type {
       "Set it above the load balancer's detection time.")                                          \
     X(DRAIN_LIMIT, "drain.limit", DURATION, mesh.drain_limit_ms, 0, 3600000,                       \
       "Time for clients and offline sessions to move to other nodes after `stop.delay`. 0 stops "  \
-      "the node immediately.")                                                                     \
+      "the node immediately. With `auto`, SIGTERM moves only connected, unnamed clients, and "     \
+      "lets requests finish, for 5 s at most.")                                                    \
     X(REBALANCE_AUTO, "rebalance.auto", SWITCH, mesh.rebalances, 0, 1,                             \
       "What moves once membership has been stable for 30 s after a change. `true`: a full "        \
       "rebalancing round. Explicitly `false`: nothing. Not set: only clients that were given "     \

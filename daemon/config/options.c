@@ -99,8 +99,8 @@ static const char manual[] =
     "  weftd --print-config | less                all settings, with descriptions\n\n"
     "Defaults are overridden by the file, then by the environment (WEFT_ and the key: WEFT_SEEDS, "
     "WEFT_GOSSIP_PERIOD_MS), then by flags.\n\n"
-    "Signals: SIGTERM and SIGINT shut down gracefully (a second one: immediately), SIGHUP reloads "
-    "the configuration.\n"
+    "Signals: SIGTERM moves the clients to other nodes and shuts down, SIGINT moves them only if "
+    "drain.limit is set, and a second signal stops waiting. SIGHUP reloads the configuration.\n"
     "Exit: 0 stopped on request, 1 internal error or unsaved data, 2 usage or configuration, 3 "
     "cannot listen, 4 "
     "refused by the cluster.\n";

@@ -555,7 +555,7 @@ bool backlog_has_applied_acks(const struct backlog *backlog)
     return backlog->current != NULL && backlog->current->first->has_applied_acks;
 }
 
-static bool defer_stop(struct mesh *mesh)
+bool backlog_defer_stop(struct mesh *mesh)
 {
     struct backlog *backlog = &mesh->backlog;
     if (is_empty(backlog))
@@ -570,7 +570,7 @@ bool backlog_hold(struct mesh *mesh, const struct mesh_input *input)
 {
     struct backlog *backlog = &mesh->backlog;
     if (input->type == MESH_STOP)
-        return defer_stop(mesh);
+        return backlog_defer_stop(mesh);
     if ((input->type != MESH_FRAME && input->type != MESH_CONNECTION_LOST) ||
         input->channel == CHANNEL_GOSSIP)
         return false;

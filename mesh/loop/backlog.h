@@ -74,6 +74,9 @@ enum backlog_verdict {
     BACKLOG_REFUSE,
 };
 
+/* Begins a shutdown that first processes the backlog. Returns false if that is empty. */
+bool backlog_defer_stop(struct mesh *mesh);
+
 /* Applies backpressure and rate limits to a client's message. */
 enum backlog_verdict backlog_check(struct mesh *mesh, const struct mesh_input *input,
                                    struct session *session, const struct message *message);

@@ -40,6 +40,9 @@
  * unanswered. */
 #define NAMED_NS (1000 * MS_NS)
 
+/* A client that has not reached the nodes in its MOVE by then receives the addresses of all. */
+#define WIDEN_NS (300 * MS_NS)
+
 enum {
     /* The limit of one slice. Visiting a session costs a cache miss. */
     VISITED_AT_ONCE = 16384,
@@ -56,6 +59,11 @@ static void schedule_drain(struct mesh *mesh, uint64_t wait_ns)
 {
     struct context *context = &mesh->context;
     context_set_timer(context, &mesh->drain.deadline, wait_ns);
+}
+
+static bool is_brief(const struct mesh *mesh)
+{
+    return mesh->drain.stage == DRAIN_ON && mesh->context.config->drain_limit_ms == MESH_DRAIN_AUTO;
 }
 
 static bool is_connected(const struct session *session)
@@ -94,44 +102,67 @@ void drain_stop(struct mesh *mesh)
     shutdown_begin(mesh);
 }
 
+/* Continues exactly as after MESH_STOP, which first processes the backlog. */
+static void stop_after_backlog(struct mesh *mesh)
+{
+    end_drain(mesh);
+    if (!backlog_defer_stop(mesh))
+        shutdown_begin(mesh);
+}
+
 /* Starts moving sessions to other nodes, if there are any. */
 static void start_moving_sessions(struct mesh *mesh)
 {
     const struct mesh_config *config = mesh->context.config;
+    struct durable *durable = mesh->services->durable;
     struct drain *drain = &mesh->drain;
-    if (config->drain_limit_ms > 0)
-        departure_begin(mesh->services->durable);
-    if (config->drain_limit_ms == 0 || membership_alive(mesh->membership) < 2) {
-        drain_stop(mesh);
-        return;
+    if (config->drain_limit_ms == MESH_DRAIN_AUTO) {
+        if (sessions_drain_connected(mesh->sessions) == 0 || !drain_targets_exist(mesh)) {
+            stop_after_backlog(mesh);
+            return;
+        }
+        departure_announce_stop(durable);
+    } else {
+        if (config->drain_limit_ms > 0)
+            departure_begin(durable);
+        if (config->drain_limit_ms == 0 || membership_alive(mesh->membership) < 2) {
+            drain_stop(mesh);
+            return;
+        }
+        durable_refuse_logins(durable);
     }
     shutdown_refuse_clients(mesh, false);
+    mesh->stage = MESH_LEAVING;
     drain->stage = DRAIN_ON;
     drain->moved = 0;
     drain->migrated = mesh->context.counters[COUNTER_sessions_migrated];
     drain->began_ns = mesh->context.now_ns;
-    drain->ends_ns = drain->began_ns + config->drain_limit_ms * MS_NS;
+    drain->ends_ns = drain->began_ns + mesh_config_drain_ms(config) * MS_NS;
+    drain->targets.turn = (uint32_t)(mesh->context.instance >> 32);
     drain->sessions = sessions_drain_connected(mesh->sessions);
     schedule_drain(mesh, 0);
 }
 
 void drain_begin(struct mesh *mesh)
 {
+    const struct mesh_config *config = mesh->context.config;
     struct drain *drain = &mesh->drain;
     if (mesh->stage >= MESH_LEAVING)
         return;
     if (mesh->stage < MESH_EXPECTING) { /* it has no clients yet */
-        drain_stop(mesh);
+        stop_after_backlog(mesh);
         return;
     }
-    mesh->stage = MESH_LEAVING;
-    departure_announce(mesh->services->durable);
-    if (mesh->context.config->stop_delay_ms == 0) {
+    if (config->drain_limit_ms != MESH_DRAIN_AUTO || config->stop_delay_ms > 0) {
+        mesh->stage = MESH_LEAVING;
+        departure_announce(mesh->services->durable);
+    }
+    if (config->stop_delay_ms == 0) {
         start_moving_sessions(mesh);
         return;
     }
     drain->stage = DRAIN_DELAYED;
-    schedule_drain(mesh, mesh->context.config->stop_delay_ms * MS_NS);
+    schedule_drain(mesh, config->stop_delay_ms * MS_NS);
 }
 
 /* ---- one session ---- */
@@ -162,6 +193,8 @@ static void close_drained_session(struct mesh *mesh, struct session *session)
 {
     bool has_moved = sessions_drain_has_moved(session);
     mesh->drain.finished += !has_moved;
+    if (!has_moved)
+        mesh->drain.brief.closed_ns = mesh->context.now_ns;
     if (!has_moved && session->is_replica_listed)
         session_replicas_keep_own(&mesh->services->failover, session);
     sessions_close(
@@ -169,12 +202,43 @@ static void close_drained_session(struct mesh *mesh, struct session *session)
         has_moved ? span_text("the session has moved to another node") : (struct span){0});
 }
 
+/* A client that may ignore the names receives only their addresses, provided that it can be given
+ * the others later. It would otherwise be stranded if those nodes failed. */
+static void send_move(struct mesh *mesh, struct session *session)
+{
+    struct drain_destination to = drain_targets_choose(mesh, session);
+    if (session->takes_any_node || !session->takes_addresses ||
+        !transport_traits_of(session->transport)->receives_addresses)
+        to.addresses = (struct span){0};
+    session->leaving.is_steered = to.addresses.bytes > 0;
+    sessions_drain_send_move(mesh->sessions, session, to.names, to.addresses);
+}
+
+/* A named client does not act on MOVE, but tries its nodes first after GOODBYE. */
+static void name_destination(struct mesh *mesh, struct session *session)
+{
+    struct span names = drain_targets_choose(mesh, session).names;
+    if (names.bytes > 0)
+        sessions_drain_send_move(mesh->sessions, session, names, (struct span){0});
+}
+
+/* The list is urgent, so it must not be sent while MOVE is still queued. */
+static void widen_search(struct mesh *mesh, struct session *session)
+{
+    if (!session->leaving.is_steered || send_queue_must_wait(&session->outbound) ||
+        mesh->context.now_ns - sessions_extras(session)->leaving_since_ns < WIDEN_NS)
+        return;
+    session->leaving.is_steered = sessions_send_addresses(mesh->sessions, session) == 0;
+}
+
 static void request_move(struct mesh *mesh, struct session *session)
 {
     set_drain_state(mesh, session, SESSION_MOVE_SENT);
     bool can_move = session->can_move && session->reconnect_ms > 0;
     if (can_move || transport_traits_of(session->transport)->always_receives_move)
-        sessions_drain_send_move(mesh->sessions, session);
+        send_move(mesh, session);
+    else if (session->terms != NULL && session->takes_any_node)
+        name_destination(mesh, session);
     if (!can_move)
         unlist_handlers(mesh, session);
 }
@@ -254,13 +318,18 @@ void drain_advance_move(struct mesh *mesh, struct session *session)
     if (state == SESSION_MOVE_SENT) {
         await_backlog(mesh, session);
         await_earlier_move(mesh, session);
+        widen_search(mesh, session);
     }
     if (sessions_drain_has_moved(session))
         failover_follow(&mesh->services->failover, session);
-    if (mesh->context.now_ns - sessions_extras(session)->leaving_since_ns < min_ns[state])
+    uint64_t wait_ns =
+        is_brief(mesh) ? brief_drain_wait_ns(mesh, session, min_ns[state]) : min_ns[state];
+    if (mesh->context.now_ns - sessions_extras(session)->leaving_since_ns < wait_ns)
         return;
     if (state == SESSION_UNLISTED)
         quiesce_session(mesh, session);
+    if (is_brief(mesh) && session->is_durable)
+        return; /* its next login would take it out of this node's file */
     if (mesh->drain.stage != DRAIN_ON && !sessions_drain_has_moved(session)) {
         /* A client that has found no other node searches until its connection ends. */
         if (state == SESSION_MOVE_SENT || has_finished_calls(mesh, session))
@@ -285,6 +354,7 @@ bool drain_retain(struct mesh *mesh, struct session *session)
         return false;
     set_drain_state(mesh, session, SESSION_MOVED);
     mesh->drain.moved++;
+    mesh->drain.brief.progress_ns = mesh->context.now_ns;
     services_session_moved(mesh->services, session);
     failover_follow(&mesh->services->failover, session);
     return true;
@@ -337,6 +407,26 @@ static uint64_t next_receiver(struct mesh *mesh)
     return peer->instance;
 }
 
+static void poll_session(struct mesh *mesh, struct session *session)
+{
+    struct drain *drain = &mesh->drain;
+    /* A session that was still arriving from another node when request_due_moves passed its slot
+     * would otherwise stay until drain.limit, and then lose its calls and handlers. */
+    if (session->leaving.state != SESSION_STAYS)
+        drain_advance_move(mesh, session);
+    else if (sessions_extras(session)->arrived != 0 && session->slot < drain->next)
+        request_move(mesh, session);
+}
+
+static void poll_session_briefly(struct mesh *mesh, struct session *session)
+{
+    enum brief_step step = brief_drain_visit(mesh, session);
+    if (step == BRIEF_BEGIN_MOVE)
+        request_move(mesh, session);
+    else if (step == BRIEF_ADVANCE_MOVE)
+        drain_advance_move(mesh, session);
+}
+
 /* Advances the moves in the next slice of the current poll. */
 static void poll_moves(struct mesh *mesh)
 {
@@ -352,12 +442,10 @@ static void poll_moves(struct mesh *mesh)
             session_offers_disconnected(&mesh->services->failover, &drain->offers, session);
             continue;
         }
-        /* A session that was still arriving from another node when request_due_moves passed its
-         * slot would otherwise stay until drain.limit, and then lose its calls and handlers. */
-        if (session->leaving.state != SESSION_STAYS)
-            drain_advance_move(mesh, session);
-        else if (sessions_extras(session)->arrived != 0 && session->slot < drain->next)
-            request_move(mesh, session);
+        if (is_brief(mesh))
+            poll_session_briefly(mesh, session);
+        else
+            poll_session(mesh, session);
         closed += !is_connected(session);
     }
     event_pump_dispatch(mesh);
@@ -376,6 +464,18 @@ static bool is_drained(struct mesh *mesh)
            departure_audit(mesh->services->durable, true);
 }
 
+static void begin_poll(struct mesh *mesh)
+{
+    struct drain *drain = &mesh->drain;
+    if (is_brief(mesh)) {
+        brief_drain_begin_poll(mesh); /* it has no receiver, so it offers no sessions */
+    } else {
+        request_due_moves(mesh);
+        drain->offers = (struct session_offers){.receiver = next_receiver(mesh)};
+    }
+    drain->unpolled = sessions_unparked(mesh->sessions);
+}
+
 void drain_due(struct deadline *due)
 {
     struct mesh *mesh = due->owner;
@@ -384,14 +484,19 @@ void drain_due(struct deadline *due)
         start_moving_sessions(mesh);
         return;
     }
-    if (drain->unpolled == 0) {
-        request_due_moves(mesh);
-        drain->offers = (struct session_offers){.receiver = next_receiver(mesh)};
-        drain->unpolled = sessions_unparked(mesh->sessions);
-    }
+    drain_targets_update(mesh);
+    if (drain->unpolled == 0)
+        begin_poll(mesh);
     poll_moves(mesh);
     if (drain->unpolled > 0) {
         schedule_drain(mesh, 0);
+        return;
+    }
+    if (is_brief(mesh)) {
+        if (brief_drain_end_poll(mesh) || mesh->context.now_ns >= drain->ends_ns)
+            stop_after_backlog(mesh);
+        else
+            schedule_drain(mesh, DRAIN_POLL_NS);
         return;
     }
     if (drain->finished > 0)

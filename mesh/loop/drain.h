@@ -1,9 +1,11 @@
-/* drain.h - hands clients over without an outage, if drain.limit or stop.delay is set:
+/* drain.h - hands clients over without an outage:
  *
  *     MESH_DRAIN -> [stop.delay] -> HELLO is refused; sessions receive MOVE in batches
  *                -> sessions resume elsewhere; what they began here completes here
  *                -> offline sessions and replicas go to staying members (departure.h)
  *                -> [nothing is left, or drain.limit] -> MESH_STOP
+ *
+ * With drain.limit `auto`, the drain is brief: it moves only connected clients (brief_drain.h).
  *
  * A moved session stays here for its old connection, hidden from commands, filters and listeners.
  * Its new node reports changes to this one (failover_follow). */
@@ -11,6 +13,8 @@
 #define WEFT_MESH_LOOP_DRAIN_H
 
 #include "mesh/failover/session_offers.h"
+#include "mesh/loop/brief_drain.h"
+#include "mesh/loop/drain_targets.h"
 #include "mesh/node/context.h"
 
 struct mesh;
@@ -34,9 +38,11 @@ struct drain {
     uint32_t receiver_slot;       /* where the search for the next poll's receiver begins */
     uint64_t migrated;            /* the counter when the drain began */
     struct deadline deadline;
+    struct drain_targets targets;
+    struct brief_drain brief;
 };
 
-/* Starts draining. The node stops at once if no other member is alive, or no limit is set. */
+/* Starts draining. The node stops at once if no other member is alive, or the limit is 0. */
 void drain_begin(struct mesh *mesh);
 
 /* Ends the drain, if there is one, and shuts the node down (shutdown.h). */

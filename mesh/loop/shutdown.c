@@ -20,7 +20,8 @@ void shutdown_refuse_clients(struct mesh *mesh, bool is_stopping)
     sessions_set_ready(mesh->sessions, false);
     auth_stop(&mesh->services->auth);
     failover_stop(&mesh->services->failover, is_stopping);
-    durable_refuse_logins(mesh->services->durable);
+    if (is_stopping)
+        durable_refuse_logins(mesh->services->durable);
 }
 
 /* Visits that many sessions, and closes them unless their input is still to be processed. */

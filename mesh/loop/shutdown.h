@@ -25,7 +25,8 @@ struct shutdown {
 
 struct mesh;
 
-/* Refuses logins from now on. is_stopping: also those that have received WELCOME. */
+/* Refuses logins from now on. is_stopping: also named ones that have begun, and those that have
+ * received WELCOME. */
 void shutdown_refuse_clients(struct mesh *mesh, bool is_stopping);
 
 /* Closes the sessions without queued input, and accepts no new ones. */

@@ -20,6 +20,9 @@ static inline void message_tap_received(struct sessions *sessions, struct sessio
     session->rate.now.calls += kind == KIND_REQUESTS ? packed : rate_limits_is_call[kind];
     if (kind != KIND_PONG && kind != KIND_CREDIT) /* a front end sends these for a silent client */
         session->stats.active_ms = sessions->context->wall_ms;
+    if (kind == KIND_REQUEST || kind == KIND_REQUESTS || kind == KIND_RESPONSE ||
+        kind == KIND_RESPONSES || kind == KIND_DECISION)
+        session->stats.requested_ms = (uint32_t)sessions->context->wall_ms;
     if (client_events_are_traced(sessions))
         message_tap_trace(sessions, session, message);
 }

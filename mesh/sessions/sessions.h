@@ -120,6 +120,7 @@ struct session_stats {
     uint64_t received, dropped; /* messages; those sent are in outbound.deliveries */
     uint64_t active_ms;         /* wall clock of its client's last message */
     uint32_t since_s;           /* context_now_s when it got its slot */
+    uint32_t requested_ms;      /* low bits of the wall clock at its last request or response */
     uint16_t keepalive_s;       /* as in HELLO */
     uint8_t disconnect_reason;  /* of its last connection; see trace_reason_name */
     uint8_t minute, entries;    /* what it has added to the recent events in that minute */
@@ -232,6 +233,7 @@ struct session {
             is_invited : 1; /* STAYS: it was sent an optional MOVE, and may be about to follow it */
         bool is_drained : 1;          /* MOVED_UNLISTED: see emitter_drain_inbox */
         bool is_direct_announced : 1; /* see moving_handlers_announce_direct */
+        bool is_steered : 1;          /* MOVE_SENT: it knows only the nodes that its MOVE listed */
         bool is_paused : 1; /* UNLISTED: its new calls stay in the backlog, for the next node */
         enum session_leaving state;
         uint8_t cause; /* enum goodbye_cause, from session_lifecycle_disconnect to a resume */
@@ -482,8 +484,10 @@ void sessions_note_departure(struct sessions *sessions, const struct session *se
 void sessions_watch_departures(struct sessions *sessions, session_departure_fn *call, void *owner);
 const struct session_moves *sessions_moves(const struct sessions *sessions);
 
-/* Sends MOVE, which asks the client to migrate. mesh/loop/drain.h schedules the drain. */
-void sessions_drain_send_move(struct sessions *sessions, struct session *session);
+/* Sends MOVE, which asks the client to migrate. mesh/loop/drain.h schedules the drain.
+ * nodes: as in struct client_move. addresses: groups of node_address; empty: those of all other nodes. */
+void sessions_drain_send_move(struct sessions *sessions, struct session *session, struct span nodes,
+                              struct span addresses);
 
 uint32_t
 sessions_drain_connected(const struct sessions *sessions); /* open sessions with a connection */

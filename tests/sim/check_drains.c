@@ -162,7 +162,7 @@ void check_drains_probe(struct check_drains *check, struct world *world)
     sim_clients_vanish(check->clients, world, check->next);
     serve(check, world, check->former);
     world_run_ms(world, KNOWN_MS);
-    world_drain(world, node);
+    (world->drains_briefly ? world_stop : world_drain)(world, node);
     run(check, world, node, other);
     check->is_on = false;
     sim_clients_leave(check->clients, world, check->next);

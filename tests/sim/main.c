@@ -44,6 +44,7 @@ enum option_key {
     KEY_MAJORITY,
     KEY_SAFETY,
     KEY_FLAP,
+    KEY_BRIEF_DRAINS,
     KEY_FSYNC,
     KEY_STRICT,
     KEY_FORGE,
@@ -101,6 +102,8 @@ static const struct argp_option options[] = {
      "with devices: --majority, --fsync and sessions.safety majority; no failure excuses a loss",
      0},
     {"flap", KEY_FLAP, NULL, 0, "with --grants: an isolated node reaches one peer for a moment", 0},
+    {"brief-drains", KEY_BRIEF_DRAINS, NULL, 0,
+     "a node that stops has drain.limit auto, instead of 0", 0},
     {"fsync", KEY_FSYNC, NULL, 0, "topics.fsync is always, and power cuts strike during writes", 0},
     {"expiry", KEY_SUBJECT + SUBJECT_EXPIRY, NULL, 0,
      "clients set values with a TTL, and replace and erase messages, while nodes fail", 0},
@@ -294,6 +297,9 @@ static error_t parse_switch(int key, struct arguments *arguments)
     case KEY_FLAP:
         arguments->run.flaps = true;
         return 0;
+    case KEY_BRIEF_DRAINS:
+        arguments->run.drains_briefly = true;
+        return 0;
     case KEY_FORGE:
         arguments->run.forges = true;
         return 0;
@@ -394,9 +400,15 @@ static void print_switches(char *line, size_t bytes, const struct run_options *r
         bool is_on;
         const char *name;
     } switches[] = {
-        {run->has_majority, "majority"}, {run->is_safe, "safety"},         {run->flaps, "flap"},
-        {run->syncs_always, "fsync"},    {run->is_strict, "strict"},       {run->forges, "forge"},
-        {run->rejects, "reject"},        {run->outlasts_hints, "outlast"},
+        {run->has_majority, "majority"},
+        {run->is_safe, "safety"},
+        {run->flaps, "flap"},
+        {run->drains_briefly, "brief-drains"},
+        {run->syncs_always, "fsync"},
+        {run->is_strict, "strict"},
+        {run->forges, "forge"},
+        {run->rejects, "reject"},
+        {run->outlasts_hints, "outlast"},
     };
     size_t at = 0;
     line[0] = '\0';

@@ -231,6 +231,7 @@ static struct world *world_of(const struct run_options *options)
     world->older = options->older;
     world->is_strict = options->is_strict;
     world->flaps = options->flaps;
+    world->drains_briefly = options->drains_briefly;
     world->is_safe = options->is_safe;
     world->syncs_always = options->syncs_always;
     world->topic_memory = (uint64_t)options->topic_kib * 1024;

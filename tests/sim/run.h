@@ -14,14 +14,15 @@
 struct run_options {
     uint64_t seed;
     uint32_t nodes;
-    uint64_t ms;        /* virtual */
-    uint32_t asks;      /* requests in a row, where a client asks a path */
-    uint32_t topic_kib; /* each node's memory of topics, to be filled; 0: never full */
-    bool flaps;         /* as in struct world */
-    bool syncs_always;  /* as in struct world */
-    bool is_strict;     /* as in struct world */
-    const char *older;  /* as in struct world */
-    uint32_t faults;    /* a bit for each kind that may be on */
+    uint64_t ms;         /* virtual */
+    uint32_t asks;       /* requests in a row, where a client asks a path */
+    uint32_t topic_kib;  /* each node's memory of topics, to be filled; 0: never full */
+    bool drains_briefly; /* as in struct world */
+    bool flaps;          /* as in struct world */
+    bool syncs_always;   /* as in struct world */
+    bool is_strict;      /* as in struct world */
+    const char *older;   /* as in struct world */
+    uint32_t faults;     /* a bit for each kind that may be on */
     bool has_controllers;
     enum world_subject subject;
     bool has_splits;

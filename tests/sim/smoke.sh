@@ -15,6 +15,9 @@ simulate --seed 4001 --runs 2 --minutes 0.5 --retries --majority
 for workload in emit mqtt control splits; do
     simulate --seed 4001 --runs 2 --minutes 0.5 --nodes 3 "--$workload"
 done
+for workload in movers mqtt; do
+    simulate --seed 4001 --runs 2 --minutes 0.5 --nodes 3 "--$workload" --brief-drains
+done
 simulate --seed 4001 --minutes 0.5 --nodes 3 --mqtt --safety
 for workload in logins churn transfers links; do
     simulate --seed 4001 --nodes 3 "--$workload"

@@ -408,7 +408,12 @@ static void stop(struct world *world, uint32_t node, bool drains)
 
 void world_stop(struct world *world, uint32_t node)
 {
-    stop(world, node, false);
+    if (world->drains_briefly && !world->nodes[node].was_told_to_stop) {
+        world->nodes[node].config.drain_limit_ms = MESH_DRAIN_AUTO;
+        stop(world, node, true);
+    } else {
+        stop(world, node, false);
+    }
 }
 
 void world_drain(struct world *world, uint32_t node)

@@ -214,6 +214,7 @@ struct world {
     uint32_t queue_bytes;    /* likewise */
     uint32_t sessions_max;   /* of each node; 0: more than a run needs */
     uint32_t will_grace_ms;  /* 0: the default */
+    bool drains_briefly;     /* --brief-drains, for world_stop */
     bool flaps;              /* --flap, for workload_grants.c */
     bool syncs_always;       /* --fsync: nodes that have files wait for them */
     bool is_strict;          /* --strict: see devices/promises.h */
@@ -250,7 +251,7 @@ void world_start(struct world *world, uint32_t node); /* a new life */
 void world_start_acquainted(struct world *world);
 
 void world_move(struct world *world, uint32_t node);   /* its next life has another address */
-void world_stop(struct world *world, uint32_t node);   /* as by SIGTERM */
+void world_stop(struct world *world, uint32_t node);   /* SIGTERM, with drain.limit 0 or auto */
 void world_drain(struct world *world, uint32_t node);  /* the same, with WORLD_DRAIN_MS of time */
 void world_crash(struct world *world, uint32_t node);  /* as by SIGKILL: links break at once */
 void world_vanish(struct world *world, uint32_t node); /* the host is gone without a word */

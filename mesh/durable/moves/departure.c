@@ -22,6 +22,13 @@ void departure_announce(struct durable *durable)
     member_status_publish(durable);
 }
 
+void departure_announce_stop(struct durable *durable)
+{
+    if (durable->status.own.state == STATUS_SERVING)
+        durable->status.own.state = STATUS_STOPPING;
+    member_status_publish(durable);
+}
+
 void departure_begin(struct durable *durable)
 {
     durable->departure.is_draining = true;

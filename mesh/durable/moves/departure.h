@@ -43,6 +43,10 @@ struct durable_peer;
 /* Publishes that this node is leaving. */
 void departure_announce(struct durable *durable);
 
+/* Publishes that this node accepts no more clients, unless it is leaving. Its sessions, its
+ * replicas and its file are not affected. */
+void departure_announce_stop(struct durable *durable);
+
 /* Starts pushing all offline sessions. */
 void departure_begin(struct durable *durable);
 

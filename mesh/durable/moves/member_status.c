@@ -32,7 +32,7 @@ uint64_t member_status_capacity_ppm(const struct durable *durable)
 static bool is_needed(const struct durable *durable)
 {
     return durable->has_seen_names || durable->named.count > 0 || durable->status.own.round != 0 ||
-           durable->status.own.state == STATUS_LEAVING || durable->status.next_ns != 0;
+           member_status_is_stopping(&durable->status.own) || durable->status.next_ns != 0;
 }
 
 void member_status_publish(struct durable *durable)

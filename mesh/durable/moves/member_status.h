@@ -8,7 +8,12 @@
 
 #include "mesh/durable/durable.h"
 
-enum { STATUS_STARTING, STATUS_SERVING, STATUS_LEAVING };
+enum {
+    STATUS_STARTING,
+    STATUS_SERVING,
+    STATUS_LEAVING,  /* it hands over what it has, and the others move their replicas away */
+    STATUS_STOPPING, /* it accepts no clients, but keeps its sessions and replicas until it stops */
+};
 
 enum load_kind { LOAD_CLIENTS, LOAD_OFFLINE, LOAD_KINDS };
 
@@ -30,6 +35,12 @@ struct member_status {
 };
 
 struct durable_peer;
+
+/* Returns whether the node is about to stop, whether or not it hands its sessions over. */
+static inline bool member_status_is_stopping(const struct member_status *status)
+{
+    return status->state == STATUS_LEAVING || status->state == STATUS_STOPPING;
+}
 
 /* Returns this node's capacity ratio in millionths. It can exceed a million. */
 uint64_t member_status_capacity_ppm(const struct durable *durable);

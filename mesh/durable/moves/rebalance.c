@@ -212,7 +212,7 @@ static void survey_members(const struct durable *durable, struct survey *survey)
         const struct node *node = peers_find(durable->env.peers, peer->instance);
         if (node == NULL)
             continue;
-        if (node->is_suspected || peer->status.state == STATUS_LEAVING ||
+        if (node->is_suspected || member_status_is_stopping(&peer->status) ||
             (peer->status.is_busy && peer->status.round == round))
             survey->is_paused = true;
         if (member_status_is_supported(durable, peer) && peer->status.round != round)
@@ -375,7 +375,7 @@ bool rebalance_is_settled(const struct durable *durable)
 {
     const struct durable_peer *peer;
     for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
-        if (peer->status.state == STATUS_LEAVING && is_in_zone(durable, peer))
+        if (member_status_is_stopping(&peer->status) && is_in_zone(durable, peer))
             return false;
     }
     return !rebalance_is_running(durable) && durable->rebalance.auto_ns == 0 &&

@@ -161,6 +161,8 @@ def settings(programs, *words):
 
 def check_kept(old, new):
     gone = {key: (value, new.get(key)) for key, value in old.items() if new.get(key) != value}
+    if gone.get("drain.limit") == (("0", "default"), ("auto", "default")):  # changed in 0.8.0
+        del gone["drain.limit"]
     check(not gone, f"each setting is what it was (key: was, is): {gone}")
 
 

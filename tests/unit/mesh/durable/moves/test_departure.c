@@ -1,5 +1,6 @@
-/* test_departure.c - a drain reaches its limit while a client is moving its session to the node
- * that had the replica. The draining node then has no replica, but has lost nothing. */
+/* test_departure.c - what a drain leaves behind. In the first tests, it reaches its limit while a
+ * client is moving its session to the node that had the replica. The draining node then has no
+ * replica, but has lost nothing. */
 #include "tests/unit/mesh/durable/devices.h"
 
 enum { DRAIN_LIMIT_MS = 1000 };
@@ -52,4 +53,31 @@ Test(departure, waits_for_a_transfer_that_begins_after_the_members_have_confirme
     cluster_release();
     cluster_wait_ms(200);
     expect_complete_drain(device);
+}
+
+Test(departure, the_default_drain_lets_a_durable_client_finish_and_moves_no_session_or_replica)
+{
+    devices_start(3);
+    uint32_t busy = devices_open(0, DURABLE(.name = "busy")), worker = cluster_open(1, NULL, NULL);
+    cluster_disconnect(devices_subscriber(0, 1));
+    cluster_disconnect(devices_open(1, DURABLE(.name = "of-1")));
+    cluster_disconnect(devices_open(2, DURABLE(.name = "of-2")));
+    devices_await_replicas();
+    const uint32_t replicas[] = {devices_replicas_at(0), devices_replicas_at(1),
+                                 devices_replicas_at(2)};
+    cluster_register(worker, "work");
+    cluster_request(busy, 7, "work", "tea");
+    cluster_tell(cluster_connect(0), MESH_DRAIN);
+    cluster_wait_ms(4000);
+    cr_assert_eq(devices_closed(busy), 0);
+    cr_assert_eq(devices_total(COUNTER_sessions_migrated), 0);
+    for (uint32_t node = 0; node < 3; node++)
+        cr_assert_eq(devices_replicas_at(node), replicas[node], "node %u", node);
+    cluster_respond(worker, cluster_find(worker, KIND_REQUEST, 0)->correlation, "done");
+    cr_assert_eq(cluster_outcome(busy, 7), ERROR_OK);
+    cluster_wait_ms(100);
+    cr_assert(cluster_heard(0, NOTICE_DRAINED));
+    cr_assert_eq(devices_closed(busy), CLOSE_REASON_NODE_STOPPING);
+    cluster_wait_ms(2000);
+    cr_assert(cluster_nodes[0].is_stopped && cluster_nodes[0].stopped_with == NOTICE_LEFT);
 }

@@ -233,6 +233,7 @@ Test(handover, a_frozen_session_is_replicated_again_when_its_receiver_is_lost)
     cluster_crash(1);
     release_all();
     devices_restart(1, 0);
+    cluster_nodes[0].config.drain_limit_ms = 0;
     const struct mesh_input drain = {.type = MESH_DRAIN,
                                      .now_ns = cluster_now_ns,
                                      .wall_ms = cluster_wall_ms + cluster_now_ns / MS_NS};

@@ -282,6 +282,7 @@ Test(adoption, a_drain_loses_nothing_and_causes_no_will)
     uint32_t device = devices_open(1, terms), publisher = emitters_open(0);
     SUBSCRIBE(device, "jobs/+", .delivery = 2);
     devices_emit(publisher, 2, "1");
+    cluster_nodes[1].config.drain_limit_ms = 0;
     const struct mesh_input drain = {.type = MESH_DRAIN,
                                      .now_ns = cluster_now_ns,
                                      .wall_ms = cluster_wall_ms + cluster_now_ns / MS_NS};

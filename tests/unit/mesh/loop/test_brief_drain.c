@@ -1,0 +1,148 @@
+/* test_brief_drain.c - node 0 receives SIGTERM with the default drain.limit. */
+#include <criterion/criterion.h>
+
+#include "mesh/loop/core.h"
+#include "tests/unit/mesh/returners.h"
+
+static uint32_t caller; /* at node 2 */
+
+static void three(void)
+{
+    returners_cluster(3, 1);
+    caller = cluster_open(2, NULL, NULL);
+}
+
+TestSuite(brief_drain, .init = three, .fini = cluster_end);
+
+static void terminate(uint32_t node)
+{
+    cluster_tell(cluster_connect(node), MESH_DRAIN);
+}
+
+static bool is_draining(uint32_t node)
+{
+    return !cluster_nodes[node].is_stopped && mesh_stage(cluster_nodes[node].mesh) == MESH_LEAVING;
+}
+
+/* Returns how much longer node 0 drains. */
+static uint32_t await_end_ms(void)
+{
+    uint32_t ms = 0;
+    for (; is_draining(0) && ms < 20000; ms += 10)
+        cluster_wait_ms(10);
+    return ms;
+}
+
+static void answer(uint32_t worker)
+{
+    const struct message *request = cluster_find(worker, KIND_REQUEST, 0);
+    cr_assert_not_null(request);
+    cluster_respond(worker, request->correlation, "done");
+}
+
+Test(brief_drain, a_node_without_clients_stops_at_once)
+{
+    terminate(0);
+    cr_assert_eq(mesh_stage(cluster_nodes[0].mesh), MESH_STOPPING);
+    cr_assert_not(cluster_heard(0, NOTICE_DRAINED));
+}
+
+Test(brief_drain, an_idle_client_that_cannot_move_is_not_awaited)
+{
+    cluster_register(cluster_open(0, NULL, NULL), "work");
+    terminate(0);
+    cr_assert_leq(await_end_ms(), 10);
+}
+
+Test(brief_drain, an_idle_client_that_finds_no_other_node_is_given_up_and_can_resume)
+{
+    struct returner client = returners_open(0, "fx");
+    cluster_register(client.connection, "work");
+    terminate(0);
+    cr_assert_leq(await_end_ms(), 600);
+    cr_assert_eq(cluster_letters(client.connection, KIND_MOVE), 1);
+    cluster_wait_ms(2000);
+    returners_move(&client, 1);
+}
+
+Test(brief_drain, a_worker_moves_and_finishes_its_request)
+{
+    struct returner worker = returners_open(0, "fx");
+    uint32_t former = worker.connection;
+    cluster_register(former, "work");
+    cluster_request(caller, 7, "work", "tea");
+    terminate(0);
+    cluster_wait_ms(1000); /* it is busy, so the node has more patience */
+    returners_move(&worker, 1);
+    cluster_register(worker.connection, "work");
+    cluster_wait_ms(2000);
+    answer(former);
+    cr_assert_eq(cluster_outcome(caller, 7), ERROR_OK);
+    cr_assert_leq(await_end_ms(), 100);
+    cr_assert_eq(cluster_count(0, COUNTER_drain_cut), 0);
+}
+
+Test(brief_drain, a_busy_client_that_cannot_move_finishes_its_request)
+{
+    uint32_t client = cluster_open(0, NULL, NULL);
+    cluster_register(caller, "work");
+    cluster_request(client, 7, "work", "tea");
+    terminate(0);
+    cluster_wait_ms(3000);
+    answer(caller);
+    cr_assert_eq(cluster_outcome(client, 7), ERROR_OK);
+    cr_assert_leq(await_end_ms(), 100);
+}
+
+Test(brief_drain, a_busy_worker_that_stays_gets_no_requests_near_the_end)
+{
+    struct returner worker = returners_open(0, "fx");
+    uint32_t other = cluster_open(1, NULL, NULL);
+    cluster_register(worker.connection, "work");
+    cluster_request(caller, 7, "work", "tea");
+    cluster_register(other, "work");
+    terminate(0);
+    cluster_wait_ms(3700);
+    for (uint64_t i = 0; i < 8; i++)
+        cluster_request(caller, 8 + i, "work", "tea");
+    cr_assert_eq(cluster_letters(other, KIND_REQUEST), 8);
+    answer(worker.connection);
+    cr_assert_eq(cluster_outcome(caller, 7), ERROR_OK);
+    cr_assert_leq(await_end_ms(), 100);
+}
+
+Test(brief_drain, a_long_request_is_cut_after_five_seconds)
+{
+    struct returner worker = returners_open(0, "fx");
+    cluster_register(worker.connection, "work");
+    cluster_request(caller, 7, "work", "tea");
+    terminate(0);
+    uint32_t took_ms = await_end_ms();
+    cr_assert(took_ms >= 5000 && took_ms <= 5100, "%u ms", took_ms);
+    cr_assert_eq(cluster_count(0, COUNTER_drain_cut), 1);
+    cluster_wait_ms(2000);
+    cr_assert(cluster_nodes[0].is_stopped && cluster_nodes[0].stopped_with == NOTICE_LEFT);
+}
+
+Test(brief_drain, nobody_is_awaited_when_all_members_stop)
+{
+    for (uint32_t node = 0; node < 3; node++) {
+        struct returner worker = returners_open(node, "fx");
+        cluster_register(worker.connection, "work");
+        cluster_request(worker.connection, 7, "work", "tea");
+    }
+    for (uint32_t node = 0; node < 3; node++)
+        terminate(node);
+    cluster_wait_ms(150);
+    for (uint32_t node = 0; node < 3; node++)
+        cr_assert_not(is_draining(node), "node %u", node);
+}
+
+Test(brief_drain, an_explicit_limit_of_zero_moves_nobody)
+{
+    struct returner client = returners_open(0, "fx");
+    cluster_nodes[0].config.drain_limit_ms = 0;
+    terminate(0);
+    cr_assert_eq(mesh_stage(cluster_nodes[0].mesh), MESH_STOPPING);
+    cr_assert_eq(cluster_letters(client.connection, KIND_MOVE), 0);
+}
