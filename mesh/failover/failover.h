@@ -71,7 +71,7 @@ struct stranded_command {
 };
 
 /* Ends or lists the matching sessions of lost nodes, or reports that the command misses them. Fills
- * in the budget. O(replicas). */
+ * in the budget. O(replicas) while there are such sessions, and once after each loss. */
 void failover_match_stranded(struct failover *failover, struct stranded_command *command);
 
 /* Records that this node stalled or was declared dead, so its replicas may be stale. */

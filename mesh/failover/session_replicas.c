@@ -85,6 +85,8 @@ struct session_replicas {
     struct slots slots;
     struct hashmap by_id;
     struct list buckets[RECORD_BUCKETS];
+    /* peers.departures when all of the bucket's replicas were last found to be from members */
+    uint64_t members_only_at[RECORD_BUCKETS];
     uint8_t next_bucket; /* of the sweep */
     struct deadline deadline;
 };
@@ -525,18 +527,24 @@ void session_replicas_match_stranded(struct failover *failover, struct stranded_
 {
     bool visits_all = command->revokes || command->to_edit != NULL;
     for (uint32_t i = 0; i < RECORD_BUCKETS; i++) {
+        if (failover->replicas->members_only_at[i] == failover->env.peers->departures)
+            continue; /* otherwise each revocation would cost O(replicas) */
         if (!command->revokes && !has_lost_lease(failover, i, command))
             continue; /* a revocation must also find the replicas from 0.2.0, which have no lease */
         struct session_replica *next, *replica = replica_of(failover->replicas->buckets[i].first);
+        bool has_stranded = false;
         for (; replica != NULL && (visits_all || command->gaps == 0); replica = next) {
             next = replica_of(replica->link.next);
             if (peers_find(failover->env.peers, replica->from) != NULL)
                 continue;
+            has_stranded = true;
             if (command->to_edit != NULL)
                 list_stranded(failover, replica, command);
             else
                 match_stranded(failover, replica, command);
         }
+        if (replica == NULL && !has_stranded)
+            failover->replicas->members_only_at[i] = failover->env.peers->departures;
     }
 }
 
@@ -599,6 +607,8 @@ void session_replicas_check(const struct failover *failover)
              replica != NULL; replica = replica_of(replica->link.next)) {
             require(find_replica(replicas, replica->session) == replica);
             require(session_replicas_bucket(replica->session) == i);
+            require(replicas->members_only_at[i] != failover->env.peers->departures ||
+                    peers_find(failover->env.peers, replica->from) != NULL);
             listed++;
         }
     }

@@ -88,6 +88,7 @@ void peers_gone(struct peers *peers, uint64_t instance)
         return;
     hashmap_remove(&peers->by_instance, hashmap_key_of_number(instance));
     free_slot(peers, node);
+    peers->departures++;
     peers->count--;
 }
 

@@ -36,6 +36,7 @@ struct peers {
     struct context *context;
     struct node *slots; /* slot 0 is this node */
     uint32_t capacity, used, first_free, count;
+    uint64_t departures; /* members removed so far */
     struct hashmap by_instance;
     struct node *last_sender; /* cache of peers_sender */
 };
