@@ -39,6 +39,9 @@ enum bench_shape {
     SHAPE_SHARED, /* the subscribers form one group, and one of them gets each message */
 };
 
+/* How a call selects its one session. */
+enum bench_selection { SELECT_MANY, SELECT_ID, SELECT_NAME, SELECT_PROPERTY };
+
 enum bench_exit { BENCH_PASSED = 0, BENCH_FAILED = 1, BENCH_USAGE = 2, BENCH_NOT_RUN = 3 };
 
 /* `scale` and `capacity` run a workload several times. */
@@ -91,6 +94,7 @@ struct bench_settings {
     uint64_t hold_ns;    /* how long the sessions stay open; UINT64_MAX: until a signal */
     const char *command; /* of cmd and session */
     uint32_t runs;       /* how many times the command runs */
+    enum bench_selection by; /* of cmd and broadcast */
     bool checks;
     bool reconnects; /* sessions reconnect after a lost connection */
     bool fails_over; /* and they are given all servers, and must keep their IDs */
@@ -179,10 +183,15 @@ static inline uint32_t bench_partner(enum bench_route route, uint32_t number, ui
 /* Returns the number of sessions that one call reaches. */
 static inline uint32_t bench_recipients(const struct bench_settings *settings)
 {
-    if (!bench_is(settings, "broadcast"))
+    if (!bench_is(settings, "broadcast") || settings->by != SELECT_MANY)
         return 1;
     uint32_t nodes = settings->servers_count - (settings->route == ROUTE_REMOTE);
     return settings->handlers * (settings->route == ROUTE_LOCAL ? 1 : nodes);
+}
+
+static inline const char *bench_selection_name(enum bench_selection by)
+{
+    return (const char *const[]){"", "id", "name", "property"}[by];
 }
 
 /* Returns the outcome that requests should have. */

@@ -3,10 +3,13 @@
 /* The group has twice --clients sessions. The command's filter selects half `a` of each node's
  * sessions; half `b` must never be touched. `close` opens a new group for each run. The other
  * commands change the same group again, each time to another value. A listing must then find that
- * value on exactly half `a`. */
+ * value on exactly half `a`.
+ *
+ * With --by, each run addresses one session of half `a`, in turn. */
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -28,6 +31,7 @@ struct cmd;
 struct command {
     const char *name;
     bool closes_sessions; /* the sessions are gone afterwards */
+    /* Without `matching`, it addresses cmd->target by ID. */
     enum weft_error (*begin)(struct cmd *cmd, const struct weft_matching *matching);
     /* A filter that selects exactly the changed sessions; NULL: see `closes_sessions`, or there is
      * nothing to see. */
@@ -40,13 +44,16 @@ struct cmd {
     const struct command *command;
     struct conn_group *group;
     struct weft_client *client;
-    uint32_t run; /* number of this one, from 1 */
+    uint32_t run;   /* number of this one, from 1 */
+    uint32_t round; /* how many runs have addressed its sessions, including itself */
+    struct weft_session_id target;
     bool has_result;
     /* The result of the current command. */
     enum weft_error error;
     bool is_complete;
     uint32_t matched, applied, failed, total;
-    uint64_t took_us, slowest_us; /* the whole; the node that took longest for its part */
+    struct weft_session_id listed; /* the first row of a listing */
+    uint64_t took_us, slowest_us;  /* the whole; the node that took longest for its part */
     char problem[256];
     /* Over all runs. */
     uint64_t runs, completes, matched_all, applied_all;
@@ -85,23 +92,41 @@ static void take_result(struct weft_client *client, const struct weft_result *re
     snprintf(cmd->problem, sizeof cmd->problem, "%.*s", (int)result->text.bytes, result->text.data);
 }
 
+static void take_listing(struct weft_client *client, const struct weft_result *result, void *user)
+{
+    struct cmd *cmd = user;
+    struct weft_rows rows = result->rows;
+    struct weft_session_row row;
+    take_result(client, result, user);
+    if (weft_next_session(&rows, &row))
+        cmd->listed = row.id;
+}
+
 static enum weft_error begin_close(struct cmd *cmd, const struct weft_matching *matching)
 {
+    if (matching == NULL)
+        return weft_close_session(cmd->client, cmd->target, "weftbench", TIMEOUT_MS, take_result,
+                                  cmd);
     return weft_close_matching(cmd->client, matching, "weftbench", TIMEOUT_MS, take_result, cmd);
 }
 
 static enum weft_error begin_conflate(struct cmd *cmd, const struct weft_matching *matching)
 {
-    return weft_set_conflated_matching(cmd->client, matching, cmd->run % 2 == 1, TIMEOUT_MS,
-                                       take_result, cmd);
+    bool is_on = cmd->round % 2 == 1;
+    if (matching == NULL)
+        return weft_set_conflated(cmd->client, cmd->target, is_on, TIMEOUT_MS, take_result, cmd);
+    return weft_set_conflated_matching(cmd->client, matching, is_on, TIMEOUT_MS, take_result, cmd);
 }
 
-/* Replaces the last run's role by another one. */
+/* Replaces the last round's role by another one. */
 static enum weft_error begin_roles(struct cmd *cmd, const struct weft_matching *matching)
 {
     char added[32], removed[32];
-    snprintf(added, sizeof added, "bench-%" PRIu32, cmd->run);
-    snprintf(removed, sizeof removed, "bench-%" PRIu32, cmd->run - 1);
+    snprintf(added, sizeof added, "bench-%" PRIu32, cmd->round);
+    snprintf(removed, sizeof removed, "bench-%" PRIu32, cmd->round - 1);
+    if (matching == NULL)
+        return weft_change_roles(cmd->client, cmd->target, added, removed, TIMEOUT_MS, take_result,
+                                 cmd);
     return weft_change_roles_matching(cmd->client, matching, added, removed, TIMEOUT_MS,
                                       take_result, cmd);
 }
@@ -109,16 +134,22 @@ static enum weft_error begin_roles(struct cmd *cmd, const struct weft_matching *
 static enum weft_error begin_set(struct cmd *cmd, const struct weft_matching *matching)
 {
     char value[16];
-    snprintf(value, sizeof value, "%" PRIu32, cmd->run);
+    snprintf(value, sizeof value, "%" PRIu32, cmd->round);
     const struct weft_property mark = {"bench_mark", value};
+    if (matching == NULL)
+        return weft_set_properties(cmd->client, cmd->target, &mark, 1, TIMEOUT_MS, take_result,
+                                   cmd);
     return weft_set_properties_matching(cmd->client, matching, &mark, 1, TIMEOUT_MS, take_result,
                                         cmd);
 }
 
 static enum weft_error begin_list(struct cmd *cmd, const struct weft_matching *matching)
 {
+    if (matching == NULL)
+        return weft_get_properties(cmd->client, cmd->target, "bench_number", TIMEOUT_MS,
+                                   take_listing, cmd);
     return weft_list_sessions(cmd->client, matching->filter, "bench_number", NULL, 0, TIMEOUT_MS,
-                              take_result, cmd);
+                              take_listing, cmd);
 }
 
 static void effect_of_roles(const struct cmd *cmd, char filter[FILTER_BYTES])
@@ -164,7 +195,7 @@ static bool execute_command(struct cmd *cmd, const struct command *command, cons
 {
     cmd->has_result = false;
     const struct weft_matching matching = {.filter = filter};
-    enum weft_error error = command->begin(cmd, &matching);
+    enum weft_error error = command->begin(cmd, filter == NULL ? NULL : &matching);
     if (error != WEFT_OK || !wait_for_result(cmd)) {
         fprintf(stderr, "weftbench: the command was not answered: %s\n", weft_error_name(error));
         return false;
@@ -181,11 +212,10 @@ static uint64_t differ(uint64_t a, uint64_t b)
     return a > b ? a - b : b - a;
 }
 
-/* Checks that exactly half `a` was closed, and that its clients were notified. */
-static bool check_closed(struct cmd *cmd)
+/* Checks that exactly so many of half `a` were closed, and that their clients were notified. */
+static bool check_closed(struct cmd *cmd, uint32_t targets)
 {
     uint64_t deadline_ns = machine_now_ns() + SETTLE_NS;
-    const uint32_t targets = cmd->settings->clients;
     uint32_t closed = 0, lost = 0;
     while (closed + lost < targets && machine_now_ns() < deadline_ns && !stop_is_requested()) {
         if (!conn_group_pump(cmd->group, POLL_MS))
@@ -196,8 +226,8 @@ static bool check_closed(struct cmd *cmd)
     }
     const struct conn_report *report = conn_group_report(cmd->group);
     cmd->lost += lost;
-    cmd->strays +=
-        differ(closed, targets) + report->closed_b + differ(report->established, targets);
+    cmd->strays += differ(closed, targets) + report->closed_b +
+                   differ(report->established, cmd->group_settings.clients - targets);
     return true;
 }
 
@@ -218,17 +248,10 @@ static bool check_effect(struct cmd *cmd)
     return true;
 }
 
-static bool run_once(struct cmd *cmd)
+/* Adds the result of a command by filter, which must have matched so many, to the totals. */
+static void count_result(struct cmd *cmd, uint32_t targets)
 {
-    char filter[FILTER_BYTES];
-    const uint32_t targets = cmd->settings->clients;
     bool is_listing = strcmp(cmd->command->name, "ls") == 0;
-    snprintf(filter, sizeof filter, "$Environment is 'weftbench %" PRIu64 " a'",
-             cmd->settings->seed);
-    meter_read(&cmd->meter, conn_group_procs(cmd->group));
-    if (!execute_command(cmd, cmd->command, filter))
-        return false;
-    meter_read(&cmd->meter, conn_group_procs(cmd->group));
     histogram_add(&cmd->latency, cmd->took_us * 1000);
     histogram_add(&cmd->slowest, cmd->slowest_us * 1000);
     cmd->runs++;
@@ -237,9 +260,89 @@ static bool run_once(struct cmd *cmd)
     cmd->applied_all += is_listing ? cmd->total : cmd->applied;
     cmd->strays += differ(is_listing ? cmd->total : cmd->matched, targets);
     cmd->strays += is_listing ? 0 : differ(cmd->applied, targets) + cmd->failed;
+}
+
+static bool run_once(struct cmd *cmd)
+{
+    char filter[FILTER_BYTES];
+    snprintf(filter, sizeof filter, "$Environment is 'weftbench %" PRIu64 " a'",
+             cmd->settings->seed);
+    cmd->round = cmd->run;
+    meter_read(&cmd->meter, conn_group_procs(cmd->group));
+    if (!execute_command(cmd, cmd->command, filter))
+        return false;
+    meter_read(&cmd->meter, conn_group_procs(cmd->group));
+    count_result(cmd, cmd->settings->clients);
     if (cmd->command->closes_sessions)
-        return check_closed(cmd);
+        return check_closed(cmd, cmd->settings->clients);
     return cmd->command->effect == NULL || check_effect(cmd);
+}
+
+/* ---- one session per run ---- */
+
+static void select_session(const struct cmd *cmd, uint32_t number, char filter[FILTER_BYTES])
+{
+    if (cmd->settings->by == SELECT_NAME)
+        snprintf(filter, FILTER_BYTES, "$Name is 'weftbench-%" PRIu64 "-%" PRIu32 "'",
+                 cmd->settings->seed, number);
+    else
+        snprintf(filter, FILTER_BYTES,
+                 "bench_run is '%" PRIu64 "' and bench_number is '%" PRIu32 "'",
+                 cmd->settings->seed, number);
+}
+
+/* Looks up the IDs, and repeats that for --warmup, in which the nodes build their indexes. */
+static bool find_targets(struct cmd *cmd, struct weft_session_id *ids, uint32_t targets)
+{
+    uint64_t until_ns = machine_now_ns() + cmd->settings->warmup_ns;
+    char filter[FILTER_BYTES];
+    for (uint64_t i = 0; i < targets || machine_now_ns() < until_ns; i++) {
+        select_session(cmd, (uint32_t)(i % targets), filter);
+        if (!execute_command(cmd, find_command("ls"), filter))
+            return false;
+        if (cmd->total != 1) {
+            fprintf(stderr,
+                    "weftbench: %" PRIu32 " sessions match %s; a node with authentication drops "
+                    "offered properties, so use --by name there\n",
+                    cmd->total, filter);
+            return false;
+        }
+        ids[i % targets] = cmd->listed;
+    }
+    return true;
+}
+
+static bool run_on_target(struct cmd *cmd, const struct weft_session_id *ids, uint32_t targets)
+{
+    char filter[FILTER_BYTES];
+    bool is_by_id = cmd->settings->by == SELECT_ID;
+    cmd->round = (cmd->run - 1) / targets + 1;
+    cmd->target = ids[(cmd->run - 1) % targets];
+    select_session(cmd, (cmd->run - 1) % targets, filter);
+    if (!execute_command(cmd, cmd->command, is_by_id ? NULL : filter))
+        return false;
+    if (is_by_id) { /* its result has no counts */
+        cmd->matched = cmd->applied = cmd->total = 1;
+        cmd->is_complete = true;
+    }
+    count_result(cmd, 1);
+    return true;
+}
+
+/* A reading of the meter costs more than such a command, so there is one pair for all runs. */
+static bool run_on_targets(struct cmd *cmd)
+{
+    const struct bench_settings *settings = cmd->settings;
+    uint32_t targets = settings->runs < settings->clients ? settings->runs : settings->clients;
+    struct weft_session_id *ids = calloc(targets, sizeof *ids);
+    bool is_running = ids != NULL && find_targets(cmd, ids, targets);
+    meter_read(&cmd->meter, conn_group_procs(cmd->group));
+    for (cmd->run = 1; is_running && cmd->run <= settings->runs && !stop_is_requested(); cmd->run++)
+        is_running = run_on_target(cmd, ids, targets);
+    meter_read(&cmd->meter, conn_group_procs(cmd->group));
+    free(ids);
+    return is_running && cmd->runs > 0 &&
+           (!cmd->command->closes_sessions || check_closed(cmd, (uint32_t)cmd->runs));
 }
 
 /* ---- all runs ---- */
@@ -290,6 +393,8 @@ static void show_progress(const struct cmd *cmd)
 
 static bool run_all(struct cmd *cmd)
 {
+    if (cmd->settings->by != SELECT_MANY)
+        return begin_group(cmd) && begin_client(cmd) && run_on_targets(cmd);
     for (cmd->run = 1; cmd->run <= cmd->settings->runs && !stop_is_requested(); cmd->run++) {
         if (cmd->group == NULL && !(begin_group(cmd) && begin_client(cmd)))
             return false;
@@ -316,7 +421,8 @@ static void print_table(const struct cmd *cmd)
            cmd->settings->procs == 1 ? "" : "es");
     printf("commands   %s: %" PRIu64 " runs, %" PRIu64 " complete; each on %" PRIu32 " of %" PRIu32
            " sessions\n",
-           cmd->command->name, cmd->runs, cmd->completes, cmd->settings->clients,
+           cmd->command->name, cmd->runs, cmd->completes,
+           cmd->settings->by == SELECT_MANY ? cmd->settings->clients : 1,
            cmd->group_settings.clients);
     printf("           %" PRIu64 " matched, %" PRIu64 " applied in all\n", cmd->matched_all,
            cmd->applied_all);
@@ -334,6 +440,8 @@ static bool write_json(struct cmd *cmd)
 {
     cJSON *object = report_json_begin(cmd->settings, cmd->names);
     cJSON_AddStringToObject(object, "command", cmd->command->name);
+    if (cmd->settings->by != SELECT_MANY)
+        cJSON_AddStringToObject(object, "by", bench_selection_name(cmd->settings->by));
     cJSON *commands = cJSON_AddObjectToObject(object, "commands");
     cJSON_AddNumberToObject(commands, "run", (double)cmd->runs);
     cJSON_AddNumberToObject(commands, "complete", (double)cmd->completes);

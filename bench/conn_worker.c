@@ -215,10 +215,10 @@ static bool open_session(struct conn_worker *worker, uint32_t index, uint64_t fr
             perror("weftbench: can't make a session");
         return false;
     }
-    if (settings->is_persistent) {
+    if (settings->is_persistent || settings->by == SELECT_NAME) {
         char name[3 * KEY_BYTES];
         snprintf(name, sizeof name, "weftbench-%s-%s", run, number);
-        (void)weft_set_name(session->client, name, EXPIRY_S, false);
+        (void)weft_set_name(session->client, name, settings->is_persistent ? EXPIRY_S : 0, false);
     }
     worker->in_flight++;
     return true;

@@ -141,6 +141,10 @@ static void check_recipients(const struct call *call)
         return;
     }
     requesters->tally->checks.duplicate += call->parts - expected;
+    if (settings->by != SELECT_MANY) {
+        requesters_mark_answered(call, call->node, 1);
+        return;
+    }
     for (uint32_t server = 0; server < settings->servers_count; server++)
         if (settings->route != (server == call->requester->node ? ROUTE_REMOTE : ROUTE_LOCAL))
             requesters_mark_answered(call, server, settings->handlers);
@@ -158,23 +162,43 @@ static void on_end(struct weft_client *client, const struct weft_end *end, void 
     requesters_complete(call, outcome, machine_now_ns());
 }
 
-/* The filter names the responders by their server's number, which stays when a session moves. The
- * requesters are bystanders: a broadcast that reaches one ends with UNHANDLED. */
+enum { FILTER_BYTES = BENCH_NODES_MAX * REQUESTERS_PATH_BYTES };
+
+/* Names the responders by their server's number, which stays when a session moves. */
+static void select_servers(const struct requester *requester, char filter[FILTER_BYTES])
+{
+    const struct bench_settings *settings = requester->requesters->settings;
+    size_t bytes = (size_t)snprintf(filter, FILTER_BYTES, "$Environment in [");
+    for (uint32_t server = 0; server < settings->servers_count; server++)
+        if (settings->route != (server == requester->node ? ROUTE_REMOTE : ROUTE_LOCAL))
+            bytes += (size_t)snprintf(filter + bytes, FILTER_BYTES - bytes, "'%s',",
+                                      requester->requesters->paths[server]);
+    filter[bytes - 1] = ']';
+}
+
+/* Names the responders of the call's node in turn. */
+static void select_responder(const struct call *call, char filter[FILTER_BYTES])
+{
+    const struct bench_settings *settings = call->requester->requesters->settings;
+    uint32_t turn = (uint32_t)((call->sequence + call->requester->number) % settings->handlers);
+    char name[BENCH_NAME_BYTES];
+    responders_name(settings, turn * settings->servers_count + call->node, name);
+    snprintf(filter, FILTER_BYTES, "%s is '%s'",
+             settings->by == SELECT_NAME ? "$Name" : "bench_name", name);
+}
+
+/* The requesters are bystanders: a broadcast that reaches one ends with UNHANDLED. */
 static enum weft_error send_broadcast(struct call *call, const struct weft_value *payload)
 {
     static const struct weft_matching_calls calls = {.part = on_part, .end = on_end};
     const struct requester *requester = call->requester;
-    const struct requesters *requesters = requester->requesters;
-    const struct bench_settings *settings = requesters->settings;
-    char filter[BENCH_NODES_MAX * REQUESTERS_PATH_BYTES] = "$Environment in [";
-    size_t bytes = strlen(filter);
-    for (uint32_t server = 0; server < settings->servers_count; server++)
-        if (settings->route != (server == requester->node ? ROUTE_REMOTE : ROUTE_LOCAL))
-            bytes += (size_t)snprintf(filter + bytes, sizeof filter - bytes, "'%s',",
-                                      requesters->paths[server]);
-    filter[bytes - 1] = ']';
-    return weft_request_matching(requester->client, filter, requesters->paths[0], payload, NULL,
-                                 &calls, call, NULL);
+    char filter[FILTER_BYTES];
+    if (requester->requesters->settings->by == SELECT_MANY)
+        select_servers(requester, filter);
+    else
+        select_responder(call, filter);
+    return weft_request_matching(requester->client, filter, requester->requesters->paths[0],
+                                 payload, NULL, &calls, call, NULL);
 }
 
 static enum weft_error serve_broadcast(struct responder *responder)

@@ -69,6 +69,7 @@ enum option_key {
     KEY_RUNS_PER_SIZE,
     KEY_SVG,
     KEY_P99,
+    KEY_BY,
     KEY_HELP,
 };
 
@@ -98,7 +99,7 @@ static const struct {
     {KEY_HANDLERS, "--handlers", "req, broadcast, missing and auth"},
     {KEY_PIPELINE, "--pipeline", CALLS ", pubsub, emit, mqtt and nats"},
     {KEY_SIZE, "--size", "req, direct, broadcast, pubsub, emit, mqtt, nats and fleet"},
-    {KEY_WARMUP, "--warmup", CALLS ", pubsub, emit, mqtt and nats"},
+    {KEY_WARMUP, "--warmup", CALLS ", pubsub, emit, mqtt, nats and cmd"},
     {KEY_ROUTE, "--route", "req, direct, broadcast, session, missing, pubsub, emit, mqtt and nats"},
     {KEY_CHECK, "--check", CALLS ", pubsub, emit, mqtt and nats"},
     {KEY_TIMEOUT, "--timeout", CALLS ", pubsub, emit, mqtt, nats and fleet"},
@@ -112,6 +113,7 @@ static const struct {
     {KEY_PROPERTY, "--prop", "conn, churn and cmd"},
     {KEY_HOLD, "--hold", "conn and fleet"},
     {KEY_RUNS, "--repeat", "cmd"},
+    {KEY_BY, "--by", "broadcast and cmd"},
     {KEY_SHAPE, "--shape", "req, emit, mqtt and nats"},
     {KEY_SPARE, "--spare", "emit, mqtt and nats"},
     {KEY_QOS, "--qos", "emit and mqtt"},
@@ -191,6 +193,11 @@ static const struct argp_option options[] = {
     {NULL, 0, NULL, 0, "Options of " CALLS ", pubsub, emit, mqtt and nats:", 2},
     {"handlers", KEY_HANDLERS, "N", 0,
      "handlers on each node (default 1); broadcast: recipients on each node (default 10)", 0},
+    {"by", KEY_BY, "KEY", 0,
+     "broadcast, cmd: each call is for one session, which a filter selects by name or property; "
+     "cmd also takes id",
+     0},
+    {"b", KEY_BROADCAST, NULL, OPTION_HIDDEN, NULL, 0}, /* ambiguous since --by */
     {"one-handler", KEY_ONE_HANDLER, NULL, 0,
      "req, missing, auth: one handler, on the first node, serves the whole cluster", 0},
     {"path", KEY_PATH, "HANDLER", 0,
@@ -334,6 +341,13 @@ static enum weft_value_type parse_payload_type(struct argp_state *state, const c
     return text[0] == 'j' ? WEFT_JSON : text[0] == 's' ? WEFT_STRING : WEFT_BINARY;
 }
 
+static enum bench_selection parse_selection(struct argp_state *state, const char *text)
+{
+    if (!workload_is_listed("id, name or property", text))
+        argp_error(state, "--by takes id, name or property, not '%s'", text);
+    return text[0] == 'i' ? SELECT_ID : text[0] == 'n' ? SELECT_NAME : SELECT_PROPERTY;
+}
+
 static error_t parse_calls_and_modes(int key, const char *text, struct argp_state *state)
 {
     struct bench_settings *settings = ((struct arguments *)state->input)->settings;
@@ -341,6 +355,9 @@ static error_t parse_calls_and_modes(int key, const char *text, struct argp_stat
     case KEY_PAYLOAD:
         settings->payload.type = parse_payload_type(state, text);
         settings->sends_json = settings->payload.type == WEFT_JSON;
+        return 0;
+    case KEY_BY:
+        settings->by = parse_selection(state, text);
         return 0;
     case KEY_ONE_HANDLER:
         settings->has_one_handler = true;
@@ -722,6 +739,8 @@ static const char *validate_options(const struct arguments *arguments)
         return problem;
     if (arguments->servers != NULL && settings->spawn > 0)
         return "--servers uses running nodes, --spawn starts new ones: give only one of them";
+    if (bench_is(settings, "cmd") && settings->by == SELECT_MANY && is_given(arguments, KEY_WARMUP))
+        return "--warmup is an option of cmd only with --by";
     if (settings->payload_file == NULL && settings->payload.type != 0 && bench_is(settings, "req"))
         return "--payload is the type of --file: give that too";
     if (settings->payload_file != NULL && (settings->path == NULL || is_given(arguments, KEY_SIZE)))

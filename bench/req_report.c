@@ -139,6 +139,8 @@ static void add_requests(cJSON *to, const struct bench_settings *settings,
     report_json_latency(to, settings, &tally->latency);
     if (bench_is(settings, "broadcast"))
         cJSON_AddNumberToObject(to, "recipients", bench_recipients(settings));
+    if (settings->by != SELECT_MANY)
+        cJSON_AddStringToObject(to, "by", bench_selection_name(settings->by));
     if (settings->command != NULL)
         cJSON_AddStringToObject(to, "command", settings->command);
     if (report->pool != NULL)

@@ -1,5 +1,6 @@
 #include "bench/responders.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -10,6 +11,12 @@
 uint32_t responders_wanted(const struct bench_settings *settings)
 {
     return settings->has_one_handler ? 1 : settings->handlers * settings->servers_count;
+}
+
+void responders_name(const struct bench_settings *settings, uint32_t number,
+                     char name[BENCH_NAME_BYTES])
+{
+    snprintf(name, BENCH_NAME_BYTES, "weftbench-%" PRIu64 "-%" PRIu32, settings->seed, number);
 }
 
 void responders_verify(struct responder *responder, const struct weft_value *value, bool is_ordered)
@@ -62,12 +69,16 @@ static void on_opened(struct weft_client *client, const struct weft_opened *open
 static bool open_one(struct responders *responders, struct responder *responder, uint32_t number)
 {
     const struct bench_settings *settings = responders->settings;
-    char path[REQUESTERS_PATH_BYTES];
+    char path[REQUESTERS_PATH_BYTES], name[BENCH_NAME_BYTES];
+    const struct weft_property property = {"bench_name", name};
+    responders_name(settings, number, name);
     *responder =
         (struct responder){.responders = responders, .server = number % settings->servers_count};
     requesters_path(settings, responder->server, path);
     const struct weft_options options = {.context = responders->context,
                                          .environment = path, /* broadcasts select by it */
+                                         .properties = &property,
+                                         .properties_count = settings->by == SELECT_PROPERTY,
                                          .opened = on_opened,
                                          .user = responder};
     if (responders->seen != NULL) {
@@ -78,6 +89,8 @@ static bool open_one(struct responders *responders, struct responder *responder,
     responder->client = login_new_client_at(settings, &options, responder->server);
     if (!settings->fails_over)                  /* it would shuffle the servers */
         weft_begin_anywhere(responder->client); /* among a host name's addresses */
+    if (responder->client != NULL && settings->by == SELECT_NAME)
+        (void)weft_set_name(responder->client, name, 0, false);
     return responder->client != NULL && responders->operation->serve(responder) == WEFT_OK;
 }
 

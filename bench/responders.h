@@ -28,6 +28,10 @@ struct responders {
 /* Returns the number of handlers in all. Handler k is on server k modulo the servers. */
 uint32_t responders_wanted(const struct bench_settings *settings);
 
+/* Writes the name of handler `number`, which is also its property bench_name, if --by needs it. */
+void responders_name(const struct bench_settings *settings, uint32_t number,
+                     char name[BENCH_NAME_BYTES]);
+
 /* Starts to open the sessions and to register. The caller has set the members from settings to
  * seen, and first and step; the others are set here. Returns false if out of memory, or if a
  * session could not be made. */

@@ -13,8 +13,9 @@
  * because the total load would otherwise grow with the square of the size. */
 static void multiply_load(struct bench_settings *run, uint32_t nodes)
 {
-    bool fans_out = bench_is(run, "pubsub") || bench_is(run, "broadcast") || bench_is(run, "cmd") ||
-                    run->shape == SHAPE_FANOUT;
+    bool is_to_many = bench_is(run, "broadcast") && run->by == SELECT_MANY;
+    bool fans_out =
+        bench_is(run, "pubsub") || is_to_many || bench_is(run, "cmd") || run->shape == SHAPE_FANOUT;
     bool adds_senders = !fans_out || run->publishers > 0;
     if (adds_senders) {
         if (run->shape == SHAPE_SHARED && run->publishers == 0)
@@ -29,7 +30,7 @@ static void multiply_load(struct bench_settings *run, uint32_t nodes)
     if (!fans_out || !adds_senders)
         run->clients *= nodes;
     /* The recipients on the sender's node get no remote broadcast. */
-    if (bench_is(run, "broadcast") && run->route != ROUTE_MIXED)
+    if (is_to_many && run->route != ROUTE_MIXED)
         run->rate *= (double)nodes / (run->route == ROUTE_REMOTE ? nodes - 1 : 1);
 }
 

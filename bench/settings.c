@@ -66,6 +66,9 @@ static const char *validate_sessions(const struct bench_settings *settings)
     static char text[160];
     if (settings->number > UINT32_MAX / 2)
         return "at most 2147483647 sessions can be opened (--number; churn: --rate x --duration)";
+    if (settings->by != SELECT_MANY && strcmp(settings->command, "close") == 0 &&
+        settings->runs > settings->clients)
+        return "cmd close --by closes one of --clients sessions each time: lower --repeat";
     /* cmd has as many bystanders. */
     uint32_t sessions = settings->clients * (bench_is(settings, "cmd") ? 2 : 1);
     uint32_t most = conn_worker_sessions_max(settings), procs = (sessions + most - 1) / most;
@@ -150,6 +153,8 @@ static const char *validate_calls(const struct bench_settings *settings)
     uint32_t answering = settings->procs > 1 ? settings->procs / 2 : 1;
     if (settings->shape != SHAPE_PAIRS)
         return "req takes only --shape pairs; the workload broadcast fans requests out";
+    if (settings->by == SELECT_ID)
+        return "broadcast takes --by name or property; the workload direct sends requests by ID";
     if (settings->clients > 10000)
         return "this workload takes at most 10000 --clients";
     if (settings->path != NULL &&

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """instructions.py - counts the instructions that one more request costs its caller's node, and the
-source files that they are in; likewise for an MQTT message between two clients of one node.
+source files that they are in; likewise for an MQTT message between two clients of one node,
+and for a login.
 Valgrind counts them, but other load on the machine can change how many messages share a frame.
 
     bench/peers/instructions.py [FOLDER...]     folders of programs, to compare; default: WEFT_BIN
@@ -24,6 +25,7 @@ import _mqtt  # noqa: E402
 from _mesh import BIN, Mesh, check  # noqa: E402
 
 REQUESTS = (20_000, 60_000)
+LOGINS = (200, 1200)
 OUTSTANDING = (1, 64, 1024)
 LIMIT_S = 300  # valgrind makes a node fifty times slower
 
@@ -95,20 +97,38 @@ def run_mqtt(programs: str, messages: int, qos: int) -> collections.Counter:
         return by_file(report)
 
 
+def run_logins(programs: str, logins: int) -> collections.Counter:
+    """Counts what a node does while MQTT clients connect and disconnect, one at a time."""
+    with Mesh() as mesh:
+        report = os.path.join(mesh.folder, "callgrind.out")
+        a = mesh.run("a", ["valgrind", "--tool=callgrind", f"--callgrind-out-file={report}",
+                           os.path.join(programs, "weftd"), "--port", "0", "--mqtt",
+                           "--set", "mqtt.port=0"])
+        a.mqtt = "127.0.0.1", int(a.wait_log(r" listening .* mqtt=\S+:(\d+)", LIMIT_S).group(1))
+        a.wait_log(r" ready\b", LIMIT_S)
+        for number in range(logins):
+            _mqtt.connect(a, f"device-{number}").disconnect()
+        a.signal(signal.SIGTERM)
+        a.wait_exit(LIMIT_S)
+        return by_file(report)
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("folders", nargs="*", default=[BIN], metavar="FOLDER")
     loads = {f"{n} outstanding": functools.partial(run, outstanding=n) for n in OUTSTANDING}
     loads.update({f"MQTT QoS {qos}": functools.partial(run_mqtt, qos=qos) for qos in (0, 1)})
+    loads["logins"] = run_logins
     parser.add_argument("--load", action="append", choices=list(loads),
                         help="count only this one; may be repeated")
     options = parser.parse_args()
     folders = options.folders
     for programs in folders:
         for name in options.load or loads:
-            few, many = (loads[name](programs, requests) for requests in REQUESTS)
-            added = REQUESTS[1] - REQUESTS[0]
+            sizes = LOGINS if name == "logins" else REQUESTS
+            few, many = (loads[name](programs, requests) for requests in sizes)
+            added = sizes[1] - sizes[0]
             cost = {file: (many[file] - few[file]) / added for file in many}
             own = sorted((file for file in cost if cost[file] >= 0.5 and re.search(
                 r"/(daemon|mesh|proto)/[^/]+(/[^/]+){0,2}\.[ch]$", file or "")),

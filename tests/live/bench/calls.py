@@ -12,7 +12,8 @@ AUTH = ("--set", "auth.chain=handler:weftbench,anonymous", "--set", 'permissions
 def every_workload_passes_and_reports_its_cost(mesh):
     nodes = mesh.trio(*AUTH)
     servers = "-s " + ",".join(node.clients for node in nodes)
-    remote = ["direct", "missing", "broadcast --handlers 2",
+    remote = ["direct", "missing", "broadcast --handlers 2", "broadcast --handlers 2 --by name",
+              "broadcast --handlers 2 --by property",
               *(f"session {name}" for name in ("get", "set", "roles", "conflate", "close"))]
     for workload in (*(f"{name} --route remote" for name in remote), "auth",
                      *(f"{name} --one-handler" for name in ("req --check", "missing", "auth")),
@@ -31,6 +32,20 @@ def every_workload_passes_and_reports_its_cost(mesh):
         check(cost["operation"]["cpu_us"] > 0 and len(cost["nodes"]) == 3, f"{workload}: {cost}")
     wait_until(lambda: "weftbench" not in mesh.ctl(nodes[0], "topic", "ls", code=None)[0],
                "no topic remains")
+
+
+def commands_address_one_session_through_an_index(mesh):
+    node = mesh.start("a")
+    mesh.wait_ready(node)
+    for command, by in (("set", "id"), ("roles", "name"), ("ls", "id"), ("conflate", "property"),
+                        ("close", "name")):
+        runs = 4 if command == "close" else 200
+        report = measure(f"cmd {command} --by {by} -s {node.clients} -c 5 --repeat {runs} "
+                         "--warmup 0s")
+        check(report["by"] == by and report["commands"]["applied"] == runs, f"{report}")
+    check(mesh.counters(node)["filter_indexes"] >= 2, "names and a property are indexed")
+    for words in "broadcast --by id", "cmd close --by id -c 5", "cmd ls --by role", "req --by name":
+        run(f"{words} -s {node.clients}", 2)
 
 
 def remote_nodes_report_their_own_cpu_time(mesh):
@@ -120,4 +135,5 @@ def own_handlers_get_the_file(mesh):
 
 run_tests([every_workload_passes_and_reports_its_cost, faults_in_requests_are_found,
            commands_that_reach_the_wrong_session_are_found, faults_of_handlers_are_found,
+           commands_address_one_session_through_an_index,
            own_handlers_get_the_file, remote_nodes_report_their_own_cpu_time], needs=["python3"])
