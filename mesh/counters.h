@@ -62,6 +62,8 @@
       "Sessions taken over from a replica because their node was unreachable.")                    \
     X(sessions_given, "Sessions handed over to another node.")                                     \
     X(takeovers_refused, "Attempts to move a session to this node that were refused.")             \
+    X(filter_indexes, "Property keys that have an index for filters on this node.")                \
+    X(filter_index_bytes, "Memory reserved for property indexes, in bytes.")                       \
     X(copies_held, "Replicas of other nodes' unnamed sessions held by this node.")                 \
     X(copies_due, "Replicas of this node's sessions waiting to be sent.")                          \
     X(copies_refused,                                                                              \
@@ -280,6 +282,10 @@ X(fetches_refused, "Fetches refused at the limit of concurrent fetches.")       
     X(grant_writes_unconfirmed, "Grant writes that ended with OUTCOME_UNKNOWN.")                   \
     X(room_changes, "Room entries and data changes accepted from sessions on this node.")          \
     X(room_calls_refused, "Room entries, data changes and watches refused at a limit.")            \
+    X(filter_lookups, "Filters that found their sessions on this node through an index.")          \
+    X(filter_scans, "Filters that were tested against every session of this node.")                \
+    X(filter_indexes_built, "Property indexes built for filters.")                                 \
+    X(filter_indexes_refused, "Scans whose key got no index because of the limits on indexes.")    \
     X(filter_matches_limited, "Pattern matches in filters that exceeded their work limit.")        \
     X(probes_sent, "Failure detection probes started.")                                            \
     X(probes_failed, "Probes that received no direct or indirect acknowledgment.")                 \

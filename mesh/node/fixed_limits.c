@@ -27,6 +27,10 @@ static const struct {
         {COUNTER_topic_searches_abandoned,
          "no topic matched within 16,384 steps, so a missing-topic handler can be notified "
          "although one exists; begin the selector with a longer fixed path"},
+    [FIXED_LIMIT_FILTER_INDEXES] =
+        {COUNTER_filter_indexes_refused,
+         "filters use more property keys than can be indexed (16 keys, 128 MiB), so those with "
+         "this key test every session; select sessions by fewer different keys"},
 };
 
 void fixed_limits_report(struct context *context, enum fixed_limit limit, struct span selector)

@@ -12,13 +12,15 @@ enum fixed_limit {
     FIXED_LIMIT_ORIGINS,
     FIXED_LIMIT_SESSION_ENDS,
     FIXED_LIMIT_TOPIC_SEARCH,
+    FIXED_LIMIT_FILTER_INDEXES,
     FIXED_LIMITS,
 };
 
 struct context;
 
 /* Increments the limit's counter, and logs `fixed-limit` at most once per minute and limit, so that
- * a frequent one does not hide the others. `selector` is empty unless one has caused it. */
+ * a frequent one does not hide the others. `selector` is the selector or property key that has
+ * caused it, or empty. */
 void fixed_limits_report(struct context *context, enum fixed_limit limit, struct span selector);
 
 #endif

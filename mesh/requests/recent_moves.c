@@ -279,6 +279,8 @@ bool recent_moves_match(const struct recent_moves *moves, const struct filter *f
     list_departures(&found, &moves->settled, filter);
     matching->on_tested = list_session;
     matching->user = &found;
+    matching->changed_since_ns =
+        env.context->now_ns > RECENT_NS ? env.context->now_ns - RECENT_NS : 1;
     bool is_found = session_match_find(&env, filter, matching, reply);
     matching->on_tested = NULL;
     matching->user = NULL;

@@ -1,13 +1,20 @@
 /* session_match.c - evaluates filters on local sessions within a step budget. */
 #include "mesh/service_base/session_match.h"
 
-#include "mesh/filter/filter_pins.h"
+#include "mesh/filter/filter.h"
 #include "mesh/service_base/lost_nodes.h"
+#include "mesh/service_base/session_candidates.h"
 #include "mesh/service_base/tombstones.h"
 #include "mesh/sessions/session_table.h"
 
 /* Ids in the first array; it doubles. */
 enum { CAPACITY_FIRST = 64 };
+
+/* Testing more sessions than this takes as long as a scan of a small node. */
+enum { LOOKUP_SESSIONS_MAX = 1024 };
+
+/* A lookup that tests no more than this many sessions in vain needs no better index. */
+enum { MISMATCHES_TOLERATED = 32 };
 
 bool session_match_parse(struct service_env *env, struct span text, struct filter **filter,
                          struct command_result *reply)
@@ -46,44 +53,15 @@ static bool test_session(const struct filter *filter, const struct session *sess
     return is_match;
 }
 
-/* Parses an id as it is printed. */
-static bool parse_id(struct span text, struct session_id *id)
-{
-    enum { HALF = 16 };
-    return text.bytes == 2 * HALF + 1 && text.data[HALF] == '-' &&
-           span_parse_hex(span_of(text.data, HALF), &id->instance) &&
-           span_parse_hex(span_of(text.data + HALF + 1, HALF), &id->serial);
-}
-
-/* Tests only the sessions with these ids. */
-static bool find_pinned(struct service_env *env, const struct filter_pins *pins,
-                        struct filter_budget *budget, struct matching *matching)
+static bool find_among(struct service_env *env, const struct filter *filter,
+                       const struct session_candidates *candidates, struct filter_budget *budget,
+                       struct matching *matching)
 {
     bool has_memory = true;
-    for (uint32_t i = 0; i < pins->count && has_memory; i++) {
-        struct session_id id;
-        if (!parse_id(filter_pin(pins, i), &id))
-            continue; /* no session has such an id */
-        if (test_session(pins->filter, sessions_find(env->sessions, id), matching, budget))
-            has_memory = session_match_append(env, matching, id);
-    }
-    return has_memory;
-}
-
-/* Tests only the sessions of these principals. */
-static bool find_of_principals(struct service_env *env, const struct filter_pins *pins,
-                               struct filter_budget *budget, struct matching *matching)
-{
-    bool has_memory = true;
-    for (uint32_t i = 0; i < pins->count && has_memory; i++) {
-        struct span principal = filter_pin(pins, i);
-        const struct session *session = NULL;
-        while (has_memory && !budget->is_spent &&
-               (session = session_table_principals_next(env->sessions, principal, session)) !=
-                   NULL) {
-            if (test_session(pins->filter, session, matching, budget))
-                has_memory = session_match_append(env, matching, session->id);
-        }
+    for (uint32_t i = 0; i < candidates->count && has_memory && !budget->is_spent; i++) {
+        const struct session *session = session_candidates_at(env, candidates, i);
+        if (test_session(filter, session, matching, budget))
+            has_memory = session_match_append(env, matching, session->id);
     }
     return has_memory;
 }
@@ -99,6 +77,23 @@ static bool find_among_all(struct service_env *env, const struct filter *filter,
             continue;
         has_memory = session_match_append(env, matching, session->id);
     }
+    return has_memory;
+}
+
+/* Tests the sessions that the indexes list, or else all of them. If most do not match, an index on
+ * another of the filter's keys may do better. Returns false without memory. */
+static bool find_matches(struct service_env *env, const struct filter *filter,
+                         struct filter_budget *budget, struct matching *matching)
+{
+    struct session_candidates candidates;
+    bool is_lookup = session_candidates_find(env, filter, matching->changed_since_ns, &candidates);
+    bool has_memory = is_lookup ? find_among(env, filter, &candidates, budget, matching)
+                                : find_among_all(env, filter, budget, matching);
+    uint32_t needed = 2 * matching->count + (is_lookup ? MISMATCHES_TOLERATED : 0);
+    if ((is_lookup ? candidates.count : sessions_open(env->sessions)) > needed)
+        session_candidates_want_indexes(env, filter);
+    count(env->context, is_lookup ? COUNTER_filter_lookups : COUNTER_filter_scans);
+    session_candidates_clear(env, &candidates);
     return has_memory;
 }
 
@@ -123,25 +118,15 @@ static bool check_outcome(const struct filter_budget *budget, bool has_memory,
 
 bool session_match_needs_scan(const struct service_env *env, const struct filter *filter)
 {
-    struct filter_pins pins;
-    (void)env;
-    return !filter_pins(filter, KEY_SESSION_ID, &pins) &&
-           !filter_pins(filter, KEY_PRINCIPAL, &pins);
+    return session_candidates_estimate(env, filter) > LOOKUP_SESSIONS_MAX;
 }
 
 bool session_match_find(struct service_env *env, const struct filter *filter,
                         struct matching *matching, struct command_result *reply)
 {
     struct filter_budget budget;
-    struct filter_pins pins;
-    bool has_memory;
     filter_budget_share(&budget, env->filters, env->context->now_ns);
-    if (filter_pins(filter, KEY_SESSION_ID, &pins))
-        has_memory = find_pinned(env, &pins, &budget, matching);
-    else if (filter_pins(filter, KEY_PRINCIPAL, &pins))
-        has_memory = find_of_principals(env, &pins, &budget, matching);
-    else
-        has_memory = find_among_all(env, filter, &budget, matching);
+    bool has_memory = find_matches(env, filter, &budget, matching);
     env->context->counters[COUNTER_filter_matches_limited] += budget.exceeded;
     return check_outcome(&budget, has_memory, reply);
 }

@@ -15,19 +15,22 @@ struct matching {
     /* Set by the caller, or NULL: receives each session that is tested. */
     void (*on_tested)(void *user, const struct session *session, bool is_match);
     void *user;
+    /* If not 0, the tested sessions include those that have arrived from another node since then,
+     * and may have matched before their properties changed here. */
+    uint64_t changed_since_ns;
 };
 
 /* Parses a filter that another node has validated. On failure, sets the error in `reply`. */
 bool session_match_parse(struct service_env *env, struct span text, struct filter **filter,
                          struct command_result *reply);
 
-/* Returns whether session_match_find would now test all sessions, or a large part of them. It has
- * no side effects, and does not depend on the number of sessions. */
+/* Returns whether session_match_find would now test all sessions, or over a thousand. It has no
+ * side effects. O(filter). */
 bool session_match_needs_scan(const struct service_env *env, const struct filter *filter);
 
-/* Fills a zeroed struct with the matching sessions. If the filter fixes $SessionId or $Principal,
- * only those sessions are tested, in the order of its values. Returns false, with the error in
- * `reply`, if the step budget or memory runs out; the caller must then change nothing. */
+/* Fills a zeroed struct with the matching sessions. Tests only those that an index lists, if there
+ * is one (session_candidates.h). Returns false, with the error in `reply`, if the step budget or
+ * memory runs out; the caller must then change nothing. */
 bool session_match_find(struct service_env *env, const struct filter *filter,
                         struct matching *matching, struct command_result *reply);
 

@@ -34,6 +34,8 @@ void session_extras_release(struct sessions *sessions, struct session *session)
     if (session->extras == NULL)
         return;
     timer_wheel_cancel(sessions->context->deadlines, &session->extras->restoration.deadline);
+    if (list_has(&sessions->changed, &session->extras->changed))
+        list_remove(&sessions->changed, &session->extras->changed);
     records_release(sessions->extras, session->extras);
     session->extras = NULL;
 }

@@ -190,6 +190,7 @@ bool session_named_update(struct sessions *sessions, struct session *session,
     properties_clear(&session->properties, memory);
     session->properties = restored;
     session_table_principals_add(sessions, session);
+    property_index_update(sessions, session);
     session_table_update_permissions(sessions, session);
     return true;
 }

@@ -333,15 +333,41 @@ void session_table_update_permissions(struct sessions *sessions, struct session 
 void session_table_link(struct sessions *sessions, struct session *session)
 {
     list_append(&sessions->open, &session->link);
+    sessions->positions[session->slot] = ++sessions->last_position;
     session_table_principals_add(sessions, session);
+    property_index_update(sessions, session);
 }
 
 void session_table_unlink(struct sessions *sessions, struct session *session)
 {
     list_remove(&sessions->open, &session->link);
     session_table_principals_remove(sessions, session);
+    property_index_remove(sessions, session);
     if (session->is_connection_lost)
         sessions->disconnected--;
+}
+
+void session_table_note_properties(struct sessions *sessions, struct session *session)
+{
+    if (session->is_as_arrived && !list_has(&sessions->changed, &session->extras->changed))
+        list_append(&sessions->changed, &session->extras->changed);
+    session->is_as_arrived = false;
+    property_index_update(sessions, session);
+}
+
+uint32_t session_table_changed_arrivals(struct sessions *sessions, uint64_t since_ns,
+                                        uint64_t *slots)
+{
+    uint32_t found = 0;
+    for (struct list_node *at = sessions->changed.first, *next; at != NULL; at = next) {
+        const struct session_extras *extras = CONTAINER_OF(at, struct session_extras, changed);
+        next = at->next;
+        if (extras->arrived_ns < since_ns)
+            list_remove(&sessions->changed, at);
+        else if (extras->session->phase == SESSION_PHASE_OPEN)
+            slots[found++] = extras->session->slot;
+    }
+    return found;
 }
 
 void session_table_announce(struct sessions *sessions, struct session *session)
@@ -361,7 +387,8 @@ void session_table_announce(struct sessions *sessions, struct session *session)
  * as the scan that it replaces. A hash map would allocate when a session opens, and could fail. */
 
 struct principals_chain {
-    uint32_t first, last; /* slot + 1; 0: none */
+    uint32_t first; /* slot + 1; 0: none. Its previous_of_principal is the last one */
+    uint32_t count;
 };
 
 bool session_table_principals_init(struct sessions *sessions)
@@ -382,7 +409,7 @@ void session_table_principals_clear(struct sessions *sessions)
     sessions->principals = NULL;
 }
 
-static struct principals_chain *chain_of(struct sessions *sessions, struct span principal)
+static struct principals_chain *chain_of(const struct sessions *sessions, struct span principal)
 {
     return &sessions->principals[subject_hash(principal) & sessions->principals_mask];
 }
@@ -396,27 +423,31 @@ void session_table_principals_add(struct sessions *sessions, struct session *ses
 {
     struct principals_chain *chain = chain_of(sessions, session_table_principal(session));
     session->next_of_principal = 0;
-    session->previous_of_principal = chain->last;
-    if (chain->last == 0)
-        chain->first = session->slot + 1;
-    else
-        sessions->slots[chain->last - 1].next_of_principal = session->slot + 1;
-    chain->last = session->slot + 1;
+    if (chain->count++ == 0) {
+        chain->first = session->previous_of_principal = session->slot + 1;
+        return;
+    }
+    struct session *first = &sessions->slots[chain->first - 1];
+    session->previous_of_principal = first->previous_of_principal;
+    sessions->slots[first->previous_of_principal - 1].next_of_principal = session->slot + 1;
+    first->previous_of_principal = session->slot + 1;
 }
 
 void session_table_principals_remove(struct sessions *sessions, struct session *session)
 {
     struct principals_chain *chain = chain_of(sessions, session_table_principal(session));
-    if (session->previous_of_principal == 0)
-        chain->first = session->next_of_principal;
+    uint32_t next = session->next_of_principal, previous = session->previous_of_principal;
+    sessions->slots[(next != 0 ? next : chain->first) - 1].previous_of_principal = previous;
+    if (chain->first == session->slot + 1)
+        chain->first = next;
     else
-        sessions->slots[session->previous_of_principal - 1].next_of_principal =
-            session->next_of_principal;
-    if (session->next_of_principal == 0)
-        chain->last = session->previous_of_principal;
-    else
-        sessions->slots[session->next_of_principal - 1].previous_of_principal =
-            session->previous_of_principal;
+        sessions->slots[previous - 1].next_of_principal = next;
+    chain->count--;
+}
+
+uint32_t session_table_principals_count(const struct sessions *sessions, struct span principal)
+{
+    return chain_of(sessions, principal)->count;
 }
 
 struct session *session_table_principals_next(struct sessions *sessions, struct span principal,

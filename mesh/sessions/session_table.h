@@ -6,6 +6,7 @@
 #include "mesh/base/random.h"
 #include "mesh/node/log_limiter.h"
 #include "mesh/sessions/auth_chain.h"
+#include "mesh/sessions/property_index.h"
 #include "mesh/sessions/quotas.h"
 #include "mesh/sessions/session_extras.h"
 #include "mesh/sessions/session_grants.h"
@@ -55,7 +56,11 @@ struct sessions {
     uint32_t used;                       /* slots from here on were never touched */
     uint32_t first_free;                 /* linked by next_free */
     struct list open, unparked;
-    uint32_t reloads; /* counts the compilations of `permissions` */
+    uint64_t *positions;    /* by slot: they ascend along `open` */
+    uint64_t last_position; /* the highest so far */
+    struct property_indexes indexes;
+    struct list changed; /* of extras; see session_table_changed_arrivals */
+    uint32_t reloads;    /* counts the compilations of `permissions` */
     uint32_t connections_closing;
     uint32_t disconnected; /* number of open sessions without a connection */
     uint32_t opening, arriving;
@@ -161,6 +166,15 @@ void session_table_forget(struct sessions *sessions, uint32_t connection);
 void session_table_link(struct sessions *sessions, struct session *session);
 void session_table_unlink(struct sessions *sessions, struct session *session);
 
+/* Records that an open session's properties or roles have changed. */
+void session_table_note_properties(struct sessions *sessions, struct session *session);
+
+/* Stores the slots of the open sessions that have arrived from another node since then, and whose
+ * properties have changed here. Returns their number, at most changed.count. Forgets those that
+ * arrived earlier, so since_ns must never decrease. */
+uint32_t session_table_changed_arrivals(struct sessions *sessions, uint64_t since_ns,
+                                        uint64_t *slots);
+
 /* Queues an event for the session's phase and changes, unless one is already pending. */
 void session_table_announce(struct sessions *sessions, struct session *session);
 
@@ -179,6 +193,9 @@ void session_table_principals_remove(struct sessions *sessions, struct session *
  * hash collision. */
 struct session *session_table_principals_next(struct sessions *sessions, struct span principal,
                                               const struct session *after);
+
+/* Returns an upper bound for the number of those sessions, which is usually exact. O(1). */
+uint32_t session_table_principals_count(const struct sessions *sessions, struct span principal);
 
 /* Returns the session's principal; empty: it is anonymous. */
 struct span session_table_principal(const struct session *session);

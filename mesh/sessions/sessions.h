@@ -145,6 +145,7 @@ struct session_extras {
     struct span pushed;    /* owned; see mesh/topics/read/pushed_subscriptions.h */
     uint64_t arrived;      /* its number among the arrivals from other nodes; 0: it opened here */
     uint64_t arrived_ns;
+    struct list_node changed; /* see session_table_changed_arrivals */
     /* when its properties last changed, and the bytes rewritten at that timestamp */
     uint64_t rewritten_ns, rewritten_bytes;
     uint8_t dropped[PROPERTIES_DROPPED_BYTES]; /* as in WELCOME */

@@ -57,16 +57,25 @@ static bool matches(const struct filter *filter, const struct subject *subject)
     return is_match;
 }
 
-static void need_pinned(const struct filter *filter, enum key key, const struct subject *subject)
+static uint64_t cost_of_values(const void *unusable, const struct filter_pins *pins)
 {
-    struct filter_pins pins;
-    struct span value = {0};
+    return pins->key == *(const enum key *)unusable ? FILTER_PINS_UNUSABLE : pins->count;
+}
+
+static void need_pinned(const struct filter *filter, enum key unusable,
+                        const struct subject *subject)
+{
+    struct filter_cover cover;
     bool is_among = false;
-    if (!filter_pins(filter, key, &pins))
+    if (!filter_pins_cover(filter, cost_of_values, &unusable, &cover))
         return;
-    need(subject_get(subject, subject_key_text(key), &value));
-    for (uint32_t i = 0; i < pins.count; i++)
-        is_among = is_among || span_equal(filter_pin(&pins, i), value);
+    for (uint32_t term = 0; term < cover.count; term++) {
+        const struct filter_pins pins = filter_pins_at(&cover, term);
+        struct span value = {0};
+        bool is_there = subject_get(subject, pins.key_text, &value);
+        for (uint32_t i = 0; i < pins.count && is_there; i++)
+            is_among = is_among || span_equal(filter_pins_value(&pins, i), value);
+    }
     need(is_among);
 }
 
@@ -81,7 +90,7 @@ static void need_same(const struct filter *filter)
         bool is_match = matches(filter, subject);
         need(is_match == matches(again, subject));
         if (is_match) {
-            need_pinned(filter, KEY_SESSION_ID, subject);
+            need_pinned(filter, KEY_USER, subject);
             need_pinned(filter, KEY_PRINCIPAL, subject);
         }
     }

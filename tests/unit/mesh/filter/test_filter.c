@@ -243,15 +243,58 @@ Test(filter, without_memory_is_an_outcome)
     filter_destroy(&filter);
 }
 
+static uint64_t cost_of_key(const void *key, const struct filter_pins *pins)
+{
+    return pins->key == *(const enum key *)key ? pins->count : FILTER_PINS_UNUSABLE;
+}
+
 static void expect_pins(const char *words, enum key key, int count, const char *first)
 {
     struct filter *filter = sample_sessions_filter(words);
-    struct filter_pins pins = {.count = 0};
-    bool is_pinned = filter_pins(filter, key, &pins);
-    cr_expect_eq(is_pinned ? (int)pins.count : -1, count, "%s", words);
-    if (is_pinned && count == 1)
-        cr_expect(span_equal(filter_pin(&pins, 0), span_text(first)), "%s", words);
+    struct filter_cover cover;
+    bool is_pinned = filter_pins_cover(filter, cost_of_key, &key, &cover);
+    cr_expect_eq(is_pinned ? (int)cover.cost : -1, count, "%s", words);
+    if (is_pinned && count == 1) {
+        const struct filter_pins pins = filter_pins_at(&cover, 0);
+        cr_expect(span_equal(filter_pins_value(&pins, 0), span_text(first)), "%s", words);
+    }
     filter_destroy(&filter);
+}
+
+/* The keys a to i cost 1 to 9, and the others have no index. */
+static uint64_t cost_of_letter(const void *self, const struct filter_pins *pins)
+{
+    (void)self;
+    uint8_t letter = pins->key_text.data[0];
+    return letter <= 'i' ? letter - 'a' + UINT64_C(1) : FILTER_PINS_UNUSABLE;
+}
+
+static void expect_cover(const char *words, const char *letters)
+{
+    struct filter *filter = sample_sessions_filter(words);
+    struct filter_cover cover;
+    char found[8] = "";
+    if (filter_pins_cover(filter, cost_of_letter, NULL, &cover)) {
+        for (uint32_t i = 0; i < cover.count; i++)
+            found[i] = (char)filter_pins_at(&cover, i).key_text.data[0];
+    }
+    cr_expect_str_eq(found, letters, "%s", words);
+    filter_destroy(&filter);
+}
+
+Test(filter, is_covered_by_the_cheapest_operand_of_an_and_and_by_all_of_an_or)
+{
+    expect_cover("c is '' and a is '' and b is ''", "a");
+    expect_cover("x is '' and i is '' and not a is ''", "i");
+    expect_cover("a is '' or b in ['', '1']", "ab");
+    expect_cover("a is '' or x is ''", "");
+    expect_cover("(a is '' or b is '') and i is ''", "ab");
+    expect_cover("(h is '' or i is '') and a is ''", "a");
+    expect_cover("(c is '' or d is '') and e is ''", "e");
+    expect_cover("c is '' and (h is '' or i is '')", "c");
+    expect_cover("(a is '' or x is '') and i is ''", "i");
+    expect_cover("h is '' and a is '' or b is '' and i is ''", "ab");
+    expect_cover("not (a ne '' and b ne '')", "ab");
 }
 
 Test(filter, that_fixes_a_key_says_so)

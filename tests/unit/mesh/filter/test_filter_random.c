@@ -191,17 +191,28 @@ static void expect_same_program(const struct filter *a, const struct filter *b)
     }
 }
 
-/* Requires that each session that matches has one of the values that filter_pins lists. */
-static void expect_pinned(const struct filter *filter, enum key key, const struct subject *subject)
+/* Makes a quarter of the keys unusable, and gives the others different costs, by the salt. */
+static uint64_t cost_by_salt(const void *salt, const struct filter_pins *pins)
 {
-    struct filter_pins pins;
-    struct span value;
+    uint32_t bits = subject_hash(pins->key_text) >> *(const unsigned *)salt;
+    return bits % 4 == 0 ? FILTER_PINS_UNUSABLE : bits / 4 % 8;
+}
+
+/* Requires that a session that matches has one of the values in the filter's cover. */
+static void expect_pinned(const struct filter *filter, unsigned salt, const struct subject *subject)
+{
+    struct filter_cover cover MEMORY_UNINITIALIZED;
     bool is_among = false;
-    if (!filter_pins(filter, key, &pins))
+    if (!filter_pins_cover(filter, cost_by_salt, &salt, &cover))
         return;
-    bool is_there = subject_get(subject, subject_key_text(key), &value);
-    for (uint32_t i = 0; i < pins.count; i++)
-        is_among = is_among || (is_there && span_equal(filter_pin(&pins, i), value));
+    for (uint32_t term = 0; term < cover.count; term++) {
+        const struct filter_pins pins = filter_pins_at(&cover, term);
+        struct span value;
+        cr_assert_neq(cost_by_salt(&salt, &pins), FILTER_PINS_UNUSABLE);
+        bool is_there = subject_get(subject, pins.key_text, &value);
+        for (uint32_t i = 0; i < pins.count; i++)
+            is_among = is_among || (is_there && span_equal(filter_pins_value(&pins, i), value));
+    }
     cr_assert(is_among, "%.*s", (int)filter->canonical.bytes, (const char *)filter->canonical.data);
 }
 
@@ -221,10 +232,8 @@ static uint32_t expect_same_meaning(const struct filter *filter, struct span sou
         const struct session *session = &sessions[i];
         bool matches = sample_sessions_match(filter, session->subject);
         matched += matches;
-        if (matches) {
-            expect_pinned(filter, KEY_PRINCIPAL, session->subject);
-            expect_pinned(filter, KEY_SESSION_ID, session->subject);
-        }
+        if (matches)
+            expect_pinned(filter, (unsigned)i % 24, session->subject);
         cr_assert_eq(matches, sample_sessions_match(again, session->subject));
         cr_assert_eq(matches, naive_match(source, session->properties, session->count),
                      "session %zu, %.*s", i, (int)source.bytes, (const char *)source.data);

@@ -190,6 +190,36 @@ Test(scatter_follow, ignores_the_properties_from_before_a_move)
     cr_assert_eq(cluster_letters(caller, KIND_PART), 0);
 }
 
+static void request_desk(void)
+{
+    const struct request request = {.path = span_text("chat"),
+                                    .type = VALUE_STRING,
+                                    .timeout_ms = 5000,
+                                    .filter = span_text("desk is 'a'")};
+    cluster_forget(caller);
+    cluster_say(caller, KIND_REQUEST, 9, &request_schema, &request, (struct span){0});
+}
+
+Test(scatter_follow, ignores_them_also_if_an_index_no_longer_lists_the_session)
+{
+    (void)cluster_open(1, NULL, NULL);
+    for (int i = 0; i < 2; i++) {
+        request_desk();
+        cluster_wait_ms(100);
+    }
+    struct returner page = open_page();
+    move_page(&page);
+    returners_set_property(caller, &page, "desk", "b");
+    cluster_hold(0, 2, CHANNEL_FORWARD);
+    request_desk();
+    cluster_wait_ms(1000);
+    cluster_release_all();
+    cluster_wait_ms(100);
+    cr_assert_eq(cluster_count(1, COUNTER_filter_lookups), 1);
+    cr_assert_eq(cluster_outcome(caller, 9), ERROR_OK);
+    cr_assert_eq(cluster_letters(caller, KIND_PART), 0);
+}
+
 Test(scatter_follow, a_count_that_outlasts_the_reports_is_incomplete_and_repeats_nothing)
 {
     struct returner page = open_page();
