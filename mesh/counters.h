@@ -287,6 +287,7 @@ X(fetches_refused, "Fetches refused at the limit of concurrent fetches.")       
     X(filter_indexes_built, "Property indexes built for filters.")                                 \
     X(filter_indexes_refused, "Scans whose key got no index because of the limits on indexes.")    \
     X(filter_matches_limited, "Pattern matches in filters that exceeded their work limit.")        \
+    X(filter_rewrites_skipped, "Filters with too many addresses to rewrite for older nodes.")      \
     X(probes_sent, "Failure detection probes started.")                                            \
     X(probes_failed, "Probes that received no direct or indirect acknowledgment.")                 \
     X(probes_indirect, "Requests to other members to probe a node indirectly.")                    \

@@ -11,7 +11,7 @@
 
 #include "client/ctl/values.h"
 #include "common/text_file.h"
-#include "mesh/filter/filter.h"
+#include "mesh/filter/advice.h"
 
 #define MEMORY_MAX (UINT64_C(64) << 20) /* far more than the largest filter takes */
 
@@ -45,19 +45,50 @@ static void evaluator_clear(struct evaluator *evaluator)
     evaluator->subject = NULL;
 }
 
+static enum error evaluator_parse(struct evaluator *evaluator, const char *text,
+                                  struct diagnostics *errors)
+{
+    *evaluator = (struct evaluator){.memory = {.limit = {[MEMORY_TABLES] = MEMORY_MAX}}};
+    evaluator->engine = filter_engine_new(&evaluator->memory);
+    if (evaluator->engine == NULL)
+        return ERROR_LIMIT_REACHED;
+    return filter_parse(evaluator->engine, span_text(text), &evaluator->filter, errors);
+}
+
+static void write_warnings(const char *text)
+{
+    struct diagnostics warnings;
+    advice_list_warnings(span_text(text), &warnings);
+    for (uint32_t i = 0; i < warnings.count; i++) {
+        const struct diagnostic *item = &warnings.items[i];
+        output_error_note("warning", "%u:%u: %.*s", item->line, item->column,
+                          (int)item->message.bytes, item->message.text);
+    }
+}
+
+int cmd_filter_advise(const char *text, bool is_change)
+{
+    struct evaluator evaluator;
+    struct diagnostics errors;
+    enum error error = evaluator_parse(&evaluator, text, &errors);
+    evaluator_clear(&evaluator);
+    if (error != ERROR_OK)
+        return EXIT_COMPLETE; /* the node decides, because it may run a later release */
+    if (is_change && advice_find_negated_typo(span_text(text), &errors))
+        return report_diagnostics(&errors);
+    write_warnings(text);
+    return EXIT_COMPLETE;
+}
+
 /* Parses the run's filter. Returns EXIT_COMPLETE, or EXIT_ERROR with the reason reported. */
 static int evaluator_init(struct evaluator *evaluator, const struct ctl *ctl)
 {
     struct diagnostics errors;
-    enum error error = ERROR_LIMIT_REACHED;
-    *evaluator = (struct evaluator){.memory = {.limit = {[MEMORY_TABLES] = MEMORY_MAX}}};
-    evaluator->engine = filter_engine_new(&evaluator->memory);
-    if (evaluator->engine != NULL) {
-        error =
-            filter_parse(evaluator->engine, span_text(ctl->words[0]), &evaluator->filter, &errors);
-    }
-    if (error == ERROR_OK)
+    enum error error = evaluator_parse(evaluator, ctl->words[0], &errors);
+    if (error == ERROR_OK) {
+        write_warnings(ctl->words[0]);
         return EXIT_COMPLETE;
+    }
     evaluator_clear(evaluator);
     return error == ERROR_INVALID_FILTER ? report_diagnostics(&errors)
                                          : output_error_report("INTERNAL", "out of memory");

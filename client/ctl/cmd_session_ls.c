@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "client/ctl/cmd_session.h"
 #include "client/ctl/coverage.h"
@@ -174,6 +175,7 @@ static size_t add_optional_columns(struct columns *columns, bool shows_name, con
 static bool fill_columns(struct columns *columns, const char *keys, const cJSON *entries)
 {
     bool is_wide = keys == NULL;
+    bool is_for_people = isatty(STDOUT_FILENO); /* scripts may count the columns of a table */
     columns->keys = strdup(keys == NULL ? keys_otherwise : keys);
     if (columns->keys == NULL)
         return false;
@@ -188,7 +190,7 @@ static bool fill_columns(struct columns *columns, const char *keys, const cJSON 
         else if (strcmp(key, "*F") == 0 || strcmp(key, "*U") == 0)
             add_found_columns(columns, entries, key[1] == 'F');
         else
-            add_column(columns, key, is_wide);
+            add_column(columns, key, is_wide && !(is_for_people && strcmp(key, "$Principal") == 0));
     }
     add_peaks(columns, entries);
     return true;

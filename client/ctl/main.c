@@ -5,6 +5,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "client/ctl/cmd_filter.h"
 #include "client/ctl/cmd_key.h"
 #include "client/ctl/cmd_node.h"
 #include "client/ctl/command_line.h"
@@ -66,6 +67,16 @@ static void hint_at_leading_slash(const struct ctl *ctl)
                           ctl->words[0]);
 }
 
+/* With a filter, every subcommand of `session` but `ls` changes sessions. */
+static int check_filter(const struct ctl *ctl)
+{
+    const char *filter = ctl_flag(ctl, FLAG_FILTER);
+    if (filter == NULL)
+        return EXIT_COMPLETE;
+    return cmd_filter_advise(filter, strcmp(ctl->subcommand->noun, "session") == 0 &&
+                                         strcmp(ctl->subcommand->name, "ls") != 0);
+}
+
 static int run_subcommand(int count, char **words, struct ctl *ctl)
 {
     int code = command_line_read(count, words, ctl);
@@ -83,9 +94,12 @@ static int run_subcommand(int count, char **words, struct ctl *ctl)
         code = values_read_password(ctl->password_file, ctl->password, &ctl->password_bytes);
     if (code != EXIT_COMPLETE)
         return is_check ? cmd_node_cluster_check_abort(ctl) : code;
-    if (!ctl->wants_help && !ctl->wants_version)
-        code = ctl->watch_ms > 0 ? watch_listing(ctl) : ctl->subcommand->run(ctl);
-    return code;
+    if (ctl->wants_help || ctl->wants_version)
+        return code;
+    code = check_filter(ctl);
+    if (code != EXIT_COMPLETE)
+        return code;
+    return ctl->watch_ms > 0 ? watch_listing(ctl) : ctl->subcommand->run(ctl);
 }
 
 int main(int count, char **words)

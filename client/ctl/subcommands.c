@@ -473,7 +473,8 @@ static const struct subcommand subcommands[] = {
      "  weftctl session ls -f \"tier is 'trial' and not has desk\" --keys '*U'\n"
      "  weftctl session ls --keys '$Principal,tier' --sort tier --limit 1000\n"
      "  weftctl session ls -o wide --sort '$Lag' --limit 5\n"
-     "  weftctl session ls -o wide -f '$Name is \"pump-7\"'\n",
+     "  weftctl session ls -o wide -f '$Name is \"pump-7\"'\n\n"
+     "On a terminal, the table also shows the principal.\n",
      list_options, cmd_session_ls},
     {"session", "get", "ID", 1, 1, SUBCOMMAND_LISTING, "show a session and its properties",
      "  weftctl session get 6731a0c19e02b7d4-99c2f3a1b2c3d4e5\n"
@@ -810,7 +811,8 @@ static const struct subcommand subcommands[] = {
     {"filter", "check", "FILTER", 1, 1, SUBCOMMAND_ACTION,
      "print a filter's canonical form, or its errors",
      "  weftctl filter check \"tier IN ['gold','staff'] AND NOT hasRoles 'operator'\"\n\n"
-     "No node is contacted.\n",
+     "Warns on standard error of likely mistakes, such as an unknown $ key. No node is "
+     "contacted.\n",
      NULL, cmd_filter_check},
     {"filter", "match", "FILTER", 1, 1, SUBCOMMAND_ACTION,
      "print the sessions in a file that match a filter",

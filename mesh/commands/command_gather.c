@@ -313,15 +313,27 @@ static void run_locally(struct commands *commands, struct pending_command *pendi
         record_reply(commands, pending, node, &own.result, own.rows);
 }
 
+/* The other verbs ignore a filter, so nothing has validated theirs. */
+static bool has_valid_filter(const struct command *command)
+{
+    return command->filter.bytes > 0 &&
+           (command_apply_is_change(command->verb) || command->verb == COMMAND_LIST_SESSIONS ||
+            (command->verb >= COMMAND_TRACE && command->verb <= COMMAND_SUBSCRIBERS));
+}
+
 /* Sends the command to all nodes of the first round. */
 static void send_to_nodes(struct commands *commands, struct pending_command *pending,
                           const struct command *command, const struct message *message)
 {
     const struct tracked_node *tracked = NULL;
+    struct older_filter older = {0};
     while ((tracked = reply_tracker_next(&pending->replies, tracked)) != NULL) {
         const struct node *node = peers_find(commands->env.peers, tracked->instance);
         struct command forwarded;
         commands_prepare(commands, pending, command, &forwarded);
+        if (has_valid_filter(command))
+            forwarded.filter = caller_filter_for_member(&commands->env, tracked->instance,
+                                                        command->filter, &older);
         command_page_prepare(&pending->page, commands->env.context, tracked->instance, &forwarded);
         if (pending->is_follow_up) {
             forwarded.arrived_after = ((const struct member_part *)tracked)->arrivals;
@@ -687,8 +699,10 @@ enum error command_gather_by_filter(struct commands *commands, struct session *r
             return error == ERROR_INVALID_ARGUMENT ? ERROR_OK : error;
     }
     struct command validated = *command;
-    enum error error =
-        caller_filter_validate(&commands->env, requester, &validated.filter, message->correlation);
+    enum filter_use use =
+        command_apply_is_change(command->verb) ? FILTER_USE_CHANGE : FILTER_USE_READ;
+    enum error error = caller_filter_validate(&commands->env, requester, use, &validated.filter,
+                                              message->correlation);
     if (error == ERROR_OK)
         command_gather_start(commands, requester, &validated, message, NULL, timeout_ms);
     else if (error != ERROR_INVALID_FILTER)

@@ -24,6 +24,7 @@
 #include "mesh/events/event_sender.h"
 #include "mesh/events/event_subscriptions.h"
 #include "mesh/node/retry.h"
+#include "mesh/service_base/caller_filter.h"
 #include "mesh/service_base/tombstones.h"
 
 /* A slice usually arrives within milliseconds. A timeout restarts the snapshot, so once that has
@@ -114,7 +115,10 @@ static void send_listen(struct event_service *events, struct event_feed *feed)
         .most = capacity > 0 ? capacity : 1,
     };
     if (feed->slice == 0) {
-        listen.filter = span_of(subscription->text, subscription->filter_bytes);
+        struct older_filter older = {0};
+        listen.filter = caller_filter_for_member(
+            &events->env, feed->instance, span_of(subscription->text, subscription->filter_bytes),
+            &older);
         listen.keys =
             span_of(subscription->text + subscription->filter_bytes, subscription->keys_bytes);
     }

@@ -1,6 +1,7 @@
 /* filter.c - evaluation of filter programs, and its CPU budgets. */
 #include "mesh/filter/filter.h"
 
+#include "mesh/filter/client_ip.h"
 #include "mesh/filter/parser.h"
 #include "mesh/filter/program.h"
 #include "mesh/filter/roles.h"
@@ -212,6 +213,18 @@ static bool entry_in(const struct filter *filter, const struct program_step *ste
     return false;
 }
 
+/* An address without a port matches every port. */
+static bool has_address(const struct filter *filter, const struct program_step *step,
+                        const struct subject *subject, const struct subject_entry *entry)
+{
+    struct span host = client_ip_host(subject_value(subject, entry));
+    struct subject_entry part = *entry;
+    part.at = (uint32_t)(host.data - (const uint8_t *)subject) & SUBJECT_AT_MAX;
+    part.value_bytes = (uint16_t)host.bytes;
+    part.value_hash = subject_value_hash(host);
+    return entry_in(filter, step, subject, &part) || entry_in(filter, step, subject, entry);
+}
+
 static bool entry_matches(const struct filter *filter, const struct program_step *step,
                           const struct subject *subject, const struct subject_entry *entry,
                           struct filter_budget *budget)
@@ -265,6 +278,8 @@ static inline bool step_holds(const struct filter *filter, const struct program_
     const struct subject_entry *entry = entry_find(filter, step, subject);
     if (entry == NULL)
         return false;
+    if (step->key == KEY_CLIENT_IP && (test == PROGRAM_IS || test == PROGRAM_IN))
+        return has_address(filter, step, subject, entry);
     switch (test) {
     case PROGRAM_IS:
         return entry_is(filter, step, subject, entry);

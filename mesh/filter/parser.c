@@ -11,6 +11,7 @@
  * are reported together. */
 #include "mesh/filter/parser.h"
 
+#include "mesh/filter/client_ip.h"
 #include "mesh/filter/lexer.h"
 #include "mesh/filter/roles.h"
 
@@ -165,6 +166,16 @@ static uint32_t role_text_write(uint8_t *out, uint32_t bytes)
     return canonical;
 }
 
+/* Respells an address as $ClientIP has it, which is at most twice as long as its token. */
+static uint32_t address_write(uint8_t *out, uint32_t bytes)
+{
+    struct client_ip address;
+    if (!client_ip_parse(span_of(out, bytes), &address))
+        return bytes;
+    memcpy(out, address.text, address.bytes);
+    return address.bytes;
+}
+
 /* Takes a string as the next value of the last step. */
 static bool take_value(struct parser *parser, const char *expected)
 {
@@ -179,6 +190,8 @@ static bool take_value(struct parser *parser, const char *expected)
         bytes = role_write(&parser->token, out);
     else if (step->key == KEY_ROLES)
         bytes = role_text_write(out, bytes);
+    else if (step->key == KEY_CLIENT_IP)
+        bytes = address_write(out, bytes);
     program_value_add(builder, bytes);
     return advance(parser);
 }

@@ -533,7 +533,8 @@ void scatter_from_session(struct requests *requests, struct session *session,
                           struct request *request, struct payload *payload, uint64_t number,
                           uint32_t timeout_ms)
 {
-    enum error error = caller_filter_validate(&requests->env, session, &request->filter, number);
+    enum error error =
+        caller_filter_validate(&requests->env, session, FILTER_USE_READ, &request->filter, number);
     if (error == ERROR_INVALID_FILTER)
         count(requests->env.context, COUNTER_requests_other);
     else if (error != ERROR_OK)
@@ -562,8 +563,13 @@ void scatter_from_session(struct requests *requests, struct session *session,
     scatter->window = SCATTER_WINDOW_FIRST / 2;
     wake_at(requests, scatter, end_of(scatter));
     struct scatter_node *part = NULL;
-    while ((part = reply_tracker_next(&scatter->replies, part)) != NULL)
+    const struct span filter = request->filter;
+    struct older_filter older = {0};
+    while ((part = reply_tracker_next(&scatter->replies, part)) != NULL) {
+        request->filter =
+            caller_filter_for_member(&requests->env, part->tracked.instance, filter, &older);
         send_to_node(requests, scatter, part, request, payload);
+    }
     start_if_counted(requests, scatter);
 }
 

@@ -6,6 +6,7 @@
  * (X2) it holds all that have its key, among the slots that building has passed */
 #include "mesh/sessions/property_index.h"
 
+#include "mesh/filter/client_ip.h"
 #include "mesh/filter/filter.h"
 #include "mesh/node/fixed_limits.h"
 #include "mesh/sessions/session_table.h"
@@ -48,6 +49,8 @@ struct property_index {
 
 static uint32_t hash_value(const struct property_index *index, struct span value)
 {
+    if (index->fixed_key == KEY_CLIENT_IP) /* an address matches with any port */
+        value = client_ip_host(value);
     uint32_t hash = (uint32_t)hashmap_digest(index->salt, value).low;
     return hash == 0 ? 1 : hash;
 }

@@ -43,7 +43,8 @@ FRAMES = "client/lib/net/websocket_frames.h"  # for what measures servers of oth
 TLS = "client/lib/net/tls.h"  # likewise
 SODIUM = ("client/ctl/cmd_key.c", "client/ctl/values.c")  # weftctl: password hashes, base64
 STANDSTILL = "daemon/base/stall.h"  # for weftsim too: its processes stop as the daemon does
-FILTER = "mesh/filter/filter.h"  # for weftctl too: it judges filters without a node
+# For weftctl too: it judges filters without a node.
+FILTER = ("mesh/filter/filter.h", "mesh/filter/advice.h")
 BACKUP = "daemon/storage/backup_file.h"  # for weftctl too: both write backups
 # For weftctl, the daemon and weftsim too: all read the shared configuration with the same code.
 SHARED = tuple(f"mesh/shared_config/shared_{name}.h" for name in ("acl", "text", "versions"))
@@ -144,7 +145,7 @@ def ours_refused(root, path, target):
                    or target in (*KEY_FILES, "common/array.h", "common/list.h"))
     elif room == "client/ctl":
         allowed = (top in ("proto", "common") or room_of(target) in ("client", room)
-                   or target in (FILTER, BACKUP, *SHARED))
+                   or target in (*FILTER, BACKUP, *SHARED))
     elif room == "client/hooks":
         allowed = top in ("proto", "common") or room_of(target) == room or target in PUBLIC_HEADERS
     elif room == "bench":
