@@ -44,6 +44,55 @@ void api_admin_render_members(struct bytebuf *out, const struct message *reply,
     json_write_close(out, "]");
 }
 
+/* ---- handlers ---- */
+
+const char *api_admin_encode_handlers(const struct api_params *params, struct api_message *message)
+{
+    (void)params;
+    api_routes_command(message, COMMAND_HANDLER_STATS);
+    return NULL;
+}
+
+static void add_handler(struct bytebuf *out, const struct handler_row *row, struct span node)
+{
+    static const char *const kinds[] = {"", "request", "authentication", "missing-topic", "direct"};
+    json_write_open(out, NULL, '{');
+    json_write_text(out, "kind", span_text(row->kind <= HANDLER_DIRECT ? kinds[row->kind] : ""));
+    json_write_text(out, "path", row->path);
+    json_write_text(out, "node", node);
+    api_values_add_session(out, "session", row->session);
+    json_write_number(out, "inFlight", row->in_flight);
+    json_write_number(out, "requests", row->requests);
+    json_write_number(out, "errors", row->errors);
+    json_write_number(out, "meanUs", row->mean_us);
+    json_write_number(out, "p99Us", row->p99_us);
+    json_write_text(out, "lastError", row->last_error);
+    json_write_close(out, "}");
+}
+
+void api_admin_render_handlers(struct bytebuf *out, const struct message *reply,
+                               const struct api_params *params)
+{
+    struct span nodes = reply->body;
+    struct result result;
+    struct node_answer node;
+    struct handler_row row;
+    enum error error;
+    uint32_t listed = 0;
+    (void)params;
+    if (schema_decode(&result_schema, reply->fields, &result) != ERROR_OK)
+        return;
+    json_write_open(out, "handlers", '[');
+    while (schema_group_next(&node_answer_schema, &nodes, &node, &error)) {
+        result.is_complete = result.is_complete && node.code == ERROR_OK;
+        for (; schema_group_next(&handler_row_schema, &node.rows, &row, &error); listed++)
+            add_handler(out, &row, node.node);
+    }
+    json_write_close(out, "]");
+    json_write_number(out, "total", result.total);
+    json_write_bool(out, "isComplete", result.is_complete && listed >= result.total);
+}
+
 /* ---- sessions ---- */
 
 const char *api_admin_encode_sessions(const struct api_params *params, struct api_message *message)
@@ -133,6 +182,13 @@ static const char *select_target(const struct api_params *params, struct command
         return "specify either `session` or `filter`; the filter `all` matches all sessions";
     if (has_filter && params->filter.bytes == 0)
         return "the filter is empty; `all` matches all sessions";
+    if (params->timeout_ms > REQUEST_TIMEOUT_MS_MAX)
+        return "timeout must be at most 5m";
+    if (params->until_complete && !has_filter)
+        return "untilComplete needs a filter";
+    if (params->until_complete && api_params_have(params, PARAM_EXPECT_MAX))
+        return "untilComplete excludes expectMax: the attempts together could change more sessions";
+    command->timeout_ms = (uint32_t)params->timeout_ms;
     command->session = params->session;
     command->filter = params->filter;
     command->expect_max = (uint32_t)params->expect_max;
@@ -148,6 +204,22 @@ const char *api_admin_encode_close(const struct api_params *params, struct api_m
 {
     struct command *command = api_routes_command(message, COMMAND_CLOSE);
     command->text = params->reason;
+    return select_target(params, command);
+}
+
+const char *api_admin_encode_disconnect(const struct api_params *params,
+                                        struct api_message *message)
+{
+    struct command *command = api_routes_command(message, COMMAND_DISCONNECT);
+    command->text = params->reason;
+    command->fire_will = params->fire_will;
+    return select_target(params, command);
+}
+
+const char *api_admin_encode_conflate(const struct api_params *params, struct api_message *message)
+{
+    struct command *command = api_routes_command(message, COMMAND_SET_CONFLATED);
+    command->is_conflated = params->is_conflated;
     return select_target(params, command);
 }
 
@@ -299,8 +371,8 @@ void api_admin_render_changed(struct bytebuf *out, const struct message *reply,
     bool is_one = !api_params_have(params, PARAM_FILTER);
     if (schema_decode(&result_schema, reply->fields, &result) != ERROR_OK)
         return;
-    json_write_number(out, "matched", is_one ? 1 : result.matched);
-    json_write_number(out, "applied", is_one ? 1 : result.applied);
+    json_write_number(out, "matched", is_one ? 1 : result.matched + params->applied_earlier);
+    json_write_number(out, "applied", is_one ? 1 : result.applied + params->applied_earlier);
     json_write_number(out, "failed", result.failed);
     json_write_bool(out, "isComplete", is_one || result.is_complete);
     add_lost_nodes(out, &result);

@@ -1,5 +1,5 @@
-/* api_admin.h - HTTP API routes that list nodes and sessions, and modify sessions. See
- * api_routes.h. */
+/* api_admin.h - HTTP API routes that list nodes, handlers and sessions, and modify sessions.
+ * See api_routes.h. */
 #ifndef WEFT_DAEMON_HTTP_API_ADMIN_H
 #define WEFT_DAEMON_HTTP_API_ADMIN_H
 
@@ -9,12 +9,19 @@ const char *api_admin_encode_members(const struct api_params *params, struct api
 void api_admin_render_members(struct bytebuf *out, const struct message *reply,
                               const struct api_params *params);
 
+const char *api_admin_encode_handlers(const struct api_params *params, struct api_message *message);
+void api_admin_render_handlers(struct bytebuf *out, const struct message *reply,
+                               const struct api_params *params);
+
 const char *api_admin_encode_sessions(const struct api_params *params, struct api_message *message);
 void api_admin_render_sessions(struct bytebuf *out, const struct message *reply,
                                const struct api_params *params);
 
 /* These target one session by ID, or all that match a filter. */
 const char *api_admin_encode_close(const struct api_params *params, struct api_message *message);
+const char *api_admin_encode_disconnect(const struct api_params *params,
+                                        struct api_message *message);
+const char *api_admin_encode_conflate(const struct api_params *params, struct api_message *message);
 const char *api_admin_encode_properties(const struct api_params *params,
                                         struct api_message *message);
 const char *api_admin_encode_roles(const struct api_params *params, struct api_message *message);

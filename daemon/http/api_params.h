@@ -61,7 +61,10 @@ enum param_type {
     X(WITH_SENDER, "withSender", SWITCH, with_sender)                                              \
     X(WRITES, "writes", JSON, writes)                                                              \
     X(OP, "op", TEXT, op)                                                                          \
-    X(AFFINITY, "affinity", TEXT, affinity)
+    X(AFFINITY, "affinity", TEXT, affinity)                                                        \
+    X(UNTIL_COMPLETE, "untilComplete", SWITCH, until_complete)                                     \
+    X(IS_CONFLATED, "isConflated", SWITCH, is_conflated)                                           \
+    X(FIRE_WILL, "fireWill", SWITCH, fire_will)
 
 enum param {
 #define PARAMS_ENUM(NAME, name, kind, member) PARAM_##NAME,
@@ -83,7 +86,8 @@ struct api_params {
     struct session_id session;
     struct topic_version if_version, before, version;
     bool authors, dry_run, if_absent, pieces, late, amendments, retain, emitted;
-    bool notify, with_sender;
+    bool notify, with_sender, until_complete, is_conflated, fire_will;
+    uint32_t applied_earlier; /* untilComplete: what earlier attempts add to the last one's count */
     enum value_type value_type; /* if `value` is the value itself; else 0 */
     uint8_t *texts;             /* decoded */
 };

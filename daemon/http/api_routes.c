@@ -613,7 +613,8 @@ void api_routes_add_error(struct bytebuf *out, const struct api_error *failure)
 /* ---- the table ---- */
 
 #define BIT PARAM_BIT
-#define TARGET (BIT(SESSION) | BIT(FILTER) | BIT(DRY_RUN) | BIT(EXPECT_MAX))
+#define TARGET_ONCE (BIT(SESSION) | BIT(FILTER) | BIT(DRY_RUN) | BIT(EXPECT_MAX) | BIT(TIMEOUT))
+#define TARGET (TARGET_ONCE | BIT(UNTIL_COMPLETE))
 
 static const struct api_route routes[] = {
     {"set", false, BIT(PATH) | BIT(VALUE),
@@ -648,14 +649,19 @@ static const struct api_route routes[] = {
          BIT(AFFINITY) | BIT(HEADERS),
      encode_request, render_response},
     {"members", true, 0, 0, api_admin_encode_members, api_admin_render_members},
+    {"handlers", true, 0, 0, api_admin_encode_handlers, api_admin_render_handlers},
     {"sessions", true, 0, BIT(FILTER) | BIT(KEYS) | BIT(SORT) | BIT(AFTER) | BIT(LIMIT),
      api_admin_encode_sessions, api_admin_render_sessions},
     {"sessions/close", false, 0, TARGET | BIT(REASON), api_admin_encode_close,
      api_admin_render_changed},
+    {"sessions/disconnect", false, 0, TARGET_ONCE | BIT(REASON) | BIT(FIRE_WILL),
+     api_admin_encode_disconnect, api_admin_render_changed},
     {"sessions/set", false, BIT(PROPERTIES), TARGET | BIT(PROPERTIES), api_admin_encode_properties,
      api_admin_render_changed},
     {"sessions/roles", false, 0, TARGET | BIT(ADD) | BIT(REMOVE), api_admin_encode_roles,
      api_admin_render_changed},
+    {"sessions/conflate", false, BIT(IS_CONFLATED), TARGET | BIT(IS_CONFLATED),
+     api_admin_encode_conflate, api_admin_render_changed},
     {"sessions/subscribe", false, BIT(SELECTOR), TARGET | BIT(SELECTOR), api_admin_encode_subscribe,
      api_admin_render_changed},
     {"sessions/unsubscribe", false, BIT(SELECTOR), TARGET | BIT(SELECTOR),

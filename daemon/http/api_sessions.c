@@ -207,7 +207,10 @@ void api_sessions_withdraw(struct api_request *call)
 
 static void send_message(struct api_request *call)
 {
-    const struct api_message *message = &call->message;
+    struct api_message *message = &call->message;
+    if (call->params.until_complete)
+        api_until_complete_prepare(&call->attempts, &call->params, &message->of.command,
+                                   clock_now_ns());
     call->correlation = local_session_send(call->session->local, (enum kind)message->kind,
                                            message->schema, &message->of, message->body);
     if (call->correlation == 0)
@@ -258,15 +261,35 @@ unsigned api_sessions_count_calls(const struct api_request *authenticated)
     return authenticated->session->calls.count;
 }
 
+static void add_retry(struct api_sessions *sessions, struct api_request *call)
+{
+    if (sessions->retries.first == NULL || call->resend_ns < sessions->retry_ns)
+        sessions->retry_ns = call->resend_ns;
+    list_append(&sessions->retries, &call->in_retries);
+}
+
+static void resend_at(struct api_request *call, uint64_t at_ns)
+{
+    remove_inflight(call);
+    call->resend_ns = at_ns;
+    add_retry(call->session->sessions, call);
+}
+
 void api_sessions_retry(struct api_sessions *sessions)
 {
     if (sessions->retries.first == NULL || clock_now_ns() < sessions->retry_ns)
         return;
-    while (sessions->retries.first != NULL) {
+    uint64_t now_ns = clock_now_ns();
+    sessions->retry_ns = UINT64_MAX;
+    for (unsigned left = sessions->retries.count; left > 0 && sessions->retries.first != NULL;
+         left--) {
         struct api_request *call =
             CONTAINER_OF(sessions->retries.first, struct api_request, in_retries);
         list_remove(&sessions->retries, &call->in_retries);
-        send_message(call);
+        if (call->params.until_complete && now_ns < call->resend_ns)
+            add_retry(sessions, call);
+        else
+            send_message(call);
     }
 }
 
@@ -295,12 +318,29 @@ static bool should_retry(const struct api_request *call, enum error code)
     return is_temporary && clock_now_ns() < call->wait_end_ns;
 }
 
+/* Schedules another attempt of a change with untilComplete. Otherwise returns false, and sets the
+ * verdict. */
+static bool repeat_change(struct api_request *call, const struct message *message,
+                          struct api_error *error, char errmsg[PARAMS_ERRMSG_BYTES])
+{
+    uint64_t next_ns =
+        api_until_complete_evaluate(&call->attempts, &call->params, &call->message.of.command,
+                                    message, clock_now_ns(), error, errmsg);
+    if (next_ns == 0)
+        return false;
+    call->is_uncertain = true;
+    resend_at(call, next_ns);
+    return true;
+}
+
 static void complete_call(struct api_request *call, const struct message *message)
 {
-    struct api_sessions *sessions = call->session->sessions;
     char errmsg[PARAMS_ERRMSG_BYTES];
     struct api_error error = api_routes_error_of(message);
-    api_admin_check_result(call->route, &call->params, message, &error, errmsg);
+    if (!call->params.until_complete)
+        api_admin_check_result(call->route, &call->params, message, &error, errmsg);
+    else if (repeat_change(call, message, &error, errmsg))
+        return;
     if (error.code == ERROR_VERSION_MISMATCH && call->cluster_key[0] != '\0' &&
         !call->is_uncertain) {
         remove_inflight(call);
@@ -310,10 +350,7 @@ static void complete_call(struct api_request *call, const struct message *messag
     }
     if (!error.is_final && should_retry(call, error.code)) {
         call->is_uncertain = call->is_uncertain || error.code == ERROR_OUTCOME_UNKNOWN;
-        remove_inflight(call);
-        if (sessions->retries.first == NULL)
-            sessions->retry_ns = clock_now_ns() + RETRY_NS;
-        list_append(&sessions->retries, &call->in_retries);
+        resend_at(call, clock_now_ns() + RETRY_NS);
         return;
     }
     if (error.code == ERROR_OK)

@@ -9,6 +9,7 @@
 #define WEFT_DAEMON_HTTP_API_SESSIONS_H
 
 #include "daemon/http/api_routes.h"
+#include "daemon/http/api_until_complete.h"
 #include "daemon/stream/local_session.h"
 
 enum {
@@ -48,10 +49,12 @@ struct api_request {
     struct list_node in_session, in_retries, in_flight;
     uint64_t correlation; /* 0: the core does not have it */
     uint64_t wait_end_ns; /* until then a request waits for a handler, or a write is retried */
+    uint64_t resend_ns;   /* in `retries`. All but repeated changes go with the earliest */
+    struct api_attempts attempts; /* of a change with untilComplete */
     /* Of a write whose Idempotency-Key holds on all nodes; otherwise empty. */
     char cluster_key[2 * API_CLUSTER_KEY_BYTES + 1]; /* a second hash: a guest's address */
     uint32_t members;                                /* that were alive at its first attempt */
-    bool is_uncertain;       /* an earlier attempt of that write may have been executed */
+    bool is_uncertain;       /* an earlier attempt of that call may have been executed */
     struct api_batch *batch; /* if the call is a batch; see api_batch.h */
     /* See idempotency.h: */
     struct idempotency_entry *entry;
@@ -62,7 +65,8 @@ struct api_sessions {
     struct io_context *io;
     struct api_tokens *tokens;
     struct list all, idle;
-    struct list retries; /* requests that wait for a handler, and writes that are retried */
+    struct list
+        retries; /* requests that wait for a handler, and writes and changes that are retried */
     uint64_t retry_ns;
     struct list by_key[API_SESSIONS_BUCKETS], by_correlation[API_SESSIONS_BUCKETS];
 };
