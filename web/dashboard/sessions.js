@@ -1,5 +1,6 @@
 // sessions.js - the list of sessions: those that match, or those that are furthest behind.
 import { note, to } from './address.js';
+import { findWarnings } from './advice.js';
 import { ask } from './ask.js';
 import { el, field, get, More, say, show } from './dom.js';
 import { tell } from './events.js';
@@ -113,6 +114,8 @@ export class Sessions {
     #more = new More('more-sessions', () => this.show());
     /** What is listed. @type {{ filter: string, total: number, rows: SessionRow[] }} */
     #shown = { filter: '', total: 0, rows: [] };
+    /** The filter with which the node would not close sessions, and why. */
+    #refused = { filter: '', message: '' };
 
     /** @param {() => Client} weft */
     constructor(weft) {
@@ -128,8 +131,10 @@ export class Sessions {
             this.#isBehind = !this.#isBehind;
             this.#search();
         });
-        get('close').addEventListener('click', () => this.#close().catch(error =>
-            tell('warn', 'No session', `was closed: ${error.message}`)));
+        get('close').addEventListener('click', () => this.#close().catch(error => {
+            tell('warn', 'No session', `was closed: ${error.message}`);
+            if (error.code === 'INVALID_FILTER') this.#showRefusal(error.message);
+        }));
     }
 
     /** @param {import('./app.js').Place} place */
@@ -202,16 +207,24 @@ export class Sessions {
         get('view-sessions').classList.toggle('sorted', last !== '');
         show(get('session-rows'), shown.map(session => sessionRow(session, last)));
         this.#more.update(shown.length, this.#isBehind ? rows.length : total, isLeast);
-        say(get('wrong'), [...silent.map(({ node, text }) =>
+        const refusal = filter === this.#refused.filter ? this.#refused.message : '';
+        say(get('wrong'), refusal || [...silent.map(({ node, text }) =>
             `Without the sessions of ${node}: ${text || 'no answer'}`), ...lostNotes(found)]
             .join('\n'));
+        say(get('advice'), refusal ? '' : findWarnings(filter).join('\n'));
         say(get('matched'), this.#isBehind
             ? `${count(rows.length)}${isLeast ? ' or more' : ''} falling behind`
             : filter ? `${count(total)} found` : `${count(total)} in the cluster`);
         // Everybody is never one click away.
-        const isSome = filter !== '' && total > 0 && !this.#isBehind;
+        const isSome = filter !== '' && total > 0 && !this.#isBehind && !refusal;
         say(get('close'), isSome ? `Close ${count(total)} …` : 'Close …');
         /** @type {HTMLButtonElement} */ (get('close')).disabled = !isSome;
+    }
+
+    /** @param {string} message */
+    #showRefusal(message) {
+        this.#refused = { filter: this.#shown.filter, message };
+        this.show();
     }
 
     /** Shows what a node says of a filter, with an arrow below the place.
@@ -219,6 +232,7 @@ export class Sessions {
     #explain(error) {
         /** @type {HTMLButtonElement} */ (get('close')).disabled = true;
         say(get('matched'), '');
+        say(get('advice'), '');
         const arrow = error.column ? `${' '.repeat(error.column - 1)}↑ ` : '';
         say(get('wrong'), arrow + error.message);
     }
@@ -237,6 +251,7 @@ export class Sessions {
                 el('p', 'Of ', el('b', names.slice(0, NAMES).join(', ')),
                     names.length > NAMES && ' and others', '. All that match:'),
                 el('code', this.#find.value.trim()),
+                ...findWarnings(filter).map(warning => el('p.warn', `Warning: ${warning}`)),
                 el('ul.bars', nodes.filter(node => node.matched > 0).map(node => el('li',
                     el('span', node.node),
                     el('meter', { max: most, value: node.matched, 'aria-label': node.node }),

@@ -1,6 +1,7 @@
 // trace.js - what happens to clients: their recent disconnects, refusals and drops, or a live trace
 // of everything. A trace starts only on request, because it costs every node some time.
 import { note, to } from './address.js';
+import { findWarnings } from './advice.js';
 import { el, field, get, say, show } from './dom.js';
 import { brief, bytes, count, moment, some } from './format.js';
 import { isFilter, toSelector } from './search.js';
@@ -85,6 +86,7 @@ export class Trace {
         show(get('trace-lines'));
         say(get('trace-note'), '');
         say(get('trace-said'), '');
+        say(get('trace-advice'), isFilter(client) ? findWarnings(client).join('\n') : '');
     }
 
     async show() {

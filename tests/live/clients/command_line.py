@@ -146,6 +146,15 @@ def at_terminal(node, words, typed):
     return tool.returncode, shown.decode()
 
 
+def only_a_terminal_shows_principals_by_default(mesh):
+    a = mesh.start("a", "--set", "auth.chain=allow", "--set", 'permissions={"*": ["*"]}')
+    mesh.wait_ready(a)
+    heading, row = at_terminal(a, ("--user", "ada", "session", "ls"), b"")[1].splitlines()[:2]
+    check("$Principal" in heading and "ada" in row, f"{heading}\n{row}")
+    heading = mesh.ctl(a, "--user", "ada", "session", "ls")[0].splitlines()[0]
+    check(heading.split() == ["ID", "STATE", "NODE"], f"a pipe gets the same columns: {heading}")
+
+
 def control_characters_do_not_reach_a_terminal(mesh):
     text = "a\x1b]0;title\x07\u009b2J\x7f\rb\n\t\"Ü€\""
     a = mesh.start("a")
@@ -299,4 +308,5 @@ if __name__ == "__main__":
                a_lost_node_is_named_once, an_import_takes_the_time_that_its_session_is_given,
                a_service_ends_when_its_commands_have_answered,
                control_characters_do_not_reach_a_terminal,
+               only_a_terminal_shows_principals_by_default,
                a_check_that_fails_itself_does_not_blame_the_cluster])

@@ -533,6 +533,29 @@ test('traces a client, finds subscribers and publishers, and reports drops', () 
         assert.deepEqual(page.logs, []);
     }));
 
+test('warns of a misspelled key, and closes nobody for it', () => withMesh(async mesh => {
+    const node = await mesh.start('a'), client = await mesh.connect(node);
+    const typo = encodeURIComponent("$Principle ne 'admin'");
+    await page.open(`${node.page}#/sessions?find=${typo}`);
+    await shows('advice', 'did you mean $Principal?');
+    await shows('matched', '2 found');
+    await click('close');
+    await shows('wrong', 'the change is refused');
+    assert.equal(client.state, 'open');
+    await page.run("document.getElementById('find').select()");
+    await page.type("$Tenant ne 'a'");
+    await shows('advice', 'no session has the key $Tenant');
+    await click('close');
+    await shows('question', 'Warning: no session has the key $Tenant');
+    await answer('Close 2 sessions?', 'no');
+    await page.run("document.getElementById('find').select()");
+    await page.type("$ClientIP is '127.0.0.1'");
+    await page.until("document.getElementById('advice').textContent === ''");
+    await shows('matched', '2 found');
+    await go(`#/trace?client=${encodeURIComponent("$Roles is 'admin'")}`);
+    await shows('trace-advice', 'without inner quotes');
+}));
+
 test('its attempt without credentials is not logged, but a wrong password is', () => withMesh(
     async mesh => {
         const users = join(mesh.folder, 'users');
