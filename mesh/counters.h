@@ -123,6 +123,7 @@
     X(jwks_age_s, "Seconds since `jwt.jwks_url` was last fetched or set; 0 if it is not set.")     \
     X(handler_move_waits, "Requests, logins and notifications that waited for a moving handler.")  \
     X(handler_move_timeouts, "Waits for a moving handler that ended before it had returned.")      \
+    X(request_recipients_denied, "Requests withheld from a session that lacks read_topic.")        \
     X(missing_topics_told, "Missing-topic notifications delivered to a handler on this node.")     \
     X(missing_topics_coalesced, "Missing-topic notifications merged with a recent one.")           \
     X(missing_topics_forwarded, "Missing-topic notifications forwarded to another node.")          \
@@ -140,7 +141,6 @@
     X(requests_unhandled, "Requests that ended with UNHANDLED.")                                   \
     X(requests_no_such_session, "Requests that ended with NO_SUCH_SESSION.")                       \
     X(requests_denied, "Requests that ended with DENIED.")                                         \
-    X(request_recipients_denied, "Requests withheld from a session that lacks read_topic.")        \
     X(requests_overloaded, "Requests that ended with OVERLOADED.")                                 \
     X(requests_handler_lost, "Requests that ended with HANDLER_LOST.")                             \
     X(requests_timeout, "Requests that ended with TIMEOUT.")                                       \
