@@ -32,7 +32,7 @@ SORTS = ("property node_address node_answer session_row member_row handler_row s
          "explanation backup_page emit emit_header subscription "
          "emit_target emit_exception session_interest "
          "durable_op durable_record durable_name trace_row "
-         "condition_row").split()  # as in fuzz_groups.c
+         "condition_row part").split()  # as in fuzz_groups.c
 CHANNELS = {"client": 1, "gossip": 2, "forward": 3}
 CONVERSATION = [
     ("The client opens an anonymous session", frames.HELLO),
