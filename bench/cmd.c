@@ -52,7 +52,7 @@ struct cmd {
     enum weft_error error;
     bool is_complete;
     uint32_t matched, applied, failed, total;
-    struct weft_session_id listed; /* the first row of a listing */
+    struct weft_session_id listed; /* one that the last listing has returned */
     uint64_t took_us, slowest_us;  /* the whole; the node that took longest for its part */
     char problem[256];
     /* Over all runs. */
@@ -95,11 +95,13 @@ static void take_result(struct weft_client *client, const struct weft_result *re
 static void take_listing(struct weft_client *client, const struct weft_result *result, void *user)
 {
     struct cmd *cmd = user;
-    struct weft_rows rows = result->rows;
+    struct weft_rows nodes = result->nodes;
+    struct weft_node_answer answer;
     struct weft_session_row row;
     take_result(client, result, user);
-    if (weft_next_session(&rows, &row))
-        cmd->listed = row.id;
+    while (weft_next_node(&nodes, &answer))
+        if (weft_next_session(&answer.rows, &row))
+            cmd->listed = row.id;
 }
 
 static enum weft_error begin_close(struct cmd *cmd, const struct weft_matching *matching)
@@ -147,7 +149,7 @@ static enum weft_error begin_list(struct cmd *cmd, const struct weft_matching *m
 {
     if (matching == NULL)
         return weft_get_properties(cmd->client, cmd->target, "bench_number", TIMEOUT_MS,
-                                   take_listing, cmd);
+                                   take_result, cmd);
     return weft_list_sessions(cmd->client, matching->filter, "bench_number", NULL, 0, TIMEOUT_MS,
                               take_listing, cmd);
 }

@@ -23,7 +23,8 @@ def every_workload_passes_and_reports_its_cost(mesh):
         check(report["outcomes"] == {"OK": 30} and report["settings"]["check"], f"{report}")
         check(cost["cpu_us"] > cost["busiest_node_cpu_us"] > 0, f"{workload} costs time: {cost}")
         check("remote" not in workload or cost["messages"] >= 1, f"{workload} crosses: {cost}")
-        check("broadcast" not in workload or report["recipients"] == 4, f"{report}")
+        recipients = 1 if "--by" in workload else 4
+        check("broadcast" not in workload or report["recipients"] == recipients, f"{report}")
         check("req" not in workload or report["spread"] == {"a": 30, "b": 0, "c": 0}, f"{report}")
     check(measure(f"direct {servers} -c 2 --procs 3 -n 30 --warmup 0s")["sent"] == 30,
           "a process without callers takes no share of the calls")
