@@ -58,7 +58,7 @@ bool coverage_next(const struct weft_result *result, struct weft_node_answer *an
 void coverage_report_missed(const struct weft_node_answer *answer)
 {
     const struct weft_text node = answer->node, text = answer->text;
-    bool is_gap = answer->instance == 0 && text.bytes > 0; /* the row `?` */
+    bool is_gap = node.bytes == 1 && node.data[0] == '?' && text.bytes > 0; /* no node to name */
     if (!is_gap)
         output_error_note("PARTIAL", "%.*s did not answer; see `weftctl node ls`, then run again",
                           (int)node.bytes, node.data);

@@ -107,7 +107,7 @@ Test(cmd_node_cluster_straw, a_missing_node_makes_the_status_partial_and_is_name
     play_run(&play, "-s $S -o json cluster status");
     cr_assert_eq(play.code, EXIT_PARTIAL);
     cr_assert_str_eq(play.err, "weftctl: PARTIAL: hay did not answer; see `weftctl node ls`, then "
-                               "run again\n");
+                               "run again\nweftctl: PARTIAL: hay: suspect\n");
     cJSON *document = cJSON_Parse(play.out);
     cr_assert_eq(cJSON_GetObjectItem(document, "members")->valueint, 2);
     cr_assert(cJSON_IsFalse(cJSON_GetObjectItem(document, "converged")));
