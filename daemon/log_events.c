@@ -27,6 +27,8 @@ static const struct notice_form forms[] = {
         .level = LOGGER_LEVEL_##level_, .event = (event_), .hint = (hint_), NOTICES_##name},
 #define NOTICES_JOINED .texts = {"via"}, .values = {"members", "took_ms"}
 #define NOTICES_ALONE .values = {"seeds"}
+#define NOTICES_SEED_FAILED .texts = {"seed", "address", "why"}
+#define NOTICES_SEED_MISSING NOTICES_SEED_FAILED
 #define NOTICES_STILL_ALONE .values = {"seeds"}
 #define NOTICES_SYNCED .values = {"handlers", "sessions", "topics", "took_ms"}
 #define NOTICES_FEW_MEMBERS .values = {"alive", "expect"}

@@ -112,7 +112,16 @@ static inline const char *mesh_denial_text(uint64_t denial)
     /* values: seeds; first time */                                                                \
     X(ALONE, info, "alone", "seeds",                                                               \
       "No seed is set, or none has responded yet.",                                                \
-      "no other node found yet; normal for the first node, otherwise set or check seeds")          \
+      "no other node found yet; to join an existing cluster, set seeds or correct those that "     \
+      "seed-failed names")                                                                         \
+    /* texts: seed (the daemon fills it in), address, why; values: its number */                   \
+    X(SEED_FAILED, warn, "seed-failed", "seed address why",                                        \
+      "A seed leads to no member, and this node is alone. Logged before `ready`, once for each "   \
+      "reason and for up to 16 addresses of a name.",                                              \
+      "check the seed's host and gossip port (default 7311), unless that node is yet to start")    \
+    /* the same */                                                                                 \
+    X(SEED_MISSING, info, "seed-failed", "seed address why",                                       \
+      "A seed leads to no member, but this node has found others.", "")                            \
     /* values: seeds; every 30 s while seeds are set */                                            \
     X(STILL_ALONE, warn, "alone", "seeds",                                                         \
       "No seed responds. The node keeps retrying and repeats this line every 30 s.",               \

@@ -4,6 +4,7 @@
 #define WEFT_MESH_STATS_H
 
 #include "mesh/counters.h"
+#include "proto/client.h"
 #include "proto/gossip.h"
 #include "proto/span.h"
 
@@ -70,12 +71,13 @@ struct path_stats {
 
 struct mesh_stats {
     enum mesh_stage stage;
-    const char *obstacle;              /* see lifecycle_obstacle */
-    bool lacks_members;                /* writes are refused: see mesh_lacks_members */
-    bool is_disk_failing;              /* writes are refused: see disk_sync_is_failing */
-    uint32_t expect;                   /* members that must be alive before the node is ready */
-    uint32_t members[MEMBER_LEFT + 1]; /* by enum member_state */
-    uint32_t sessions;                 /* on this node, also disconnected ones */
+    const char *obstacle;                /* see lifecycle_obstacle */
+    char blocked_by[NAME_BYTES_MAX + 1]; /* see lifecycle_blocking_member; empty: none */
+    bool lacks_members;                  /* writes are refused: see mesh_lacks_members */
+    bool is_disk_failing;                /* writes are refused: see disk_sync_is_failing */
+    uint32_t expect;                     /* members that must be alive before the node is ready */
+    uint32_t members[MEMBER_LEFT + 1];   /* by enum member_state */
+    uint32_t sessions;                   /* on this node, also disconnected ones */
     uint32_t directory_sessions, directory_handlers; /* in the whole mesh, as this node knows it */
     uint32_t rooms; /* occupied in the mesh, or watched on this node */
     uint32_t topics;

@@ -53,7 +53,7 @@ void systemd_on_notice(struct systemd *systemd, const struct mesh_notice *notice
 
 void systemd_report_startup(struct systemd *systemd, const struct mesh_stats *stats)
 {
-    char text[192];
+    char text[256];
     const char *path = getenv("NOTIFY_SOCKET");
     if (path == NULL || ++systemd->waited_s <= QUIET_S)
         return;
@@ -64,6 +64,9 @@ void systemd_report_startup(struct systemd *systemd, const struct mesh_stats *st
         snprintf(text, sizeof(text), "%sSTATUS=Not ready: %s", extend, stats->obstacle);
     else if (stats->stage <= MESH_JOINING)
         snprintf(text, sizeof(text), "%sSTATUS=Joining the cluster", extend);
+    else if (stats->stage == MESH_SYNCING && stats->blocked_by[0] != '\0')
+        snprintf(text, sizeof(text), "%sSTATUS=Not ready: cannot reach the member %s", extend,
+                 stats->blocked_by);
     else if (stats->stage == MESH_SYNCING || alive >= stats->expect)
         snprintf(text, sizeof(text),
                  "%sSTATUS=Synchronizing: %" PRIu32 " topics and %" PRIu32 " sessions so far",

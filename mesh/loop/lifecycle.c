@@ -30,21 +30,29 @@ static void log_synced(struct mesh *mesh)
     outbox_notice(mesh->context.outbox, NOTICE_SYNCED, values, NULL);
 }
 
+const struct member *lifecycle_blocking_member(const struct mesh *mesh)
+{
+    const struct member *member = NULL;
+    if (mesh->stage != MESH_SYNCING && mesh->stage != MESH_EXPECTING)
+        return NULL;
+    do
+        member = membership_next(mesh->membership, member);
+    while (member != NULL && !member->is_link_failed);
+    return member;
+}
+
 /* Repeats a warning while a failed link holds up the synchronization. */
 static void warn_blocked_sync(struct mesh *mesh)
 {
-    const struct member *member = NULL;
     if (mesh->context.now_ns < mesh->slow_next_ns)
         return;
     mesh->slow_next_ns = mesh->context.now_ns + FEW_FIRST_NS;
-    while ((member = membership_next(mesh->membership, member)) != NULL) {
-        if (!member->is_link_failed)
-            continue;
-        const struct span texts[3] = {span_text(member->name), span_text(member->forward_address)};
-        outbox_notice(mesh->context.outbox, NOTICE_SYNC_BLOCKED, NULL, texts);
-        mesh->slow_next_ns = mesh->context.now_ns + FEW_INTERVAL_NS;
+    const struct member *member = lifecycle_blocking_member(mesh);
+    if (member == NULL)
         return;
-    }
+    const struct span texts[3] = {span_text(member->name), span_text(member->forward_address)};
+    outbox_notice(mesh->context.outbox, NOTICE_SYNC_BLOCKED, NULL, texts);
+    mesh->slow_next_ns = mesh->context.now_ns + FEW_INTERVAL_NS;
 }
 
 /* Returns whether a node with persisted topics has waited long enough for members that may have
@@ -65,7 +73,9 @@ static void warn_if_incomplete(struct mesh *mesh, uint32_t alive)
         why = "members were lost before all their topics had arrived";
     else if (alive < mesh->context.config->expect && has_waited(mesh))
         why = "topics.wait has passed with fewer members than expect";
-    else if (alive > 1 && seed[0] != '\0' && !topics_has_met_serving_member(mesh->topics) &&
+    else if (alive > 1 && mesh->context.config->seeds > 0 &&
+             !membership_has_found_seeds(mesh->membership) &&
+             !topics_has_met_serving_member(mesh->topics) &&
              mesh->joined_ns - mesh->started_ns >= SEEDS_AWAITED_NS)
         why = "it has met only starting nodes, and not all seeds have responded";
     if (why == NULL)
@@ -74,19 +84,46 @@ static void warn_if_incomplete(struct mesh *mesh, uint32_t alive)
     outbox_notice(mesh->context.outbox, NOTICE_INCOMPLETE, NULL, texts);
 }
 
-/* Repeats a warning while the node waits for members. */
-static void warn_few_members(struct mesh *mesh, uint32_t alive)
+/* Returns the address of a seed whose refusal keeps this node unready, or NULL. Refusals no longer
+ * count once it has found a cluster that serves. */
+static const char *refusing_seed(const struct mesh *mesh)
 {
-    const uint64_t values[4] = {alive, mesh->context.config->expect};
-    const char *seed = membership_refusing_seed(mesh->membership);
-    const char *why = lifecycle_obstacle(mesh);
+    if (membership_alive(mesh->membership) > 1 && topics_has_met_serving_member(mesh->topics))
+        return NULL;
+    return membership_refusing_seed(mesh->membership);
+}
+
+/* Logs what the node is waiting for: the end of an obstacle, or more members. */
+static void log_waiting(struct mesh *mesh)
+{
+    const uint64_t values[4] = {membership_alive(mesh->membership), mesh->context.config->expect};
+    const char *seed = refusing_seed(mesh), *why = lifecycle_obstacle(mesh);
+    const struct span texts[3] = {span_text(why != NULL ? why : ""),
+                                  span_text(seed != NULL ? seed : "")};
+    membership_log_failed_seeds(mesh->membership);
+    outbox_notice(mesh->context.outbox, why != NULL ? NOTICE_UNREADY : NOTICE_FEW_MEMBERS, values,
+                  texts);
+}
+
+/* Repeats a warning while the node waits for members. */
+static void warn_few_members(struct mesh *mesh)
+{
     if (mesh->context.now_ns < mesh->few_next_ns)
         return;
     mesh->few_next_ns = mesh->context.now_ns + FEW_INTERVAL_NS;
-    const struct span texts[3] = {span_text(why != NULL ? why : ""),
-                                  span_text(seed != NULL ? seed : "")};
-    outbox_notice(mesh->context.outbox, why != NULL ? NOTICE_UNREADY : NOTICE_FEW_MEMBERS, values,
-                  texts);
+    log_waiting(mesh);
+}
+
+/* Repeats a warning while a seed keeps answering but refuses the node, as one does that cannot
+ * connect back. Such a node never gets beyond JOINING. */
+static void warn_refused_join(struct mesh *mesh)
+{
+    uint64_t now_ns = mesh->context.now_ns;
+    if (now_ns - mesh->started_ns < FEW_FIRST_NS || now_ns < mesh->slow_next_ns ||
+        refusing_seed(mesh) == NULL)
+        return;
+    mesh->slow_next_ns = now_ns + FEW_INTERVAL_NS;
+    log_waiting(mesh);
 }
 
 /* Returns whether this node has restarted with its sessions, and completes a majority that is
@@ -114,7 +151,7 @@ const char *lifecycle_obstacle(const struct mesh *mesh)
         return "stepped out: links to most members are broken";
     if (mesh->context.withdrawal == WITHDRAWAL_RETURNING)
         return "stepped out: rejoining";
-    if (mesh->stage < MESH_READY && membership_refusing_seed(mesh->membership) != NULL)
+    if (mesh->stage < MESH_READY && refusing_seed(mesh) != NULL)
         return "refused by a seed";
     bool is_strict = mesh->stage == MESH_EXPECTING && config->expects_strictly &&
                      has_waited(mesh) && membership_alive(mesh->membership) < config->expect;
@@ -167,13 +204,13 @@ static void open_if_complete(struct mesh *mesh)
     if ((alive < mesh->context.config->expect && !has_waited(mesh) &&
          !completes_majority(mesh, alive)) ||
         lifecycle_obstacle(mesh) != NULL) {
-        warn_few_members(mesh, alive);
+        warn_few_members(mesh);
     } else if (emitter_is_synced(mesh->services->emitter) && topics_open(mesh->topics) &&
                durable_open(mesh->services->durable, topics_restore_was_outdated(mesh->topics))) {
         mesh->stage = MESH_READY;
         sessions_set_ready(mesh->sessions, true);
-        membership_set_ready(mesh->membership);
         warn_if_incomplete(mesh, alive);
+        membership_set_ready(mesh->membership);
         outbox_notice(mesh->context.outbox, NOTICE_READY, NULL, NULL);
     }
 }
@@ -188,6 +225,8 @@ void lifecycle_ready_update(struct mesh *mesh)
         mesh->slow_next_ns = mesh->context.now_ns + FEW_FIRST_NS;
         shared_config_members_start(mesh->shared);
     }
+    if (mesh->stage == MESH_JOINING)
+        warn_refused_join(mesh);
     if (mesh->stage == MESH_SYNCING || mesh->stage == MESH_EXPECTING)
         update_sync_stage(mesh);
     if (mesh->stage == MESH_EXPECTING)

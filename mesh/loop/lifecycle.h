@@ -4,6 +4,7 @@
 
 #include "mesh/node/context.h"
 
+struct member;
 struct mesh;
 
 /* Advances the node through its stages up to MESH_READY, and logs each:
@@ -17,6 +18,9 @@ void lifecycle_ready_update(struct mesh *mesh);
  * a load balancer would prefer it, and its clients would find neither their sessions nor each
  * other. */
 const char *lifecycle_obstacle(const struct mesh *mesh);
+
+/* Returns a member whose failed link keeps a starting node from synchronizing, or NULL. */
+const struct member *lifecycle_blocking_member(const struct mesh *mesh);
 
 /* Returns whether clients' frames wait in the backlog, because the node has no seeds and is about
  * to become ready. It may be the only node, so its clients could not try another one. */

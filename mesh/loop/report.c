@@ -374,6 +374,9 @@ void report_stats(struct mesh *mesh, struct mesh_stats *stats)
         .requests = context->requests,
         .member_rows = encode_member_rows(mesh),
     };
+    const struct member *blocking = lifecycle_blocking_member(mesh);
+    if (blocking != NULL)
+        memcpy(stats->blocked_by, blocking->name, strlen(blocking->name));
     for (int state = MEMBER_ALIVE; state <= MEMBER_LEFT; state++)
         stats->members[state] = membership_in_state(mesh->membership, (enum member_state)state);
     for (uint32_t i = 0; i < mesh->services->lost_nodes.count; i++) {

@@ -70,7 +70,7 @@ void gossip_send_plain(struct membership *membership, uint32_t slot, enum kind k
     if (link == NULL || context_has_withdrawn(membership->context))
         return;
     struct gossip_swim swim = *fields;
-    swim.is_starting = !membership->seed_wait.is_established;
+    swim.is_starting = seed_wait_is_starting(membership);
     swim.lineage = membership->join.peers.lineage;
     const struct outgoing message = {
         .kind = (uint8_t)kind,

@@ -26,6 +26,7 @@
 #include "mesh/membership/membership.h"
 #include "mesh/membership/probe.h"
 #include "mesh/membership/roll_call.h"
+#include "mesh/membership/seed_report.h"
 #include "mesh/membership/seed_wait.h"
 #include "mesh/membership/suspicion.h"
 #include "mesh/node/admission.h"
@@ -74,6 +75,7 @@ struct membership {
     struct join_in join_in;
     struct seeds seeds;
     struct seed_wait seed_wait;
+    struct seed_report seed_report;
     struct join join;
     struct refusal refusal;
     struct log_limiter log_limiter;

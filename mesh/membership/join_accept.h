@@ -52,8 +52,9 @@ enum { JOIN_IN_MAX = 4096 };
 struct joiner {
     uint64_t instance, incarnation;
     uint64_t correlation;
-    uint64_t ends_ns;
-    uint32_t slot; /* its descriptor; holds a reference */
+    uint64_t ends_ns; /* of the current step of dialing it */
+    uint32_t steps;   /* that have ended */
+    uint32_t slot;    /* its descriptor; holds a reference */
     uint32_t link, connection;
     uint32_t members;
     bool awaits_forward; /* its forward port is being tested */

@@ -179,8 +179,12 @@ const char *membership_verdict_name(enum verdict_event event);
 bool membership_awaits_seeds(const struct membership *membership);
 bool membership_has_found_seeds(const struct membership *membership);
 
-/* Returns the address of one seed that has not responded; empty if none is known. */
+/* Returns the address of a seed that leads to no member; empty if none is known, or once the node
+ * is ready. */
 const char *membership_silent_seed(const struct membership *membership);
+
+/* Logs the seeds that lead to no member, each once per reason; see seed_report.h. */
+void membership_log_failed_seeds(struct membership *membership);
 
 /* Returns the address of a seed that has refused this node since it last gained a member; NULL:
  * none. */
@@ -189,7 +193,8 @@ const char *membership_refusing_seed(const struct membership *membership);
 /* Returns whether another node has just refused this one because it cannot connect back. */
 bool membership_is_being_refused(const struct membership *membership);
 
-/* Records that this node serves clients, so that joiners need not wait for other seeds. */
+/* Records that this node serves clients, so that joiners need not wait for other seeds. Logs the
+ * seeds that have failed. */
 void membership_set_ready(struct membership *membership);
 
 uint32_t membership_alive(const struct membership *membership); /* or suspect; with this node */

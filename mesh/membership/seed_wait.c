@@ -3,8 +3,9 @@
 
 #include "mesh/membership/internal.h"
 
-static bool has_live_member_at(const struct members *members, struct span address)
+bool seed_wait_has_member_at(const struct membership *membership, struct span address)
 {
+    const struct members *members = &membership->members;
     for (uint32_t slot = members_next(members, MEMBER_NONE); slot != MEMBER_NONE;
          slot = members_next(members, slot)) {
         if (members_is_live(members, slot) &&
@@ -24,7 +25,7 @@ void seed_wait_update(struct membership *membership)
             return;
     }
     for (uint32_t i = 0; i < peers->count; i++) {
-        if (!has_live_member_at(&membership->members, peers->addresses[i]))
+        if (!seed_wait_has_member_at(membership, peers->addresses[i]))
             return;
     }
     membership->seed_wait.has_found_all = true;
@@ -61,19 +62,29 @@ void seed_wait_refused(struct membership *membership, const char address[ADDRESS
 const char *seed_wait_refusing(const struct membership *membership)
 {
     const struct seed_wait *wait = &membership->seed_wait;
+    uint64_t now_ns = membership->context->now_ns;
     uint32_t live = members_live(&membership->members), refusers = 0;
-    if (membership->context->now_ns < wait->refused_until_ns)
+    uint32_t expect = membership->context->config->expect;
+    if (now_ns < wait->refused_until_ns)
         return wait->refusing;
-    if (live == 1 || live >= membership->context->config->expect)
+    if (live == 1)
         return NULL;
-    for (uint32_t i = 0; i < SEED_WAIT_REFUSERS_MAX; i++) {
+    /* The default of `expect` is met by any group, so only a higher value decides a tie. */
+    uint32_t refusers_min = expect > 1 && live >= expect ? live + 1 : live;
+    for (uint32_t i = 0; i < SEED_WAIT_REFUSERS_MAX && wait->refusers[i].address[0] != '\0'; i++) {
         const struct refusing_seed *seed = &wait->refusers[i];
-        if (seed->has_repeated &&
-            !has_live_member_at(&membership->members, span_text(seed->address)) &&
-            ++refusers == live)
+        if ((seed->has_repeated || now_ns - seed->first_ns < REPEATED_MAX_MS * MS_NS) &&
+            !seed_wait_has_member_at(membership, span_text(seed->address)) &&
+            ++refusers == refusers_min)
             return seed->address;
     }
     return NULL;
+}
+
+bool seed_wait_is_starting(const struct membership *membership)
+{
+    const struct seed_wait *wait = &membership->seed_wait;
+    return !wait->is_established || (!wait->is_ready && seed_wait_refusing(membership) != NULL);
 }
 
 enum {

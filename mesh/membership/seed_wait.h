@@ -7,7 +7,8 @@
  *
  * A seed that refuses the node proves that a cluster exists, so no timeout ends that wait. Nodes
  * that are refused may also find each other. They go on only if they outnumber the refusing seeds,
- * or if they are all that `expect` asks for.
+ * because one seed with a wrong key must not stop a new cluster. If the numbers are equal, they go
+ * on if `expect` is set and asks for no more.
  * Memory: fixed size, in struct membership. */
 #ifndef WEFT_MESH_MEMBERSHIP_SEED_WAIT_H
 #define WEFT_MESH_MEMBERSHIP_SEED_WAIT_H
@@ -20,8 +21,7 @@ struct membership;
 enum { SEED_WAIT_REFUSERS_MAX = 8 }; /* more than the usual number of seeds */
 
 struct seed_wait {
-    char silent[ADDRESS_BYTES_MAX + 1];   /* the last address of a seed that was no member */
-    char refusing[ADDRESS_BYTES_MAX + 1]; /* the last one that has refused this node */
+    char refusing[ADDRESS_BYTES_MAX + 1]; /* the last seed that has refused this node */
     uint64_t refused_until_ns;
     struct refusing_seed {
         char address[ADDRESS_BYTES_MAX + 1]; /* empty: unused */
@@ -32,6 +32,9 @@ struct seed_wait {
     bool has_found_all; /* all seeds and remembered peers have been members at one time */
 };
 
+/* Returns whether a live member advertises this gossip address. O(members). */
+bool seed_wait_has_member_at(const struct membership *membership, struct span address);
+
 /* Updates has_found_all. Call it after a lookup, and when a member has joined. */
 void seed_wait_update(struct membership *membership);
 
@@ -40,6 +43,10 @@ void seed_wait_refused(struct membership *membership, const char address[ADDRESS
 
 /* Returns the address of a seed whose refusal keeps this node unready, or NULL. */
 const char *seed_wait_refusing(const struct membership *membership);
+
+/* Returns whether nodes that meet this one must go on waiting for their seeds. That includes a
+ * refused node, or a second one with the same mistake would be ready before its own refusals. */
+bool seed_wait_is_starting(const struct membership *membership);
 
 static inline void seed_wait_establish(struct seed_wait *wait)
 {

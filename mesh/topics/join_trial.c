@@ -11,6 +11,8 @@ enum {
     GROWTH_MS = 50,       /* in that pause, writes that exceed the link by a tenth cause this */
     DELAY_MS_MAX = 2000,  /* a forwarded write must have time to begin */
     ROUND_MS_MAX = 10000, /* then a request may have been lost */
+    SAMPLE_MS_MIN = 100,  /* a shorter burst may have come out of a buffer */
+    LULL_MS = 5000,       /* a longer pause lowers the rates that the members report (rate.h) */
 };
 
 /* The trial advances after every input, so its timer only has to cause one. */
@@ -57,14 +59,33 @@ void join_trial_head_received(struct topics *topics, struct log_writer *member,
         member->trial_head = head;
 }
 
-/* Returns whether the round was as quick as the one before. */
-static bool end_round(struct topics *topics, bool has_reached_heads)
+/* Measures the rate at which entries have arrived since the last call. */
+static void sample_receive_rate(struct topics *topics)
 {
     struct join_trial *trial = &topics->trial;
-    uint64_t took_ns = topics->context->now_ns - trial->began_ns;
+    uint64_t ms = (topics->context->now_ns - trial->sampled_ns) / MS_NS;
+    uint64_t bytes = topics->log.received.total - trial->sampled;
+    uint64_t rate = bytes * 1000 / (ms > SAMPLE_MS_MIN ? ms : SAMPLE_MS_MIN);
+    if (trial->sampled_ns != 0 && rate > trial->receive_rate_max)
+        trial->receive_rate_max = rate;
+    trial->sampled_ns = topics->context->now_ns;
+    trial->sampled += bytes;
+}
+
+/* Returns whether the node has passed. Rounds are also quick during a lull in the writes, so they
+ * count only if the link has carried about the members' rate, or once they outlast a lull. */
+static bool end_round(struct topics *topics, bool has_reached_heads, uint64_t write_rate)
+{
+    struct join_trial *trial = &topics->trial;
+    uint64_t now_ns = topics->context->now_ns, took_ns = now_ns - trial->began_ns;
     uint64_t snapshots = topics->context->counters[COUNTER_log_snapshots_in];
-    if (has_reached_heads && took_ns < trial->allowed_ns && took_ns < DELAY_MS_MAX * MS_NS &&
-        snapshots == trial->snapshots)
+    bool is_quick = has_reached_heads && took_ns < trial->allowed_ns &&
+                    took_ns < DELAY_MS_MAX * MS_NS && snapshots == trial->snapshots;
+    sample_receive_rate(topics);
+    if (!is_quick || trial->quick_since_ns == 0)
+        trial->quick_since_ns = is_quick ? trial->began_ns : 0;
+    if (is_quick && (trial->receive_rate_max >= write_rate - write_rate / 10 ||
+                     now_ns - trial->quick_since_ns >= LULL_MS * MS_NS))
         return true;
     trial->correlation = 0;
     trial->snapshots = snapshots;
@@ -106,7 +127,7 @@ static bool run_trial(struct topics *topics)
     if (write_rate < BUSY_BYTES_PER_S)
         return true;
     if (topics->trial.correlation != 0)
-        return (has_reached_heads || is_due) && end_round(topics, has_reached_heads);
+        return (has_reached_heads || is_due) && end_round(topics, has_reached_heads, write_rate);
     if (is_due)
         begin_round(topics);
     return false;
@@ -116,6 +137,8 @@ void join_trial_advance(struct topics *topics)
 {
     if (context_has_stepped_out(topics->context))
         return; /* without members, it would seem to have all logs */
+    if (topics->has_joined && topics->trial.sampled_ns == 0)
+        sample_receive_rate(topics); /* the first sample covers the initial transfer */
     if (!topics->has_joined || !replica_set_are_synced(&topics->replicas) ||
         preload_orphans(topics) || !run_trial(topics))
         return;

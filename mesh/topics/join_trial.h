@@ -2,8 +2,8 @@
  *
  * A snapshot omits overwritten values, so it can end even over such a link. The node would then
  * fall behind again, and writes to its paths would fail on all nodes. If the members write much, a
- * joiner therefore measures twice how long it takes to reach their heads, and serves only if that
- * time has not grown. */
+ * joiner therefore measures repeatedly how long it takes to reach their heads, and serves only if
+ * that time does not grow while they write. */
 #ifndef WEFT_MESH_TOPICS_JOIN_TRIAL_H
 #define WEFT_MESH_TOPICS_JOIN_TRIAL_H
 

@@ -2,12 +2,14 @@
 their old files remove nothing that is newer."""
 
 import asyncio
+import os
 import signal
+import socket
 import types
 
 import _partitions
 from _machines import Machines, api, host_of, metrics
-from _mesh import check, run_tests, wait_until
+from _mesh import LIMIT_S, check, run_tests, wait_until
 from _python import weft
 
 TOPICS = 5000
@@ -86,8 +88,14 @@ def a_joiner_names_the_member_that_it_cannot_reach(mesh):
     first = machines.start(0)
     second = machines.start(1, seeds=[first.host])
     _partitions.cut([second], [types.SimpleNamespace(host=host_of(2))])
-    new = machines.spawn(2, "gossip.suspicion_factor=20", seeds=[first.host])
-    new.wait_log(" warn sync-blocked name=n1 ", limit_s=60)
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
+        systemd.bind(path := f"{mesh.folder}/notify")
+        systemd.settimeout(LIMIT_S)
+        new = machines.spawn(2, "gossip.suspicion_factor=20", seeds=[first.host],
+                             env=dict(os.environ, NOTIFY_SOCKET=path))
+        new.wait_log(" warn sync-blocked name=n1 ", limit_s=60)
+        wait_until(lambda: b"STATUS=Not ready: cannot reach the member n1" in systemd.recv(1000),
+                   "systemd shows the cause")
     _partitions.heal()
     mesh.wait_ready(new)
 

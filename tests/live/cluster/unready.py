@@ -91,6 +91,37 @@ def a_seed_that_cannot_connect_back_is_named_at_once(mesh):
     b = _web.start(mesh, "b", "--advertise", "127.0.0.2", seeds=[a])  # it listens on 127.0.0.1
     b.wait_log(" warn refused by=")
     wait_until(lambda: _web.ask(b, "/readyz") == REFUSED, "/readyz names the refusal")
+    wait_unready(b, REFUSED)
+
+
+def refused_nodes_form_no_cluster_of_their_own(mesh):
+    a = mesh.start("a")
+    b = mesh.start("b", seeds=[a])
+    mesh.wait_agreed(a, b)
+    with socket.create_server(("127.0.0.1", 0)) as deaf:  # or a refusal by all would stop a node
+        seeds = [a, b, f"127.0.0.1:{deaf.getsockname()[1]}"]
+        c = _web.start(mesh, "c", "--set", "cluster=typo", seeds=seeds)
+        c.wait_log(" alone ")
+        d = _web.start(mesh, "d", "--set", "cluster=typo", seeds=[*seeds, c])
+        d.wait_log(" name=c state=alive")
+        for node in (d, c):
+            wait_unready(node, REFUSED)
+
+
+def failed_seeds_are_named_before_the_node_is_ready(mesh):
+    a = mesh.start("a")
+    mesh.wait_ready(a)
+    with socket.socket() as unused:
+        unused.bind(("127.0.0.1", 0))
+        closed, forward = f"127.0.0.1:{unused.getsockname()[1]}", f"127.0.0.1:{a.port('forward')}"
+        lone = mesh.start("lone", seeds=[closed, forward])
+        b = mesh.start("b", seeds=[closed, a])
+        mesh.wait_ready(lone, b)
+    log = lone.log().partition(" info ready")[0]
+    for seed, why in (closed, "connection refused"), (forward, "it accepts connections but"):
+        check(f' warn seed-failed seed={seed} address={seed} why="{why}' in log, log)
+    log = b.log().partition(" info ready")[0]
+    check(f" info seed-failed seed={closed} " in log and log.count("seed-failed seed=") == 1, log)
 
 
 def a_joiner_with_a_closed_forward_port_holds_up_no_other_node(mesh):
@@ -153,5 +184,7 @@ run_tests([a_strict_node_serves_alone_only_with_data,
            a_seed_that_hangs_up_is_a_refusal_only_if_it_requires_keys,
            a_seed_that_cannot_connect_back_is_named_at_once,
            a_joiner_with_a_closed_forward_port_holds_up_no_other_node,
+           refused_nodes_form_no_cluster_of_their_own,
+           failed_seeds_are_named_before_the_node_is_ready,
            # These come last, because Keys sets WEFT_KEY.
            every_kind_of_refusal_keeps_a_node_unready, a_frozen_seed_is_no_refusal])

@@ -54,8 +54,9 @@ Test(log_events, lines_are_those_of_the_manual)
     struct mesh_notice ready = {.code = NOTICE_READY};
     cr_assert_str_eq(logged(&ready), "info ready\n");
     struct mesh_notice alone = {.code = NOTICE_ALONE, .values = {2}};
-    cr_assert_str_eq(logged(&alone), "info alone seeds=2 hint=\"no other node found yet; normal "
-                                     "for the first node, otherwise set or check seeds\"\n");
+    cr_assert_str_eq(logged(&alone), "info alone seeds=2 hint=\"no other node found yet; to join "
+                                     "an existing cluster, set seeds or correct those that "
+                                     "seed-failed names\"\n");
     struct mesh_notice member = {
         .code = NOTICE_MEMBER,
         .values = {0x6731a0c19e02b7d4, 1},

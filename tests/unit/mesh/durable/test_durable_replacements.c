@@ -64,3 +64,19 @@ Test(replacements, a_joiner_that_loses_the_cluster_midway_waits_and_warns)
     cluster_wait_ms(10000);
     cr_assert(cluster_heard(1, NOTICE_INCOMPLETE) && cluster_heard(1, NOTICE_READY));
 }
+
+Test(replacements, a_joiner_that_loses_the_cluster_before_any_data_waits_and_warns)
+{
+    devices_start(1);
+    pubsub_fill("prices", "now", 10);
+    cluster_hold(0, 1, CHANNEL_FORWARD);
+    cluster_launch(1);
+    cluster_wait_ms(500);
+    cr_assert(cluster_heard(1, NOTICE_JOINED));
+    cluster_crash(0);
+    cluster_drop_held();
+    cluster_wait_ms(8000);
+    cr_assert_not(cluster_heard(1, NOTICE_READY));
+    cluster_wait_ms(15000);
+    cr_assert(cluster_heard(1, NOTICE_INCOMPLETE) && cluster_heard(1, NOTICE_READY));
+}

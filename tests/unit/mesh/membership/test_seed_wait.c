@@ -9,7 +9,8 @@ static const char seed[ADDRESS_BYTES_MAX + 1] = "10.0.0.1:7311";
 /* Two members are refused by that many seeds, in that many rounds. */
 static bool is_pair_refused(uint32_t expect, uint32_t seeds, uint32_t rounds)
 {
-    static const char others[][ADDRESS_BYTES_MAX + 1] = {"10.9.0.1:7311", "10.9.0.2:7311"};
+    static const char others[][ADDRESS_BYTES_MAX + 1] = {"10.9.0.1:7311", "10.9.0.2:7311",
+                                                         "10.9.0.3:7311"};
     struct world *world = world_new(2, 1);
     world->nodes[1].config.expect = expect;
     world_start_all(world);
@@ -30,6 +31,27 @@ Test(seed_wait, refused_nodes_do_not_end_their_wait_by_joining_each_other)
     cr_assert_not(is_pair_refused(3, 2, 1), "the seeds may have stopped during a handshake");
     cr_assert_not(is_pair_refused(3, 1, 2), "a single seed with a wrong key stops no cluster");
     cr_assert_not(is_pair_refused(2, 2, 2), "all expected members are here");
+    cr_assert(is_pair_refused(1, 2, 2), "the default of expect says nothing about the size");
+    cr_assert(is_pair_refused(2, 3, 2), "the cluster that refuses them is the larger one");
+    cr_assert_not(is_pair_refused(1, 1, 2));
+}
+
+Test(seed_wait, a_refused_node_does_not_end_the_wait_of_a_later_one)
+{
+    static const char refusers[][ADDRESS_BYTES_MAX + 1] = {"10.9.0.1:7311", "10.9.0.2:7311"};
+    struct world *world = world_new(3, 1);
+    world_seed(world, 2, (const uint32_t[]){0, 1}, 2);
+    world_start(world, 1);
+    for (int round = 0; round < 2; round++) {
+        seed_wait_refused(world->nodes[1].membership, refusers[0]);
+        seed_wait_refused(world->nodes[1].membership, refusers[1]);
+        world_run_ms(world, 3000);
+    }
+    world_start(world, 2);
+    cr_assert(world_run_until(world, world_agrees, 1000));
+    world_run_ms(world, 1000);
+    cr_assert(membership_awaits_seeds(world->nodes[2].membership));
+    world_destroy(&world);
 }
 
 Test(seed_wait, a_refusal_lasts_only_if_a_later_attempt_repeats_it)

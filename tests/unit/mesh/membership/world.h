@@ -41,7 +41,7 @@ struct world_node {
     uint64_t asleep_until_ns;
     struct world_told *told;
     uint32_t told_count, told_capacity;
-    uint32_t notices[64]; /* how often, by enum mesh_notice_code */
+    uint32_t notices[256]; /* how often, by enum mesh_notice_code */
     char last_refusal[1100];
     uint64_t gossip_bytes, gossip_frames;
     uint32_t bad_messages;

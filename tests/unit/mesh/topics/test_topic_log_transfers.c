@@ -229,6 +229,18 @@ Test(transfers, a_joiner_serves_only_once_its_delay_stops_growing)
     finish_join(SIZE_MAX);
 }
 
+Test(transfers, a_lull_in_the_writes_does_not_end_the_trial_of_a_slow_link)
+{
+    fill(1, A, 1, VALUE_BYTES);
+    for (int i = 0; i < 200; i++) /* more than the log holds, so the joiner gets one value */
+        write_at(A, 0, 0, VALUE_BYTES);
+    begin_join();
+    for (int ms = 0; ms < 3 * SECOND; ms += 10)
+        round_trip(10);
+    cr_assert(!is_serving());
+    finish_join(SIZE_MAX);
+}
+
 Test(transfers, a_takeover_does_not_wait_for_a_joiner_that_is_loading)
 {
     fill(1, A, 200, VALUE_BYTES);
