@@ -44,6 +44,13 @@ static bool address_parse_bracket(const char *text, struct address *address)
     return end[1] == '\0' || (end[1] == ':' && address_set_port(end + 2, &address->port));
 }
 
+const char *address_skip_scheme(const char *text)
+{
+    static const char scheme[] = "tcp://";
+    size_t bytes = strlen(scheme);
+    return strncasecmp(text, scheme, bytes) == 0 && text[bytes] != '\0' ? text + bytes : text;
+}
+
 bool address_parse_bare_port(const char *text, struct address *address)
 {
     struct address read = {.port = 0};
@@ -88,6 +95,17 @@ bool address_is_v6(const char *host)
 {
     struct in6_addr v6;
     return inet_pton(AF_INET6, host, &v6) == 1;
+}
+
+static bool needs_v6(const char *host)
+{
+    struct in6_addr v6;
+    return inet_pton(AF_INET6, host, &v6) == 1 && !IN6_IS_ADDR_V4MAPPED(&v6);
+}
+
+bool address_accepts_family(const char *listening, const char *host)
+{
+    return strcmp(listening, "::") == 0 || needs_v6(listening) == needs_v6(host);
 }
 
 bool address_is_numeric(const char *host)

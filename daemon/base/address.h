@@ -27,6 +27,9 @@ union socket_address {
  * missing port is default_port. Returns false for other texts and for ports beyond 1 to 65535. */
 bool address_parse(const char *text, uint16_t default_port, struct address *address);
 
+/* Returns what follows tcp://, which ZeroMQ's users write before an address; else the text. */
+const char *address_skip_scheme(const char *text);
+
 /* Parses an IPv6 address followed by a port without brackets, such as ::1:7311. Most such strings
  * are also valid addresses by themselves, and address_parse reads them as that. */
 bool address_parse_bare_port(const char *text, struct address *address);
@@ -38,6 +41,10 @@ bool address_is_numeric(const char *host);
 bool address_is_loopback(const char *host); /* 127.0.0.0/8, ::1, localhost, *%lo; no other name */
 bool address_is_any(const char *host);      /* 0.0.0.0, ::, *: all interfaces */
 bool address_is_v6(const char *host);
+
+/* Returns whether a socket that is bound to `listening` accepts the address family of the numeric
+ * `host`. Only :: accepts both families. An IPv4-mapped address counts as IPv4. */
+bool address_accepts_family(const char *listening, const char *host);
 
 /* Converts a numeric address. Returns the size of the result; 0 if the host is a name. */
 socklen_t address_to_socket(const struct address *address, union socket_address *socket_address);

@@ -69,7 +69,8 @@ enum config_type {
       "Zone of this node. Requests prefer handlers in the caller's zone.")                         \
     X(HOST, "host", TEXT, host, 1, 253,                                                            \
       "Name or address to listen on, and the source address of links to other nodes. "             \
-      "`0.0.0.0` or `::` selects all interfaces. `HOST:PORT` also sets `port`.")                   \
+      "`0.0.0.0` selects all IPv4 addresses, and `::` those of both families. `HOST:PORT` also "   \
+      "sets `port`.")                                                                              \
     X(INSECURE, "insecure", SWITCH, insecure, 0, 1,                                                \
       "Allows listening on a non-loopback address without CURVE keys.")                            \
     X(TRUST_LOOPBACK, "trust_loopback", SWITCH, trusts_loopback, 0, 1,                             \
@@ -99,8 +100,9 @@ enum config_type {
       "Client port N. Gossip uses N+1 and forwarding N+2. 0 selects free ports.")                  \
     X(ADVERTISE, "advertise", TEXT, advertise, 0, 253,                                             \
       "Host announced to peers and clients. If empty, `host`, or the first external address "      \
-      "if that is all interfaces. With port mapping use `HOST:PORT`, where PORT, PORT+1 and "      \
-      "PORT+2 lead to the node's three ports.")                                                    \
+      "if that is all interfaces. A name stands for its first address of a family on which the "   \
+      "node listens. With port mapping use `HOST:PORT`, where PORT, PORT+1 and PORT+2 lead to "    \
+      "the node's three ports.")                                                                   \
     X(SEEDS, "seeds", LIST_OF, seeds, 0, 4095,                                                     \
       "Gossip addresses of up to 64 nodes, as `HOST[:7311]`. All addresses of a name are "         \
       "tried.")                                                                                    \

@@ -83,20 +83,42 @@ bool ports_await(const struct config *config)
 
 /* -- addresses -- */
 
+enum { PORTS_ADDRESSES_MAX = 32 }; /* of a machine's name */
+
+/* Resolves a host to its first address of a family that `listening` accepts. If it has none, the
+ * first one is taken, because a proxy may translate between the families. */
 static bool ports_make_numeric(const struct config *config, enum config_key key, const char *host,
-                               char numeric[ADDRESS_HOST_BYTES], struct config_error *error)
+                               const char *listening, char numeric[ADDRESS_HOST_BYTES],
+                               struct config_error *error)
 {
-    struct address name = {0}, found;
+    struct address name = {0}, found[PORTS_ADDRESSES_MAX];
     const char *reason = NULL;
     snprintf(name.host, sizeof(name.host), "%s", host);
     if (!address_is_numeric(host) && !address_is_any(host)) {
-        if (address_resolve(&name, &found, 1, &reason) == 0)
+        size_t count = address_resolve(&name, found, PORTS_ADDRESSES_MAX, &reason), at = 0;
+        if (count == 0)
             return config_fail_key(config, key, error, "%s '%.200s' does not resolve: %s",
                                    config_key_name(key), host, reason);
-        name = found;
+        while (at < count && !address_accepts_family(listening, found[at].host))
+            at++;
+        name = found[at < count ? at : 0];
     }
     memcpy(numeric, name.host, sizeof(name.host));
     return true;
+}
+
+/* Finds the address to advertise for a node that listens on all interfaces. */
+static void find_outside(struct config *config, const char *listening,
+                         char found[ADDRESS_HOST_BYTES])
+{
+    if (address_outside(listening, found) || address_outside("0.0.0.0", found))
+        return;
+    if (address_outside("::", found))
+        config_warn(config,
+                    "host %s accepts only IPv4, but this machine has only IPv6 addresses; set host "
+                    "to :: so that other machines can reach the node",
+                    listening);
+    snprintf(found, ADDRESS_HOST_BYTES, "127.0.0.1");
 }
 
 /* Debian gives a machine's own name the address 127.0.1.1. */
@@ -114,16 +136,22 @@ bool ports_resolve(struct ports *ports, struct config *config, struct config_err
     char host[ADDRESS_HOST_BYTES];
     struct address advertised = {.port = 0};
     *ports = (struct ports){0};
-    if (!ports_make_numeric(config, CONFIG_HOST, config->host, ports->listen.host, error))
+    if (!ports_make_numeric(config, CONFIG_HOST, config->host, "::", ports->listen.host, error))
         return false;
     bool is_advertised =
         address_parse(config->advertise, 0, &advertised) && config->advertise[0] != ':';
     if (!ports_make_numeric(config, CONFIG_ADVERTISE,
-                            is_advertised ? advertised.host : ports->listen.host, host, error))
+                            is_advertised ? advertised.host : ports->listen.host,
+                            ports->listen.host, host, error))
         return false;
     ports_warn(config, is_advertised ? advertised.host : config->host, host);
-    if (address_is_any(host) && !address_outside(ports->listen.host, host))
-        snprintf(host, sizeof(host), "127.0.0.1");
+    if (address_is_any(host))
+        find_outside(config, ports->listen.host, host);
+    else if (!address_accepts_family(ports->listen.host, host))
+        config_warn(config,
+                    "advertise is %.64s, but host %.64s does not listen on that address family; "
+                    "unless a proxy translates, set host to :: for both IPv4 and IPv6",
+                    host, ports->listen.host);
     ports->advertised_port = advertised.port;
     for (unsigned i = 0; i < PORTS; i++)
         snprintf(ports->advertised[port_channels[i]], ADDRESS_TEXT_BYTES, "%s", host);

@@ -23,7 +23,7 @@ struct ports {
 bool ports_await(const struct config *config);
 
 /* Resolves the host and the advertised host. Returns false if a name has no address. Warns if other
- * machines cannot reach the advertised name. */
+ * machines cannot reach the advertised address, or if the node does not listen on its family. */
 bool ports_resolve(struct ports *ports, struct config *config, struct config_error *error);
 
 /* Binds the routers to the ports N, N+1 and N+2; for port 0, to any three consecutive free ones.

@@ -177,12 +177,24 @@ spec:
         - name: weftd
           image: "weft:latest"
           imagePullPolicy: IfNotPresent
-          command: [weftd, -c, /etc/weft/weft.json]
+          command:
+            - sh
+            - -c
+            - |
+              case "$POD_IP" in *:*)
+                export WEFT_HOST="${WEFT_HOST:-::}"
+                export WEFT_WEB_HOST="${WEFT_WEB_HOST:-::}"
+              esac
+              exec weftd -c /etc/weft/weft.json
           env:
             - name: WEFT_NAME
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.name
+            - name: POD_IP
+              valueFrom:
+                fieldRef:
+                  fieldPath: status.podIP
             - name: WEFT_ADVERTISE
               valueFrom:
                 fieldRef:

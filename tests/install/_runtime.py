@@ -14,6 +14,7 @@ from _helm import BUILD
 from _mesh import check
 
 NETWORK, GATEWAY = "192.0.2.", "192.0.2.1"  # the test itself connects from the gateway
+NETWORK_V6 = "2001:db8::"
 MARK = "WEFT_CONTAINERS"  # holds the id of the process that has the namespace
 SETUP = ("mount -t tmpfs run /run && ip link set lo up && ip link add hosts type bridge && "
          f"ip addr add {GATEWAY}/24 dev hosts && ip link set hosts up")
@@ -39,17 +40,25 @@ class Runtime:
         self.mesh, self.folder = mesh, pathlib.Path(mesh.folder)
         self.names = self.folder / "hosts"
         self.names.touch()
+        self.network = NETWORK
+
+    def use_only_ipv6(self):
+        """Gives later hosts an IPv6 address instead. Returns False if the kernel has no IPv6."""
+        self.network = NETWORK_V6
+        return subprocess.run(["ip", "addr", "replace", f"{NETWORK_V6}1/64", "dev", "hosts",
+                               "nodad"], check=False).returncode == 0
 
     def add_host(self):
         """Creates a network namespace, which is named after its address. Returns the address."""
         Runtime.hosts += 1
-        address, link = f"{NETWORK}{Runtime.hosts}", f"host{Runtime.hosts}"
+        address, link = f"{self.network}{Runtime.hosts}", f"host{Runtime.hosts}"
+        prefix = "24" if self.network == NETWORK else "64 nodad"
         subprocess.run(["sh", "-ec", f"""
             ip netns add {address}
             ip link add {link} type veth peer name eth0 netns {address}
             ip link set {link} master hosts up
             nsenter --net=/run/netns/{address} sh -ec '
-                ip link set lo up; ip addr add {address}/24 dev eth0; ip link set eth0 up'
+                ip link set lo up; ip addr add {address}/{prefix} dev eth0; ip link set eth0 up'
             """], check=True)
         return address
 
@@ -68,7 +77,7 @@ class Runtime:
             (point.mkdir if source.is_dir() else point.touch)()
         (root / "etc/nsswitch.conf").write_text("hosts: files\n")
         (root / "etc/host.conf").write_text("multi on\n")
-        steps = [["hostname", f"host{address.removeprefix(NETWORK)}"],
+        steps = [["hostname", f"host{address.removeprefix(self.network)}"],
                  ["mount", "--bind", "-o", "ro", root, root]]
         for entry in ("usr", "dev", "proc", "bin", "lib", "lib64"):
             system = pathlib.Path("/", entry)

@@ -229,6 +229,20 @@ def zones_environment_and_update_strategy_reach_the_pods(mesh):
     check(found == environment({}) | extra and list(found)[-2:] == list(extra), found)
 
 
+def the_pods_address_selects_the_family(mesh):
+    weftd = pathlib.Path(mesh.folder, "weftd")
+    weftd.write_text('#!/bin/sh\necho "$WEFT_HOST,$WEFT_WEB_HOST,$WEFT_MQTT_HOST"\n')
+    weftd.chmod(0o755)
+    mqtt, own = {"mqtt": {"tlsSecret": "tls"}}, {"config": {"host": "a", "web.host": "b"}}
+    for values, variables, expected in (
+            (mqtt, {"POD_IP": "192.0.2.7"}, ",,"), (mqtt, {}, "::,::,::"), ({}, {}, "::,::,"),
+            (own, {}, ",,"), ({"config": {"web": {"host": "b"}}}, {"WEFT_HOST": "a"}, "a,,")):
+        done = subprocess.run(pod_of(render(values))["containers"][0]["command"], text=True,
+                              env={"PATH": f"{mesh.folder}:/bin", "POD_IP": "fd00::7", **variables},
+                              capture_output=True, check=True)
+        check(done.stdout.strip() == expected, f"{values}, {variables}: {done.stdout}")
+
+
 def quotas_keep_their_order_or_cause_a_warning(mesh):
     roles = ["service", "member"]
     listed = {"config": {"quotas": [{"role": role, "sessions": 2000000} for role in roles]}}
@@ -311,4 +325,5 @@ run_tests([the_chart_passes_helm_lint, all_objects_match_their_schemas,
            scaling_restarts_no_pod, optional_objects_fit_together,
            one_value_selects_majority_safety, zones_environment_and_update_strategy_reach_the_pods,
            quotas_keep_their_order_or_cause_a_warning, the_rolling_restart_example_names_the_pods,
+           the_pods_address_selects_the_family,
            values_reach_the_objects, invalid_values_are_explained, the_rendered_files_are_current])

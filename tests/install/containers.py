@@ -78,6 +78,17 @@ def the_default_chart_refuses_anonymous_clients_and_keeps_data(mesh):
     stop(nodes)
 
 
+def pods_with_only_ipv6_form_a_cluster(mesh):
+    pods, admin = deploy(mesh, {"replicas": 2, "shutdown": {"delaySeconds": 0}})
+    if not pods.runtime.use_only_ipv6():
+        print("  not run: this kernel has no IPv6")
+        return
+    nodes = pods.start(*pods.names)
+    check("weft-1" in admin(nodes[0], "node", "ls"), "the pods are members")
+    check(" warn config " not in nodes[0].log(), nodes[0].log())
+    stop(nodes)
+
+
 def tls_serves_an_ingress_clients_prometheus_and_mqtt(mesh):
     folder, pair = pathlib.Path(mesh.folder), Pair(mesh, "live", ECDSA)
     (folder / "tls").mkdir()
@@ -187,6 +198,6 @@ def compose_refuses_anonymous_clients_and_keeps_data(mesh):
 need_helm()
 enter_own_network()
 run_tests([the_default_chart_refuses_anonymous_clients_and_keeps_data,
-           tls_serves_an_ingress_clients_prometheus_and_mqtt,
+           pods_with_only_ipv6_form_a_cluster, tls_serves_an_ingress_clients_prometheus_and_mqtt,
            the_files_of_weftctl_init_serve_any_number_of_pods,
            compose_refuses_anonymous_clients_and_keeps_data])

@@ -76,6 +76,8 @@ mqtts: 8883
 {{- define "weft.generatedEnvironment" -}}
 - name: WEFT_NAME
   valueFrom: { fieldRef: { fieldPath: metadata.name } }
+- name: POD_IP
+  valueFrom: { fieldRef: { fieldPath: status.podIP } }
 - name: WEFT_ADVERTISE
   valueFrom: { fieldRef: { fieldPath: status.podIP } }
 - { name: WEFT_SEEDS, value: {{ include "weft.name" . }}-nodes }
@@ -119,6 +121,24 @@ mqtts: 8883
 {{- if not (has .name $names) }}{{ $kept = append $kept . }}{{ end -}}
 {{- end -}}
 {{- concat $kept (default list .Values.extraEnv) | toYaml -}}
+{{- end -}}
+
+{{/* Starts weftd. 0.0.0.0 accepts only IPv4, and :: fails on a kernel without IPv6, so the pod's
+     address decides. A host that `config` or extraEnv sets stays as it is. */}}
+{{- define "weft.startScript" -}}
+{{- $generated := include "weft.generatedConfig" . | fromYaml -}}
+case "$POD_IP" in *:*)
+{{- range $section := list "" "web" "mqtt" }}
+{{- $key := trimPrefix "." (print $section ".host") }}
+{{- $own := ternary $generated (get $generated $section | default dict) (empty $section) }}
+{{- $given := ternary $.Values.config (get $.Values.config $section | default dict) (empty $section) }}
+{{- if and (hasKey $own "host") (not (hasKey $given "host")) (not (hasKey $.Values.config $key)) }}
+{{- $variable := print "WEFT_" ($key | replace "." "_" | upper) }}
+  export {{ $variable }}="{{ printf "${%s:-::}" $variable }}"
+{{- end }}
+{{- end }}
+esac
+exec weftd -c /etc/weft/weft.json
 {{- end -}}
 
 {{/* Empty unless the order of the keys of `quotas` matters. */}}

@@ -109,7 +109,11 @@ spec:
           {{- if .Values.maintenance }}
           command: [sleep, infinity]
           {{- else }}
-          command: [weftd, -c, /etc/weft/weft.json]
+          command:
+            - sh
+            - -c
+            - |
+              {{- include "weft.startScript" . | nindent 14 }}
           {{- end }}
           env:
             {{- include "weft.environment" . | trim | nindent 12 }}
