@@ -624,16 +624,20 @@ static bool has_port(const char *address)
     return end != port && *end == '\0' && *port != '-' && number > 0 && number <= UINT16_MAX;
 }
 
-/* "a:1,:2" -> full addresses. Those with ws:// or wss:// are complete. */
+/* "a:1,tcp://b,:2" -> full addresses. Those with ws:// or wss:// are complete. */
 static bool split_servers(struct bench_settings *settings, char *list)
 {
     const char *const ports[] = {":7310", settings->uses_tls ? ":8883" : ":1883", ":4222"};
-    if (strstr(list, "://") != NULL)
+    if (strcasestr(list, "ws://") != NULL || strcasestr(list, "wss://") != NULL)
         settings->transport = TRANSPORT_WEBSOCKET;
     bool is_web = settings->transport == TRANSPORT_WEBSOCKET;
     char *rest = NULL;
     for (char *word = strtok_r(list, ",", &rest); word != NULL; word = strtok_r(NULL, ",", &rest)) {
+        if (strncasecmp(word, "tcp://", 6) == 0 && word[6] != '\0')
+            word += 6;
         bool is_complete = strstr(word, "://") != NULL;
+        if (is_complete && !is_web)
+            return false;
         const char *scheme = is_web && !is_complete ? "ws://" : "";
         const char *host = word[0] == ':' ? "127.0.0.1" : "";
         const char *port = strchr(word, ':') != NULL ? ""

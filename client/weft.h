@@ -263,10 +263,10 @@ typedef void weft_closed_fn(struct weft_client *client, const struct weft_closed
 /* Zero the struct, then set what you need. NULL or 0 selects the default. */
 struct weft_options {
     struct weft_context *context; /* to share with other clients; NULL: one of its own */
-    /* "host[:port], .."; default host 127.0.0.1, port 7310. Or WebSocket ports of nodes or proxies:
-     * "wss://host[:port][/path]", default port 443, path /weft; ws:// is unencrypted. Tried in this
-     * order (see weft_begin_anywhere). A reconnect tries the last server, then the others in random
-     * order, then nodes that are not in this list. */
+    /* "[tcp://]host[:port], .."; default host 127.0.0.1, port 7310. Or WebSocket ports of nodes or
+     * proxies: "wss://host[:port][/path]", default port 443, path /weft; ws:// is unencrypted.
+     * Tried in this order (see weft_begin_anywhere). A reconnect tries the last server, then the
+     * others in random order, then nodes that are not in this list. */
     const char *servers;
     const char *mesh; /* the cluster name to require; NULL: any */
     /* Your secret key, from `weftctl key new`. NULL: with server_keys, an ephemeral key pair;
@@ -381,7 +381,9 @@ WEFT_EXPORT const char *weft_principal(const struct weft_client *client);
  * does not report them. Valid until the next progress call. */
 WEFT_EXPORT const char *weft_dropped_properties(const struct weft_client *client);
 
-/* Returns why the last attempt to connect failed, or "". Valid until the next progress call. */
+/* Returns why the client is not connected, or "". Of the latest failures at its addresses, this is
+ * the most informative, such as a wrong key before a node that is down. Valid until the next
+ * progress call. */
 WEFT_EXPORT const char *weft_last_failure(const struct weft_client *client);
 
 /* Returns the error with which a node refused the last attempt, such as WEFT_NOT_READY. Returns

@@ -41,7 +41,7 @@ enum common_key {
 static const struct argp_option common_options[] = {
     {NULL, 0, NULL, 0, "Global options:", 1},
     {"server", KEY_SERVER, "LIST", 0,
-     "nodes to try in order: HOST[:7310],.. (default WEFT_SERVER, 127.0.0.1; :7320 is "
+     "nodes to try in order: [tcp://]HOST[:7310],.. (default WEFT_SERVER, 127.0.0.1; :7320 is "
      "127.0.0.1:7320); also wss://HOST[:PORT][/PATH], and ws:// for a plain web port",
      1},
     {"key", KEY_KEY, "FILE", 0,

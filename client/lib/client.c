@@ -265,7 +265,7 @@ enum weft_error weft_last_refusal(const struct weft_client *client)
 
 const char *weft_last_failure(const struct weft_client *client)
 {
-    return client->failure;
+    return failure_rank_text(client);
 }
 
 int weft_fd(const struct weft_client *client)

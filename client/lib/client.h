@@ -27,6 +27,7 @@
 #include "client/lib/core/connection.h"
 #include "client/lib/core/dial_limiter.h"
 #include "client/lib/core/dialer.h"
+#include "client/lib/core/failure_rank.h"
 #include "client/lib/core/query.h"
 #include "client/lib/core/reactor.h"
 #include "client/lib/core/slot_table.h"
@@ -148,6 +149,12 @@ struct weft_client {
     enum weft_error close_error;
     enum weft_error refusal;            /* with which a node refused the last attempt, or WEFT_OK */
     char failure[CLIENT_FAILURE_BYTES]; /* why the last attempt failed, or the session ended */
+    struct ranked_failure {             /* see failure_rank.h */
+        enum failure_rank rank;
+        uint32_t round;
+        uint64_t server; /* a hash of its address */
+        char text[CLIENT_FAILURE_BYTES];
+    } best_failure;
     struct config_versions config_versions;
     struct result_coverage coverage;
     struct wait_result wait_result;

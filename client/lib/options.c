@@ -21,7 +21,7 @@ static bool validate_server(const char *entry, char errmsg[ARGUMENTS_ERRMSG_BYTE
         return arguments_reject(errmsg, "the list of servers is empty, or has an extra comma");
     const char *scheme = strstr(entry, "://");
     bool is_web = strncasecmp(entry, "ws://", 5) == 0 || strncasecmp(entry, "wss://", 6) == 0;
-    if (scheme != NULL && !is_web)
+    if (scheme != NULL && !is_web && strncasecmp(entry, "tcp://", 6) != 0)
         return arguments_reject(
             errmsg,
             "the server '%.200s' must be HOST:PORT, without '%.*s'; or ws:// or wss:// for "

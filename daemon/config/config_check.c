@@ -22,6 +22,17 @@ static bool check_names(const struct config *config, struct config_error *error)
     return true;
 }
 
+/* Removes tcp:// from the settings that take one HOST:PORT, so that no reader has to expect it. */
+static void remove_schemes(struct config *config)
+{
+    char *const texts[] = {config->host, config->advertise, config->mqtt_ws_address,
+                           config->mqtt_wss_address};
+    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
+        const char *rest = address_skip_scheme(texts[i]);
+        memmove(texts[i], rest, strlen(rest) + 1);
+    }
+}
+
 /* Parses `host` with address_parse. A port in it counts as if `port` had the same origin. */
 static bool parse_host(struct config *config, struct config_error *error)
 {
@@ -405,9 +416,10 @@ static bool check_seed(const struct config *config, const struct address *seed,
 static bool parse_seed(struct config *config, const char *at, size_t bytes,
                        struct config_error *error)
 {
-    char text[ADDRESS_TEXT_BYTES];
+    char entry[ADDRESS_TEXT_BYTES];
     struct address *seed = &config->seed[config->mesh.seeds];
-    snprintf(text, sizeof(text), "%.*s", (int)(bytes < sizeof(text) ? bytes : 0), at);
+    snprintf(entry, sizeof(entry), "%.*s", (int)(bytes < sizeof(entry) ? bytes : 0), at);
+    const char *text = address_skip_scheme(entry);
     if (config->mesh.seeds == MESH_SEEDS_MAX)
         return config_fail_key(config, CONFIG_SEEDS, error, "seeds has more than %d entries",
                                MESH_SEEDS_MAX);
@@ -702,6 +714,7 @@ static bool check_sizes(struct config *config, struct config_error *error)
 bool config_check_all(struct config *config, struct config_error *error)
 {
     const struct gossip_config *gossip = &config->mesh.gossip;
+    remove_schemes(config);
     config_apply_reloadable(config);
     enable_if_configured(config, CONFIG_WEB_ON, &config->web_on);
     enable_if_configured(config, CONFIG_MQTT_ON, &config->mqtt_on);

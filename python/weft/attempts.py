@@ -65,13 +65,15 @@ class Attempts:
                 continue
             task, (server, host) = self._pending.pop(target), target
             self._servers.current = server
-            if not host:
-                self._queue[:0] = [(server, each) for each in self._servers.sort(task.result())]
-                continue
             try:
+                if not host:
+                    self._queue[:0] = [(server, each) for each in self._servers.sort(task.result())]
+                    continue
                 await channel.greet(task.result(), self._hello())
-            except Unreachable:
-                if all(server != other or not ip for other, ip in (*self._pending, *self._queue)):
+            except Exception as why:
+                self._servers.failed(why, task.exception() is None)
+                if not isinstance(why, Unreachable) or all(
+                        server != other or not ip for other, ip in (*self._pending, *self._queue)):
                     raise
             else:
                 self._servers.host = host

@@ -50,6 +50,8 @@ _EVENTS = (zmq.EVENT_CONNECTED | zmq.EVENT_HANDSHAKE_SUCCEEDED | zmq.EVENT_CLOSE
 _EVENT = struct.Struct("=HI")  # of the monitor: which, and its value
 # A new name each time, because libzmq frees names some time after their sockets.
 _MONITORS = itertools.count()
+_ABORTED = ("aborted the handshake: it needs other keys or none, is not a weft node, or is at its "
+            "connection limit")
 
 
 @functools.cache
@@ -187,4 +189,4 @@ class Dealer(Link):
             is_broken_off = self._end != zmq.EVENT_CLOSED and not is_refused
             self._dialed.set_exception(Unreachable(
                 "rejected our key: it is not in its curve.clients" if is_refused else
-                "aborted the handshake" if is_broken_off else "nothing answers", is_broken_off))
+                _ABORTED if is_broken_off else "nothing answers", is_broken_off, is_refused))

@@ -20,11 +20,12 @@ SLOW_RTT_US = 250_000  # above the 200 ms by which TCP may delay an acknowledgem
 
 
 class Unreachable(Exception):
-    """No connection. is_broken_off: something answered, and ended the handshake."""
+    """No connection. is_broken_off: something answered, and ended the handshake. is_rejected: one
+    side does not accept the other's key or certificate."""
 
-    def __init__(self, why: str, is_broken_off: bool = False) -> None:
+    def __init__(self, why: str, is_broken_off: bool = False, is_rejected: bool = False) -> None:
         super().__init__(why)
-        self.is_broken_off = is_broken_off
+        self.is_broken_off, self.is_rejected = is_broken_off, is_rejected
 
 
 class NoSocket(Unreachable):

@@ -15,6 +15,8 @@ import time
 from collections.abc import Iterable
 from typing import NamedTuple
 
+from .failures import BestFailure
+
 DEFAULT_PORTS = {"": 7310, "ws": 80, "wss": 443}
 DEFAULT_PATH = "/weft"  # of the WebSocket on a node's web port
 PAUSE_S, PAUSE_MAX_S = 0.2, 10.0  # after a round without a session; doubles
@@ -28,7 +30,7 @@ _URL = re.compile(r"(wss?)://([^/?#@]*)([/?][!-\"$-~]*)?", re.IGNORECASE)
 
 
 def address_of(text: str) -> str:
-    """Returns `host:port` for an entry such as `eu-a`, `:7320`, `[::1]:7310` or `::1`, and
+    """Returns `host:port` for an entry such as `eu-a`, `tcp://eu-a:7320`, `:7320` or `::1`, and
     `wss://host:port/path` for the address of a WebSocket."""
     url = _URL.fullmatch(text)
     if url is not None:
@@ -36,11 +38,12 @@ def address_of(text: str) -> str:
         if path[:1] != "/" or path == "/" or path[:2] == "/?":
             path = DEFAULT_PATH + path.removeprefix("/")
         return f"{scheme}://{_host_and_port(text, host, DEFAULT_PORTS[scheme])}{path}"
-    if "://" in text:
+    entry = text[6:] if text[:6].lower() == "tcp://" else text
+    if "://" in entry:
         raise ValueError(f"{text!r} is not a server: use host or host:port, or ws://host:port/weft "
                          "or wss://host:port/weft for a web port. The user's name and credentials "
                          "are options")
-    return _host_and_port(text, text, DEFAULT_PORTS[""])
+    return _host_and_port(text, entry, DEFAULT_PORTS[""])
 
 
 def _host_and_port(text: str, entry: str, default: int) -> str:
@@ -115,6 +118,7 @@ class Servers:
         self._destination_end = 0.0
         self._pause_max = PAUSE_MAX_S
         self._rounds = 0
+        self.best_failure = BestFailure()  # since the last session
         self._is_return = False
         self._pause_min = 0.0
         self._ordinary_round: list[str] = []  # follows that of a destination
@@ -223,6 +227,11 @@ class Servers:
         """Notes that the current server gave a session."""
         self._rounds = 0
         self.destination = self._next_destination = None
+        self.best_failure = BestFailure()
+
+    def failed(self, why: Exception, was_connected: bool) -> None:
+        """Notes that an attempt at the current server has failed."""
+        self.best_failure.note(self.current, self._rounds, why, was_connected)
 
     def lost(self, is_last: bool, is_moving: bool = False) -> None:
         """Begins a new round, to leave the current server or to resume there. is_last: its node is

@@ -317,12 +317,13 @@ class Session:
             text += (f": it waits behind {self.window.held} messages that callbacks have not "
                      "finished")
         elif not self.here.is_open:
-            text += f", as there is no connection: {self.failure}"
+            text += f", as there is no connection: {self.servers.best_failure.text or self.failure}"
         return text
 
     def why_no_session(self) -> str:
-        return self.failure or ("the credentials function has not returned"
-                                if self._credentials.are_asked() else "no server has answered yet")
+        return self.servers.best_failure.text or self.failure or (
+            "the credentials function has not returned" if self._credentials.are_asked()
+            else "no server has answered yet")
 
     def release(self, size: int) -> None:
         """Notes that a callback has finished with a message: nodes may send more."""

@@ -121,11 +121,11 @@ class WebSocket(Link, asyncio.Protocol):
                                                ssl=self._tls, server_hostname=name)
             await self._opening
         except ssl.SSLCertVerificationError as why:
-            raise Unreachable(_certificate_fault(why)) from None
+            raise Unreachable(_certificate_fault(why), is_rejected=True) from None
         except ssl.SSLError as why:
             is_plain = why.reason in ("WRONG_VERSION_NUMBER", "HTTP_REQUEST")
             raise Unreachable("does not speak TLS there: is it ws://?" if is_plain else
-                              f"aborted TLS: {why.reason or why}") from None
+                              f"aborted TLS: {why.reason or why}", is_rejected=True) from None
         except OSError as why:
             if why.errno in (errno.EMFILE, errno.ENFILE):
                 raise NoSocket(why.errno) from None

@@ -23,7 +23,7 @@ from weft.dealer import Dealer  # noqa: E402
 from weft.durations import seconds  # noqa: E402
 from weft.errors import Error  # noqa: E402
 from weft.fields import FIELDS  # noqa: E402
-from weft.link import Link  # noqa: E402
+from weft.link import Link, Unreachable  # noqa: E402
 from weft.numbers import Kind, Type  # noqa: E402
 from weft.outbox import FRAME_BYTES, Outbox  # noqa: E402
 from weft.paths import is_match, normal_path, normal_selector, translated  # noqa: E402
@@ -154,9 +154,10 @@ class ServersTest(unittest.TestCase):
 
     def test_addresses(self):
         for text, address in (("a", "a:7310"), (":7320", "127.0.0.1:7320"), ("::1", "[::1]:7310"),
-                              ("[::1]:5", "[::1]:5"), ("[::1]", "[::1]:7310")):
+                              ("[::1]:5", "[::1]:5"), ("[::1]", "[::1]:7310"),
+                              ("tcp://a:5", "a:5"), ("TCP://[::1]", "[::1]:7310")):
             self.assertEqual(address_of(text), address)
-        for text in ("", "a b", "a:b", "a:0", "a:65536", "[x]:1", "a:1:2"):
+        for text in ("", "a b", "a:b", "a:0", "a:65536", "[x]:1", "a:1:2", "tcp://", "tcp://a/b"):
             self.assertRaises(ValueError, address_of, text)
 
     def test_addresses_of_websockets(self):
@@ -212,6 +213,16 @@ class ServersTest(unittest.TestCase):
         servers.next()
         servers.lost(True)
         self.assertEqual(servers.next()[0], "b:1")
+
+    def test_a_rejection_outranks_silence_until_its_server_is_tried_again(self):
+        servers = Servers("a:1,b:1")
+        rejecting = servers.next()[0]
+        servers.failed(Unreachable("wrong key", is_rejected=True), False)
+        while servers.next()[0] != rejecting:
+            servers.failed(Unreachable("nothing answers"), False)
+            self.assertEqual(servers.best_failure.text, f"{rejecting}: wrong key")
+        servers.failed(Unreachable("nothing answers"), False)
+        self.assertEqual(servers.best_failure.text, "")
 
     def test_later_rounds_begin_after_a_pause(self):
         servers = Servers("a:1")

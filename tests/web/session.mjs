@@ -2,6 +2,7 @@
 // refusals, credit. Against a node that the test plays.
 import assert from 'node:assert/strict';
 import test from 'node:test';
+import { Addresses } from '../../web/client/addresses.js';
 import { answer, FakeMesh, SESSION, sleep, text, turn, until } from './_fake_node.mjs';
 
 test('what is said in one turn leaves in one frame', async () => {
@@ -241,6 +242,20 @@ test('connect tells why it failed', async () => {
     mesh.greet = () => ({ kind: 'REFUSED', fields: { code: 45, text: 'not ready' } });
     mesh.isDown = undefined;
     await assert.rejects(mesh.connect({ connectTimeout: 50 }), /NOT_READY: not ready/);
+});
+
+test('an address that is down does not hide the refusal at another', () => {
+    const addresses = new Addresses(['ws://a', 'ws://b'], true);
+    const failNext = why => {
+        addresses.current = addresses.next().url;
+        return addresses.failed(why);
+    };
+    assert.equal(failNext('NOT_READY: not ready'), 'NOT_READY: not ready');
+    assert.equal(failNext('nothing answers at ws://b'), 'NOT_READY: not ready');
+    failNext('nothing answers');
+    assert.equal(failNext('nothing answers'), 'nothing answers', 'both are down now');
+    assert.match(failNext('nothing answers, or it refuses: certificate has expired'), /expired/);
+    assert.match(failNext('NOT_READY: not ready'), /expired/);
 });
 
 test('a service leaves a node that hangs, with its session', async () => {

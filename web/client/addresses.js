@@ -36,6 +36,14 @@ function complete(text) {
     return url.href;
 }
 
+/** Ranks a failure by how much it reveals, in the same order as the other libraries.
+ *  @param {string} why as link.js words it */
+function rankOf(why) {
+    if (/certificate|Unexpected server response/i.test(why)) return 3; // the handshake failed
+    if (/ENOTFOUND|EAI_AGAIN/.test(why)) return 1;
+    return /^nothing answers|has not answered/.test(why) ? 0 : 2;
+}
+
 export class Addresses {
     /** @type {string[]} */ #all;
     /** @type {string[]} */ #round;
@@ -49,6 +57,7 @@ export class Addresses {
     /** @type {Destination | undefined} */ #nextDestination;
     /** Of this round. @type {Destination | undefined} */ destination;
     #destinationEnd = 0;
+    #best = { why: '', rank: 0, url: '', round: 0 }; // see failed()
     current = ''; // of the attempt that has just ended
 
     /** @param {string | string[]} urls @param {boolean} isInOrder begins with the first one */
@@ -99,13 +108,23 @@ export class Addresses {
         this.restart(true, this.#pauseMaxMs === MOVING_PAUSE_MAX_MS);
     }
 
+    /** Notes a failure at the current address, and returns the most informative one, so that a node
+     *  that is down does not hide another's refusal. A failure is valid until its address is tried
+     *  in the next round. @param {string} why */
+    failed(why) {
+        const best = this.#best, url = this.current, rank = rankOf(why), round = this.#rounds;
+        if (rank >= best.rank || round > best.round + (url === best.url ? 0 : 1))
+            this.#best = { why, rank, url, round };
+        return this.#best.why;
+    }
+
     /** Begins anew after a session was open: with its node, unless that is stopping.
      *  @param {boolean} isStopping @param {boolean} [isMoving] it is still connected */
     restart(isStopping, isMoving = false) {
         const home = this.#home?.url ?? this.current;
         const others = shuffle(this.#all.filter(url => url !== home));
         this.#round = isStopping ? [...others, home] : [home, ...others];
-        this.#rounds = 0;
+        this.#rounds = this.#best.rank = 0;
         this.#isHomeFirst = !isStopping;
         this.#pauseMaxMs = isMoving ? MOVING_PAUSE_MAX_MS : PAUSE_MAX_MS;
         this.destination = isStopping ? this.#nextDestination : undefined;

@@ -411,7 +411,7 @@ export class Session {
     /** Passes a failed attempt to the program, outside the state change that is in progress.
      *  @param {string} code @param {string} why @param {unknown} [cause] */
     #reportFailure(code, why, cause) {
-        this.failure = why;
+        this.failure = this.#addresses.failed(why);
         if (this.#leaving) return;
         queueMicrotask(() => this.#options.onFailure?.(new WeftError(code, why, { cause })));
     }

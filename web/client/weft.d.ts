@@ -127,7 +127,8 @@ export interface Client {
     readonly state: State['state'];
     /** Whether the last connection continued an existing session. */
     readonly resumed: boolean;
-    /** Why the last connection failed. */
+    /** Why the last connection failed. Of the latest failures at several addresses, this is the
+     *  most informative, such as a refusal before a node that is down. */
     readonly failure: string;
     /** The keys of `properties` that the node did not accept. */
     readonly droppedProperties: string[];

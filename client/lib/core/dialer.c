@@ -22,6 +22,7 @@ void dialer_set_failure(struct weft_client *client, const char *format, ...)
     (void)vsnprintf(client->failure, sizeof client->failure, format, arguments);
     va_end(arguments);
     client->refusal = WEFT_OK;
+    failure_rank_note(client);
 }
 
 /* Connect timeout in the first round after a keepalive timeout. A hung process still accepts
@@ -389,6 +390,7 @@ bool dialer_retry(struct weft_client *client)
 
 void dialer_on_success(struct weft_client *client)
 {
+    client->best_failure.rank = FAILURE_SILENT;
     if (client->dialer.current.lookup != 0)
         memcpy(client->dialer.home, client->dialer.current.host, sizeof client->dialer.home);
     else

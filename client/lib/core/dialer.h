@@ -33,7 +33,7 @@ struct dialer {
     const struct tls_ca *ca;           /* of wss:// servers; NULL: the system's */
 };
 
-/* Sets the message for weft_last_failure. */
+/* Records why the current attempt has failed, or the session has ended. */
 __attribute__((format(printf, 2, 3))) void dialer_set_failure(struct weft_client *client,
                                                               const char *format, ...);
 

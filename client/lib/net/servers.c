@@ -245,8 +245,9 @@ static char *address_complete(struct span entry)
 {
     const char *text = (const char *)entry.data;
     size_t scheme = scheme_bytes(text, entry.bytes), end = scheme;
+    size_t tcp = entry.bytes >= 6 && strncasecmp(text, "tcp://", 6) == 0 ? 6 : 0;
     if (scheme == 0)
-        return address_from(text, entry.bytes, SERVERS_DEFAULT_PORT);
+        return address_from(text + tcp, entry.bytes - tcp, SERVERS_DEFAULT_PORT);
     while (end < entry.bytes && text[end] != '/' && text[end] != '?')
         end++;
     const char *path = text + end;

@@ -64,9 +64,9 @@ struct servers {
     uint32_t pause_min_ms; /* minimum for the next backoff */
 };
 
-/* Reads "host[:port],wss://host[:port][/path]..". The default host is 127.0.0.1, the default path
- * /weft. The default port is 7310; 80 for ws, 443 for wss. An IPv6 address may be in brackets.
- * Returns false, with nothing to clear, for anything else or without memory. */
+/* Reads "[tcp://]host[:port],wss://host[:port][/path]..". The default host is 127.0.0.1, the
+ * default path /weft. The default port is 7310; 80 for ws, 443 for wss. An IPv6 address may be in
+ * brackets. Returns false, with nothing to clear, for anything else or without memory. */
 bool servers_init(struct servers *servers, const char *text);
 
 void servers_clear(struct servers *servers);

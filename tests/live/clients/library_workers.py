@@ -113,8 +113,9 @@ def wrong_servers_and_values_are_named(mesh):
     node = mesh.start("a")
     mesh.wait_ready(node)
     mesh.ctl(f"{node.clients}, {node.clients}", "node", "ls")
+    mesh.ctl(f"tcp://{node.clients}", "node", "ls")
     for servers, sentence in ((f"{node.clients} {node.clients}", "contains a space"),
-                              (f"tcp://{node.clients}", "without 'tcp://'")):
+                              (f"udp://{node.clients}", "without 'udp://'")):
         _, err = mesh.ctl(servers, "node", "ls", code=2)
         check(sentence in err, f"{servers}: {err!r}")
     _, err = mesh.ctl(node.gossip, "-t", "2s", "node", "ls", code=1)

@@ -379,6 +379,11 @@ def keys_encrypt_its_connection(mesh):
         text = await fails(weft.Client(a.clients, weft.Options(timeout=1)).open(),
                            weft.Code.TIMEOUT)
         check("aborted the handshake" in text, f"without keys: {text}")
+        for _ in range(3):  # the order of the servers is random
+            servers = f"tcp://{a.clients},127.0.0.1:1,127.0.0.1:2"
+            text = await fails(weft.Client(servers, weft.Options(timeout=1)).open(),
+                               weft.Code.TIMEOUT)
+            check("needs other keys" in text, f"beside nodes that are down: {text}")
         try:
             weft.Client(a.clients, weft.Options(key_file=path("me.key_secret")))
             check(False, "it needs the server's key")

@@ -49,6 +49,7 @@ def strangers_are_refused_on_every_port(mesh):
     for node in mesh.processes[-3:]:
         node.wait_log(r" link-failed ")
         node.wait_log(r" alone seeds=1")
+    servers = f"{a.clients},127.0.0.1:1"  # a node that is down must not hide the reason
     for key, server_key, says in (
             (None, None, "requires keys"),
             (keys.secret("stranger"), keys.path("peers"), "rejected our key"),
@@ -56,7 +57,7 @@ def strangers_are_refused_on_every_port(mesh):
             (keys.secret("ana"), keys.public("stranger"), "none of the given server keys")):
         environment = {k: v for k, v in os.environ.items() if not k.startswith("WEFT_KEY")
                        and not k.startswith("WEFT_SERVER_KEY")}
-        line = [os.path.join(BIN, "weftctl"), "-s", a.clients, "-t", "5s", "node", "ls"]
+        line = [os.path.join(BIN, "weftctl"), "-s", servers, "-t", "5s", "node", "ls"]
         line += ["--key", key, "--server-key", server_key] if key else []
         done = subprocess.run(line, env=environment, capture_output=True, text=True, timeout=60,
                               check=False)

@@ -67,6 +67,14 @@ Test(options, servers_without_a_host_or_a_port_get_one)
     cr_assert_str_eq(settings.servers[1], "node:7310");
 }
 
+Test(options, a_server_may_begin_with_tcp)
+{
+    parse("req -s tcp://a:7320,tcp://node --route remote");
+    cr_assert_neq(settings.transport, TRANSPORT_WEBSOCKET);
+    cr_assert_str_eq(settings.servers[0], "a:7320");
+    cr_assert_str_eq(settings.servers[1], "node:7310");
+}
+
 Test(options, churn_opens_rate_times_duration_sessions)
 {
     parse("churn -r 40 -d 2500ms -c 7");

@@ -463,13 +463,28 @@ Test(config, a_host_is_written_like_every_address)
     cr_assert(set("port", "7330"));
     cr_assert(config_check_all(&config, &error), "%s", error.text);
     cr_assert_eq(config.port, 7330, "a flag wins over the file");
-    static const char *const bad[] = {"a b",       "7310",           "[::1", "tcp://10.0.0.1:7310",
+    static const char *const bad[] = {"a b",       "7310",           "[::1", "udp://10.0.0.1:7310",
                                       "::1:99999", "127.0.0.1:65534"};
     for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
         config_defaults(&config);
         cr_assert(set("host", bad[i]));
         finish_refused("host ", "environment");
     }
+}
+
+Test(config, an_address_may_begin_with_tcp)
+{
+    cr_assert(set("host", "tcp://127.0.0.1:7320") && set("advertise", "TCP://[::1]:7420") &&
+              set("seeds", "tcp://a:7321,tcp://b") && set("mqtt.ws_address", "tcp://:9001"));
+    cr_assert(config_check_all(&config, &error), "%s", error.text);
+    cr_assert_str_eq(config.host, "127.0.0.1");
+    cr_assert_eq(config.port, 7320);
+    cr_assert_str_eq(config.advertise, "[::1]:7420");
+    cr_assert_str_eq(config.seed[0].host, "a");
+    cr_assert_eq(config.seed[1].port, 7311);
+    cr_assert_str_eq(config.mqtt_ws_address, ":9001");
+    cr_assert(set("advertise", "tcp://"));
+    finish_refused("advertise is 'tcp://'", "environment");
 }
 
 Test(config, an_advertised_host_may_have_a_port_of_its_own)
