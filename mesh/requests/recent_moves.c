@@ -245,14 +245,14 @@ static void list_session(void *self, const struct session *session, bool is_matc
 {
     struct move_report *report = self;
     uint32_t age_ms = age_of(report->moves, sessions_extras(session)->arrived_ns);
-    if (is_match && may_be_claimed(report->moves, session))
-        age_ms = 0;
-    if (age_ms == RECENT_MOVES_MS)
+    bool is_leaving = is_match && may_be_claimed(report->moves, session);
+    bool has_arrived = age_ms < RECENT_MOVES_MS;
+    if (!is_leaving && !has_arrived)
         return;
     if (is_match && (report->scope.bytes == 0 ||
                      request_access_may_receive(report->moves->env, session, report->scope)))
-        (void)add_entry(report, session->id, age_ms);
-    else if (!session->is_as_arrived)
+        (void)add_entry(report, session->id, is_leaving ? 0 : age_ms);
+    else if (has_arrived && !session->is_as_arrived)
         (void)add_entry(report, session->id, SPREAD_MOVE_NO_MATCH);
 }
 
