@@ -13,7 +13,6 @@ def every_workload_passes_and_reports_its_cost(mesh):
     nodes = mesh.trio(*AUTH)
     servers = "-s " + ",".join(node.clients for node in nodes)
     remote = ["direct", "missing", "broadcast --handlers 2", "broadcast --handlers 2 --by name",
-              "broadcast --handlers 2 --by property",
               *(f"session {name}" for name in ("get", "set", "roles", "conflate", "close"))]
     for workload in (*(f"{name} --route remote" for name in remote), "auth",
                      *(f"{name} --one-handler" for name in ("req --check", "missing", "auth")),
@@ -44,6 +43,8 @@ def commands_address_one_session_through_an_index(mesh):
         report = measure(f"cmd {command} --by {by} -s {node.clients} -c 5 --repeat {runs} "
                          "--warmup 0s")
         check(report["by"] == by and report["commands"]["applied"] == runs, f"{report}")
+    report = measure(f"broadcast --by property -s {node.clients} -c 2 -n 30 --warmup 0s")
+    check(report["outcomes"] == {"OK": 30} and report["recipients"] == 1, f"{report}")
     check(mesh.counters(node)["filter_indexes"] >= 2, "names and a property are indexed")
     for words in "broadcast --by id", "cmd close --by id -c 5", "cmd ls --by role", "req --by name":
         run(f"{words} -s {node.clients}", 2)

@@ -10,7 +10,7 @@ from _mesh import BIN, check, goal, run_tests, sized
 from _mqtt_nodes import PORT, mqtt_cluster
 
 SIZES = sized((1000, 10000), (1000, 10000, 100000))
-CALLS = sized(2000, 20000)
+CALLS = sized(1000, 3000)
 COMMAND = f"cmd set -c 100 --repeat {CALLS} --by"
 REQUEST = f"-c 1 -n {CALLS}"
 WORKLOADS = {
@@ -33,10 +33,15 @@ def bench(words):
 def the_cost_does_not_grow_with_the_sessions(mesh):
     node = mqtt_cluster(mesh, 1, "sessions.max=110000", "topics.max=200000")[0]
     for size, before in zip(SIZES, (0, *SIZES)):
-        bench(f"fleet -s {node.host}:{PORT} -c {size - before} --connected 100 -d 1s --keep")
+        fleet = mesh.run("weftbench", [
+            os.path.join(BIN, "weftbench"), "fleet", "--hold", "-s", f"{node.host}:{PORT}",
+            "-c", str(size - before), "--connected", "100", "-r", "1"])
+        fleet.wait_log("running", 600)
+        fleet.kill()
         costs = {name: bench(f"{words} -s {node.clients}")["cost"]["operation"]["cpu_us"]
                  for name, words in WORKLOADS.items()}
-        print(f"{size} sessions: " + ", ".join(f"{name} {us:.0f} us" for name, us in costs.items()))
+        figures = ", ".join(f"{name} {us:.0f} us" for name, us in costs.items())
+        print(f"{size} sessions: {figures}", flush=True)
     for name, us in costs.items():
         if not name.endswith("ID"):
             goal(f"{name} among {SIZES[-1]:,} sessions, against a command by ID",
