@@ -38,16 +38,17 @@ function checkValues(key, values) {
     return '';
 }
 
-/** Returns a message for each doubtful term. @param {string} filter */
+/** Returns the distinct messages about doubtful terms. @param {string} filter */
 export function findWarnings(filter) {
     /** @type {string[]} */
     const tokens = filter.match(TOKEN) ?? [];
-    return tokens.map((key, at) => {
+    const warnings = tokens.map((key, at) => {
         if (key[0] !== '$') return '';
         if (!FIXED.includes(key)) return describeUnknown(key);
         if (!/^(is|eq|ne|in)$/i.test(tokens[at + 1] ?? '')) return '';
         const rest = tokens.slice(at + 2), end = rest.findIndex(token => !/^['"]/.test(token));
         const values = end < 0 ? rest : rest.slice(0, end);
         return checkValues(key, values.map(value => value.slice(1, -1)));
-    }).filter(Boolean).slice(0, WARNINGS_MAX);
+    });
+    return [...new Set(warnings)].filter(Boolean).slice(0, WARNINGS_MAX);
 }

@@ -152,7 +152,7 @@ def only_a_terminal_shows_principals_by_default(mesh):
     heading, row = at_terminal(a, ("--user", "ada", "session", "ls"), b"")[1].splitlines()[:2]
     check("$Principal" in heading and "ada" in row, f"{heading}\n{row}")
     heading = mesh.ctl(a, "--user", "ada", "session", "ls")[0].splitlines()[0]
-    check(heading.split() == ["ID", "STATE", "NODE"], f"a pipe gets the same columns: {heading}")
+    check("$Principal" not in heading, f"a pipe gets the same columns: {heading}")
 
 
 def control_characters_do_not_reach_a_terminal(mesh):

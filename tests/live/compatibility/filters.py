@@ -8,9 +8,8 @@ from _releases import for_releases
 
 
 def start_pair(mesh, release, host):
-    a = mesh.start("a", *_client_ip.SETTINGS)
-    old = _releases.start(mesh, release, "old", "b", *_client_ip.SETTINGS, "--set",
-                          f"web.host={host}", seeds=[a])
+    a = mesh.start("a", *_client_ip.settings_for("127.0.0.1"))
+    old = _releases.start(mesh, release, "old", "b", *_client_ip.settings_for(host), seeds=[a])
     mesh.wait_agreed(a, old)
     return a, old
 
@@ -19,14 +18,16 @@ def start_pair(mesh, release, host):
 async def an_address_matches_with_any_port(mesh, connect, release):
     a, old = start_pair(mesh, release, "127.0.0.1")
     await _client_ip.check_filters(await connect(a), old, "127.0.0.1")
+    if release.is_at_least("0.5.0"):
+        _client_ip.check_recent_events(mesh, a, old)
     check(mesh.counters(a)["filter_rewrites_skipped"] == 0, "every filter was rewritten")
     errors = mesh.ctl(old, "session", "close", "-f", "$name ne 'x'", "--yes", code=1)[1]
     check("did you mean $Name?" in errors, f"weftctl refuses what the node would not: {errors}")
 
 
+@for_releases(since="0.2.0")
 @with_clients
 async def so_does_an_ipv6_address(mesh, connect, release):
-    _client_ip.need_ipv6()
     a, old = start_pair(mesh, release, "::1")
     await _client_ip.check_filters(await connect(a), old, "::1")
 

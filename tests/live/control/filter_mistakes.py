@@ -52,23 +52,23 @@ def weftctl_warns_and_keeps_its_output(mesh):
 
 
 async def check_address(mesh, connect, host):
-    a = mesh.start("a", *_client_ip.SETTINGS)
-    b = mesh.start("b", *_client_ip.SETTINGS, "--set", f"web.host={host}", seeds=[a])
+    a = mesh.start("a", *_client_ip.settings_for("127.0.0.1"))
+    b = mesh.start("b", *_client_ip.settings_for(host), seeds=[a])
     mesh.wait_agreed(a, b)
     controller = await connect(a)
     await _client_ip.check_filters(controller, b, host)
     rows = mesh.json(a, "session", "ls", "-f", "$ClientIP is '127.0.0.1'")["sessions"]
     check(str(controller.session) in [row["id"] for row in rows], "also without the other terms")
+    return a, b
 
 
 @with_clients
 async def an_address_matches_with_any_port(mesh, connect):
-    await check_address(mesh, connect, "127.0.0.1")
+    _client_ip.check_recent_events(mesh, *await check_address(mesh, connect, "127.0.0.1"))
 
 
 @with_clients
 async def so_does_an_ipv6_address(mesh, connect):
-    _client_ip.need_ipv6()
     await check_address(mesh, connect, "::1")
 
 

@@ -4,23 +4,26 @@ import asyncio
 import socket
 
 from _controlled import OPEN, eventually
-from _mesh import Skipped, check
+from _mesh import Skipped, check, wait_until
 from _python import weft
 
-SETTINGS = ("--set", OPEN, "--web", "--set", "web.port=0")
 SPELLINGS = {"127.0.0.1": ("127.0.0.1", "::ffff:127.0.0.1"), "::1": ("::1", "[0:0::0001]")}
 OTHERS = ", ".join(f"'10.{i % 7}.{i // 7}.{i % 251}'" for i in range(1000))
 
 
-def need_ipv6():
+def settings_for(host):
+    """Returns the options of a node that clients reach at that address: IPv6 by WebSocket."""
+    if host != "::1":
+        return "--set", OPEN
     try:
         socket.create_server(("::1", 0), family=socket.AF_INET6).close()
     except OSError as why:
         raise Skipped("the loopback interface has no IPv6 address") from why
+    return "--set", OPEN, "--web", "--set", "web.port=0", "--set", "web.host=::1"
 
 
 async def check_filters(controller, node, host):
-    """Opens a session from `host` at the node, whose web port is there, and finally closes it."""
+    """Opens a session from `host` at the node, and finally closes it."""
     async def count(test):
         result = await controller.list_sessions(f"app is 'x' and {test}")
         check(result.is_complete, f"{test[:80]}: {result}")
@@ -32,7 +35,9 @@ async def check_filters(controller, node, host):
     async def is_known():
         return await count("all") == 1
 
-    url, events = "ws://" + node.wait_log(r" listening .* web=(\S+:\d+)").group(1), []
+    url, events = node.clients, []
+    if host == "::1":
+        url = "ws://" + node.wait_log(r" listening .* web=(\S+:\d+)").group(1)
     async with weft.Client(url, properties={"app": "x"}) as client:
         await client.handle("ping", lambda _: "pong", is_direct=True)
         await eventually(is_known, "the session is listed")
@@ -56,3 +61,15 @@ async def check_filters(controller, node, host):
         closed = await controller.close_sessions(weft.Matching(own), expect_max=1)
         check(closed.applied == 1, f"it is closed: {closed}")
         await asyncio.wait_for(client.wait_closed(), 60)
+
+
+def check_recent_events(mesh, asked, node):
+    """Checks that the past events of the node's clients are found by their address."""
+    def count(word):
+        out, _ = mesh.ctl(asked, "-o", "jsonl", "trace", "--past", "-f",
+                          f"$ServerName is '{node.node_name}' and $ClientIP {word} '127.0.0.1'",
+                          code=None)
+        return len(out.splitlines())
+
+    wait_until(lambda: count("is") > 0, "the end of the session is found")
+    check(count("ne") == 0, "no event is from another address")
