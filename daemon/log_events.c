@@ -60,6 +60,7 @@ static const struct notice_form forms[] = {
     .is_rate_limited = true
 #define NOTICES_COMMAND_FORGOTTEN .texts = {"why"}, .is_rate_limited = true
 #define NOTICES_FILTER_NOT_REWRITTEN .texts = {"name", "filter"}, .is_rate_limited = true
+#define NOTICES_SCAN_REFUSED NOTICES_COMMAND_FORGOTTEN
 #define NOTICES_COMMAND_REFUSED NOTICES_OVER_LIMIT
 #define NOTICES_MESSAGE_TOO_LARGE .texts = {"principal", "address", "why"}, .is_rate_limited = true
 #define NOTICES_VALUE_WITHHELD .texts = {"node", "path"}, .is_rate_limited = true
@@ -205,6 +206,7 @@ static bool has_session(enum mesh_notice_code code)
     case NOTICE_COMMAND_FORGOTTEN:
     case NOTICE_HINTS_DROPPED:
     case NOTICE_COMMAND_REFUSED:
+    case NOTICE_SCAN_REFUSED:
     case NOTICE_OVER_LIMIT:
     case NOTICE_SESSION_OPENED:
     case NOTICE_SESSION_CLOSED:

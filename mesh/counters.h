@@ -288,6 +288,10 @@ X(fetches_refused, "Fetches refused at the limit of concurrent fetches.")       
     X(filter_indexes_refused, "Scans whose key got no index because of the limits on indexes.")    \
     X(filter_matches_limited, "Pattern matches in filters that exceeded their work limit.")        \
     X(filter_rewrites_skipped, "Filters with too many addresses to rewrite for older nodes.")      \
+    X(filter_scan_ms, "Time that filters and listings have spent scanning, in milliseconds.") \
+    X(filter_scans_delayed, "Commands and requests that waited for their turn to scan.") \
+    X(filter_scans_expired, "Waiting scans that were given up before their timeout.") \
+    X(filter_scans_refused, "Scans refused because their queue was full, or the node stopped.") \
     X(probes_sent, "Failure detection probes started.")                                            \
     X(probes_failed, "Probes that received no direct or indirect acknowledgment.")                 \
     X(probes_indirect, "Requests to other members to probe a node indirectly.")                    \

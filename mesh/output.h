@@ -231,6 +231,11 @@ static inline const char *mesh_denial_text(uint64_t denial)
       "lines per minute.",                                                                         \
       "that node compares $ClientIP including the port; upgrade it, or use fewer addresses")       \
     /* texts: why; values: id */                                                                   \
+    X(SCAN_REFUSED, warn, "scan-refused", "why session principal name address",                    \
+      "A command or request that has to scan the sessions did not get its turn, and did nothing "  \
+      "on this node. At most 20 lines per minute.",                                                \
+      "use filters that an index serves, or send fewer at once")                                   \
+    /* texts: why; values: id */                                                                   \
     X(COMMAND_FORGOTTEN, info, "command-forgotten", "why session principal name address",          \
       "A close or change is no longer kept for lost nodes. At most 20 lines per minute.", "")      \
     /* texts: by */                                                                                \

@@ -12,7 +12,7 @@
 #include "client/ctl/values.h"
 #include "client/weft_control.h"
 
-/* A node's budget for filters refills within this pause. */
+/* A node of a release up to 0.7.0 refuses a scan until its budget has refilled, in this time. */
 enum { PAGE_TRIES = 8, PAGE_PAUSE_MS = 250 };
 
 enum { SESSIONS_LIMIT = 100 };

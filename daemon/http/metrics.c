@@ -145,7 +145,7 @@ static bool metrics_is_gauge(enum counter counter)
         [COUNTER_uptime_s] = true,        [COUNTER_longest_turn_us] = true,
     };
     return are_of_process[counter] || counter == COUNTER_longest_turn_cpu_us ||
-           metrics_gauge_names[counter] != NULL;
+           counter == COUNTER_filter_scan_ms || metrics_gauge_names[counter] != NULL;
 }
 
 static void metrics_start(struct bytebuf *out, const char *name, const char *type, const char *help)
@@ -182,6 +182,10 @@ static void metrics_counters(struct bytebuf *out, const uint64_t counters[COUNTE
         if (!is_written[i] && !metrics_is_gauge(counter))
             metrics_counter(out, counter, counters[i]);
     }
+    metrics_start(out, "filter_scan_seconds_total", "counter",
+                  "Time spent scanning sessions for filters. Scans wait at a rate of 1/3.");
+    bytebuf_printf(out, "weft_filter_scan_seconds_total %.15g\n",
+                   (double)counters[COUNTER_filter_scan_ms] / 1e3);
 }
 
 /* -- histograms -- */

@@ -13,6 +13,7 @@
 #include "mesh/commands/command_jobs.h"
 #include "mesh/commands/command_query.h"
 #include "mesh/commands/command_trace.h"
+#include "mesh/filter/filter.h"
 #include "mesh/service_base/authorize.h"
 #include "mesh/service_base/caller_filter.h"
 #include "mesh/service_base/lost_names.h"
@@ -742,6 +743,10 @@ void command_gather_node_lost(struct commands *commands, struct pending_command 
 void command_gather_due(struct commands *commands, struct pending_command *pending)
 {
     if (pending->is_paused) {
+        /* This node's own scan of a further round does not pass the queue of scans. */
+        if (filter_pacer_is_overdrawn(filter_engine_pacer(commands->env.filters)) &&
+            plan_round(commands, pending))
+            return;
         pending->is_paused = false;
         if (start_next_round(commands, pending))
             finish_if_done(commands, pending);

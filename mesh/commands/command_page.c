@@ -202,7 +202,7 @@ void command_page_finish(const struct command_page *page, struct command_result 
 {
     if (page->is_refused)
         command_result_refuse(reply, ERROR_LIMIT_REACHED,
-                              "a node lacks the memory or CPU budget for this page; repeat it in a "
+                              "a node lacks the memory or the time for this page; repeat it in a "
                               "moment, or simplify the filter");
     else if (page->limit > 0)
         reply->result.session = page->last;

@@ -16,7 +16,7 @@ enum { QUERY_LIMIT_DEFAULT = 100 };
 struct command_page {
     uint32_t limit;         /* rows of all nodes together; 0: not paged */
     struct session_id last; /* the page ends with this session; none: no more follow */
-    bool is_refused;        /* a node, perhaps this one, lacked the memory or CPU budget */
+    bool is_refused;        /* a node, perhaps this one, lacked the memory or the time */
 };
 
 struct command_page command_page_make(const struct command *command);

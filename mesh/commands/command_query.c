@@ -570,8 +570,8 @@ static void query_handler_stats(struct commands *commands, const struct command 
 /* Even the shortest rows do not fit into a result beyond this number. */
 enum { PAGE_MAX = 16384 };
 
-/* Sorting one session takes about 100 ns, as long as this many tests of a filter. */
-enum { SORT_TESTS = 24 };
+/* The pacer's estimate for sorting one session. */
+enum { SORT_NS = 100 };
 
 struct candidate {
     uint64_t metric; /* 0 unless sorted by one */
@@ -599,14 +599,6 @@ static int compare_candidates(const void *a, const void *b, const void *context)
     return sorts_after(a, b) ? 1 : -1;
 }
 
-/* Charges the sort to the filter budget. Returns false if that is spent. */
-static bool may_sort(struct commands *commands, const struct matching *matching)
-{
-    struct filter_budget budget;
-    filter_budget_share(&budget, commands->env.filters, commands->env.context->now_ns);
-    return filter_budget_charge(&budget, (uint64_t)matching->count * SORT_TESTS);
-}
-
 /* Puts the page's sessions to the front of `ids`, in order. Returns false if memory is used up. */
 static bool order_by(struct commands *commands, struct span key, struct matching *matching,
                      uint32_t max_rows)
@@ -616,6 +608,8 @@ static bool order_by(struct commands *commands, struct span key, struct matching
     struct session_id *page = arena_new(scratch, max_rows * sizeof *page);
     if (heap == NULL || page == NULL)
         return false;
+    filter_pacer_charge(filter_engine_pacer(commands->env.filters),
+                        (uint64_t)matching->count * SORT_NS);
     int metric = session_details_sort_key(key);
     for (uint32_t i = 0; i < matching->count; i++) {
         const struct session *session = sessions_find(commands->env.sessions, matching->ids[i]);
@@ -653,11 +647,7 @@ static void query_sessions(struct commands *commands, const struct command *comm
         max_rows = max_rows < PAGE_MAX ? max_rows : PAGE_MAX;
         reply->result.total = reply->result.matched = matching.count;
         bool is_sorted = command->sort.bytes > 0 && max_rows > 0;
-        if (is_sorted && !may_sort(commands, &matching))
-            command_result_refuse(
-                reply, ERROR_LIMIT_REACHED,
-                "filters and sorting have used up this node's CPU budget; try again in a moment");
-        else if (is_sorted && !order_by(commands, command->sort, &matching, max_rows))
+        if (is_sorted && !order_by(commands, command->sort, &matching, max_rows))
             command_result_refuse(reply, ERROR_LIMIT_REACHED, "no memory to sort (memory.queues)");
         else
             write_session_rows(commands, command, matching.ids, max_rows, reply);

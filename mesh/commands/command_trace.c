@@ -12,9 +12,9 @@
 
 enum {
     RECENT_MAX = 8192,
-    /* What examining these costs, in tests of a filter, whose budget limits such commands. */
-    RECENT_TESTS = 1 << 20,
-    SUBSCRIPTION_TESTS = 16,
+    /* The estimates for the pacer of filters: examining all recent events, and one subscription. */
+    RECENT_NS = 4 * 1000 * 1000,
+    SUBSCRIPTION_NS = 64,
 };
 
 struct trace_query {
@@ -90,13 +90,15 @@ static bool add_row(struct trace_query *query, const struct trace_row *row)
     return true;
 }
 
-/* Charges a scan to the budget of filters. Returns false, with the error set, if that is spent. */
-static bool charge_scan(struct trace_query *query, uint64_t tests)
+/* Charges a scan to the pacer. Returns false, with the error set, if the filter has spent its
+ * budget. */
+static bool charge_scan(struct trace_query *query, uint64_t estimate_ns)
 {
-    if (!query->selection.budget.is_spent && filter_budget_charge(&query->selection.budget, tests))
+    filter_pacer_charge(filter_engine_pacer(query->commands->env.filters), estimate_ns);
+    if (!query->selection.budget.is_spent)
         return true;
     command_result_refuse(query->reply, ERROR_LIMIT_REACHED,
-                          "filters and listings have used up this node's CPU budget; try again");
+                          "the filter is too expensive; simplify it, starting with its patterns");
     return false;
 }
 
@@ -235,7 +237,7 @@ static void list_recent(struct trace_query *query)
     struct trace_row row;
     if (newest == NULL)
         command_result_refuse(query->reply, ERROR_LIMIT_REACHED, "memory.queues is full");
-    if (newest == NULL || !charge_scan(query, RECENT_TESTS))
+    if (newest == NULL || !charge_scan(query, RECENT_NS))
         return;
     /* Within one millisecond, a problem is more often the cause of a disconnect than its result. */
     for (int i = TRACER_RINGS - 1; i >= 0; i--) {
@@ -298,7 +300,7 @@ static void list_subscribers(struct trace_query *query)
                                              .add = add_subscriber,
                                              .sink = query};
     uint64_t examined = sessions_open(sessions) + sessions->quotas.used[QUOTA_SUBSCRIPTIONS];
-    if (!charge_scan(query, examined * SUBSCRIPTION_TESTS) ||
+    if (!charge_scan(query, examined * SUBSCRIPTION_NS) ||
         !start_rows(query, (size_t)query->limit * 4096))
         return;
     /* Faults come first, or the limit would hide them among thousands of healthy subscribers. */

@@ -18,8 +18,6 @@
 #include "mesh/service_base/peers.h"
 #include "mesh/service_base/session_lookup.h"
 
-enum { TIMEOUT_DEFAULT_MS = 10000 }; /* as for requests: enough for a mesh under load */
-
 /* A held command also holds its client's pings, and clients give up on a node that is silent for
  * 5 s. This still outlasts the 2 s for which a silent replica delays results. */
 enum { STUCK_MS = 3000 };
@@ -123,7 +121,7 @@ static void query_members(struct commands *commands, struct session *requester,
 static bool is_in_time(const struct commands *commands, struct command *command)
 {
     if (command->timeout_ms == 0)
-        command->timeout_ms = TIMEOUT_DEFAULT_MS;
+        command->timeout_ms = COMMANDS_TIMEOUT_DEFAULT_MS;
     uint32_t left_ms =
         peer_clock_left_ms(commands->env.context, command->timeout_ms, command->until_ms);
     if (left_ms > 0)

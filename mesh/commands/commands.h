@@ -8,6 +8,8 @@
 #include "mesh/service_base/command_result.h"
 #include "mesh/service_base/service_env.h"
 
+enum { COMMANDS_TIMEOUT_DEFAULT_MS = 10000 }; /* as for requests: enough for a mesh under load */
+
 struct pending_command;
 
 /* A command that needs modules above this directory, such as membership, rooms or grants. */

@@ -26,7 +26,7 @@
 
 #define RETRY_NS (2000 * MS_NS)     /* as in event_receiver.c */
 #define RETRY_SOON_NS (100 * MS_NS) /* a full queue has space again by then */
-#define PAUSE_NS (10 * MS_NS)       /* the filter budget may cover a slice again by then */
+#define PAUSE_NS (10 * MS_NS)       /* between attempts while scans have overdrawn their time */
 
 /* Limits of a slice: slots scanned, sessions and bytes sent. With a filter of three clauses it
  * takes 0.5 ms at most, and a request may have to wait that long. */
@@ -319,8 +319,8 @@ static bool matches(const struct event_stream *stream, const struct session *ses
     return filter_matches(stream->filter, session->properties.subject, budget);
 }
 
-/* The filter has spent its budget. If that was a whole budget, the stream ends. If it was only a
- * remainder, the stream restarts later, and so misses nothing. */
+/* The filter has spent its budget. If that was a whole budget, the stream ends. If it was a
+ * short one, the stream restarts later, and so misses nothing. */
 static void handle_spent_budget(struct event_service *events, struct event_stream *stream,
                                 const struct filter_budget *budget)
 {
@@ -335,7 +335,7 @@ static bool matches_now(struct event_service *events, struct event_stream *strea
                         const struct session *session)
 {
     struct filter_budget budget;
-    filter_budget_share(&budget, events->env.filters, events->env.context->now_ns);
+    filter_budget_share_event(&budget, events->env.filters, events->env.context->now_ns);
     bool is_match = matches(stream, session, &budget);
     if (budget.is_spent)
         handle_spent_budget(events, stream, &budget);
@@ -389,9 +389,7 @@ static uint32_t collect_slice(struct event_service *events, struct event_stream 
         bit_set(stream, slot, true);
         bytes += items[count++].properties.bytes;
     }
-    if (budget.is_spent && budget.tests == 0)
-        stream->reached--; /* there was no test left: the next slice starts with this slot */
-    else if (budget.is_spent)
+    if (budget.is_spent)
         handle_spent_budget(events, stream, &budget);
     stream->is_complete = stream->reached >= end;
     return count;
@@ -401,6 +399,10 @@ static void send_slice(struct event_service *events, struct event_stream *stream
 {
     struct session_item items[SLICE_ITEMS];
     struct span encoded = {0};
+    if (filter_pacer_is_overdrawn(filter_engine_pacer(events->env.filters))) {
+        context_set_timer(events->env.context, &stream->deadline, PAUSE_NS);
+        return;
+    }
     uint32_t reached = stream->reached, count = collect_slice(events, stream, items);
     if (stream->state != STREAM_ON)
         return;

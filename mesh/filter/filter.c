@@ -42,9 +42,8 @@ struct client_error filter_diagnostics_first(const struct diagnostics *diagnosti
  * 100,000 sessions. */
 #define BUDGET_STEPS (UINT64_C(6) << 20)
 
-/* Budget for a command's other tests, at 3 to 4 ns each; visiting a session counts as one. It is
- * separate so that expensive patterns do not starve plain filters. Without it, 400 listings of 600
- * terms each stall a node with 10,000 sessions for 15 s. */
+/* Budget for a command's other tests; visiting a session counts as one. It is separate so that
+ * the patterns of a filter do not reduce the number of its terms. */
 #define BUDGET_TESTS (UINT64_C(24) << 20)
 
 /* Budget for compiling patterns, in the same steps: twice the cost of the most expensive filter,
@@ -52,20 +51,24 @@ struct client_error filter_diagnostics_first(const struct diagnostics *diagnosti
  * regex_new. Without it, the patterns of a single filter could stall a node for seconds. */
 #define BUDGET_COMPILE (UINT64_C(3) << 20)
 
-/* Tests that every command gets regardless of the shared budget. They suffice for a filter that
- * pins ids, and cost no more than decoding the command. */
-#define GUARANTEED_TESTS UINT64_C(1024)
+/* The tests and the steps that a listener gets for one event while scans have overdrawn the node's
+ * time. They suffice for any filter without patterns, and for a few ordinary patterns. */
+#define SPARE_TESTS (UINT64_C(1) + FILTER_TERMS_MAX)
+#define SPARE_STEPS UINT64_C(1024)
 
-/* Refill time of the shared budget, which limits filters to a third of the CPU. Halving it delays
- * pings behind every second command; doubling it rejects legitimate filters sooner. */
+/* Refill time of the budget for compiling. */
 #define REFILL_NS (UINT64_C(250) * 1000000)
+
+/* Up to this many terms, testing a session costs about as much as finding it. */
+enum { CHEAP_TERMS_MAX = 64 };
 
 struct filter_engine {
     struct memory *memory;
     struct patterns *patterns;
     struct program_builder *builder;
-    uint64_t shared_steps, shared_tests, shared_reading; /* left of the shared budget */
-    uint64_t shared_ns;                                  /* time of the last refill */
+    uint64_t compile_steps; /* left of BUDGET_COMPILE */
+    uint64_t refilled_ns;
+    struct filter_pacer pacer;
 };
 
 struct filter_engine *filter_engine_new(struct memory *memory)
@@ -74,9 +77,8 @@ struct filter_engine *filter_engine_new(struct memory *memory)
     if (engine == NULL)
         return NULL;
     engine->memory = memory;
-    engine->shared_steps = BUDGET_STEPS;
-    engine->shared_tests = BUDGET_TESTS;
-    engine->shared_reading = BUDGET_COMPILE;
+    engine->compile_steps = BUDGET_COMPILE;
+    filter_pacer_init(&engine->pacer);
     engine->patterns = regex_engine_new(memory);
     engine->builder = memory_new(memory, MEMORY_TABLES, sizeof *engine->builder);
     if (engine->patterns == NULL || engine->builder == NULL)
@@ -139,36 +141,44 @@ static uint64_t refill(uint64_t left, uint64_t most, uint64_t passed_ns)
     return back < most - left ? left + back : most;
 }
 
-static void shared_refill(struct filter_engine *engine, uint64_t now_ns)
-{
-    uint64_t passed_ns = now_ns - engine->shared_ns;
-    engine->shared_steps = refill(engine->shared_steps, BUDGET_STEPS, passed_ns);
-    engine->shared_tests = refill(engine->shared_tests, BUDGET_TESTS, passed_ns);
-    engine->shared_reading = refill(engine->shared_reading, BUDGET_COMPILE, passed_ns);
-    engine->shared_ns = now_ns;
-}
-
 enum error filter_parse_shared(struct filter_engine *engine, uint64_t now_ns, struct span text,
                                struct filter **filter, struct diagnostics *diagnostics)
 {
-    shared_refill(engine, now_ns);
-    regex_engine_pay_from(engine->patterns, &engine->shared_reading);
+    uint64_t steps = refill(engine->compile_steps, BUDGET_COMPILE, now_ns - engine->refilled_ns);
+    engine->compile_steps = steps;
+    engine->refilled_ns = now_ns;
+    regex_engine_pay_from(engine->patterns, &engine->compile_steps);
     enum error error = filter_parse(engine, text, filter, diagnostics);
     regex_engine_pay_from(engine->patterns, NULL);
+    filter_pacer_advance(&engine->pacer, now_ns);
+    filter_pacer_charge(&engine->pacer, (steps - engine->compile_steps) * FILTER_PACER_STEP_NS);
     return error;
+}
+
+struct filter_pacer *filter_engine_pacer(struct filter_engine *engine)
+{
+    return &engine->pacer;
 }
 
 void filter_budget_share(struct filter_budget *budget, struct filter_engine *engine,
                          uint64_t now_ns)
 {
-    shared_refill(engine, now_ns);
-    *budget = (struct filter_budget){
-        .engine = engine,
-        .steps = engine->shared_steps,
-        .tests = engine->shared_tests > GUARANTEED_TESTS ? engine->shared_tests : GUARANTEED_TESTS,
-        .is_shared = true,
-        .is_short = engine->shared_steps < BUDGET_STEPS || engine->shared_tests < BUDGET_TESTS,
-    };
+    filter_pacer_advance(&engine->pacer, now_ns);
+    filter_budget_start(budget, engine);
+    budget->is_shared = true;
+    budget->visit_ns = FILTER_PACER_VISIT_NS;
+}
+
+void filter_budget_share_event(struct filter_budget *budget, struct filter_engine *engine,
+                               uint64_t now_ns)
+{
+    filter_budget_share(budget, engine, now_ns);
+    budget->visit_ns = 0; /* the session is in the cache */
+    budget->is_short = filter_pacer_is_overdrawn(&engine->pacer);
+    if (budget->is_short) {
+        budget->steps = SPARE_STEPS;
+        budget->tests = SPARE_TESTS;
+    }
 }
 
 static inline const struct subject_entry *entry_find(const struct filter *filter,
@@ -229,13 +239,14 @@ static bool entry_matches(const struct filter *filter, const struct program_step
                           const struct subject *subject, const struct subject_entry *entry,
                           struct filter_budget *budget)
 {
+    uint64_t steps = budget->steps;
     enum pattern_verdict verdict =
         regex_match(budget->engine->patterns, filter->patterns[step->first],
                     subject_value(subject, entry), &budget->steps);
     budget->exceeded += verdict == PATTERN_EXCEEDED;
     budget->is_spent = budget->is_spent || verdict == PATTERN_SPENT;
     if (budget->is_shared)
-        budget->engine->shared_steps = budget->steps;
+        filter_pacer_charge(&budget->engine->pacer, (steps - budget->steps) * FILTER_PACER_STEP_NS);
     return verdict == PATTERN_YES;
 }
 
@@ -246,8 +257,9 @@ static inline void charge_tests(struct filter_budget *budget, uint32_t tests)
         tests = (uint32_t)budget->tests;
     }
     budget->tests -= tests;
-    if (budget->is_shared && budget->tests < budget->engine->shared_tests)
-        budget->engine->shared_tests = budget->tests;
+    if (budget->is_shared)
+        filter_pacer_charge(&budget->engine->pacer,
+                            budget->visit_ns + (uint64_t)tests * FILTER_PACER_TEST_NS);
 }
 
 /* Checks roles. Both lists have the same order, so one walk is enough. */
@@ -295,16 +307,6 @@ static inline bool step_holds(const struct filter *filter, const struct program_
     return true;
 }
 
-bool filter_budget_charge(struct filter_budget *budget, uint64_t tests)
-{
-    if (tests > BUDGET_TESTS / 2)
-        tests = BUDGET_TESTS / 2;
-    if (tests > budget->tests)
-        return false;
-    charge_tests(budget, (uint32_t)tests);
-    return true;
-}
-
 bool filter_matches(const struct filter *filter, const struct subject *subject,
                     struct filter_budget *budget)
 {
@@ -315,6 +317,11 @@ bool filter_matches(const struct filter *filter, const struct subject *subject,
     }
     charge_tests(budget, tests);
     return at == PROGRAM_MET && !budget->is_spent;
+}
+
+bool filter_is_costly(const struct filter *filter)
+{
+    return filter->patterns_count > 0 || filter->steps_count > CHEAP_TERMS_MAX;
 }
 
 struct span filter_print(const struct filter *filter)

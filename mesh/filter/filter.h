@@ -14,6 +14,7 @@
 
 #include "mesh/base/memory.h"
 #include "mesh/base/strbuf.h"
+#include "mesh/filter/filter_pacer.h"
 #include "mesh/filter/subject.h"
 #include "proto/client.h"
 #include "proto/command.h"
@@ -53,6 +54,9 @@ struct filter_engine;
 struct filter_engine *filter_engine_new(struct memory *memory);
 void filter_engine_destroy(struct filter_engine **engine);
 
+/* Returns the account of the time that this engine's filters take. */
+struct filter_pacer *filter_engine_pacer(struct filter_engine *engine);
+
 struct filter;
 
 /* Parses a filter; the text may be freed afterwards. O(text) plus regex compilation. Returns
@@ -62,8 +66,8 @@ enum error filter_parse(struct filter_engine *engine, struct span text, struct f
                         struct diagnostics *diagnostics);
 void filter_destroy(struct filter **filter);
 
-/* Like filter_parse, for clients and peers, which share a compilation budget as in
- * filter_budget_share. Also returns ERROR_LIMIT_REACHED if that budget is too low. */
+/* Like filter_parse, for clients and peers, which share a budget for compiling patterns. Also
+ * returns ERROR_LIMIT_REACHED if that budget is too low; it refills within 250 ms. */
 enum error filter_parse_shared(struct filter_engine *engine, uint64_t now_ns, struct span text,
                                struct filter **filter, struct diagnostics *diagnostics);
 
@@ -73,28 +77,31 @@ struct filter_budget {
     uint64_t steps;    /* for regular expressions */
     uint64_t tests;    /* for everything else */
     uint32_t exceeded; /* matches that hit their own limit and failed; for a counter */
+    uint32_t visit_ns; /* the estimate for reaching a session */
     bool is_spent;     /* answer the command with an error, and apply nothing */
-    bool is_shared;    /* it draws on the node's shared budget */
-    bool is_short;     /* others have used part of it: a retry may succeed */
+    bool is_shared;    /* the pacer is charged */
+    bool is_short;     /* it was less than a full budget: a retry may succeed */
 };
 
-/* Starts a full, private budget. */
+/* Starts a full budget, whose use is not charged to the pacer. */
 void filter_budget_start(struct filter_budget *budget, struct filter_engine *engine);
 
-/* Starts a budget drawn from the one that the node's commands and listeners share. It refills
- * within 250 ms, so any number of filters leave the node most of its time. Use one such budget at a
- * time. now_ns must be monotonic. */
+/* Starts a full budget, whose use is charged to the pacer. now_ns must be monotonic. */
 void filter_budget_share(struct filter_budget *budget, struct filter_engine *engine,
                          uint64_t now_ns);
+
+/* Does the same for testing one session that has just changed, which cannot wait. While the pacer
+ * is overdrawn, the budget is short: it then covers only ordinary patterns. */
+void filter_budget_share_event(struct filter_budget *budget, struct filter_engine *engine,
+                               uint64_t now_ns);
 
 /* Returns whether the session matches, or false once the budget is spent; check is_spent, which is
  * sticky, at the end. O(tests); each test is O(1), except hasRoles and matches. */
 bool filter_matches(const struct filter *filter, const struct subject *subject,
                     struct filter_budget *budget);
 
-/* Charges other work on matching sessions, measured in tests and at most half a full budget.
- * Returns false and charges nothing if too little is left. */
-bool filter_budget_charge(struct filter_budget *budget, uint64_t tests);
+/* Returns whether testing even a few sessions may take long: it has patterns, or many terms. */
+bool filter_is_costly(const struct filter *filter);
 
 /* Returns the canonical text, which lives as long as the filter and parses to the same program. */
 struct span filter_print(const struct filter *filter);

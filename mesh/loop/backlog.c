@@ -1,6 +1,7 @@
-/* backlog.c - per-source input queues. A source is a connection, or a peer's held updates.
+/* backlog.c - per-source input queues. A source is a connection, a peer's held updates, or the
+ * calls of one of a peer's clients.
  *
- * (B1) a source with entries is in `waiting`, `held` or `limited`; an empty one is freed
+ * (B1) a source with entries is in `waiting`, `held`, `limited` or `scanning`; others are freed
  * (B2) a list's `bytes` is the size of its sources' entries
  * (B3) while a source waits only for budget, the core's deadline is now
  * (B4) while a message is held, so are all later ones of its source
@@ -39,6 +40,8 @@ enum {
     POLL_WORK = 10,
     /* Minimum size of a cursor in SUBSCRIBE: its version is two large numbers. */
     CURSOR_BYTES = 32,
+    /* How many queued messages are searched for the CANCEL of a request that is about to scan. */
+    LOOKAHEAD_MESSAGES = 4096,
 };
 
 struct backlog_entry {
@@ -47,6 +50,9 @@ struct backlog_entry {
     size_t read;             /* bytes of the frame already processed; 0: not yet inspected */
     size_t content_bytes;
     bool has_applied_acks; /* see (B5) */
+    uint32_t pack_left;    /* as in struct scan_queue, of the message at `read` */
+    uint32_t requests;     /* BACKLOG_CALLS: so many, numbered from `correlation` by `sender` */
+    uint64_t sender, correlation;
     uint8_t content[];
 };
 
@@ -61,6 +67,7 @@ struct backlog_source {
     size_t bytes;
     /* For a client without space for replies: its queue's send count, and when it last changed. */
     uint64_t sent_total, stalled_since_ns;
+    struct scan_waiter waiter;
 };
 
 void backlog_init(struct backlog *backlog, struct context *context)
@@ -234,7 +241,7 @@ static bool is_held(struct mesh *mesh, const struct backlog_source *source)
     enum error error;
     if (source->stream == BACKLOG_FRAMES)
         return is_too_early(mesh, &entry->input);
-    if (must_flush_held(mesh))
+    if (source->stream == BACKLOG_CALLS || must_flush_held(mesh))
         return false;
     reader_init(&frame, receive_rest(&entry->input, entry->read));
     return message_next(&frame, &message, &error) &&
@@ -330,8 +337,10 @@ static struct backlog_source *source_new(struct mesh *mesh, struct hashmap_key k
     source->key = key;
     source->stream = (enum backlog_stream)(key.high >> 8);
     if (slots_add(&backlog->sources, source, &source->number)) {
-        if (hashmap_put(&backlog->by_key, key, source->number))
+        if (hashmap_put(&backlog->by_key, key, source->number)) {
+            backlog->scans.peer_callers += source->stream == BACKLOG_CALLS;
             return source;
+        }
         slots_remove(&backlog->sources, source->number);
     }
     memory_free(memory, MEMORY_QUEUES, source, sizeof *source);
@@ -340,6 +349,7 @@ static struct backlog_source *source_new(struct mesh *mesh, struct hashmap_key k
 
 static void source_free(struct mesh *mesh, struct backlog_source *source)
 {
+    mesh->backlog.scans.peer_callers -= source->stream == BACKLOG_CALLS;
     struct backlog *backlog = &mesh->backlog;
     hashmap_remove(&backlog->by_key, source->key);
     slots_remove(&backlog->sources, source->number);
@@ -400,7 +410,10 @@ static bool process_entry(struct mesh *mesh, struct backlog_source *source)
     context->late_ns = input.late_ns + context->now_ns - input.now_ns;
     context->held_ns = context->now_ns - input.now_ns;
     mesh->backlog.current = source;
+    mesh->backlog.scans.pack_left = entry->pack_left;
     bool is_done = receive_input(mesh, &input, &entry->read);
+    entry->pack_left = mesh->backlog.scans.pack_left;
+    mesh->backlog.scans.pack_left = 0;
     mesh->backlog.current = NULL;
     context->held_ns = 0;
     if (is_done)
@@ -435,6 +448,7 @@ static void flush_all(struct mesh *mesh)
 {
     flush_list(mesh, &mesh->backlog.held);
     flush_list(mesh, &mesh->backlog.limited);
+    flush_list(mesh, &mesh->backlog.scanning);
     flush_list(mesh, &mesh->backlog.waiting);
 }
 
@@ -442,8 +456,10 @@ static void flush_all(struct mesh *mesh)
 static struct backlog_list *list_for(struct mesh *mesh, bool had_time)
 {
     struct backlog *backlog = &mesh->backlog;
-    bool is_limited = backlog->is_limited;
-    backlog->is_limited = false;
+    bool is_limited = backlog->is_limited, is_blocked = backlog->scans.is_blocked;
+    backlog->is_limited = backlog->scans.is_blocked = false;
+    if (is_blocked)
+        return &backlog->scanning;
     if (!is_limited)
         return had_time ? &backlog->held : &backlog->waiting;
     if (backlog->limited.sources.first == NULL)
@@ -493,11 +509,55 @@ static bool process_list(struct mesh *mesh, struct backlog_list *list, uint64_t 
     return progressed;
 }
 
+/* Processes one slice of the source that has waited longest for a scan. */
+static void process_next_scanner(struct mesh *mesh, uint64_t work_max)
+{
+    struct backlog *backlog = &mesh->backlog;
+    uint64_t slice_end =
+        outbox_work(mesh->context.outbox) + mesh->context.config->work_budget / SLICES;
+    backlog->work_max = slice_end < work_max ? slice_end : work_max;
+    backlog->scans.is_serving = true;
+    (void)process_source(mesh, queue_pop(&backlog->scanning));
+    backlog->scans.is_serving = backlog->scans.has_turn = false;
+    backlog->work_max = 0;
+}
+
+static bool has_scanners(const struct mesh *mesh)
+{
+    return mesh->backlog.scanning.sources.first != NULL && !mesh->context.holds_input &&
+           mesh->stage != MESH_TERMINATED;
+}
+
+static size_t scanning_bytes_max(const struct mesh *mesh)
+{
+    return mesh->context.memory.limit[MEMORY_QUEUES] / HELD_SHARE;
+}
+
+/* Gives the sources their turns to scan, round-robin. When one may have to give up, it also visits
+ * all of them, which keeps their order. */
+static void process_scanners(struct mesh *mesh, uint64_t work_max)
+{
+    struct backlog *backlog = &mesh->backlog;
+    uint64_t now_ns = mesh->context.now_ns;
+    bool has_time = true;
+    while (has_time && has_scanners(mesh) && scan_queue_grant_turn(&backlog->scans, now_ns)) {
+        process_next_scanner(mesh, work_max);
+        has_time = may_work(mesh, work_max);
+    }
+    if (backlog->scanning.bytes > scanning_bytes_max(mesh))
+        backlog->scans.poll_ns = now_ns;
+    if (!has_scanners(mesh) || !scan_queue_begin_poll(&backlog->scans, now_ns))
+        return;
+    for (size_t left = backlog->scanning.sources.count; left > 0 && has_scanners(mesh); left--)
+        process_next_scanner(mesh, work_max);
+}
+
 void backlog_process(struct mesh *mesh)
 {
     struct backlog *backlog = &mesh->backlog;
-    uint64_t work = outbox_work(mesh->context.outbox);
     uint64_t work_max = backlog->timer_work + mesh->context.config->work_budget;
+    process_scanners(mesh, work_max);
+    uint64_t work = outbox_work(mesh->context.outbox);
     /* Sessions that share a quota must take turns, because the first one may use all of it. */
     while (backlog->limited.sources.first != NULL &&
            mesh->context.now_ns >= backlog->limited_to_ns) {
@@ -526,7 +586,7 @@ bool backlog_is_full(const struct mesh *mesh, enum channel channel)
             !backlog_has_time(mesh, channel));
 }
 
-uint64_t backlog_deadline_ns(const struct mesh *mesh)
+static uint64_t input_deadline_ns(const struct mesh *mesh)
 {
     const struct backlog *backlog = &mesh->backlog;
     uint64_t now_ns = mesh->context.now_ns;
@@ -537,6 +597,16 @@ uint64_t backlog_deadline_ns(const struct mesh *mesh)
     if (backlog->held.sources.first != NULL)
         return backlog->is_ready ? now_ns : (now_ns / MS_NS + 1) * MS_NS;
     return backlog->limited.sources.first != NULL ? backlog->limited_to_ns : UINT64_MAX;
+}
+
+uint64_t backlog_deadline_ns(const struct mesh *mesh)
+{
+    const struct backlog *backlog = &mesh->backlog;
+    uint64_t input_ns = input_deadline_ns(mesh);
+    uint64_t scans_ns = scan_queue_deadline_ns(&backlog->scans, has_scanners(mesh));
+    if (has_scanners(mesh) && backlog->scanning.bytes > scanning_bytes_max(mesh))
+        return mesh->context.now_ns;
+    return input_ns < scans_ns ? input_ns : scans_ns;
 }
 
 /* Applies what must not wait in a client's frame that has just been queued (B5). */
@@ -561,6 +631,7 @@ bool backlog_defer_stop(struct mesh *mesh)
     if (is_empty(backlog))
         return false;
     backlog->has_stop = true;
+    backlog->scans.poll_ns = mesh->context.now_ns;
     backlog->stop_by_ns = mesh->context.now_ns + SET_STOPPING_MS * MS_NS;
     shutdown_prepare(mesh);
     return true;
@@ -597,6 +668,11 @@ void backlog_defer_rest(struct mesh *mesh, const struct mesh_input *input, size_
     struct hashmap_key key = backlog_key(BACKLOG_FRAMES, input->channel, input->connection);
     bool is_held = backlog_has_time(mesh, input->channel);
     if (source_add(mesh, key, list_for(mesh, is_held), input, read, input->bytes.bytes)) {
+        struct backlog_source *source = source_find(backlog, key);
+        source->last->pack_left = backlog->scans.pack_left;
+        if (source->list == &backlog->scanning)
+            source->waiter = backlog->scans.newcomer;
+        backlog->scans.pack_left = 0;
         apply_urgent(mesh, key, input, read);
         return;
     }
@@ -636,6 +712,134 @@ bool backlog_defer_message(struct mesh *mesh, const struct mesh_input *input, ui
     return false;
 }
 
+/* -- scans -- */
+
+/* Returns whether a CANCEL with that number is queued in the source. */
+static bool has_cancel(const void *self, uint64_t correlation)
+{
+    const struct backlog_source *source = self;
+    uint32_t left = LOOKAHEAD_MESSAGES;
+    for (const struct backlog_entry *at = source->first; at != NULL && left > 0; at = at->next) {
+        size_t read = at->read > 0 ? at->read : envelope_bytes(at->input.channel);
+        struct reader frame;
+        struct message message;
+        enum error error;
+        if (at->input.bytes.bytes < read)
+            continue; /* a lost connection, or a malformed frame */
+        reader_init(&frame, receive_rest(&at->input, read));
+        for (; left > 0 && message_next(&frame, &message, &error); left--) {
+            if (message.kind == KIND_CANCEL && message.correlation == correlation)
+                return true;
+        }
+    }
+    return false;
+}
+
+/* Returns whether `scanning` has no space for the source, which is NULL if it is new. Beyond the
+ * memory share, the sources that hold more than the average must go. */
+static bool is_crowded_out(const struct mesh *mesh, const struct backlog_source *source)
+{
+    const struct backlog_list *list = &mesh->backlog.scanning;
+    size_t own = source != NULL ? source->bytes : 0, total = list->bytes + own;
+    return mesh->backlog.work_max == UINT64_MAX || list->sources.count >= SCAN_QUEUE_CALLERS_MAX ||
+           (total > scanning_bytes_max(mesh) &&
+            (source == NULL || own * (list->sources.count + 1) >= total));
+}
+
+/* Checks a message of the source, which is NULL if its caller has no queued input. */
+static enum scan_verdict check_scan(struct mesh *mesh, struct backlog_source *source,
+                                    struct scan_call *call)
+{
+    struct scan_queue *scans = &mesh->backlog.scans;
+    scans->newcomer = (struct scan_waiter){0};
+    call->waiter = source != NULL ? &source->waiter : &scans->newcomer;
+    call->is_first = mesh->backlog.scanning.sources.first == NULL && !scans->is_serving;
+    call->is_crowded_out = is_crowded_out(mesh, source);
+    call->has_cancel = has_cancel;
+    call->source = source;
+    enum scan_verdict verdict = scan_queue_check(mesh, call);
+    scans->is_blocked = verdict == SCAN_WAIT;
+    return verdict;
+}
+
+enum scan_verdict backlog_check_scan(struct mesh *mesh, struct session *session,
+                                     const struct message *message)
+{
+    if (message->kind != KIND_COMMAND && message->kind != KIND_REQUEST)
+        return SCAN_RUN;
+    return check_scan(mesh, mesh->backlog.current,
+                      &(struct scan_call){.session = session, .message = message});
+}
+
+bool backlog_awaits_scan(const struct backlog *backlog, uint32_t connection)
+{
+    const struct backlog_source *source =
+        source_find(backlog, backlog_key(BACKLOG_FRAMES, CHANNEL_CLIENT, connection));
+    return source != NULL && source->list == &backlog->scanning;
+}
+
+/* Returns the source that holds a peer's request, or NULL. O(queued calls of peers). */
+static struct backlog_source *find_request(const struct backlog *backlog, uint64_t sender,
+                                           uint64_t correlation)
+{
+    struct backlog_source *source;
+    for (uint32_t number = 0; backlog->scans.peer_callers > 0 &&
+                              (source = slots_next(&backlog->sources, &number)) != NULL;) {
+        const struct backlog_entry *at = source->stream == BACKLOG_CALLS ? source->first : NULL;
+        for (; at != NULL && at->sender == sender; at = at->next) {
+            if (correlation - at->correlation < at->requests)
+                return source;
+        }
+    }
+    return NULL;
+}
+
+static bool queue_call(struct mesh *mesh, struct hashmap_key key, const struct mesh_input *input,
+                       const struct scan_call *call, size_t from, size_t to)
+{
+    const struct message *message = call->message;
+    if (!source_add(mesh, key, &mesh->backlog.scanning, input, from, to))
+        return false;
+    struct backlog_source *source = source_find(&mesh->backlog, key);
+    if (source->first == source->last)
+        source->waiter = mesh->backlog.scans.newcomer;
+    source->last->sender = call->sender;
+    source->last->correlation = message->correlation;
+    source->last->requests =
+        message->kind == KIND_REQUESTS ? pack_count(message) : message->kind == KIND_REQUEST;
+    return true;
+}
+
+enum scan_verdict backlog_check_call(struct mesh *mesh, const struct mesh_input *input,
+                                     uint64_t sender, const struct message *message, size_t from,
+                                     size_t to)
+{
+    struct backlog *backlog = &mesh->backlog;
+    struct scan_call call = {.sender = sender, .message = message};
+    struct backlog_source *source = NULL;
+    uint64_t caller;
+    if (backlog_is_processing_deferred(backlog))
+        return check_scan(mesh, backlog->current, &call);
+    if (message->kind == KIND_CANCEL)
+        source = find_request(backlog, sender, message->correlation);
+    if (source == NULL && !scan_queue_find_caller(sender, message, &caller))
+        return SCAN_RUN;
+    struct hashmap_key key =
+        source != NULL ? source->key : backlog_key(BACKLOG_CALLS, input->channel, caller);
+    if ((source = source_find(backlog, key)) != NULL) {
+        if (queue_call(mesh, key, input, &call, from, to))
+            return SCAN_TAKEN;
+        queue_remove(source->list, source);
+        flush_source(mesh, source);
+    }
+    enum scan_verdict verdict = check_scan(mesh, NULL, &call);
+    backlog->scans.is_blocked = false; /* the peer's frame goes on */
+    if (verdict != SCAN_WAIT || queue_call(mesh, key, input, &call, from, to))
+        return verdict == SCAN_RUN ? SCAN_RUN : SCAN_TAKEN;
+    call.is_crowded_out = true;
+    return scan_queue_check(mesh, &call);
+}
+
 /* -- cleanup -- */
 
 void backlog_pull_ended(struct mesh *mesh)
@@ -670,6 +874,7 @@ void backlog_clear(struct mesh *mesh)
     queue_clear(mesh, &backlog->waiting);
     queue_clear(mesh, &backlog->held);
     queue_clear(mesh, &backlog->limited);
+    queue_clear(mesh, &backlog->scanning);
     backlog_pull_ended(mesh);
     slots_clear(&backlog->sources);
     hashmap_clear(&backlog->by_key);

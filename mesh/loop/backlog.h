@@ -11,6 +11,7 @@
  *     - an emitted message, while they do, or a link or the window is full (publish.h)
  *     - a client's message, while its send queue has no space for the reply
  *     - a command, while too many earlier ones wait for other nodes (mesh/commands/commands.h)
+ *     - a command or request that must scan the sessions, until its turn (scan_queue.h)
  *     - a client's message over its session's rate limit (mesh/sessions/rate_limits.h)
  *     - a call of a client that is about to be moved, until its earlier ones end (drain.c)
  *     - a client's frame, while a node without seeds starts (lifecycle_holds_clients)
@@ -27,6 +28,7 @@
 #include "mesh/base/hashmap.h"
 #include "mesh/base/records.h"
 #include "mesh/base/slots.h"
+#include "mesh/loop/scan_queue.h"
 #include "mesh/mesh.h"
 #include "mesh/node/context.h"
 #include "mesh/sessions/sessions.h"
@@ -48,6 +50,8 @@ struct backlog {
     struct backlog_list held;    /* retried every millisecond, or sooner: see is_ready */
     struct backlog_list limited; /* rate-limited until limited_to_ns */
     uint64_t limited_to_ns;
+    struct backlog_list scanning; /* their next message waits for its turn to scan */
+    struct scan_queue scans;
     struct backlog_source *current;  /* source of the input being processed; NULL: new input */
     struct backlog_entry *processed; /* freed when the pull ends */
     bool was_lagging;                /* some subscribers lagged when the last pull ended */
@@ -97,6 +101,26 @@ static inline bool backlog_must_check(const struct session *session, const struc
 bool backlog_defer_message(struct mesh *mesh, const struct mesh_input *input, uint64_t sender,
                            const struct message *message, size_t from, size_t to);
 
+/* Returns whether the next two functions are needed. Otherwise every scan runs at once. */
+static inline bool backlog_paces_scans(const struct backlog *backlog)
+{
+    return backlog->scans.peer_callers > 0 || backlog->scanning.sources.first != NULL ||
+           backlog->scans.is_serving || !filter_pacer_has_credit(backlog->scans.pacer);
+}
+
+/* Checks a client's message. After SCAN_WAIT, it and the rest of its frame must stay unread. */
+enum scan_verdict backlog_check_scan(struct mesh *mesh, struct session *session,
+                                     const struct message *message);
+
+/* Does the same for a peer's message, bytes from .. to of its frame. It returns SCAN_TAKEN also if
+ * it has queued the message, so that those of the peer's other callers go on. */
+enum scan_verdict backlog_check_call(struct mesh *mesh, const struct mesh_input *input,
+                                     uint64_t sender, const struct message *message, size_t from,
+                                     size_t to);
+
+/* Returns whether the connection's next message waits for its turn to scan. */
+bool backlog_awaits_scan(const struct backlog *backlog, uint32_t connection);
+
 /* Returns whether receive_client_held has applied the acknowledgements of the current frame. */
 bool backlog_has_applied_acks(const struct backlog *backlog);
 
@@ -104,8 +128,9 @@ bool backlog_has_applied_acks(const struct backlog *backlog);
 bool backlog_is_processing_deferred(const struct backlog *backlog);
 
 /* A connection's frames form one stream. A peer's held updates have one stream per kind, because
- * sequencers drop overtaken operations and logs are read in order. */
-enum backlog_stream { BACKLOG_FRAMES, BACKLOG_OPERATIONS, BACKLOG_LOGS };
+ * sequencers drop overtaken operations and logs are read in order. A peer's caller has
+ * one from its first waiting scan on, for its commands and requests. */
+enum backlog_stream { BACKLOG_FRAMES, BACKLOG_OPERATIONS, BACKLOG_LOGS, BACKLOG_CALLS };
 
 static inline struct hashmap_key backlog_key(enum backlog_stream stream, enum channel channel,
                                              uint64_t from)

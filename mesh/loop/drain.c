@@ -282,6 +282,8 @@ static bool has_finished_calls(const struct mesh *mesh, const struct session *se
     bool may_repeat =
         !session->resends_calls &&
         (mesh->drain.stage == DRAIN_ON ? session->terms != NULL : session->is_durable);
+    if (!session->resends_calls && backlog_awaits_scan(&mesh->backlog, session->connection))
+        return false;
     return in_flight == 0 ||
            (may_repeat &&
             mesh->context.now_ns - sessions_extras(session)->leaving_since_ns >= NAMED_NS &&

@@ -303,8 +303,15 @@ static struct session *process_message(struct mesh *mesh, struct session *sessio
     return pump_events(mesh, session, connection, message);
 }
 
+static enum scan_verdict check_scan(struct mesh *mesh, struct session *session,
+                                    const struct message *message)
+{
+    return backlog_paces_scans(&mesh->backlog) ? backlog_check_scan(mesh, session, message)
+                                               : SCAN_RUN;
+}
+
 /* Handles a pack as a whole. If that is not possible, handles its first message alone and tries
- * again: the rest can often follow it. */
+ * again: the rest can often follow it. Sets pack_left if one must wait for its turn to scan. */
 static struct session *process_pack(struct mesh *mesh, struct session *session, uint32_t connection,
                                     const struct message *pack)
 {
@@ -319,9 +326,28 @@ static struct session *process_pack(struct mesh *mesh, struct session *session, 
             continue;
         }
         (void)pack_next(&rest, receive_single_kind(pack->kind), &first);
-        session = process_message(mesh, session, connection, &first);
+        enum scan_verdict verdict = check_scan(mesh, session, &first);
+        if (verdict == SCAN_WAIT) {
+            mesh->backlog.scans.pack_left = 1 + (rest.body.bytes > 0 ? pack_count(&rest) : 0);
+            break;
+        }
+        session = verdict == SCAN_RUN ? process_message(mesh, session, connection, &first)
+                                      : pump_events(mesh, session, connection, &first);
     }
     return session;
+}
+
+/* Continues the pack at the start of the frame, which has been accepted already. */
+static struct session *resume_pack(struct mesh *mesh, struct session *session, uint32_t connection,
+                                   struct reader *frame)
+{
+    struct message rest, done;
+    enum error error;
+    require(message_next(frame, &rest, &error));
+    for (uint32_t left = pack_count(&rest); left > mesh->backlog.scans.pack_left; left--)
+        require(pack_next(&rest, KIND_REQUEST, &done));
+    mesh->backlog.scans.pack_left = 0;
+    return process_pack(mesh, session, connection, &rest);
 }
 
 /* Handles a message. Returns the session if it is still open. */
@@ -472,7 +498,14 @@ static struct session *split_pack(struct mesh *mesh, const struct mesh_input *in
 {
     struct message rest = *pack, first;
     while (session != NULL && pack_next(&rest, KIND_REQUEST, &first)) {
-        bool is_accepted = rate_limits_check(mesh->sessions, session, &first, 0) == RATE_ACCEPT;
+        enum scan_verdict verdict = check_scan(mesh, session, &first);
+        mesh->backlog.scans.is_blocked = false; /* over the rate limit, it may not wait */
+        if (verdict == SCAN_TAKEN) {
+            session = pump_events(mesh, session, input->connection, &first);
+            continue;
+        }
+        bool is_accepted = verdict == SCAN_RUN &&
+                           rate_limits_check(mesh->sessions, session, &first, 0) == RATE_ACCEPT;
         session = is_accepted ? process_message(mesh, session, input->connection, &first)
                               : reject_over_limit(mesh, session, input->connection, &first);
     }
@@ -576,6 +609,11 @@ static bool process_messages(struct mesh *mesh, const struct mesh_input *input,
     struct session *session = find_open_session(mesh, input->connection);
     struct message message;
     enum error error;
+    if (mesh->backlog.scans.pack_left > 0) {
+        session = resume_pack(mesh, session, input->connection, frame);
+        if (mesh->backlog.scans.pack_left > 0)
+            return false;
+    }
     size_t left = frame->left;
     bool is_stale = input->late_ns >= SET_BEGIN_MS * MS_NS;
     if (session != NULL)
@@ -587,16 +625,25 @@ static bool process_messages(struct mesh *mesh, const struct mesh_input *input,
             session = pump_events(mesh, session, input->connection, &message);
             continue;
         }
-        enum backlog_verdict verdict = backlog_must_check(session, &message)
+        enum scan_verdict scan = check_scan(mesh, session, &message);
+        if (scan == SCAN_TAKEN) {
+            count(&mesh->context, COUNTER_client_messages_in);
+            keepalive_acknowledge(mesh->sessions, session, &message);
+            session = pump_events(mesh, session, input->connection, &message);
+            continue;
+        }
+        enum backlog_verdict verdict = scan == SCAN_WAIT ? BACKLOG_HOLD
+                                       : backlog_must_check(session, &message)
                                            ? backlog_check(mesh, input, session, &message)
                                            : BACKLOG_ACCEPT;
-        if (verdict == BACKLOG_HOLD) {
+        if (verdict == BACKLOG_ACCEPT)
+            session = accept_message(mesh, session, input->connection, &message);
+        else if (verdict != BACKLOG_HOLD)
+            session = apply_rate_limit(mesh, input, session, &message, verdict);
+        if (verdict == BACKLOG_HOLD || mesh->backlog.scans.pack_left > 0) {
             *read = input->bytes.bytes - left;
             return false;
         }
-        session = verdict == BACKLOG_ACCEPT
-                      ? accept_message(mesh, session, input->connection, &message)
-                      : apply_rate_limit(mesh, input, session, &message, verdict);
         if (session != NULL && !receive_may_continue(mesh, input, frame, read))
             return false;
     }

@@ -321,6 +321,17 @@ static bool process_messages(struct mesh *mesh, const struct mesh_input *input,
             backlog_defer_message(mesh, input, envelope->sender, &message,
                                   input->bytes.bytes - left, input->bytes.bytes - frame.left))
             continue;
+        enum scan_verdict verdict =
+            !is_gossip && backlog_paces_scans(&mesh->backlog)
+                ? backlog_check_call(mesh, input, envelope->sender, &message,
+                                     input->bytes.bytes - left, input->bytes.bytes - frame.left)
+                : SCAN_RUN;
+        if (verdict == SCAN_WAIT) {
+            *read = input->bytes.bytes - left;
+            return false;
+        }
+        if (verdict == SCAN_TAKEN)
+            continue;
         count(&mesh->context, is_gossip ? COUNTER_gossip_messages_in : COUNTER_forward_messages_in);
         if (envelope->receiver == 0 && message.kind != KIND_JOIN)
             error = ERROR_INVALID_MESSAGE;

@@ -295,6 +295,7 @@ void report_totals(struct mesh *mesh)
     counters[COUNTER_queues_extended] = relief->extended;
     emitter_report(mesh->services->emitter);
     counters[COUNTER_subscriptions_ended] = relief->ended;
+    counters[COUNTER_filter_scan_ms] = mesh->backlog.scans.pacer->charged_ns / MS_NS;
     counters[COUNTER_queues_given_up] = relief->evicted;
 }
 

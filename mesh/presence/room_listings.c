@@ -11,7 +11,7 @@ enum {
     USER_BYTES_MAX = 4 + 64 + PRINCIPAL_BYTES_MAX + OWNERSHIP_VALUE_BYTES_MAX,
     ROOMS_DEFAULT = 100,
     ROOMS_MAX = 16384, /* rows beyond do not fit, however short they are */
-    ROOM_TESTS = 8,    /* inspecting a room costs as much as this many filter tests */
+    ROOM_NS = 32,      /* the estimate for inspecting a room */
 };
 
 static void list_users(struct presence *presence, const struct session *requester, struct span path,
@@ -74,20 +74,13 @@ static void list_rooms(struct presence *presence, const struct session *requeste
                        struct span selector, uint32_t limit, struct command_result *reply)
 {
     uint32_t rooms = presence_index_count(directory_rooms(presence->env.directory));
-    struct filter_budget budget;
     struct writer writer;
     limit = limit == 0 ? ROOMS_DEFAULT : limit;
     limit = limit < ROOMS_MAX ? limit : ROOMS_MAX;
     limit = limit < rooms ? limit : rooms;
-    filter_budget_share(&budget, presence->env.filters, presence->env.context->now_ns);
     if (limit == 0)
         return;
-    if (!filter_budget_charge(&budget, (uint64_t)rooms * ROOM_TESTS)) {
-        command_result_refuse(
-            reply, ERROR_LIMIT_REACHED,
-            "listings have used up this node's CPU budget; try again in a moment");
-        return;
-    }
+    filter_pacer_charge(filter_engine_pacer(presence->env.filters), (uint64_t)rooms * ROOM_NS);
     const struct room **heap = arena_new(&presence->env.context->scratch, limit * sizeof *heap);
     if (heap == NULL) {
         command_result_refuse(reply, ERROR_LIMIT_REACHED, "no memory to sort (memory.queues)");

@@ -45,8 +45,10 @@ static bool test_session(const struct filter *filter, const struct session *sess
 {
     if (session == NULL || sessions_is_remnant(session) ||
         (matching->arrived_after != 0 &&
-         sessions_extras(session)->arrived <= matching->arrived_after))
+         sessions_extras(session)->arrived <= matching->arrived_after)) {
+        filter_pacer_charge(filter_engine_pacer(budget->engine), budget->visit_ns);
         return false;
+    }
     bool is_match = filter_matches(filter, session->properties.subject, budget);
     if (matching->on_tested != NULL)
         matching->on_tested(matching->user, session, is_match);
@@ -101,11 +103,7 @@ static bool find_matches(struct service_env *env, const struct filter *filter,
 static bool check_outcome(const struct filter_budget *budget, bool has_memory,
                           struct command_result *reply)
 {
-    if (budget->is_spent && budget->is_short)
-        command_result_refuse(reply, ERROR_LIMIT_REACHED,
-                              "filters have used up this node's CPU budget; nothing was changed "
-                              "here: try again in a moment");
-    else if (budget->is_spent)
+    if (budget->is_spent)
         command_result_refuse(reply, ERROR_LIMIT_REACHED,
                               "the filter is too expensive for this node's sessions; nothing was "
                               "changed here: simplify it, starting with its patterns");
@@ -125,7 +123,11 @@ bool session_match_find(struct service_env *env, const struct filter *filter,
                         struct matching *matching, struct command_result *reply)
 {
     struct filter_budget budget;
-    filter_budget_share(&budget, env->filters, env->context->now_ns);
+    /* A lookup never waits for the pacer, so a series of them must not take the scans' time. */
+    if (filter_is_costly(filter) || session_match_needs_scan(env, filter))
+        filter_budget_share(&budget, env->filters, env->context->now_ns);
+    else
+        filter_budget_start(&budget, env->filters);
     bool has_memory = find_matches(env, filter, &budget, matching);
     env->context->counters[COUNTER_filter_matches_limited] += budget.exceeded;
     return check_outcome(&budget, has_memory, reply);

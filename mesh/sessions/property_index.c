@@ -204,9 +204,8 @@ static void build_slice(struct sessions *sessions, struct property_index *index)
         if (session->phase == SESSION_PHASE_OPEN)
             set_hash(index, session->slot, hash_session(index, session));
     }
-    struct filter_budget budget;
-    filter_budget_share(&budget, sessions->indexes.filters, context->now_ns);
-    (void)filter_budget_charge(&budget, slots);
+    filter_pacer_charge(filter_engine_pacer(sessions->indexes.filters),
+                        (uint64_t)slots * FILTER_PACER_VISIT_NS);
     if (slots == left) {
         index->next_slot = BUILT;
         count(context, COUNTER_filter_indexes_built);

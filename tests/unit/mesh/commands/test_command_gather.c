@@ -512,17 +512,16 @@ static struct node_answer part_of_first(uint32_t asker, const char *filter, uint
                                                                                 : answers[1];
 }
 
-Test(command_gather, whose_patterns_cost_too_much_leave_the_next_ones_nothing_for_a_moment)
+Test(command_gather, whose_patterns_cost_too_much_change_nothing_and_only_delay_the_next_ones)
 {
     const char *bomb = heard_events_bomb();
     cluster_pair();
     uint32_t victim = cluster_open(0, "tier", HEARD_EVENTS_BAIT);
     uint32_t asker = cluster_open(0, NULL, NULL);
     cr_assert_eq(part_of_first(asker, bomb, 2).code, ERROR_LIMIT_REACHED);
-    cr_assert_eq(part_of_first(asker, "tier matches 'a+'", 3).code, ERROR_LIMIT_REACHED);
-    cr_assert_eq(part_of_first(asker, "has nothing", 4).code, ERROR_OK, "it needs no steps");
+    const struct command next = {.verb = COMMAND_CLOSE, .filter = span_text("tier matches 'a+'")};
+    cluster_say(asker, KIND_COMMAND, 3, &command_schema, &next, (struct span){0});
     cr_assert_not(cluster_clients[victim].is_cut);
     cluster_wait_ms(250);
-    cr_assert_eq(part_of_first(asker, "tier matches 'a+'", 5).applied, 1);
     cr_assert(cluster_clients[victim].is_cut);
 }

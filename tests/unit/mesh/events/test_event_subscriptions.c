@@ -270,28 +270,19 @@ Test(event_subscriptions, whose_patterns_find_no_steps_left_hear_of_it_later)
               1);
 }
 
-/* Uses up the budget of filters on node 0. */
-static void spend_tests(uint32_t client)
+/* Overdraws the time for scans on node 0 by 100 ms. */
+static void overdraw(void)
 {
-    const struct mesh *mesh = cluster_nodes[0].mesh;
-    const struct session *session = sessions_of_connection(mesh->sessions, client);
-    struct diagnostics complaints;
-    struct filter *filter;
-    struct filter_budget budget;
-    cr_assert_eq(
-        filter_parse(mesh->services->env.filters, span_text("has tier"), &filter, &complaints),
-        ERROR_OK);
-    filter_budget_share(&budget, mesh->services->env.filters, cluster_now_ns);
-    while (!budget.is_spent)
-        (void)filter_matches(filter, session->properties.subject, &budget);
-    filter_destroy(&filter);
+    struct filter_pacer *pacer = filter_engine_pacer(cluster_nodes[0].mesh->services->env.filters);
+    filter_pacer_advance(pacer, cluster_now_ns);
+    pacer->credit_ns = -100 * (int64_t)MS_NS;
 }
 
-Test(event_subscriptions, whose_plain_filters_find_no_tests_left_go_on_in_a_moment)
+Test(event_subscriptions, whose_snapshots_find_no_time_to_scan_go_on_in_a_moment)
 {
     uint32_t there = cluster_open(0, "tier", "gold");
     for (uint32_t node = 0; node < 2; node++) {
-        spend_tests(there);
+        overdraw();
         uint32_t listener = heard_events_listen(node, "has tier", "tier");
         cr_assert_eq(heard_events_take(listener), 1, "well before the stream restarts");
         cr_assert_eq(heard_events_of(there, EVENT_SESSION_OPENED), 1);
@@ -323,10 +314,10 @@ Test(event_subscriptions, whose_patterns_find_no_time_to_be_read_hear_of_it_late
 Test(event_subscriptions, are_not_told_that_a_session_left_when_its_filter_was_not_evaluated)
 {
     uint32_t there = cluster_open(0, "tier", "gold");
-    uint32_t listener = heard_events_listen(0, "has tier", "tier");
+    uint32_t listener = heard_events_listen(0, "tier matches '(a+)+[bc]' or has tier", "tier");
     cr_assert_eq(heard_events_take(listener), 1);
-    spend_tests(there);
-    heard_events_change(there, "tier", "best");
+    overdraw();
+    heard_events_change(there, "tier", HEARD_EVENTS_BAIT);
     cluster_wait_ms(3000);
     cr_assert_eq(heard_events_take(listener), 1);
     cr_assert_eq(heard_events_of(there, EVENT_SESSION_UPDATED), 1);

@@ -353,7 +353,7 @@ static uint32_t spend(struct filter_budget *budget, const struct filter *bomb,
     return asked;
 }
 
-Test(filter, that_shares_a_budget_has_what_others_left_and_a_whole_one_in_a_while)
+Test(filter, has_a_whole_budget_whatever_others_have_spent_except_for_an_event)
 {
     const uint64_t second = 1000000000;
     struct property property = {.key = span_text("v"),
@@ -363,20 +363,16 @@ Test(filter, that_shares_a_budget_has_what_others_left_and_a_whole_one_in_a_whil
     struct filter *plain = sample_sessions_filter("v matches 'a+' and v matches '.*a'");
     struct filter_budget budget;
     filter_budget_share(&budget, sample_sessions_engine, second);
-    cr_assert_not(budget.is_short);
     uint32_t whole = spend(&budget, bomb, subject);
     cr_assert_gt(whole, 100);
     filter_budget_share(&budget, sample_sessions_engine, second);
-    cr_assert(budget.is_short);
-    cr_assert_eq(spend(&budget, bomb, subject), 1, "nothing is left in the same moment");
-    filter_budget_share(&budget, sample_sessions_engine, second + second / 8);
-    uint32_t half = spend(&budget, bomb, subject);
-    cr_assert(half > whole / 3 && half < whole * 2 / 3, "half of the time, half of it: %u", half);
-    filter_budget_share(&budget, sample_sessions_engine, 2 * second);
+    cr_assert_eq(spend(&budget, bomb, subject), whole);
+    filter_budget_share_event(&budget, sample_sessions_engine, second);
+    cr_assert(budget.is_short && filter_matches(plain, subject, &budget));
+    cr_assert_eq(spend(&budget, bomb, subject), 1);
+    filter_budget_share_event(&budget, sample_sessions_engine, 10 * second);
     cr_assert_not(budget.is_short);
-    cr_assert(filter_matches(plain, subject, &budget));
-    filter_budget_share(&budget, sample_sessions_engine, 2 * second);
-    cr_assert(budget.is_short && filter_matches(plain, subject, &budget), "enough for it is left");
+    cr_assert_eq(spend(&budget, bomb, subject), whole);
     filter_destroy(&plain);
     filter_destroy(&bomb);
     free(subject);
@@ -407,7 +403,7 @@ Test(filter, that_takes_long_to_compile_pays_out_of_what_all_share)
     filter_destroy(&filter);
 }
 
-Test(filter, whose_tests_are_many_spends_what_plain_filters_share_and_no_more)
+Test(filter, whose_tests_are_many_spends_its_own_budget_and_no_other)
 {
     const uint64_t second = 1000000000;
     struct property property = {.key = span_text("v"), .value = span_text("a")};
@@ -426,12 +422,7 @@ Test(filter, whose_tests_are_many_spends_what_plain_filters_share_and_no_more)
         cr_assert_not(filter_matches(large, subject, &budget));
     cr_assert(asked > 10000 && asked < 100000, "%u", asked);
     filter_budget_share(&budget, sample_sessions_engine, second);
-    cr_assert(budget.is_short && filter_matches(plain, subject, &budget), "a few it always has");
-    for (asked = 1; asked < 10000 && !budget.is_spent; asked++)
-        (void)filter_matches(plain, subject, &budget);
-    cr_assert(asked > 100 && asked < 10000, "%u", asked);
-    filter_budget_share(&budget, sample_sessions_engine, second + second / 8);
-    cr_assert(filter_matches(plain, subject, &budget), "half of it is back");
+    cr_assert(filter_matches(plain, subject, &budget));
     cr_assert(filter_matches(pattern, subject, &budget));
     filter_destroy(&pattern);
     filter_destroy(&plain);
