@@ -85,6 +85,7 @@ static void take_login(struct sessions *sessions, struct session *session, struc
     session->outbound.marks_mergeable = login->outbound.marks_mergeable;
     session->can_move = login->can_move;
     session->takes_addresses = login->takes_addresses;
+    session->takes_any_node = login->takes_any_node;
     session->takes_rechecks = login->takes_rechecks;
     session->has_cookie = login->has_cookie;
     session->resends_calls = login->resends_calls;

@@ -190,7 +190,7 @@ test('a session that comes back knows whether it missed a request', () => withMe
 
 test('a session goes on when its node is killed or stops', () => withMesh(async mesh => {
     const [a, b, c] = await trio(mesh), other = await mesh.connect(c);
-    for (const [lost, signal, left] of [[a, 'SIGKILL', [b, c]], [b, 'SIGTERM', [c]]]) {
+    for (const [lost, signal, left] of [[a, 'SIGKILL', [b, c]], [b, 'SIGINT', [c]]]) {
         const weft = await mesh.connect([lost, ...left], { inOrder: true });
         const told = [], path = `alive/${lost.name}`, { id } = weft;
         await weft.handle(path, () => weft.node);

@@ -1,4 +1,7 @@
-"""Nodes of 0.4.0 receive the sessions of draining nodes, and refuse the new commands."""
+"""Drains beside earlier nodes, and with earlier libraries."""
+
+import collections
+import signal
 
 from _elastic import Elastic
 from _mesh import check
@@ -23,4 +26,20 @@ def all_new_nodes_stop(mesh, release):
     check(cluster.gauges("peer_strikes") == [0, 0], "no message was invalid")
 
 
-run_with_releases([all_new_nodes_stop])
+@for_releases(since="0.5.0")
+def earlier_workers_are_spread_within_their_zone(mesh, release):
+    nodes = []
+    for name, zone in zip("abcd", ("eu", "eu", "eu", "us")):
+        nodes.append(mesh.start(name, "--set", f"zone={zone}", "--set", "drain.limit=1m",
+                                seeds=nodes[:1]))
+    a, b, _, _ = nodes
+    mesh.wait_agreed(*nodes)
+    for node in (b, b, a, a, a, a):
+        mesh.ctl_stream(node, "reply", "work", "--echo", programs=release.programs)
+    a.signal(signal.SIGTERM)
+    check(a.wait_exit() == 0, "the drain ends")
+    hosts = collections.Counter(row["node"] for row in mesh.json(b, "handler", "ls")["handlers"])
+    check(hosts == {"b": 3, "c": 3}, f"the zone's nodes have equally many: {hosts}")
+
+
+run_with_releases([all_new_nodes_stop, earlier_workers_are_spread_within_their_zone])

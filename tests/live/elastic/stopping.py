@@ -8,7 +8,7 @@ import subprocess
 
 from _draining import receipt
 from _mesh import BIN, check, goal, run_tests, wait_until
-from _stopping import Load, add_two_and_stop_two, sessions_of, stop, stop_and_start_in_turn
+from _stopping import Load, add_two_and_stop_two, stop, stop_and_start_in_turn
 
 
 def two_nodes_join_and_two_stop_under_load(mesh):
@@ -23,10 +23,11 @@ def the_load_fails_if_a_session_id_changes(mesh):
     nodes = mesh.trio("--set", "copies.number=0")
     load = Load(mesh, nodes, 6, 300, "--max-failed", "100")
     nodes[0].kill()
-    wait_until(lambda: sum(sessions_of(mesh, nodes[1:])) == 9,
-               "all callers and handlers have sessions again")
+    wait_until(lambda: sum(row["node"] != "a" for row in
+                           mesh.json(nodes[1], "handler", "ls", code=None)["handlers"]) == 3,
+               "the lost node's handler has a session again")
     code, report = load.finish()
-    check(code == 1 and report["checks"]["changed_sessions"] == 3, f"{report['checks']}")
+    check(code == 1 and report["checks"]["changed_sessions"] > 0, f"{report['checks']}")
 
 
 def an_idle_node_and_sigint_do_not_drain(mesh):

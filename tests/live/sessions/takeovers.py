@@ -106,7 +106,7 @@ def programs_keep_their_sessions_when_nodes_end(mesh):
     """With libweft a session outlives a node that is stopped, and one that dies."""
     nodes = {node.node_name: node for node in mesh.trio()}
     handler = mesh.ctl_stream(nodes["a"], "--prop", "desk=fx", "reply", "steady", "--echo")
-    for number in (signal.SIGTERM, signal.SIGKILL):
+    for number in (signal.SIGINT, signal.SIGKILL):
         some = list(nodes.values())[-1]
         row = mesh.json(some, "session", "get", handler.session)
         wait_until(lambda: all(mesh.counters(node)["copies_due"] == 0 for node in nodes.values()),
