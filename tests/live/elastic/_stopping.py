@@ -71,23 +71,30 @@ class Defaults(Elastic):
         self.settings = settings
 
 
-def stop_and_start_in_turn(mesh, order, *settings, **options):
+def stop_and_start_in_turn(mesh, order, *settings):
     """A worker on each node makes it drain. The nodes start again in that order, each alone."""
     cluster = Defaults(mesh, *settings)
     names = [f"n{index}-{''.join(map(str, order))}" for index in range(3)]
     for name in names:
-        cluster.add(name=name, **options)
+        cluster.add(name=name)
     cluster.wait_agreed()
-    devices = cluster.create(9)
+    devices, payloads = cluster.create(9), [b"kept"]
     cluster.broadcast(b"kept")
-    cluster.wait_replicated()
     workers = [mesh.ctl_stream(node, "reply", "work", "--echo") for node in cluster]
     for node in list(cluster):
+        wait_until(lambda: sum(cluster.gauges("sessions_offline")) == 9, "all sessions have hosts")
+        if len(cluster) > 1:
+            cluster.wait_replicated()
         cluster.stop_and_remove(node)
     for worker in workers:
         worker.kill()
     for index in order:
-        mesh.wait_ready(cluster.add(name=names[index], **options))
+        mesh.wait_ready(cluster.add(name=names[index]))
+        # All but the first node to stop have had every session. After a full drain, only the last
+        # would still know them, and this message would reach nobody.
+        if len(cluster) == 1 and index > 0:
+            payloads.append(b"early")
+            cluster.broadcast(b"early")
     cluster.wait_agreed()
-    cluster.verify(devices, [b"kept"])
+    cluster.verify(devices, payloads)
     cluster.stop_and_remove(*cluster)

@@ -16,7 +16,7 @@ def two_nodes_join_and_two_stop_under_load(mesh):
 
 
 def nodes_with_files_stop_and_start_in_turn(mesh):
-    stop_and_start_in_turn(mesh, (0, 1, 2))
+    stop_and_start_in_turn(mesh, (1, 0, 2))
 
 
 def the_load_fails_if_a_session_id_changes(mesh):

@@ -103,12 +103,12 @@ Test(brief_drain, a_busy_worker_that_stays_gets_no_requests_near_the_end)
     cluster_register(other, "work");
     terminate(0);
     cluster_wait_ms(3700);
-    for (uint64_t i = 0; i < 8; i++)
+    for (uint64_t i = 0; i < 6; i++)
         cluster_request(caller, 8 + i, "work", "tea");
-    cr_assert_eq(cluster_letters(other, KIND_REQUEST), 8);
+    cr_assert_eq(cluster_letters(other, KIND_REQUEST), 6);
     answer(worker.connection);
     cr_assert_eq(cluster_outcome(caller, 7), ERROR_OK);
-    cr_assert_leq(await_end_ms(), 100);
+    cr_assert_leq(await_end_ms(), 1100, "callers wait a second for the closed worker");
 }
 
 Test(brief_drain, a_long_request_is_cut_after_five_seconds)

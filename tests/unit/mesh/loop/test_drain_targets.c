@@ -14,6 +14,7 @@ static void start(const char *zone_0, const char *zone_1, const char *zone_2)
     for (uint32_t i = 0; i < 3; i++) {
         cluster_nodes[i].config.zone = zones[i];
         cluster_nodes[i].config.drain_limit_ms = 20000;
+        cluster_nodes[i].config.auth_chain = "anonymous,handler:work";
         cluster_start(i);
     }
     cluster_wait_ms(8000);
