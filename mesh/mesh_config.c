@@ -85,8 +85,7 @@ void mesh_config_defaults(struct mesh_config *config)
         .will_grace_ms = 15000,
         .hint_window_ms = 3600000,
         .hint_memory_max = UINT64_C(256) * 1024 * 1024,
-        .copies_number =
-            1, /* a second one costs as much again, and helps if two nodes die at once */
+        .copies_number = 1, /* a second costs as much again, and helps if two nodes die at once */
         .message_bytes_max = CLIENT_MESSAGE_BYTES_MAX,
         .session_queue_messages = 10000,
         .session_queue_bytes = 16 * 1024 * 1024,

@@ -486,7 +486,8 @@ void sessions_watch_departures(struct sessions *sessions, session_departure_fn *
 const struct session_moves *sessions_moves(const struct sessions *sessions);
 
 /* Sends MOVE, which asks the client to migrate. mesh/loop/drain.h schedules the drain.
- * nodes: as in struct client_move. addresses: groups of node_address; empty: those of all other nodes. */
+ * nodes: as in struct client_move. addresses: groups of node_address; empty: those of all other
+ * nodes. */
 void sessions_drain_send_move(struct sessions *sessions, struct session *session, struct span nodes,
                               struct span addresses);
 
