@@ -429,6 +429,27 @@ test('goes on looking when an answer took long', () => withMesh(async mesh => {
     await shows('verdict', 'All 3 nodes alive');
 }));
 
+test('names a frozen node whose sessions a close misses', () => withMesh(async mesh => {
+    const brief = ['--set', 'sessions.reconnect=1s'], note = 'Without the sessions of c: silent';
+    const [a, , c] = [await mesh.start('a', ...brief), await mesh.start('b', ...brief),
+        await mesh.start('c', ...brief)];
+    await mesh.connect(a, { properties: { tier: 'trial' } });
+    await page.open(a.page);
+    await shows('verdict', 'All 3 nodes alive');
+    c.signal('SIGSTOP');
+    await shows('verdict', 'c is dead');
+    await go('#/sessions?find=trial');
+    await shows('wrong', note);
+    await shows('matched', '1 found');
+    await click('close');
+    await shows('question', note);
+    await answer('Close 1 session?', 'yes');
+    await shows('matched', '0 found');
+    await go('#/');
+    await shows('event-lines', `closed from here: trial. ${note}`);
+    c.signal('SIGCONT');
+}));
+
 test('long names keep their places', () => withMesh(async mesh => {
     const name = `eu-${'long-'.repeat(12)}1.example.org`;
     const node = await mesh.start('a', '--zone', 'a-zone-with-a-long-name');
