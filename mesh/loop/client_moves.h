@@ -1,6 +1,6 @@
 /* client_moves.h - chooses and moves the clients that a rebalancing round evicts from this node.
  * Each goes through the same steps as in a drain (drain.h), but one that cannot move stays.
- * A client that is *invited* receives an optional MOVE, and nothing happens to it unless it follows. */
+ * An invited client receives an optional MOVE, and nothing happens to it unless it follows. */
 #ifndef WEFT_MESH_LOOP_CLIENT_MOVES_H
 #define WEFT_MESH_LOOP_CLIENT_MOVES_H
 

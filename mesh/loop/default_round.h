@@ -1,7 +1,7 @@
 /* default_round.h - gives new members their share of the clients, unless rebalance.auto is set.
  *
- * Nobody has asked for this round, so it must disturb nobody. It sends an optional MOVE, which names
- * one receiver, to clients that lose nothing by moving and take any node. A client that cannot
+ * Nobody has asked for this round, so it must disturb nobody. It sends an optional MOVE with one
+ * receiver to clients that lose nothing by moving and take any node. A client that cannot
  * reach the receiver simply stays. The node cannot know that beforehand, because it depends on the
  * client's addresses, keys and network, so it stops asking after a few clients have not arrived.
  *

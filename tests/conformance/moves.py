@@ -10,6 +10,8 @@ import subprocess
 
 from _services import (LANGUAGE, LIMIT_S, Proxy, check, in_own_network, outcomes, run_tests,
                        scenario, until)
+from _mesh import BIN
+from _regions import Regions
 
 
 @contextlib.asynccontextmanager
@@ -125,6 +127,74 @@ async def a_named_service_moves_without_a_gap(cluster):
     old, new = sorted(nodes, key=lambda node: node.node_name != service.node())
     async with without_a_gap(cluster, service, new):
         await cluster.stop(old)
+
+
+async def crowd(cluster, node):
+    """Fills a node with sessions that stay, so that a round wants the service to leave it."""
+    await asyncio.to_thread(cluster.mesh.ctl_stream, node, "session", "open", "--number", "30")
+
+
+def start_round(cluster, node):
+    cluster.mesh.run("round", [os.path.join(BIN, "weftctl"), "-s", node.clients, "node",
+                               "rebalance"])
+
+
+ONLY_SERVICES = "--set", "rebalance.exclude=$ClientType is 'cli'"
+
+
+async def move_to_a_distant_node(cluster, *words, **settings):
+    """The distant node's handshake takes longer than the 250 ms after which another is dialled."""
+    words = (*ONLY_SERVICES, *words)
+    near = [await cluster.start(*words) for _ in range(2)]
+    regions = Regions(cluster.mesh, 0.2)
+    web = regions.proxy(2, "127.0.0.1:1", ("127.0.0.1", 0))  # it leads nowhere at first
+    service = await cluster.service(*(node.address for node in near),
+                                    *[web.address] * (LANGUAGE == "javascript"), **settings)
+    far = regions.start(2, "far", "--web", "--set", "web.port=0", *words, seeds=near)
+    web.target = "127.0.0.1", int(far.wait_log(r" listening .*web=\S+:(\d+)").group(1))
+    await asyncio.to_thread(cluster.mesh.wait_agreed, *near, far)
+    for node in near:
+        await crowd(cluster, node)
+    start_round(cluster, near[0])
+    await service.wait("open", 2)
+    check(service.node() == "far", f"the service has arrived there: {service.events('open')}")
+    service.check_session_kept()
+
+
+@scenario
+async def a_round_sends_a_service_to_a_distant_node(cluster):
+    await move_to_a_distant_node(cluster)
+
+
+@scenario
+async def a_round_sends_a_named_service_to_a_distant_node(cluster):
+    await move_to_a_distant_node(cluster, SERVICE_NAME="worker")
+
+
+@scenario
+async def an_optional_move_reaches_a_distant_node(cluster):
+    """Rounds by zone send the same MOVE as default rounds, which would begin only after 30 s."""
+    await move_to_a_distant_node(cluster, "--set", "rebalance.by_zone=true")
+
+
+@scenario
+async def an_optional_move_that_fails_changes_nothing(cluster):
+    """WebSocket clients receive no addresses, and none of this one's leads to the new node."""
+    words = (*ONLY_SERVICES, "--set", "rebalance.by_zone=true")
+    nodes = [await cluster.start(*words) for _ in range(2)]
+    proxies = [Proxy(node.web) for node in nodes]
+    cluster.mesh.proxies += proxies
+    service = await cluster.service(*(f"ws://{proxy.address}" for proxy in proxies))
+    home = cluster.nodes.named(service.node())
+    for node in nodes:
+        await crowd(cluster, node)
+    await cluster.start(*words)
+    await asyncio.to_thread(cluster.mesh.ctl, home, "node", "rebalance", code=1)
+    check(cluster.mesh.counters(home)["rebalance_evictions"] == 1, "the service was asked")
+    await until(lambda: sum(len(proxy.connections) for proxy in proxies) == 1, "its search ends")
+    check(len(service.events("open")) == 1 and not service.events("lost"), "it was not disturbed")
+    async with without_a_gap(cluster, service, cluster.nodes[2]):
+        await cluster.stop(home)
 
 
 def certify(cluster, name):
@@ -307,7 +377,9 @@ if __name__ == "__main__":
     run_tests([all_nodes_are_replaced_and_go_silent, a_member_that_joined_later_survives_a_crash,
                a_hung_node_is_left_for_another_of_its_name,
                silent_addresses_do_not_delay_a_move, two_drains_overlap,
-               a_named_service_moves_without_a_gap,
+               a_named_service_moves_without_a_gap, a_round_sends_a_service_to_a_distant_node,
+               a_round_sends_a_named_service_to_a_distant_node,
+               an_optional_move_reaches_a_distant_node, an_optional_move_that_fails_changes_nothing,
                one_name_has_several_addresses_with_tls, a_load_balancer_lags,
                a_stopping_handler_serves_what_is_in_transit, a_handler_stops_during_a_move,
                a_write_in_doubt_ends_after_a_full_restart,

@@ -85,7 +85,8 @@ export class Addresses {
     }
 
     /** Sets where the client goes when it next leaves its node. Returns false, and sets none, if no
-     *  node is named or the only address may be a load balancer. @param {Destination} destination */
+     *  node is named or the only address may be a load balancer.
+     *  @param {Destination} destination */
     setDestination(destination) {
         this.#nextDestination = destination.nodes && this.hasOthers ? destination : undefined;
         return this.#nextDestination !== undefined;

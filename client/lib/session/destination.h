@@ -1,8 +1,8 @@
 /* destination.h - the nodes to which MOVE sends a client.
  *
- * Connection attempts overlap, so in an ordinary search the nearest node wins. The search after such
- * a MOVE therefore begins with a round in which HELLO repeats the names, and all other nodes refuse.
- * It covers the addresses of those nodes, and the configured ones that may lead to them.
+ * Connection attempts overlap, so in an ordinary search the nearest node wins. The search after
+ * such a MOVE therefore begins with a round in which HELLO repeats the names, and all other nodes
+ * refuse. It covers the addresses of those nodes, and the configured ones that may lead to them.
  * Memory: owns a copy of the MOVE until destination_clear. */
 #ifndef WEFT_CLIENT_LIB_SESSION_DESTINATION_H
 #define WEFT_CLIENT_LIB_SESSION_DESTINATION_H

@@ -4,6 +4,8 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
+bool returners_take_any_node;
+
 static uint64_t correlation = 100;
 
 void returners_cluster(uint32_t nodes, uint32_t copies)
@@ -28,6 +30,7 @@ static struct client_hello hello_of(const struct returner *returner)
         .client_type = span_text("c"),
         .reconnect_ms = RETURNER_RECONNECT_MS,
         .can_move = true,
+        .takes_any_node = returners_take_any_node,
         .session = returner->session,
         .token = span_of(returner->token, session_id_is_none(returner->session) ? 0 : TOKEN_BYTES),
         .epoch = returner->epoch,

@@ -18,6 +18,8 @@ struct returner {
     uint64_t received_seq;  /* what it says in HELLO */
 };
 
+extern bool returners_take_any_node; /* what they say in HELLO from now on */
+
 /* Starts so many nodes that know each other, with copies on so many members. */
 void returners_cluster(uint32_t nodes, uint32_t copies);
 
