@@ -139,6 +139,14 @@ def start_round(cluster, node):
                                "rebalance"])
 
 
+class CountingProxy(Proxy):
+    ended = 0
+
+    def finish(self, connection):
+        self.ended += 1
+        super().finish(connection)
+
+
 ONLY_SERVICES = "--set", "rebalance.exclude=$ClientType is 'cli'"
 
 
@@ -182,16 +190,17 @@ async def an_optional_move_that_fails_changes_nothing(cluster):
     """WebSocket clients receive no addresses, and none of this one's leads to the new node."""
     words = (*ONLY_SERVICES, "--set", "rebalance.by_zone=true")
     nodes = [await cluster.start(*words) for _ in range(2)]
-    proxies = [Proxy(node.web) for node in nodes]
+    proxies = [CountingProxy(node.web) for node in nodes]
     cluster.mesh.proxies += proxies
     service = await cluster.service(*(f"ws://{proxy.address}" for proxy in proxies))
     home = cluster.nodes.named(service.node())
     for node in nodes:
         await crowd(cluster, node)
     await cluster.start(*words)
-    await asyncio.to_thread(cluster.mesh.ctl, home, "node", "rebalance", code=1)
-    check(cluster.mesh.counters(home)["rebalance_evictions"] == 1, "the service was asked")
-    await until(lambda: sum(len(proxy.connections) for proxy in proxies) == 1, "its search ends")
+    before = [proxy.ended for proxy in proxies]
+    start_round(cluster, home)
+    await until(lambda: all(proxy.ended > count for proxy, count in zip(proxies, before)),
+                "both nodes have refused the service")
     check(len(service.events("open")) == 1 and not service.events("lost"), "it was not disturbed")
     async with without_a_gap(cluster, service, cluster.nodes[2]):
         await cluster.stop(home)
