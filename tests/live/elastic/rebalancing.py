@@ -1,6 +1,8 @@
 """`weftctl node rebalance` and `weftctl session disconnect`."""
 
 import os
+import pathlib
+import signal
 
 import _mqtt
 from _elastic import (ADMINISTRATIVE_ACTION, Elastic, spread_to_a_fourth_node,
@@ -51,6 +53,24 @@ def a_round_can_be_stopped(mesh):
     check(invalid.wait_exit() == 2 and "rebalance.exclude" in invalid.log(), "filters are checked")
 
 
+def an_explicit_false_differs_from_no_setting(mesh):
+    def read_notes():
+        return mesh.ctl(b, "cluster", "status", code=None)[1]
+
+    file = pathlib.Path(mesh.folder, "weft.json")
+    file.write_text("{}")
+    a = mesh.start("a", "-c", str(file))
+    mesh.ctl_stream(a, "session", "open", "--number", "30")
+    b = mesh.start("b", seeds=[a])
+    mesh.wait_agreed(a, b)
+    for count, text in enumerate(('{"rebalance.auto": false}', "{}"), 1):
+        file.write_text(text)
+        a.signal(signal.SIGHUP)
+        wait_until(lambda: a.log().count("applied=rebalance.auto") == count, f"{text} is applied")
+        wait_until(lambda: "clients are uneven (on a)" in read_notes(), "the status has a note")
+        check(("rebalance.auto is false" in read_notes()) == (count == 1), f"with {text}")
+
+
 def a_disconnect_keeps_the_session(mesh):
     a, b = Elastic(mesh, 2)
     watcher, writer = _mqtt.connect(a), _mqtt.connect(a)
@@ -77,4 +97,4 @@ def a_disconnect_keeps_the_session(mesh):
 
 run_tests([clients_and_offline_sessions_spread, fixed_addresses_stall_the_round,
            native_clients_move_and_others_stay, a_round_can_be_stopped,
-           a_disconnect_keeps_the_session])
+           an_explicit_false_differs_from_no_setting, a_disconnect_keeps_the_session])

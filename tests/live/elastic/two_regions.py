@@ -29,9 +29,8 @@ class Cluster:
         self.load = mesh.run("load", [
             os.path.join(BIN, "weftbench"), "req", "-s", ",".join(n.clients for n in first),
             "--server-key", os.environ["WEFT_SERVER_KEY"], "-c", str(CLIENTS), "-r", "20", "-d",
-            "600s", "--reconnect"])
+            "600s", "--failover", "--check"])
         wait_until(lambda: len(self.sessions()) > CLIENTS, "the clients are connected")
-        self.ids = self.sessions().keys()
         self.near, self.far = self.add(EU, "eu2"), self.add(US, "us0")
         mesh.wait_agreed(*self.nodes)
 
@@ -53,7 +52,8 @@ class Cluster:
 
     def sessions(self):
         """Returns the nodes of the load's sessions, by ID."""
-        rows = self.mesh.json(self.nodes[0], "session", "ls", "-f", "$ClientType is 'c'")
+        rows = self.mesh.json(self.nodes[0], "session", "ls", "-f", "$ClientType is 'c'",
+                              code=None)
         return {row["id"]: row["node"] for row in rows["sessions"]}
 
     def count(self, node):
@@ -80,18 +80,19 @@ class Cluster:
         evicted, arrived = sum(node["evicted"] for node in result["nodes"]), self.count(self.far)
         check(result["outcome"] == "balanced" and arrived * 2 > evicted > 0,
               f"{arrived} clients have arrived at the distant node: {result}")
-        wait_until(lambda: self.sessions().keys() == self.ids, "all sessions have kept their IDs")
-        self.load.kill()
+        self.load.signal(signal.SIGTERM)
+        check(self.load.wait_exit() == 0 and " 0 other" in self.load.out(),
+              f"no request has failed, and no session ID has changed: {self.load.out()}")
 
     async def measure(self):
-        """Prints the fastest of five tries, for the manual's table of what waits for us."""
+        """Prints the fastest of three tries, for the manual's table of what waits for us."""
         def client(node, **options):
             return weft.Client(node.clients, server_keys=os.environ["WEFT_SERVER_KEY"],
                                timeout=LIMIT_S, **options)
 
         async def show(what, call, is_local=False):
             took = []
-            for number in range(5):
+            for number in range(3):
                 began = time.monotonic()
                 await call(number)
                 took.append(1000 * (time.monotonic() - began))
@@ -113,9 +114,9 @@ class Cluster:
             await show("login without a name", lambda _: log_in(), True)
             await show("login with a name", lambda n: log_in(name=f"named{n}"))
             await show("durable login", lambda n: log_in(name=f"durable{n}", expiry=60))
-            for number in range(4):
+            for number in range(4):  # each has a sequencer of its own
                 await show(f"write to topic {number}", lambda n: eu.set(f"t{number}/a", n))
-            await show("read", lambda _: eu.get("t0/a"), True)
+            await show("read", lambda _: eu.fetch("t0/a"), True)
             await show("emit to a durable session", lambda n: eu.emit("jobs", n, delivery=1))
             await show("session listing", lambda _: eu.list_sessions())
 
@@ -129,8 +130,7 @@ def clients_stay_in_their_region_or_arrive_in_the_other(mesh):
     with concurrent.futures.ThreadPoolExecutor() as pool:
         for step in (Cluster.check_default_round, Cluster.check_full_rounds):
             list(pool.map(step, clusters))
-    for cluster in clusters:
-        asyncio.run(cluster.measure())
+        list(pool.map(lambda cluster: asyncio.run(cluster.measure()), clusters))
 
 
 run_tests([clients_stay_in_their_region_or_arrive_in_the_other])

@@ -54,7 +54,6 @@ static void follow_move(struct guest *guest)
     while (!client_lists_node(move.nodes, span_text(cluster_nodes[to].config.name)))
         cr_assert_lt(++to, CLUSTER_NODES);
     guest->moves++;
-    cluster_forget(guest->returner.connection);
     if (follows && to != unreachable) {
         returners_move(&guest->returner, to);
         guest->node = to;
@@ -75,11 +74,10 @@ static void run_s(uint32_t seconds)
         }
         cluster_settle();
         for (uint32_t i = 0; i < guests_count; i++) {
-            follow_move(&guests[i]);
-            if (cluster_letters(guests[i].returner.connection, KIND_PING) > 0) {
+            if (cluster_letters(guests[i].returner.connection, KIND_PING) > 0)
                 cr_assert(returners_stay(&guests[i].returner));
-                cluster_forget(guests[i].returner.connection);
-            }
+            follow_move(&guests[i]);
+            cluster_forget(guests[i].returner.connection);
         }
     }
 }
