@@ -66,7 +66,7 @@ def an_explicit_false_differs_from_no_setting(mesh):
     for count, text in enumerate(('{"rebalance.auto": false}', "{}"), 1):
         file.write_text(text)
         a.signal(signal.SIGHUP)
-        wait_until(lambda: a.log().count("applied=rebalance.auto") == count, f"{text} is applied")
+        wait_until(lambda: a.log().count("changed=rebalance.auto") == count, f"{text} is applied")
         wait_until(lambda: "clients are uneven (on a)" in read_notes(), "the status has a note")
         check(("rebalance.auto is false" in read_notes()) == (count == 1), f"with {text}")
 

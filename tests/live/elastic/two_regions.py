@@ -67,7 +67,7 @@ class Cluster:
         self.far.wait_log(r" clients-uneven .*stay within a zone.*weftctl node rebalance")
         check(self.count(self.far) == 0, "no client has left its zone")
         wait_until(lambda: "stay within a zone" in
-                   self.mesh.ctl(self.near, "cluster", "status", code=None)[1], "the status says so")
+                   self.mesh.ctl(self.near, "cluster", "status", code=None)[1], "status says so")
 
     def check_full_rounds(self):
         self.configure(by_zone=True)
