@@ -17,6 +17,7 @@ import client as wire  # noqa: E402
 COMMAND, RESULT, CLOSE = 24, 25, 1
 BOMB = "$SessionId matches '([0-9a-f-]+)+[xy]'"
 IN_ONE_FRAME = 64
+TIMEOUT_MS = 2000  # they wait for their turns until then
 
 
 def message(kind, correlation, fields):
@@ -45,7 +46,7 @@ def many_in_one_frame(node):
     check(next(messages(sock.recv()))[0] == wire.WELCOME, "a session")
     sock.send(head + message(wire.GRANT, 0, {1: 0, 2: 1000, 3: 1 << 24}))
     begun = time.monotonic()
-    sock.send(head + b"".join(message(COMMAND, 100 + i, {1: CLOSE, 3: BOMB})
+    sock.send(head + b"".join(message(COMMAND, 100 + i, {1: CLOSE, 3: BOMB, 8: TIMEOUT_MS})
                               for i in range(IN_ONE_FRAME)))
     answered = set()
     while len(answered) < IN_ONE_FRAME:
