@@ -28,7 +28,8 @@ enum {
 static bool has_calls(const struct mesh *mesh, const struct session *session)
 {
     return services_in_flight(mesh->services, session) >
-           emitter_in_flight(mesh->services->emitter, session);
+               emitter_in_flight(mesh->services->emitter, session) ||
+           (!session->resends_calls && backlog_awaits_scan(&mesh->backlog, session->connection));
 }
 
 static bool is_busy(const struct mesh *mesh, const struct session *session)

@@ -1,6 +1,9 @@
 """Without any setting, SIGTERM fails no short request, and leaves durable sessions in place."""
 
+import asyncio
 import collections
+import contextlib
+import itertools
 import json
 import os
 import signal
@@ -8,6 +11,7 @@ import subprocess
 
 from _draining import receipt
 from _mesh import BIN, check, goal, run_tests, wait_until
+from _python import until, weft
 from _stopping import Load, add_two_and_stop_two, stop, stop_and_start_in_turn
 
 
@@ -59,6 +63,58 @@ def a_drain_spreads_workers_within_their_zone(mesh):
     check(hosts == {"b": 3, "c": 3}, f"the zone's nodes have equally many: {hosts}")
 
 
+def a_drain_steers_named_workers_that_list_several_nodes(mesh):
+    a, b, c = nodes = mesh.trio("--set", "drain.limit=1m")
+    for _ in range(3):
+        mesh.ctl_stream(b, "reply", "work", "--echo")
+
+    async def run():
+        async with contextlib.AsyncExitStack() as stack:
+            workers = []
+            while len(workers) < 2:  # a client begins at any of its addresses
+                client = await stack.enter_async_context(weft.Client(
+                    ",".join(node.clients for node in nodes), name=f"w{next(numbers)}"))
+                if client.node == "a":
+                    await client.handle("work", lambda request: request.value)
+                    workers.append(client)
+            await asyncio.to_thread(stop, a)
+            await until(lambda: all(each.is_open and each.node != "a" for each in workers),
+                        "the workers are back")
+            check([each.node for each in workers] == ["c", "c"], "they go to the empty node")
+
+    numbers = itertools.count()
+    asyncio.run(run())
+
+
+def durable_clients_finish_their_requests(mesh):
+    """The worker's and the caller's calls always overlap, and neither is moved."""
+    a, b, _ = mesh.trio()
+
+    async def serve(request):
+        await asyncio.sleep(0.05)
+        return request.value
+
+    async def run():
+        async with weft.Client(a.clients, name="worker", expiry=600) as worker, \
+                weft.Client(a.clients, name="caller", expiry=600) as caller, \
+                weft.Client(b.clients) as other:
+            await worker.handle("work", serve)
+            await other.handle("work", serve)
+            calls, stopping = [], None
+            while stopping is None or not stopping.done():
+                calls += [asyncio.ensure_future(each.request("work", "x", timeout=100))
+                          for each in (caller, other)]
+                await asyncio.sleep(0.01)
+                if len(calls) == 40:
+                    stopping = asyncio.ensure_future(asyncio.to_thread(stop, a))
+            await stopping
+            outcomes = await asyncio.gather(*calls, return_exceptions=True)
+            check(set(outcomes) == {"x"}, f"no request fails: {set(outcomes)}")
+
+    asyncio.run(run())
+    check(receipt(a)["finished"] == 0 and receipt(a)["cut"] == 0, f"{receipt(a)}")
+
+
 def only_an_unset_limit_is_auto(_):
     def limit(*words, **environment):
         done = subprocess.run([os.path.join(BIN, "weftd"), *words, "--print-config"], text=True,
@@ -92,5 +148,6 @@ def a_limit_of_zero_lasts_through_a_reload(mesh):
 
 run_tests([nodes_with_files_stop_and_start_in_turn, the_load_fails_if_a_session_id_changes,
            an_idle_node_and_sigint_do_not_drain, a_drain_spreads_workers_within_their_zone,
-           only_an_unset_limit_is_auto, a_limit_of_zero_lasts_through_a_reload],
-          loads=[two_nodes_join_and_two_stop_under_load])
+           a_drain_steers_named_workers_that_list_several_nodes, only_an_unset_limit_is_auto,
+           a_limit_of_zero_lasts_through_a_reload],
+          loads=[two_nodes_join_and_two_stop_under_load, durable_clients_finish_their_requests])
