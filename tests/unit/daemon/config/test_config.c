@@ -474,6 +474,7 @@ Test(config, a_host_is_written_like_every_address)
 
 Test(config, an_address_may_begin_with_tcp)
 {
+    config_defaults(&config);
     cr_assert(set("host", "tcp://127.0.0.1:7320") && set("advertise", "TCP://[::1]:7420") &&
               set("seeds", "tcp://a:7321,tcp://b") && set("mqtt.ws_address", "tcp://:9001"));
     cr_assert(config_check_all(&config, &error), "%s", error.text);
