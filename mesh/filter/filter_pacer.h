@@ -16,7 +16,7 @@ enum {
     FILTER_PACER_TEST_NS = 4,
     FILTER_PACER_STEP_NS = 12, /* of a regular expression */
     /* An input that scans less is not charged, because its handling costs about as much anyway. A
-     * node with up to 200 sessions therefore never delays a plain filter on its own account. */
+     * node with up to 190 sessions therefore never delays a plain filter on its own account. */
     FILTER_PACER_FREE_NS = 25 * 1000,
     /* The most credit: two scans of 100,000 sessions may follow each other without a pause. */
     FILTER_PACER_BURST_NS = 25 * 1000 * 1000,
