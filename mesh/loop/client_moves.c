@@ -140,17 +140,25 @@ static struct receivers list_receivers(struct mesh *mesh, uint64_t only)
                               count};
 }
 
-/* Returns the names for one client. One that gets addresses is sent to each receiver in turn, or
- * else the nearest would get all. Another may go to any that its own addresses lead to. */
-static struct span choose_names(struct mesh *mesh, const struct session *session,
-                                const struct receivers *receivers)
+/* Narrows the list for one client. One that gets addresses is sent to each receiver in turn.
+ * Otherwise all would go to the nearest, or with a released library to those that the program has
+ * listed. A client without addresses may go to any receiver that its own ones lead to. */
+static struct receivers choose_receivers(struct mesh *mesh, const struct session *session,
+                                         struct receivers all)
 {
-    struct span rest = receivers->names, name = rest;
-    if (receivers->count == 0 || !transport_traits_of(session->transport)->receives_addresses)
-        return name;
-    for (uint32_t left = mesh->moves.turn++ % receivers->count + 1; left > 0; left--)
-        name = span_split(&rest, ',');
-    return name;
+    struct receivers chosen = {all.names, {0}, all.count};
+    struct span rest = all.addresses;
+    struct node_address node;
+    enum error error;
+    if (all.count == 0 || !transport_traits_of(session->transport)->receives_addresses)
+        return chosen;
+    for (uint32_t left = mesh->moves.turn++ % all.count + 1; left > 0; left--) {
+        struct span before = rest;
+        if (!schema_group_next(&node_address_schema, &rest, &node, &error))
+            return all;
+        chosen = (struct receivers){node.node, span_of(before.data, before.bytes - rest.bytes), 1};
+    }
+    return chosen;
 }
 
 static void schedule_poll(struct mesh *mesh)
@@ -163,8 +171,12 @@ static struct begun_move *begin_move(struct mesh *mesh, struct session *session,
                                      const struct receivers *receivers, bool is_optional)
 {
     struct client_moves *moves = &mesh->moves;
-    const struct client_move fields = {choose_names(mesh, session, receivers), is_optional};
-    struct outgoing message = {.kind = KIND_MOVE, .schema = &client_move_schema, .fields = &fields};
+    const struct receivers chosen = choose_receivers(mesh, session, *receivers);
+    const struct client_move fields = {chosen.names, is_optional};
+    struct outgoing message = {.kind = KIND_MOVE,
+                               .schema = &client_move_schema,
+                               .fields = &fields,
+                               .body = chosen.addresses};
     moves->all[moves->count++] = (struct begun_move){session->id, mesh->context.now_ns, 0};
     moves->moving[LOAD_CLIENTS]++;
     if (is_optional)
@@ -172,8 +184,6 @@ static struct begun_move *begin_move(struct mesh *mesh, struct session *session,
     else
         session->leaving.state = session->terms != NULL ? SESSION_UNLISTED : SESSION_MOVE_SENT;
     session_extras_edit(mesh->sessions, session)->leaving_since_ns = mesh->context.now_ns;
-    if (transport_traits_of(session->transport)->receives_addresses)
-        message.body = receivers->addresses;
     /* A named client does not act on MOVE, but tries its nodes first after GOODBYE. */
     if (session->can_move)
         sessions_send(mesh->sessions, session, &message);

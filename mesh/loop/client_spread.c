@@ -1,6 +1,7 @@
 #include "mesh/loop/client_spread.h"
 
 #include "mesh/directory/directory_shard.h"
+#include "mesh/durable/durable_state.h"
 #include "mesh/loop/core.h"
 
 #define REBALANCE "`weftctl node rebalance`"
@@ -19,6 +20,7 @@ static const struct {
     [STAY_EMITTED] = {"that could miss emitted messages",
                       "Run " REBALANCE ", which moves durable sessions and those that can miss "
                       "only messages of level 0."},
+    [STAY_LISTENER] = {"that could miss events", "Run " REBALANCE "."},
     [STAY_EXCLUDED] = {"that match rebalance.exclude",
                        "Narrow that filter, and run " REBALANCE "."},
     [STAY_BUSY] = {"that were always busy", "Run " REBALANCE " when they are less busy."},
@@ -100,7 +102,8 @@ static const char *explain_spread(const struct mesh *mesh, const struct client_s
         return add_cause(why, "default rounds stay within a zone",
                          "Run " REBALANCE " to move clients between zones, or set "
                          "rebalance.by_zone if they are to stay.");
-    if (mesh->round.due_ns != 0 && mesh->round.repeats == 0)
+    if (mesh->round.changed_ns != mesh->services->durable->rebalance.changed_ns ||
+        (mesh->round.due_ns != 0 && mesh->round.repeats == 0))
         return add_cause(why, "the members have just changed",
                          "A round begins when they have been stable for 30 s.");
     if (config->rebalances)

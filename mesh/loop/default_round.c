@@ -3,7 +3,7 @@
 #include "mesh/loop/default_round.h"
 
 #include "mesh/durable/durable_state.h"
-#include "mesh/filter/filter.h"
+#include "mesh/events/listeners.h"
 #include "mesh/loop/core.h"
 #include "mesh/sessions/session_extras.h"
 #include "proto/hash.h"
@@ -105,6 +105,8 @@ static struct round_plan make_plan(struct mesh *mesh, struct round_state *state)
 {
     struct round_member *own = &state->members[0];
     uint64_t total = 0, pending = 0, ahead = 0, excess = 0;
+    const uint32_t members = state->count;
+    require(members > 0);
     for (uint32_t i = 0; i < state->count; i++) {
         struct round_member *member = &state->members[i];
         member->clients = client_spread_count(mesh, member->instance);
@@ -119,17 +121,19 @@ static struct round_plan make_plan(struct mesh *mesh, struct round_state *state)
         ahead += member->clients > own->clients ||
                  (member->clients == own->clients && member->instance < own->instance);
     }
-    uint64_t mean = total / state->count, remainder = total % state->count;
+    uint64_t mean = total / members, remainder = total % members;
     for (uint32_t i = 0; i < state->count; i++)
         excess += surplus(state->members[i].clients, mean);
     /* The fullest members keep the remainder. Otherwise 99 nodes with 10 clients each would send a
      * new one either none or 99. */
     uint64_t to_give = surplus(own->clients, mean + (ahead < remainder));
-    uint64_t senders = to_give == 0 ? 1 : excess / to_give;
+    uint64_t senders = 1;
+    if (to_give > 0)
+        senders += (excess - to_give) / to_give;
     return (struct round_plan){.limit = mean + (remainder > 0),
                                .own_excess = surplus(to_give, pending),
                                .excess = excess,
-                               .senders = senders < state->count ? senders : state->count};
+                               .senders = senders < members ? senders : members};
 }
 
 /* Other senders are assumed to have as many clients on their way as this one. */
@@ -172,6 +176,8 @@ static enum stay_reason find_stay_reason(const struct mesh *mesh, const struct s
     /* Any move can lose emitted messages of level 0, which an explicit round accepts. */
     if (session->emitted_subscriptions > 0 || client_moves_would_lose(mesh, session))
         return STAY_EMITTED;
+    if (listeners_count_of(&mesh->services->events, session) > 0)
+        return STAY_LISTENER; /* it would begin with a new snapshot, and miss what lies between */
     return STAY_NONE;
 }
 

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "mesh/loop/core.h"
+#include "proto/event.h"
 #include "tests/unit/mesh/durable/devices.h"
 #include "tests/unit/mesh/returners.h"
 
@@ -157,13 +158,16 @@ Test(default_round, clients_that_have_not_agreed_or_would_lose_something_stay)
     (void)open_guests(0, 2, "fixed");
     cluster_register(open_guests(0, 1, "worker"), "work");
     SUBSCRIBE(open_guests(0, 1, "reader"), "jobs/+", .delivery = 0);
+    cluster_say(open_guests(0, 1, "listener"), KIND_LISTEN, 7, &listen_schema,
+                &(struct listen){.what = LISTEN_MEMBER}, (struct span){0});
     returners_take_any_node = false;
     (void)open_guests(0, 20, "eu");
     uint32_t device = devices_open(0, DURABLE());
     run_s(50);
-    cr_assert(count_moves() == 0 && guests_at(0) == 24 && devices_closed(device) == 0);
+    cr_assert(count_moves() == 0 && guests_at(0) == 25 && devices_closed(device) == 0);
     expect_cause(0, "1 named or MQTT, 20 with one address or a library before 0.8.0, 1 that handle "
-                    "paths, 1 that could miss emitted messages, 2 that match rebalance.exclude");
+                    "paths, 1 that could miss emitted messages, 1 that could miss events, 2 that "
+                    "match rebalance.exclude");
     cr_assert(cluster_heard(1, NOTICE_CLIENTS_UNEVEN), "the empty node logs it too");
     cr_assert_eq(cluster_nodes[0].mesh->round.due_ns, 0, "it is not repeated");
 }
