@@ -302,7 +302,6 @@ static void handle_hand_back(struct requests *requests, struct inflight *infligh
 {
     const struct selection *selection = &inflight->selection;
     struct span path = span_of(payload->path.data, selection->path_bytes);
-    inflight_renumber(inflight); /* it may go to the same node again */
     if (reason == HAND_BACK_AWAY) {
         inflight->skips_disconnected = true;
     } else if (!request_queues_await_offer(requests, node, path, worker, selection->is_limited)) {
@@ -325,6 +324,7 @@ static void handle_moved(struct requests *requests, struct inflight *inflight,
         responses_end(requests, inflight, code, span_text(session_lookup_errmsg(code)));
         return;
     }
+    inflight_renumber(inflight); /* it may go to the same node again */
     if (inflight->is_to_session) {
         if (!requests_end_denied(requests, inflight, payload->path))
             requests_direct_moved(requests, inflight, node, owner, payload);

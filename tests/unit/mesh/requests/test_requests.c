@@ -519,6 +519,27 @@ Test(requests, where_nobody_serves_a_path_any_more_those_above_it_do)
 
 /* A request that was given to another handler must not leave to the first one before its
  * GOODBYE. */
+Test(requests, that_go_to_a_node_again_ignore_a_duplicate_of_its_first_answer)
+{
+    cluster_pair();
+    uint32_t handler = cluster_open(1, NULL, NULL), caller = cluster_open(0, NULL, NULL);
+    cluster_register(handler, "a");
+    cluster_register(handler, "a/b");
+    cluster_stop(1);
+    struct registration registration = {.kind = HANDLER_REQUEST, .path = span_text("a/b")};
+    cluster_say(handler, KIND_UNREGISTER, 8, &registration_schema, &registration, (struct span){0});
+    registration.path = span_text("a");
+    cluster_say(handler, KIND_UNREGISTER, 7, &registration_schema, &registration, (struct span){0});
+    cluster_request(caller, 1, "a/b", "x");
+    cluster_say(handler, KIND_REGISTER, 9, &registration_schema, &registration, (struct span){0});
+    cluster_repeats = true;
+    cluster_go_on(1, true);
+    cluster_wait_ms(10);
+    cr_assert_eq(cluster_count(0, COUNTER_requests_rerouted), 1);
+    cluster_respond(handler, cluster_find(handler, KIND_REQUEST, 0)->correlation, "y");
+    cr_assert_eq(cluster_outcome(caller, 1), ERROR_OK);
+}
+
 Test(requests, that_are_taken_back_do_not_leave_however_many_wait_before_them)
 {
     enum { REQUESTS = 1500 };
