@@ -64,13 +64,12 @@ void systemd_report_startup(struct systemd *systemd, const struct mesh_stats *st
         snprintf(text, sizeof(text), "%sSTATUS=Not ready: %s", extend, stats->obstacle);
     else if (stats->stage <= MESH_JOINING)
         snprintf(text, sizeof(text), "%sSTATUS=Joining the cluster", extend);
-    else if (stats->stage == MESH_SYNCING && stats->blocked_by[0] != '\0')
-        snprintf(text, sizeof(text), "%sSTATUS=Not ready: cannot reach the member %s", extend,
-                 stats->blocked_by);
     else if (stats->stage == MESH_SYNCING || alive >= stats->expect)
         snprintf(text, sizeof(text),
-                 "%sSTATUS=Synchronizing: %" PRIu32 " topics and %" PRIu32 " sessions so far",
-                 extend, stats->topics, stats->directory_sessions);
+                 "%sSTATUS=Synchronizing: %" PRIu32 " topics and %" PRIu32 " sessions so far%s%s",
+                 extend, stats->topics, stats->directory_sessions,
+                 stats->blocked_by[0] != '\0' ? "; cannot reach the member " : "",
+                 stats->blocked_by);
     else
         snprintf(text, sizeof(text), "%s" STATUS_FEW_MEMBERS, extend, alive,
                  (uint64_t)stats->expect);

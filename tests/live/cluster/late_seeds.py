@@ -94,7 +94,7 @@ def a_joiner_names_the_member_that_it_cannot_reach(mesh):
         new = machines.spawn(2, "gossip.suspicion_factor=20", seeds=[first.host],
                              env=dict(os.environ, NOTIFY_SOCKET=path))
         new.wait_log(" warn sync-blocked name=n1 ", limit_s=60)
-        wait_until(lambda: b"STATUS=Not ready: cannot reach the member n1" in systemd.recv(1000),
+        wait_until(lambda: b" so far; cannot reach the member n1" in systemd.recv(1000),
                    "systemd shows the cause")
     _partitions.heal()
     mesh.wait_ready(new)

@@ -43,7 +43,8 @@ def a_synchronizing_node_extends_its_start(mesh: Mesh) -> None:
     mesh.wait_agreed(a, b)
     b.signal(signal.SIGSTOP)  # it stays a member, and sends none of its data
     mesh.start("c", *patient, seeds=[a], env=manager.env)
-    manager.expect_extensions(r"Synchronizing: \d+ topics and \d+ sessions so far")
+    manager.expect_extensions(r"Synchronizing: \d+ topics and \d+ sessions so far; cannot reach "
+                              "the member b")
     b.signal(signal.SIGCONT)
     manager.expect("READY=1\nSTATUS=Ready")
 
