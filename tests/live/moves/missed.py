@@ -70,7 +70,7 @@ def expect_estimates(mesh, how):
 
 
 def a_stop_is_reported(mesh):
-    expect_estimates(mesh, signal.SIGTERM)
+    expect_estimates(mesh, signal.SIGINT)
 
 
 def a_crash_is_reported(mesh):
