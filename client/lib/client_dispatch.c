@@ -22,6 +22,7 @@
 #include "client/lib/core/send_buffer.h"
 #include "client/lib/core/slot_table.h"
 #include "client/lib/net/transport.h"
+#include "client/lib/session/advertised.h"
 #include "client/lib/session/keepalive.h"
 #include "client/lib/session/migration.h"
 #include "client/lib/session/session.h"
@@ -292,7 +293,7 @@ static void on_pong(struct weft_client *client, struct span addresses)
 {
     if (client->state != CLIENT_OPEN)
         return;
-    session_learn_addresses(client, addresses);
+    advertised_replace(client, addresses);
     if (client->keepalive.is_pinged || addresses.bytes > 0)
         keepalive_begin(client);
 }

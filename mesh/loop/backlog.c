@@ -570,7 +570,7 @@ void backlog_process(struct mesh *mesh)
     backlog->is_ready = process_list(mesh, &backlog->held, work_max, true);
     if (backlog->has_stop && (is_empty(backlog) || mesh->context.now_ns >= backlog->stop_by_ns)) {
         backlog->has_stop = false;
-        drain_stop(mesh);
+        shutdown_begin(mesh);
         event_pump_run(mesh);
     }
 }

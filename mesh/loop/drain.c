@@ -8,6 +8,7 @@
 #include "mesh/failover/session_replicas.h"
 #include "mesh/failover/session_replicator.h"
 #include "mesh/loop/core.h"
+#include "mesh/loop/drain_progress.h"
 #include "mesh/loop/event_pump.h"
 #include "mesh/loop/services.h"
 #include "mesh/session_timeouts.h"
@@ -66,46 +67,10 @@ static bool is_brief(const struct mesh *mesh)
     return mesh->drain.stage == DRAIN_ON && mesh->context.config->drain_limit_ms == MESH_DRAIN_AUTO;
 }
 
-static bool is_connected(const struct session *session)
-{
-    return session->phase == SESSION_PHASE_OPEN && !session->is_connection_lost;
-}
-
-/* Ends the drain, if there is one, and counts and logs its outcome. Called when the node stops. */
-static void end_drain(struct mesh *mesh)
-{
-    struct drain *drain = &mesh->drain;
-    struct session *session = NULL;
-    uint64_t aborted = 0;
-    bool is_on = drain->stage == DRAIN_ON;
-    timer_wheel_cancel(mesh->context.deadlines, &drain->deadline);
-    drain->stage = DRAIN_OFF;
-    if (!is_on)
-        return;
-    while ((session = sessions_next_unparked(mesh->sessions, session)) != NULL) {
-        if (is_connected(session))
-            aborted += services_in_flight(mesh->services, session);
-    }
-    mesh->context.counters[COUNTER_drain_cut] += aborted;
-    const struct mesh_notice notice = {
-        .code = NOTICE_DRAINED,
-        .values = {drain->moved, drain->finished, aborted,
-                   (mesh->context.now_ns - drain->began_ns) / MS_NS,
-                   mesh->context.counters[COUNTER_sessions_migrated] - drain->migrated}};
-    outbox_action(mesh->context.outbox,
-                  &(struct mesh_output){.type = MESH_NOTICE, .notice = notice});
-}
-
-void drain_stop(struct mesh *mesh)
-{
-    end_drain(mesh);
-    shutdown_begin(mesh);
-}
-
 /* Continues exactly as after MESH_STOP, which first processes the backlog. */
 static void stop_after_backlog(struct mesh *mesh)
 {
-    end_drain(mesh);
+    drain_progress_end(mesh);
     if (!backlog_defer_stop(mesh))
         shutdown_begin(mesh);
 }
@@ -126,7 +91,7 @@ static void start_moving_sessions(struct mesh *mesh)
         if (config->drain_limit_ms > 0)
             departure_begin(durable);
         if (config->drain_limit_ms == 0 || membership_alive(mesh->membership) < 2) {
-            drain_stop(mesh);
+            shutdown_begin(mesh);
             return;
         }
         durable_refuse_logins(durable);
@@ -167,19 +132,14 @@ void drain_begin(struct mesh *mesh)
 
 /* ---- one session ---- */
 
-static void set_drain_state(struct mesh *mesh, struct session *session, enum session_leaving state)
-{
-    session->leaving.state = state;
-    session_extras_edit(mesh->sessions, session)->leaving_since_ns = mesh->context.now_ns;
-}
-
 static void unlist_handlers(struct mesh *mesh, struct session *session)
 {
     struct handler_cursor cursor = {0};
     enum handler_kind kind;
     struct span path;
-    set_drain_state(mesh, session,
-                    sessions_drain_has_moved(session) ? SESSION_MOVED_UNLISTED : SESSION_UNLISTED);
+    drain_progress_set(mesh, session,
+                       sessions_drain_has_moved(session) ? SESSION_MOVED_UNLISTED
+                                                         : SESSION_UNLISTED);
     lost_handlers_session_leaving(&mesh->services->auth.lost, session);
     if (!sessions_drain_has_moved(session))
         moving_handlers_announce(&mesh->services->requests.moving, session);
@@ -233,7 +193,7 @@ static void widen_search(struct mesh *mesh, struct session *session)
 
 static void request_move(struct mesh *mesh, struct session *session)
 {
-    set_drain_state(mesh, session, SESSION_MOVE_SENT);
+    drain_progress_set(mesh, session, SESSION_MOVE_SENT);
     bool can_move = session->can_move && session->reconnect_ms > 0;
     if (can_move || transport_traits_of(session->transport)->always_receives_move)
         send_move(mesh, session);
@@ -346,22 +306,6 @@ void drain_advance_move(struct mesh *mesh, struct session *session)
     }
 }
 
-bool drain_retain(struct mesh *mesh, struct session *session)
-{
-    if (sessions_drain_has_moved(session))
-        return true;
-    if ((mesh->drain.stage != DRAIN_ON && session->leaving.state == SESSION_STAYS &&
-         !session->leaving.is_invited) ||
-        session->is_connection_lost)
-        return false;
-    set_drain_state(mesh, session, SESSION_MOVED);
-    mesh->drain.moved++;
-    mesh->drain.brief.progress_ns = mesh->context.now_ns;
-    services_session_moved(mesh->services, session);
-    failover_follow(&mesh->services->failover, session);
-    return true;
-}
-
 /* ---- all sessions ---- */
 
 /* Returns how many moves should have begun by now. */
@@ -448,7 +392,7 @@ static void poll_moves(struct mesh *mesh)
             poll_session_briefly(mesh, session);
         else
             poll_session(mesh, session);
-        closed += !is_connected(session);
+        closed += session->phase != SESSION_PHASE_OPEN || session->is_connection_lost;
     }
     event_pump_dispatch(mesh);
 }
@@ -504,7 +448,7 @@ void drain_due(struct deadline *due)
     if (drain->finished > 0)
         session_offers_closed(&mesh->services->failover, &drain->offers);
     if (is_drained(mesh) || mesh->context.now_ns >= drain->ends_ns)
-        drain_stop(mesh);
+        shutdown_begin(mesh);
     else
         schedule_drain(mesh, DRAIN_POLL_NS);
 }

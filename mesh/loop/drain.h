@@ -45,15 +45,8 @@ struct drain {
 /* Starts draining. The node stops at once if no other member is alive, or the limit is 0. */
 void drain_begin(struct mesh *mesh);
 
-/* Ends the drain, if there is one, and shuts the node down (shutdown.h). */
-void drain_stop(struct mesh *mesh);
-
 /* Advances a connected session whose move has begun, in a drain or a rebalancing round. */
 void drain_advance_move(struct mesh *mesh, struct session *session);
-
-/* Retains a session that another node has claimed while its client still uses this node. Returns
- * false if it must be closed. */
-bool drain_retain(struct mesh *mesh, struct session *session);
 
 /* Handles the timer of the drain. */
 void drain_due(struct deadline *due);

@@ -4,6 +4,7 @@
 #include "mesh/auth/auth_handlers.h"
 #include "mesh/emit/publish/system_events.h"
 #include "mesh/emit/publish/window.h"
+#include "mesh/loop/drain_progress.h"
 #include "mesh/loop/report.h"
 #include "mesh/presence/room_members.h"
 #include "mesh/requests/missing_topics.h"
@@ -235,7 +236,7 @@ static void close_lost_sessions(struct mesh *mesh)
              sessions_extras(session)->handover.until_ns <= mesh->context.now_ns))
             continue;
         auth_session_moved(&mesh->services->auth, session);
-        if (!drain_retain(mesh, session))
+        if (!drain_progress_retain(mesh, session))
             sessions_close(mesh->sessions, session, CLOSE_REASON_MOVED,
                            span_text("the session has moved to another node"));
     }

@@ -6,6 +6,7 @@
 #include "mesh/durable/named.h"
 #include "mesh/failover/failover.h"
 #include "mesh/loop/core.h"
+#include "mesh/loop/drain_progress.h"
 #include "mesh/loop/event_pump.h"
 #include "mesh/loop/services.h"
 #include "mesh/sessions/sessions.h"
@@ -108,6 +109,7 @@ void shutdown_prepare(struct mesh *mesh)
 
 void shutdown_begin(struct mesh *mesh)
 {
+    drain_progress_end(mesh);
     if (mesh->stage == MESH_STOPPING)
         return;
     mesh->stage = MESH_STOPPING;

@@ -32,7 +32,7 @@ void shutdown_refuse_clients(struct mesh *mesh, bool is_stopping);
 /* Closes the sessions without queued input, and accepts no new ones. */
 void shutdown_prepare(struct mesh *mesh);
 
-/* Closes all sessions, in slices, and then leaves the mesh. */
+/* Ends any drain, closes all sessions in slices, and then leaves the mesh. */
 void shutdown_begin(struct mesh *mesh);
 
 /* Stops the core once the leave is acknowledged, or the mesh has refused this node. */

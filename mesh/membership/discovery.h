@@ -48,10 +48,6 @@ struct seeds {
 
 uint32_t discovery_seeds_count(const struct membership *membership);
 
-/* Returns whether a live member, or this node, is known to have answered at the seed's address. */
-bool discovery_seeds_is_found(const struct membership *membership, const struct seed *seed,
-                              struct span address);
-
 /* Handles a seed's addresses, one per line. Dials those without a known live member; if they are
  * many, successive lookups take turns. */
 void discovery_seeds_resolved(struct membership *membership, uint32_t seed, struct span addresses);

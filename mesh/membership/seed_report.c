@@ -82,7 +82,7 @@ void seed_report_probe(struct membership *membership)
 static bool has_failed(const struct membership *membership, const struct seed_attempt *attempt)
 {
     struct span address = span_text(attempt->address);
-    return !discovery_seeds_is_found(membership, &membership->seeds.list[attempt->seed], address) &&
+    return !seed_wait_has_found(membership, &membership->seeds.list[attempt->seed], address) &&
            !seed_wait_has_member_at(membership, address);
 }
 
@@ -117,7 +117,8 @@ void seed_report_log(struct membership *membership)
     struct seed_report *report = &membership->seed_report;
     if (membership->seed_wait.is_ready)
         return;
-    for (uint32_t number = 0; number < discovery_seeds_count(membership); number++) {
+    for (uint32_t number = 0;
+         number < membership->context->config->seeds && number < MESH_SEEDS_MAX; number++) {
         const struct seed *seed = &membership->seeds.list[number];
         uint64_t bit = UINT64_C(1) << number;
         log_addresses(membership, number);

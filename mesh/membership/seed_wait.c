@@ -15,6 +15,29 @@ bool seed_wait_has_member_at(const struct membership *membership, struct span ad
     return false;
 }
 
+static bool is_live_instance(const struct membership *membership, uint64_t instance)
+{
+    uint32_t slot = members_find(&membership->members, instance);
+    return instance != 0 && slot != MEMBER_NONE && members_is_live(&membership->members, slot);
+}
+
+bool seed_wait_has_found(const struct membership *membership, const struct seed *seed,
+                         struct span address)
+{
+    if (span_equal(address, span_text(membership->context->config->gossip_address)))
+        return true;
+    const struct link *link = links_at_address(membership->context->links, address);
+    if (link != NULL && is_live_instance(membership, link->instance))
+        return true;
+    uint64_t hash = envelope_mesh_name_hash(address);
+    for (uint32_t i = 0; i < seed->addresses_count; i++) {
+        if (seed->addresses[i].address == hash &&
+            is_live_instance(membership, seed->addresses[i].instance))
+            return true;
+    }
+    return false;
+}
+
 void seed_wait_update(struct membership *membership)
 {
     const struct known_peers *peers = &membership->join.peers;

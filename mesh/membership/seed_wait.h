@@ -17,6 +17,7 @@
 #include "proto/span.h"
 
 struct membership;
+struct seed;
 
 enum { SEED_WAIT_REFUSERS_MAX = 8 }; /* more than the usual number of seeds */
 
@@ -31,6 +32,10 @@ struct seed_wait {
     bool is_established, is_ready;
     bool has_found_all; /* all seeds and remembered peers have been members at one time */
 };
+
+/* Returns whether a live member, or this node, is known to have answered at the seed's address. */
+bool seed_wait_has_found(const struct membership *membership, const struct seed *seed,
+                         struct span address);
 
 /* Returns whether a live member advertises this gossip address. O(members). */
 bool seed_wait_has_member_at(const struct membership *membership, struct span address);

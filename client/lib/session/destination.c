@@ -5,8 +5,6 @@
 #include "client/lib/client.h"
 #include "client/lib/core/reactor.h"
 #include "client/lib/net/servers.h"
-#include "client/lib/session/migration.h"
-#include "client/lib/session/session.h"
 
 /* Half of what a node waits for the move. CURVE over a round trip of 400 ms needs less. */
 enum { ROUND_MS = 2500 };
@@ -71,22 +69,21 @@ void destination_fill_hello(const struct weft_client *client, struct client_hell
         hello->nodes = client->destination.nodes;
 }
 
-bool destination_admits_dial(struct weft_client *client)
+enum destination_step destination_advance(struct weft_client *client)
 {
     struct destination *destination = &client->destination;
     struct servers *servers = &client->servers;
     if (destination->until_ns == 0 ||
         (servers->rounds == 0 && servers->current < destination->candidates))
-        return true;
+        return DESTINATION_DIAL;
     if (client->dialer.parked_count > 0 && reactor_now_ns() < destination->until_ns) {
         if (!destination->is_optional) /* the result of an attempt also restarts the timer */
             reactor_set_client_timer(client, destination->until_ns);
-    } else if (destination->is_optional) {
-        migration_clear(client->scouts_for);
-    } else {
-        destination_clear(destination);
-        servers->next = servers->rounds = 0;
-        session_begin(client);
+        return DESTINATION_WAIT;
     }
-    return false;
+    if (destination->is_optional)
+        return DESTINATION_STAY;
+    destination_clear(destination);
+    servers->next = servers->rounds = 0;
+    return DESTINATION_SEARCH;
 }

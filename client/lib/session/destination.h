@@ -32,9 +32,14 @@ void destination_begin(struct weft_client *client);
 /* Sets `takes_any_node` and `nodes`. */
 void destination_fill_hello(const struct weft_client *client, struct client_hello *hello);
 
-/* Returns whether the current server may be dialled. After the round's last one, this instead waits
- * for slow attempts, and then begins an ordinary search or releases the scout of an optional
- * move. */
-bool destination_admits_dial(struct weft_client *client);
+enum destination_step {
+    DESTINATION_DIAL,   /* the current server */
+    DESTINATION_WAIT,   /* for the slow attempts of the round */
+    DESTINATION_STAY,   /* an optional move has reached none of its nodes */
+    DESTINATION_SEARCH, /* the round has failed; begin an ordinary search */
+};
+
+/* Returns what to do before the current server is dialled. */
+enum destination_step destination_advance(struct weft_client *client);
 
 #endif

@@ -18,6 +18,7 @@
 #include "client/lib/core/slot_table.h"
 #include "client/lib/net/servers.h"
 #include "client/lib/net/transport.h"
+#include "client/lib/session/advertised.h"
 #include "client/lib/session/session.h"
 #include "client/lib/session/teardown.h"
 #include "common/array.h"
@@ -375,7 +376,7 @@ void migration_on_move(struct weft_client *client, const struct message *message
     if (schema_decode(&client_move_schema, message->fields, &move) != ERROR_OK)
         move = (struct client_move){.is_optional = false};
     if (!move.is_optional) {
-        session_learn_addresses(client, message->body);
+        advertised_replace(client, message->body);
         destination_set(client, &move, message->body);
         migration_begin(client);
     } else if (client->migration == NULL) {

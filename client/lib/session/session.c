@@ -37,6 +37,7 @@
 #include "client/lib/core/timer_heap.h"
 #include "client/lib/net/servers.h"
 #include "client/lib/net/transport.h"
+#include "client/lib/session/advertised.h"
 #include "client/lib/session/keepalive.h"
 #include "client/lib/session/migration.h"
 #include "client/lib/session/teardown.h"
@@ -159,7 +160,12 @@ static void dial_server(struct weft_client *client)
      * round therefore waits for the parked attempts, whose results restart the timer. */
     if (!has_been_open(client) && client->servers.current == 0 && client->dialer.parked_count > 0)
         return;
-    if (!destination_admits_dial(client))
+    enum destination_step step = destination_advance(client);
+    if (step == DESTINATION_STAY)
+        migration_clear(client->scouts_for);
+    else if (step == DESTINATION_SEARCH)
+        session_begin(client);
+    if (step != DESTINATION_DIAL)
         return;
     enum credentials_state state = credentials_prepare(client);
     if (state == CREDENTIALS_LATE) {
@@ -279,24 +285,6 @@ void weft_close(struct weft_client *client)
 }
 
 /* ---- messages of the node ---- */
-
-static void add_addresses(struct weft_client *client, struct span addresses)
-{
-    struct node_address node;
-    enum error error = ERROR_OK;
-    while (schema_group_next(&node_address_schema, &addresses, &node, &error))
-        servers_learn(&client->servers, node.address);
-}
-
-void session_learn_addresses(struct weft_client *client, struct span addresses)
-{
-    if (addresses.bytes == 0)
-        return;
-    servers_learn_begin(&client->servers);
-    add_addresses(client, addresses);
-    if (client->migration != NULL && client->migration->scout != NULL)
-        add_addresses(client->migration->scout, addresses);
-}
 
 /* Returns the slot of a call, or NULL if the message is none. */
 static struct slot *call_of(const struct weft_client *client, uint8_t kind, uint64_t correlation)
@@ -493,7 +481,7 @@ void session_on_welcome(struct weft_client *client, const struct message *messag
         connection_grant(client, &client->connection);
         (void)send_buffer_flush(&client->connection.buffer, &client->connection.transport);
     }
-    session_learn_addresses(client, message->body);
+    advertised_replace(client, message->body);
     keepalive_begin(client); /* its timeout depends on the number of servers */
     if (client->options.opened != NULL)
         client->options.opened(client, &opened, client->options.user);
@@ -558,7 +546,7 @@ void session_on_refused(struct weft_client *client, const struct message *messag
                        (const char *)refusal.text.data);
     client->refusal = (enum weft_error)refusal.code;
     /* Only add addresses within a round: one that was removed and added would be tried twice. */
-    add_addresses(client, message->body);
+    advertised_add(client, message->body);
     if (client->scouts_for != NULL) {
         on_scout_refused(client, &refusal);
         return;

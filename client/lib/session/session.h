@@ -34,10 +34,6 @@ void session_on_invalid_frame(struct weft_client *client);
 /* Handles a refused or lost connection: retries with another key or node. */
 void session_on_connection_lost(struct weft_client *client);
 
-/* Replaces the advertised addresses by these groups of node_address, unless there are none, as over
- * a WebSocket. */
-void session_learn_addresses(struct weft_client *client, struct span addresses);
-
 /* Graceful close. The client flushes its queue, sends GOODBYE and waits for the node's. If it
  * closed earlier, replies in transit would reset the connection and discard unsent data. */
 
