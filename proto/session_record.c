@@ -50,5 +50,6 @@ FIELDS(record_copy) = {
     FIELD(record_copy, 2, is_first, BOOL, OPTIONAL, 0),
     FIELD(record_copy, 3, valid_ms, UINT, OPTIONAL, UINT32_MAX),
     FIELD(record_copy, 4, until_ms, UINT, OPTIONAL, UINT64_MAX),
+    FIELD(record_copy, 5, wants_all, BOOL, OPTIONAL, 0),
 };
 SCHEMA(record_copy);

@@ -81,6 +81,7 @@ struct record_copy {
      * They are not used if the sender is lost after that. */
     uint32_t valid_ms;
     uint64_t until_ms; /* the same lease on the receiver's clock (peer_clock.h); 0: unknown */
+    bool wants_all;    /* from a replica node: the receiver should send the whole bucket again */
 };
 
 extern const struct schema session_record_schema;

@@ -9,7 +9,9 @@
  *
  * While the owner is lost, commands by filter edit its replicas. A command goes to every member, so
  * after a complete one it does not matter which replica a failover uses. An owner that returns
- * replaces its replicas, and therefore receives the edited ones first.
+ * replaces its replicas, and therefore receives the edited ones first. If it was only frozen, it
+ * has kept its connections, and cannot know that replicas were edited or dropped meanwhile. This
+ * node therefore asks for them again until they arrive.
  *
  * After sessions.reconnect a replica is *overdue*, and no longer makes any result incomplete. A
  * late client can still resume from it until the sweep drops it. Changes therefore still apply to
@@ -77,6 +79,7 @@ struct replica_lease {
     uint64_t from;
     uint64_t until_ns; /* they are valid if the node is not lost later */
     uint64_t lost_ns;  /* when it was lost; 0: it lives */
+    bool is_outdated;  /* it was lost, and has not replaced its replicas since */
 };
 
 struct session_replicas {
@@ -244,6 +247,14 @@ static void drop_from_sender(struct session_replicas *replicas, uint8_t bucket, 
     }
 }
 
+static void request_bucket(const struct context *context, uint64_t owner, uint8_t bucket)
+{
+    const struct record_copy fields = {.bucket = bucket, .wants_all = true};
+    const struct outgoing message = {
+        .kind = KIND_COPY, .schema = &record_copy_schema, .fields = &fields};
+    (void)links_send(context->links, owner, &message); /* the next renewal repeats it */
+}
+
 /* Records a node's lease for a bucket. Without memory for that, there is none for replicas
  * either. */
 static void renew_lease(struct session_replicas *replicas, uint64_t from,
@@ -256,10 +267,14 @@ static void renew_lease(struct session_replicas *replicas, uint64_t from,
     if (fields->valid_ms == 0)
         return;
     lease = *(at = find_lease(replicas, fields->bucket, from));
-    if (lease == NULL)
+    if (lease == NULL) {
         lease = *at = memory_new(&replicas->context->memory, MEMORY_REPLICAS, sizeof *lease);
-    if (lease == NULL)
-        return;
+        if (lease == NULL)
+            return;
+        lease->is_outdated = !fields->is_first; /* the sweep has dropped it with its replicas */
+    }
+    if (lease->is_outdated)
+        request_bucket(context, from, fields->bucket);
     uint32_t left_ms = peer_clock_left_ms(context, fields->valid_ms, fields->until_ms);
     uint64_t until_ns = context->now_ns + left_ms * MS_NS;
     lease->from = from;
@@ -269,12 +284,16 @@ static void renew_lease(struct session_replicas *replicas, uint64_t from,
 
 void session_replicas_members_changed(struct failover *failover)
 {
-    for (uint32_t i = 0; i < RECORD_BUCKETS; i++) {
+    for (uint8_t i = 0; i < RECORD_BUCKETS; i++) {
         for (struct replica_lease *lease = failover->replicas->leases[i]; lease != NULL;
              lease = lease->next) {
             bool is_lost = peers_find(failover->env.peers, lease->from) == NULL;
-            if (is_lost != (lease->lost_ns != 0))
-                lease->lost_ns = is_lost ? failover->env.context->now_ns : 0;
+            if (is_lost == (lease->lost_ns != 0))
+                continue;
+            lease->lost_ns = is_lost ? failover->env.context->now_ns : 0;
+            lease->is_outdated = true;
+            if (!is_lost)
+                request_bucket(failover->env.context, lease->from, i);
         }
     }
 }

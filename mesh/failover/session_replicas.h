@@ -37,7 +37,7 @@ void session_replicas_destroy(struct session_replicas **replicas);
 enum error session_replicas_from_node(struct failover *failover, const struct node *node,
                                       const struct message *message);
 
-/* Records which of the replicas' senders are lost. */
+/* Records which of the replicas' senders are lost, and asks those that return for new replicas. */
 void session_replicas_members_changed(struct failover *failover);
 
 /* Returns a session's replica, one group, and its age as in struct record_answer. Empty if there is

@@ -149,19 +149,23 @@ void session_replicator_members_changed(struct failover *failover)
     failover->replicator->has_new_members = true;
 }
 
+/* Replaces a member's replicas of a bucket. The lease of a former replica node expires instead. */
+static void reset_target(struct session_replicator *replicator, uint8_t number, uint64_t instance)
+{
+    struct bucket *bucket = &replicator->buckets[number];
+    for (uint32_t i = 0; i < bucket->target_count; i++) {
+        if (bucket->targets[i].instance != instance || !bucket->targets[i].has_begun)
+            continue;
+        bucket->targets[i].has_begun = false;
+        if (!bucket->targets[i].is_former)
+            begin_round(replicator, bucket);
+    }
+}
+
 void session_replicator_link_lost(struct failover *failover, uint64_t instance)
 {
-    struct session_replicator *replicator = failover->replicator;
-    for (uint32_t i = 0; i < RECORD_BUCKETS; i++) {
-        struct bucket *bucket = &replicator->buckets[i];
-        for (uint32_t j = 0; j < bucket->target_count; j++) {
-            if (bucket->targets[j].instance != instance || !bucket->targets[j].has_begun)
-                continue;
-            bucket->targets[j].has_begun = false;
-            if (!bucket->targets[j].is_former)
-                begin_round(replicator, bucket);
-        }
-    }
+    for (uint8_t i = 0; i < RECORD_BUCKETS; i++)
+        reset_target(failover->replicator, i, instance);
 }
 
 static const struct replica_node *find_target(const struct replica_node *targets, uint32_t count,
@@ -489,8 +493,13 @@ void session_replicator_update(struct failover *failover)
 void session_replicator_from_node(struct failover *failover, struct node *node,
                                   const struct message *message)
 {
+    struct record_copy fields;
     if (copy_window_receive(failover->env.peers, node, message))
         failover->replicator->has_pending = true;
+    if (message->body.bytes == 0 &&
+        schema_decode(&record_copy_schema, message->fields, &fields) == ERROR_OK &&
+        fields.wants_all)
+        reset_target(failover->replicator, fields.bucket, node->instance);
 }
 
 static void wake_replicator(struct deadline *due)

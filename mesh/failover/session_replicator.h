@@ -23,7 +23,7 @@ void session_replicator_ended(struct failover *failover, struct session *session
 void session_replicator_members_changed(struct failover *failover);
 void session_replicator_link_lost(struct failover *failover, uint64_t instance);
 
-/* Handles the flow control in a COPY (copy_window.h). */
+/* Handles a COPY from a replica node: flow control (copy_window.h), or a request for a bucket. */
 void session_replicator_from_node(struct failover *failover, struct node *node,
                                   const struct message *message);
 

@@ -196,6 +196,55 @@ Test(session_draft, an_owner_that_returns_also_changes_a_disconnected_session)
     return_from_behind_a_firewall();
 }
 
+static struct command addition_of_admin(void)
+{
+    return (struct command){.verb = COMMAND_CHANGE_ROLES,
+                            .add_roles =
+                                group_of(&role_schema, &(struct role){span_text("admin")})};
+}
+
+/* A frozen process keeps its connections, so nothing shows it that it counted as lost. */
+static void thaw(void)
+{
+    cluster_go_on(0, true);
+    cluster_wait_ms(1500);
+}
+
+Test(session_draft, an_owner_that_was_frozen_receives_the_changes)
+{
+    cluster_stop(0);
+    cluster_wait_ms(8000);
+    change_everything(false);
+    thaw();
+    has_everything_at(0);
+}
+
+Test(session_draft, a_role_that_was_added_during_a_freeze_and_removed_after_it_stays_removed)
+{
+    cluster_stop(0);
+    cluster_wait_ms(8000);
+    cr_assert_not(completes(addition_of_admin()));
+    thaw();
+    const struct span admin = addition_of_admin().add_roles;
+    cr_assert(completes((struct command){.verb = COMMAND_CHANGE_ROLES, .remove_roles = admin}));
+    crash();
+    returners_move(&client, other);
+    cr_assert_str_eq(property("$Roles"), "\"chat\",\"muted\"");
+}
+
+Test(session_draft, a_replica_that_was_dropped_during_a_freeze_is_sent_again)
+{
+    cluster_stop(0);
+    cluster_wait_ms(200000);
+    cr_assert_eq(cluster_count(holder, COUNTER_copies_held), 0);
+    thaw();
+    cluster_wait_ms(8000);
+    controller = cluster_open(other, NULL, NULL); /* the first one has been idle for too long */
+    crash();
+    returners_move(&client, other);
+    cr_assert_str_eq(property("$Roles"), "\"chat\",\"muted\"");
+}
+
 Test(session_draft, a_change_is_incomplete_until_the_replica_has_confirmed)
 {
     crash();
