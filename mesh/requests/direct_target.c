@@ -137,19 +137,3 @@ bool direct_target_is_hidden(const struct requests *requests, const struct infli
     return !sessions_is_permitted(env->sessions, sessions_at(env->sessions, caller->slot),
                                   PERMISSION_VIEW_SESSION, (struct span){0});
 }
-
-void direct_target_hide(struct requests *requests, struct span scope, struct matching *matching,
-                        struct spread *spread)
-{
-    uint32_t kept = 0;
-    if (scope.bytes == 0)
-        return;
-    for (uint32_t i = 0; i < matching->count; i++) {
-        const struct session *session = sessions_find(requests->env.sessions, matching->ids[i]);
-        if (direct_target_authorize(requests, session, scope))
-            matching->ids[kept++] = matching->ids[i];
-    }
-    matching->count = kept;
-    if (request_access_is_undecided(&requests->env, scope))
-        spread->gaps |= RESULT_GAP_SETTLING;
-}

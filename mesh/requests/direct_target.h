@@ -22,11 +22,6 @@ bool direct_target_authorize(struct requests *requests, const struct session *se
 bool direct_target_is_hidden(const struct requests *requests, const struct inflight *inflight,
                              const struct payload *payload, const struct session *session);
 
-/* Removes the sessions outside of the scope from a filter's matches. Adds a gap to `spread` if this
- * node cannot know at present which those are. O(matches), unless the scope is empty. */
-void direct_target_hide(struct requests *requests, struct span scope, struct matching *matching,
-                        struct spread *spread);
-
 /* Returns whether a device must begin no more requests or calls, because a drain or a rebalancing
  * round has waited in vain for a gap between them. */
 bool direct_target_is_leaving(const struct requests *requests, const struct session *session);

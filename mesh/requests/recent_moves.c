@@ -216,8 +216,7 @@ static void list_departures(struct move_report *report, const struct list *list,
         const struct departed_session *departure = departure_of(at);
         uint32_t age_ms = age_of(report->moves, departure->settled_ns);
         const struct subject *subject = (const struct subject *)departure->subject;
-        if (!filter_matches(filter, subject, &budget) ||
-            !request_access_is_visible(env, report->scope, subject))
+        if (!request_access_matches(env, report->scope, filter, subject, &budget))
             continue;
         if (add_entry(report, departure->id, age_ms))
             name_mover(report, departure);
@@ -249,8 +248,7 @@ static void list_session(void *self, const struct session *session, bool is_matc
     bool has_arrived = age_ms < RECENT_MOVES_MS;
     if (!is_leaving && !has_arrived)
         return;
-    if (is_match && (report->scope.bytes == 0 ||
-                     request_access_may_receive(report->moves->env, session, report->scope)))
+    if (is_match)
         (void)add_entry(report, session->id, is_leaving ? 0 : age_ms);
     else if (has_arrived && !session->is_as_arrived)
         (void)add_entry(report, session->id, SPREAD_MOVE_NO_MATCH);

@@ -93,6 +93,17 @@ static struct scatter_share *find_share(struct requests *requests, struct scatte
     return slot == HASHMAP_NONE ? NULL : records_at(requests->scatter_shares, slot);
 }
 
+struct viewer {
+    struct requests *requests;
+    struct span scope; /* request_access.h; not empty */
+};
+
+static bool is_in_scope(void *self, const struct session *session)
+{
+    const struct viewer *viewer = self;
+    return direct_target_authorize(viewer->requests, session, viewer->scope);
+}
+
 /* Finds the sessions that match now, and that the caller may learn of. On failure, sets the error
  * in `spread`. */
 static bool match_sessions(struct requests *requests, struct span text,
@@ -104,14 +115,19 @@ static bool match_sessions(struct requests *requests, struct span text,
     struct span scope = request_access_scope(&requests->env, payload->path, payload->properties);
     bool is_found = session_match_parse(&requests->env, text, &filter, &reply);
     if (is_found) {
+        struct viewer viewer = {requests, scope};
+        matching->is_visible = scope.bytes > 0 ? is_in_scope : NULL;
+        matching->viewer = &viewer;
         requests->report_gaps(requests->gaps_owner, filter, scope, spread);
         is_found =
             recent_moves_match(&requests->recent, filter, scope, matching, spread, report, &reply);
+        matching->is_visible = NULL;
+        matching->viewer = NULL;
     }
-    if (is_found)
-        direct_target_hide(requests, scope, matching, spread);
-    else
+    if (!is_found)
         *spread = (struct spread){.code = reply.result.code, .text = reply.result.text};
+    else if (request_access_is_undecided(&requests->env, scope))
+        spread->gaps |= RESULT_GAP_SETTLING;
     filter_destroy(&filter);
     return is_found;
 }

@@ -1,5 +1,6 @@
 #include "mesh/service_base/request_access.h"
 
+#include "mesh/filter/filter.h"
 #include "mesh/filter/subject.h"
 #include "mesh/sessions/session_grants.h"
 #include "mesh/sessions/session_table.h"
@@ -42,6 +43,21 @@ bool request_access_is_visible(const struct service_env *env, struct span scope,
     bool may_read = permissions_allow(permissions, &set, PERMISSION_READ_TOPIC, scope);
     permissions_set_clear(&set);
     return may_read;
+}
+
+bool request_access_matches(const struct service_env *env, struct span scope,
+                            const struct filter *filter, const struct subject *subject,
+                            struct filter_budget *budget)
+{
+    /* A simple filter cannot spend the budget, and takes far less time than resolving permissions.
+     * It goes first, because after a drain each lookup tests thousands of departed sessions. */
+    if (!filter_is_costly(filter))
+        return filter_matches(filter, subject, budget) &&
+               request_access_is_visible(env, scope, subject);
+    if (request_access_is_visible(env, scope, subject))
+        return filter_matches(filter, subject, budget);
+    filter_pacer_charge(filter_engine_pacer(budget->engine), budget->visit_ns);
+    return false;
 }
 
 bool request_access_is_undecided(const struct service_env *env, struct span scope)

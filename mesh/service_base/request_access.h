@@ -11,6 +11,8 @@
 
 #include "mesh/service_base/service_env.h"
 
+struct filter;
+struct filter_budget;
 struct subject;
 
 /* Returns whether a local session may receive requests that address it on that path. */
@@ -27,6 +29,12 @@ struct span request_access_scope(const struct service_env *env, struct span path
  * scope includes all. Otherwise this costs as much as resolving the permissions of a login. */
 bool request_access_is_visible(const struct service_env *env, struct span scope,
                                const struct subject *subject);
+
+/* Returns whether such a session is in the scope and matches. One outside of the scope cannot spend
+ * the budget, because the resulting error would reveal something about its properties. */
+bool request_access_matches(const struct service_env *env, struct span scope,
+                            const struct filter *filter, const struct subject *subject,
+                            struct filter_budget *budget);
 
 /* Returns whether sessions may be outside of the scope only because grants are suspended. The
  * result depends on no session, so the caller may learn it. O(1) unless they are suspended. */

@@ -63,6 +63,26 @@ static bool is_scan_cheaper(const struct sessions *sessions, uint64_t candidates
     return candidates > 2 * (uint64_t)sessions_open(sessions) + FILTER_TERMS_MAX;
 }
 
+static uint64_t cost_by_values(const void *self, const struct filter_pins *pins)
+{
+    return cost_now(self, pins) == FILTER_PINS_UNUSABLE ? FILTER_PINS_UNUSABLE : pins->count;
+}
+
+/* Finds the cover with the fewest values, and sets its real cost. It may have only two terms, for
+ * which is_scan_cheaper is false whatever they list. */
+static bool cover_by_values(const struct sessions *sessions, const struct filter *filter,
+                            struct filter_cover *cover)
+{
+    if (!filter_pins_cover(filter, cost_by_values, sessions, cover) || cover->count > 2)
+        return false;
+    cover->cost = 0;
+    for (uint32_t i = 0; i < cover->count; i++) {
+        const struct filter_pins pins = filter_pins_at(cover, i);
+        cover->cost += cost_now(sessions, &pins);
+    }
+    return true;
+}
+
 uint64_t session_candidates_estimate(const struct service_env *env, const struct filter *filter)
 {
     struct filter_cover cover MEMORY_UNINITIALIZED;
@@ -188,12 +208,14 @@ static void sort_slots(const struct sessions *sessions, struct session_candidate
 }
 
 bool session_candidates_find(struct service_env *env, const struct filter *filter,
-                             uint64_t arrived_since_ns, struct session_candidates *candidates)
+                             uint64_t arrived_since_ns, bool ignores_counts,
+                             struct session_candidates *candidates)
 {
     struct sessions *sessions = env->sessions;
     struct filter_cover cover MEMORY_UNINITIALIZED;
     *candidates = (struct session_candidates){.items = candidates->few};
-    if (!filter_pins_cover(filter, cost_now, sessions, &cover))
+    if (ignores_counts ? !cover_by_values(sessions, filter, &cover)
+                       : !filter_pins_cover(filter, cost_now, sessions, &cover))
         return false;
     bool adds_arrivals = note_uses(env, &cover) && arrived_since_ns != 0;
     if (is_scan_cheaper(sessions, cover.cost))

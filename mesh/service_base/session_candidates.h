@@ -22,9 +22,11 @@ uint64_t session_candidates_estimate(const struct service_env *env, const struct
 
 /* Lists every open session that matches, and usually few others. Returns false if a scan is needed
  * instead, or is cheaper. Unless arrived_since_ns is 0, the list also has the sessions that may
- * have matched when they arrived since then, and have changed. */
+ * have matched when they arrived since then, and have changed. With ignores_counts, the choice of
+ * indexes does not depend on how many sessions they list. */
 bool session_candidates_find(struct service_env *env, const struct filter *filter,
-                             uint64_t arrived_since_ns, struct session_candidates *candidates);
+                             uint64_t arrived_since_ns, bool ignores_counts,
+                             struct session_candidates *candidates);
 
 /* Returns the i-th session, i < candidates->count. */
 struct session *session_candidates_at(struct service_env *env,

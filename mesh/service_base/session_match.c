@@ -49,7 +49,11 @@ static bool test_session(const struct filter *filter, const struct session *sess
         filter_pacer_charge(filter_engine_pacer(budget->engine), budget->visit_ns);
         return false;
     }
-    bool is_match = filter_matches(filter, session->properties.subject, budget);
+    bool is_match = false;
+    if (matching->is_visible == NULL || matching->is_visible(matching->viewer, session))
+        is_match = filter_matches(filter, session->properties.subject, budget);
+    else
+        filter_pacer_charge(filter_engine_pacer(budget->engine), budget->visit_ns);
     if (matching->on_tested != NULL)
         matching->on_tested(matching->user, session, is_match);
     return is_match;
@@ -88,11 +92,16 @@ static bool find_matches(struct service_env *env, const struct filter *filter,
                          struct filter_budget *budget, struct matching *matching)
 {
     struct session_candidates candidates;
-    bool is_lookup = session_candidates_find(env, filter, matching->changed_since_ns, &candidates);
+    /* The choice of an index decides which of the visible sessions are tested, and thereby whether
+     * a costly filter exceeds its budget. Hidden sessions must not influence that. */
+    bool ignores_counts = matching->is_visible != NULL && filter_is_costly(filter);
+    bool is_lookup = session_candidates_find(env, filter, matching->changed_since_ns,
+                                             ignores_counts, &candidates);
     bool has_memory = is_lookup ? find_among(env, filter, &candidates, budget, matching)
                                 : find_among_all(env, filter, budget, matching);
     uint32_t needed = 2 * matching->count + (is_lookup ? MISMATCHES_TOLERATED : 0);
-    if ((is_lookup ? candidates.count : sessions_open(env->sessions)) > needed)
+    if (is_lookup ? candidates.count > needed && !ignores_counts
+                  : sessions_open(env->sessions) > needed)
         session_candidates_want_indexes(env, filter);
     count(env->context, is_lookup ? COUNTER_filter_lookups : COUNTER_filter_scans);
     session_candidates_clear(env, &candidates);

@@ -15,6 +15,10 @@ struct matching {
     /* Set by the caller, or NULL: receives each session that is tested. */
     void (*on_tested)(void *user, const struct session *session, bool is_match);
     void *user;
+    /* Set by the caller, or NULL. A session that this rejects does not match, and the filter is not
+     * evaluated on it, because the cost of that would reveal something about its properties. */
+    bool (*is_visible)(void *viewer, const struct session *session);
+    void *viewer;
     /* If not 0, the tested sessions include those that have arrived from another node since then,
      * and may have matched before their properties changed here. */
     uint64_t changed_since_ns;

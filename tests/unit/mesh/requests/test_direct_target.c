@@ -2,9 +2,11 @@
  * and a caller without view_session cannot tell it from one that does not exist. Callers are on
  * node 2. */
 #include <criterion/criterion.h>
+#include <stdio.h>
 
 #include "mesh/loop/core.h"
 #include "mesh/sessions/session_grants.h"
+#include "tests/unit/mesh/heard_events.h"
 #include "tests/unit/mesh/returners.h"
 #include "tests/unit/mesh/tenants.h"
 
@@ -171,7 +173,8 @@ Test(direct_target, a_session_without_read_receives_nothing_and_looks_absent)
         cr_assert_eq(cluster_outcome(viewer, CALL), ERROR_UNHANDLED);
         cr_assert_eq(cluster_letters(page.connection, KIND_REQUEST), 0);
         cr_assert(cluster_heard(node, NOTICE_RECIPIENT_DENIED));
-        cr_assert_eq(cluster_count(node, COUNTER_request_recipients_denied), 4);
+        /* The twin's scan counts too, because its filter is not evaluated on the page. */
+        cr_assert_eq(cluster_count(node, COUNTER_request_recipients_denied), 5);
         restart_cluster();
     }
 }
@@ -317,6 +320,55 @@ Test(direct_target, only_permitted_sessions_of_a_crashed_node_make_a_result_inco
         cr_assert_eq(has_same_replies(blind, twin), !may_read);
         restart_cluster();
     }
+}
+
+/* Opens a page on node 0 for which the filter of heard_events_bomb exceeds the budget. */
+static struct returner open_bait(const char *role)
+{
+    struct returner page = open_page(0, role);
+    returners_set_property(twin, &page, "tier", HEARD_EVENTS_BAIT);
+    cluster_wait_ms(500);
+    return page;
+}
+
+static enum error outcome_of(uint32_t caller, const char *filter)
+{
+    ask_filter(caller, filter);
+    cluster_wait_ms(1500);
+    return cluster_outcome(caller, CALL);
+}
+
+Test(direct_target, a_costly_filter_is_not_evaluated_on_a_hidden_session)
+{
+    (void)open_bait("beta");
+    cr_assert_eq(outcome_of(blind, heard_events_bomb()), ERROR_OK);
+    cr_assert_eq(outcome_of(viewer, heard_events_bomb()), ERROR_LIMIT_REACHED);
+}
+
+Test(direct_target, a_costly_filter_is_not_evaluated_on_a_hidden_session_that_has_left)
+{
+    drain_until_closed(open_bait("beta").connection);
+    cr_assert_eq(outcome_of(blind, heard_events_bomb()), ERROR_OK);
+    cr_assert_eq(outcome_of(viewer, heard_events_bomb()), ERROR_LIMIT_REACHED);
+}
+
+/* The caller's own session makes the filter fail if a lookup includes it. */
+Test(direct_target, the_choice_of_an_index_reveals_no_hidden_session)
+{
+    static char filter[FILTER_BYTES_MAX];
+    const char *const principals[] = {"bob", "nobody"};
+    enum error outcomes[2];
+    struct strbuf id = {0};
+    strbuf_add_id(&id, open_bait("acme").session);
+    (void)tenants_login(0, "bob", "beta", "");
+    (void)tenants_login(0, "bob", "beta", "");
+    for (size_t i = 0; i < 2; i++) {
+        (void)snprintf(filter, sizeof filter,
+                       "(%s) and $SessionId is '%.*s' and $Principal is '%s'", heard_events_bomb(),
+                       (int)id.bytes, id.text, principals[i]);
+        outcomes[i] = outcome_of(blind, filter);
+    }
+    cr_assert_eq(outcomes[0], outcomes[1]);
 }
 
 static void expect_principal(enum error outcome, const char *principal)
