@@ -1,6 +1,7 @@
 /* advice.c - a key is a near miss of a fixed key if it differs by at most one edit, or by two from
  * a long one. Case, `_` and `-` are ignored. Keys without a $ are never near misses, because
- * `name` or `country` may well be an application's own. */
+ * `name` or `country` may well be an application's own. They get a warning only if they are spelled
+ * exactly like a fixed key. */
 #include "mesh/filter/advice.h"
 
 #include "mesh/filter/terms.h"
@@ -62,6 +63,8 @@ static enum key find_intended_key(struct span key)
     struct folded_key typed, fixed;
     if (!fold_key(key, &typed))
         return KEY_USER;
+    if (span_equal(span_of(typed.text, typed.bytes), span_text("clientid")))
+        return KEY_NAME; /* MQTT's term for it, although $ClientIP is nearer */
     for (unsigned i = 0; i < KEYS; i++) {
         (void)fold_key(subject_key_text((enum key)i), &fixed);
         size_t allowed = fixed.bytes >= LONG_KEY_BYTES ? 2 : 1;
@@ -130,6 +133,25 @@ static const char *check_values(const struct term *term, struct span text)
     return NULL;
 }
 
+static bool lacks_dollar(struct span key)
+{
+    for (unsigned i = 0; i < KEYS; i++) {
+        struct span fixed = subject_key_text((enum key)i);
+        if (span_equal(key, span_of(fixed.data + 1, fixed.bytes - 1)))
+            return true;
+    }
+    return false;
+}
+
+static void describe_missing_dollar(struct strbuf *message, struct span key)
+{
+    strbuf_start(message, "");
+    strbuf_add_span(message, key);
+    strbuf_add(message, " is an application's property; did you mean $");
+    strbuf_add_span(message, key);
+    strbuf_add(message, "?");
+}
+
 void advice_list_warnings(struct span text, struct diagnostics *warnings)
 {
     struct terms terms;
@@ -142,5 +164,7 @@ void advice_list_warnings(struct span text, struct diagnostics *warnings)
             strbuf_start(filter_diagnostics_add(warnings, text, term.at), warning);
         else if (has_unknown_key(&term))
             describe_unknown_key(filter_diagnostics_add(warnings, text, term.at), term.key, "");
+        else if (lacks_dollar(term.key))
+            describe_missing_dollar(filter_diagnostics_add(warnings, text, term.at), term.key);
     }
 }

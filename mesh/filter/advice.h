@@ -9,8 +9,8 @@
  * that key, so the term would spare none of the sessions that it was meant to spare. */
 bool advice_find_negated_typo(struct span text, struct diagnostics *errors);
 
-/* Lists the terms with an unknown $ key, and those with a value that $Roles or $ClientIP cannot
- * have been meant to have. */
+/* Lists the terms with an unknown $ key, with a fixed key that lacks its $, or with a value that
+ * $Roles or $ClientIP cannot have been meant to have. */
 void advice_list_warnings(struct span text, struct diagnostics *warnings);
 
 #endif

@@ -22,7 +22,7 @@ function isWithin(a, b, edits) {
 
 /** @param {string} key */
 function describeUnknown(key) {
-    const intended = FIXED.find(fixed =>
+    const intended = fold(key) === 'clientid' ? '$Name' : FIXED.find(fixed =>
         isWithin(fold(key), fold(fixed), fold(fixed).length >= LONG_KEY ? 2 : 1));
     return `no session has the key ${key}; `
         + (intended ? `did you mean ${intended}?` : "only weft's fixed keys begin with $");
@@ -43,6 +43,8 @@ export function findWarnings(filter) {
     /** @type {string[]} */
     const tokens = filter.match(TOKEN) ?? [];
     const warnings = tokens.map((key, at) => {
+        if (FIXED.includes(`$${key}`))
+            return `${key} is an application's property; did you mean $${key}?`;
         if (key[0] !== '$') return '';
         if (!FIXED.includes(key)) return describeUnknown(key);
         if (!/^(is|eq|ne|in)$/i.test(tokens[at + 1] ?? '')) return '';

@@ -53,6 +53,7 @@ Test(advice, refuses_a_typo_wherever_its_absence_favors_a_match)
         "a ne '$Principle'",
         "not hasRoles '$Principle'",
         "principal ne 'a'",
+        "Principal ne 'a'",
         "Name ne 'a'",
         "$Tenant ne 'a'",
     };
