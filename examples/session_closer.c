@@ -22,13 +22,15 @@ static int list(struct weft_client *client)
     while (weft_next_node(&nodes, &answer)) {
         struct weft_session_row row;
         char id[WEFT_SESSION_ID_BYTES];
+        if (answer.error != WEFT_OK)
+            fprintf(stderr, "%.*s: %.*s\n", (int)answer.node.bytes, answer.node.data,
+                    (int)answer.text.bytes, answer.text.data);
         while (weft_next_session(&answer.rows, &row))
             printf("%s on %.*s\n", weft_session_id_format(row.id, id), (int)row.node.bytes,
                    row.node.data);
     }
     if (!result->is_complete)
-        fprintf(stderr, "only %u of %u nodes answered\n", (unsigned)result->nodes_answered,
-                (unsigned)result->nodes_asked);
+        fprintf(stderr, "the listing is incomplete\n");
     return 0;
 }
 

@@ -231,6 +231,10 @@ static void node_note(const struct weft_node_answer *answer)
 {
     if (answer->error == WEFT_CLUSTER_ROUTING && answer->instance == 0)
         coverage_report_missed(answer);
+    else if (answer->matched == 0 && answer->text.bytes > 0) /* it has not counted its sessions */
+        output_error_note("PARTIAL", "%.*s: %s: %.*s", (int)answer->node.bytes, answer->node.data,
+                          weft_error_name(answer->error), (int)answer->text.bytes,
+                          answer->text.data);
     else
         output_error_note("PARTIAL", "%.*s: %s: of %u sessions there, %u did not respond",
                           (int)answer->node.bytes, answer->node.data,

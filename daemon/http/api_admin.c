@@ -316,8 +316,34 @@ static void mark_outcome_unknown(struct api_error *failure)
     failure->may_have_run = true;
 }
 
+/* Describes an incomplete result by the first of its nodes' rows that has an error. */
+static void format_incomplete(const struct result *result, struct span nodes,
+                              char errmsg[PARAMS_ERRMSG_BYTES])
+{
+    enum { REASON_BYTES_MAX = 300 }; /* the message fits with it */
+    struct node_answer row, why = {.node = span_text("?")};
+    enum error error;
+    while (why.code == ERROR_OK && schema_group_next(&node_answer_schema, &nodes, &row, &error)) {
+        if (row.code != ERROR_OK)
+            why = row;
+    }
+    bool has_node = !span_equal(why.node, span_text("?"));
+    struct span text = why.text.bytes > 0 ? span_truncated(why.text, REASON_BYTES_MAX)
+                                          : span_text("sessions may have been missed");
+    char summary[64] = "the command is incomplete, and has";
+    if (result->nodes_answered < result->nodes_asked)
+        (void)snprintf(summary, sizeof summary,
+                       "only %" PRIu32 " of %" PRIu32 " nodes answered, and",
+                       result->nodes_answered, result->nodes_asked);
+    (void)snprintf(errmsg, PARAMS_ERRMSG_BYTES, "%s changed %" PRIu32 " sessions; %.*s%s%.*s",
+                   summary, result->applied, has_node ? (int)why.node.bytes : 0,
+                   (const char *)why.node.data, has_node ? ": " : "", (int)text.bytes,
+                   (const char *)text.data);
+}
+
 static void check_filtered_change(const struct api_params *params, const struct result *result,
-                                  struct api_error *failure, char errmsg[PARAMS_ERRMSG_BYTES])
+                                  struct span nodes, struct api_error *failure,
+                                  char errmsg[PARAMS_ERRMSG_BYTES])
 {
     bool has_limit = api_params_have(params, PARAM_EXPECT_MAX);
     bool expects_none = has_limit && params->expect_max == 0;
@@ -326,10 +352,7 @@ static void check_filtered_change(const struct api_params *params, const struct 
             ERROR_LIMIT_REACHED,
             span_text("sessions match, but none was expected; nothing was changed"));
     if (failure->code == ERROR_OK && !result->is_complete && !params->dry_run) {
-        (void)snprintf(errmsg, PARAMS_ERRMSG_BYTES,
-                       "only %" PRIu32 " of %" PRIu32 " nodes answered, and changed %" PRIu32
-                       " sessions; `members` shows which nodes are alive",
-                       result->nodes_answered, result->nodes_asked, result->applied);
+        format_incomplete(result, nodes, errmsg);
         *failure = api_routes_error(ERROR_CLUSTER_ROUTING, span_text(errmsg));
         if (!expects_none)
             mark_outcome_unknown(failure);
@@ -354,7 +377,7 @@ void api_admin_check_result(const struct api_route *route, const struct api_para
         schema_decode(&result_schema, reply->fields, &result) != ERROR_OK)
         return;
     if (has_filter) {
-        check_filtered_change(params, &result, failure, errmsg);
+        check_filtered_change(params, &result, reply->body, failure, errmsg);
     } else if (failure->code == ERROR_CLUSTER_ROUTING || failure->code == ERROR_OUTCOME_UNKNOWN) {
         failure->code = ERROR_CLUSTER_ROUTING; /* the API has one code for both, with mayHaveRun */
         mark_outcome_unknown(failure);

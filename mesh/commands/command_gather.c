@@ -396,18 +396,38 @@ static bool is_still_authorized(const struct commands *commands,
         &commands->env, sessions_at(commands->env.sessions, pending->requester), &command, &reason);
 }
 
-/* Returns whether the first round allows the command. If not, sets the error in `reply`. */
+/* Sets the error of the first member that refused to count. Its text is written to `errmsg`. */
+static void refuse_as_member(const struct pending_command *pending, struct command_result *reply,
+                             struct strbuf *errmsg)
+{
+    struct span rest = span_of(pending->rows, pending->rows_bytes);
+    struct node_answer part;
+    enum error error;
+    strbuf_start(errmsg, "a member could not evaluate the filter; nothing was changed anywhere");
+    while (schema_group_next(&node_answer_schema, &rest, &part, &error)) {
+        if (part.code == ERROR_OK)
+            continue;
+        strbuf_add(errmsg, "; ");
+        strbuf_add_span(errmsg, part.node);
+        strbuf_add(errmsg, ": ");
+        strbuf_add_span(errmsg, part.text);
+        break;
+    }
+    reply->result.code = (uint16_t)pending->first_error;
+    reply->result.text = strbuf_span(errmsg);
+}
+
+/* Returns whether the first round allows the command. If not, sets the error in `reply`, whose text
+ * may be in `errmsg`. */
 static bool may_apply(const struct commands *commands, const struct pending_command *pending,
-                      struct command_result *reply)
+                      struct command_result *reply, struct strbuf *errmsg)
 {
     if (!have_all_replied(commands, pending))
         command_result_refuse(
             reply, ERROR_CLUSTER_ROUTING,
             "a member did not report how many sessions match; nothing was changed anywhere");
     else if (pending->first_error != ERROR_OK)
-        command_result_refuse(
-            reply, pending->first_error,
-            "a member could not evaluate the filter; nothing was changed anywhere");
+        refuse_as_member(pending, reply, errmsg);
     else if (pending->phase == COMMAND_PIN ? pending->gaps != 0
                                            : (pending->gaps & RESULT_GAP_SETTLING) != 0)
         command_result_refuse(reply, ERROR_CLUSTER_ROUTING,
@@ -598,8 +618,9 @@ static bool plan_round(struct commands *commands, struct pending_command *pendin
 static void conclude_rounds(struct commands *commands, struct pending_command *pending)
 {
     struct command_result reply = {.result = {.code = ERROR_OK}};
-    if (pending->is_counting && pending->expect_max > 0 && may_apply(commands, pending, &reply) &&
-        pending->phase == COMMAND_PIN) {
+    struct strbuf errmsg;
+    if (pending->is_counting && pending->expect_max > 0 &&
+        may_apply(commands, pending, &reply, &errmsg) && pending->phase == COMMAND_PIN) {
         start_second_round(commands, pending, &reply);
         if (pending->replies.waiting > 0 || plan_round(commands, pending))
             return;

@@ -106,7 +106,7 @@ static bool record_part(struct scatter_node *part, uint32_t number)
     return is_new;
 }
 
-/* Counts the node's outstanding sessions as failed. reason: a constant, or NULL. */
+/* Counts the node's outstanding sessions as failed. reason: see struct scatter_node. */
 static void fail_node(struct requests *requests, struct scatter *scatter, struct scatter_node *part,
                       enum error code, const char *reason)
 {
@@ -406,6 +406,21 @@ static void poll_followed(struct deadline *due)
 
 /* ---- counting ---- */
 
+/* Returns a copy of the reason that a node has given, or else the description of the code. */
+static const char *keep_refusal(struct requests *requests, struct scatter_node *part,
+                                enum error code, struct span reason)
+{
+    struct span text = span_truncated(reason, SCATTER_REFUSAL_BYTES - 1);
+    if (text.bytes > 0 && part->refusal == NULL)
+        part->refusal =
+            memory_new(&requests->env.context->memory, MEMORY_QUEUES, SCATTER_REFUSAL_BYTES);
+    if (text.bytes == 0 || part->refusal == NULL)
+        return error_description(code);
+    memcpy(part->refusal, text.data, text.bytes);
+    part->refusal[text.bytes] = '\0';
+    return part->refusal;
+}
+
 /* Records a node's count, or its failure. */
 static void record_count(struct requests *requests, struct scatter *scatter,
                          struct scatter_node *part, const struct spread *spread, struct span report)
@@ -416,7 +431,7 @@ static void record_count(struct requests *requests, struct scatter *scatter,
         code = ERROR_LIMIT_REACHED;
     }
     if (code != ERROR_OK) {
-        fail_node(requests, scatter, part, code, error_description(code));
+        fail_node(requests, scatter, part, code, keep_refusal(requests, part, code, spread->text));
         return;
     }
     if (scatter->phase == SCATTER_COUNTING)

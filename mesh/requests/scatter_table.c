@@ -65,8 +65,10 @@ void scatter_table_release(struct requests *requests, struct scatter *scatter)
         link = &scatter_at(requests, *link)->next_of_caller;
     *link = scatter->next_of_caller;
     timer_wheel_cancel(requests->env.context->deadlines, &scatter->deadline);
-    while ((part = reply_tracker_next(&scatter->replies, part)) != NULL)
+    while ((part = reply_tracker_next(&scatter->replies, part)) != NULL) {
         memory_free(memory, MEMORY_QUEUES, part->received, bitmap_bytes(part->sent));
+        memory_free(memory, MEMORY_QUEUES, part->refusal, SCATTER_REFUSAL_BYTES);
+    }
     requests->scatter_bytes -= scatter->content_bytes;
     memory_free(memory, MEMORY_QUEUES, scatter->content, scatter->content_bytes);
     session_match_clear(&requests->env, &scatter->movers);

@@ -11,11 +11,14 @@
 
 enum { SCATTER_PART_BYTES = 128 }; /* assumed size of a PART without a value */
 
+enum { SCATTER_REFUSAL_BYTES = 200 }; /* fits into a node's row of the RESPONSE */
+
 /* One node's part: PENDING until it has counted its sessions, then RECEIVED. */
 struct scatter_node {
     struct tracked_node tracked;
     char name[NAME_BYTES_MAX];
-    const char *reason;
+    const char *reason; /* a constant, `refusal`, or NULL */
+    char *refusal;      /* why it did not count, in SCATTER_REFUSAL_BYTES; may be NULL */
     uint32_t sent, allowed, answered, failed;
     uint32_t returned;    /* moving sessions that it has left to this node */
     uint32_t aged, aging; /* `allowed` at the last two calls of scatter_window_age */

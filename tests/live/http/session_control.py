@@ -1,6 +1,7 @@
 """session_control.py - conflation, disconnects, repeated changes and the listing of handlers."""
 
 import asyncio
+import re
 import signal
 
 from _controlled import eventually, with_clients
@@ -68,6 +69,31 @@ async def a_change_is_repeated_until_it_is_complete(mesh, connect):
           f"the first attempt's session is counted: {closed}")
 
 
+@with_clients
+async def a_refusal_of_another_node_is_reported_with_its_reason(mesh, connect):
+    """A scan that expires in the queue is refused in the same way as this filter."""
+    costly = " or ".join(["tier matches '(a+)+[bc]'"] * 420)
+    reason = "the filter is too expensive"
+    a, b = two(mesh)
+    client, call = await connect(a), Api(a)
+    await connect(b, properties={"tier": "a" * 40})
+    texts = {
+        "close": call.fails(502, "CLUSTER_ROUTING", "sessions/close", filter=costly)["message"],
+        "expectMax": call("sessions/close", filter=costly, expectMax=5)[1]["error"]["message"],
+        "request": call("request", path="ask", filter=costly)[1]["error"]["message"]}
+    for words in (["session", "close", "--yes"], ["session", "close", "--yes", "--expect-max", "5"],
+                  ["req", "ask", "x"]):
+        texts[" ".join(words)] = mesh.ctl(a, *words, "-f", costly, code=None)[1]
+    try:
+        await client.close_sessions(weft.Matching(costly, expect_max=5))
+        check(False, "the library raises an error")
+    except weft.Error as error:
+        texts["library"] = str(error)
+    wrong = {name: text for name, text in texts.items()
+             if not re.search(f"b: (LIMIT_REACHED: )?{reason}", text)}
+    check(not wrong, f"each names the node and its reason: {wrong}")
+
+
 def what_must_not_repeat_is_refused(mesh):
     call = Api(two(mesh)[0])
     for name, fields, reason in (
@@ -86,4 +112,5 @@ def what_must_not_repeat_is_refused(mesh):
 if __name__ == "__main__":
     need_port()
     run_tests([sessions_are_conflated_and_disconnected, handlers_of_all_nodes_are_listed,
-               a_change_is_repeated_until_it_is_complete, what_must_not_repeat_is_refused])
+               a_change_is_repeated_until_it_is_complete, what_must_not_repeat_is_refused,
+               a_refusal_of_another_node_is_reported_with_its_reason])

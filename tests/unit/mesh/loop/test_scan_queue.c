@@ -1,6 +1,7 @@
 /* test_scan_queue.c - scans wait while the node is in debt, in turns and in each caller's order,
  * and one that does not get its turn changes nothing. The caller is on node 0. */
 #include <criterion/criterion.h>
+#include <stdio.h>
 
 #include "mesh/loop/core.h"
 #include "proto/pack.h"
@@ -261,6 +262,30 @@ Test(scan_queue, another_node_answers_in_time_for_what_expires)
     cr_assert_eq(answers[1].code, ERROR_LIMIT_REACHED);
     cr_assert_eq(cluster_outcome(caller, 3), ERROR_LIMIT_REACHED);
     cr_assert(!cluster_clients[target].is_cut && received()[0] == '\0');
+}
+
+static bool has_reason_of_expiry(struct span text)
+{
+    char copy[STRBUF_BYTES + 1];
+    (void)snprintf(copy, sizeof copy, "%.*s", (int)text.bytes, (const char *)text.data);
+    return strstr(copy, ": other filters kept the node busy") != NULL;
+}
+
+Test(scan_queue, the_caller_learns_that_a_scan_has_expired_on_another_node)
+{
+    struct command counted = closing(200);
+    struct response response;
+    counted.expect_max = 1;
+    begin(1);
+    send_command(caller, 2, counted);
+    send_request(caller, 3, (struct request){.filter = span_text("has tier"), .timeout_ms = 300},
+                 "a");
+    cluster_wait_ms(2000);
+    cr_expect(has_reason_of_expiry(result_of(caller, 2).text));
+    cr_assert_eq(
+        schema_decode(&response_schema, cluster_find(caller, KIND_RESPONSE, 3)->fields, &response),
+        ERROR_OK);
+    cr_expect(has_reason_of_expiry(response.message));
 }
 
 Test(scan_queue, a_second_round_does_not_wait_behind_a_later_scan)
