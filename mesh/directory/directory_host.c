@@ -145,6 +145,7 @@ void directory_host_gone(struct host *host, struct log *log)
     const struct mesh_config *config = log->context->config;
     grace_begin(host, log, config->rooms_grace_ms);
     mark_lost(host, log, config->session_reconnect_ms * MS_NS);
+    host->shard->is_gone = true;
 }
 
 /* Returns whether the body consists of exactly that many well-formed entries. */

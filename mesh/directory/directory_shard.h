@@ -86,6 +86,7 @@ struct directory_shard {
     struct sorted_set registered; /* struct handler, by kind, path and session */
     struct hosted **tables;       /* ascending by origin */
     uint32_t tables_count, tables_capacity;
+    bool is_gone;    /* LOST: its node has left or was replaced, and never returns */
     bool is_present; /* its sessions count in their rooms: it is alive or in its grace period */
     /* Used by presence_entries.c: */
     bool is_swept;

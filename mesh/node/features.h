@@ -48,6 +48,7 @@ enum feature {
 
     FEATURE_HAND_BACK = 8, /* queues the requests that a busy handler returns, and reads OFFER */
     FEATURE_OPTIONAL_MOVES = 8, /* refuses a HELLO that is meant for other nodes */
+    FEATURE_LATE_RETURNS = 8,   /* answers the announcements of a node that has left */
     FEATURE_ANY_PORT = 8,       /* matches $ClientIP with an address that has no port */
 };
 

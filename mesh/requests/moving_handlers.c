@@ -21,13 +21,18 @@
 
 enum { DIGEST_BYTES = 16, KIND_MOVING_DIRECT = OWNERSHIP_KIND_MOVING + HANDLER_DIRECT };
 
+/* A stopping node announces idle sessions only up to this many announcements, so that a large fleet
+ * does not delay it. That is four handlers for each client that the default drain is made for. */
+enum { IDLE_ANNOUNCEMENTS_MAX = 8000 };
+
 /* An announcement of this node, or its answer to one. */
 struct announcement {
     struct list_node node;
     struct directory_entry entry;
-    struct session_id session; /* the handler's */
-    uint32_t others;           /* connected handlers of the path at the last poll */
-    uint64_t ends_ns;          /* UINT64_MAX: the client is still connected to this node */
+    struct session_id session;  /* the handler's */
+    struct session_id answered; /* of an answer: the pseudo-session of the announcement */
+    uint32_t others;            /* connected handlers of the path at the last poll */
+    uint64_t ends_ns;           /* UINT64_MAX: the client is still connected to this node */
     uint8_t value[24]; /* of a request handler: its session ID and its identity (affinity.h) */
     uint8_t path[];
 };
@@ -38,13 +43,27 @@ bool moving_handlers_is_connected(const struct handler *handler)
            directory_shard_session(handler->shard, handler->session).state != SESSION_DISCONNECTED;
 }
 
-/* Returns a connected handler, or an announcement of a live node, at exactly that path. */
-static const struct handler *find_at(const struct directory *directory, unsigned kind,
-                                     struct span text)
+/* Returns whether an entry is a direct handler's announcement, or an answer, whose node has just
+ * left. Accepts NULL. */
+static bool outlives_node(const struct service_env *env, const struct handler *entry)
 {
-    const struct handler_path *path = directory_registered_at(directory, (uint8_t)kind, text);
+    return entry != NULL && entry->shard->is_gone &&
+           (entry->kind == KIND_MOVING_DIRECT || entry->kind == OWNERSHIP_KIND_RETURNED) &&
+           env->context->now_ns - entry->shard->lost_ns < HANDLER_RETURN_MS * MS_NS &&
+           features_of_all(&env->context->features, FEATURE_LATE_RETURNS);
+}
+
+static bool is_in_force(const struct service_env *env, const struct handler *entry)
+{
+    return moving_handlers_is_connected(entry) || outlives_node(env, entry);
+}
+
+/* Returns a connected handler, or an announcement or answer in force, at exactly that path. */
+static const struct handler *find_at(const struct service_env *env, unsigned kind, struct span text)
+{
+    const struct handler_path *path = directory_registered_at(env->directory, (uint8_t)kind, text);
     for (uint32_t i = 0; path != NULL && i < path->count; i++) {
-        if (moving_handlers_is_connected(path->at[i]))
+        if (is_in_force(env, path->at[i]))
             return path->at[i];
     }
     return NULL;
@@ -78,25 +97,25 @@ static struct session_id alias_of(const struct session *session)
     return (struct session_id){key.high, key.low};
 }
 
-static bool is_answered(const struct directory *directory, struct session_id announcement)
+static bool is_answered(const struct service_env *env, struct session_id announcement)
 {
     uint8_t digest[DIGEST_BYTES];
-    return find_at(directory, OWNERSHIP_KIND_RETURNED,
+    return find_at(env, OWNERSHIP_KIND_RETURNED,
                    make_digest(announcement, span_text(""), digest)) != NULL;
 }
 
-/* Returns a live node's announcement of that direct handler that has no answer yet, or NULL. */
-static const struct handler *find_unanswered(const struct directory *directory,
+/* Returns an announcement of that direct handler that is in force and has no answer, or NULL. */
+static const struct handler *find_unanswered(const struct service_env *env,
                                              struct session_id session, struct span text)
 {
+    const struct directory *directory = env->directory;
     uint8_t digest[DIGEST_BYTES];
     if (!directory_has_moving_handlers(directory))
         return NULL;
     const struct handler_path *path =
         directory_registered_at(directory, KIND_MOVING_DIRECT, make_digest(session, text, digest));
     for (uint32_t i = 0; path != NULL && i < path->count; i++) {
-        if (moving_handlers_is_connected(path->at[i]) &&
-            !is_answered(directory, path->at[i]->session))
+        if (is_in_force(env, path->at[i]) && !is_answered(env, path->at[i]->session))
             return path->at[i];
     }
     return NULL;
@@ -115,7 +134,7 @@ static uint32_t count_others(const struct moving_handlers *moving, const struct 
     uint8_t kind = (uint8_t)(own->entry.handler_kind - OWNERSHIP_KIND_MOVING);
     const struct handler_path *path = directory_registered_at(directory, kind, own->entry.path);
     uint32_t others = 0;
-    *is_back = kind == HANDLER_DIRECT && is_answered(directory, own->entry.session);
+    *is_back = kind == HANDLER_DIRECT && is_answered(moving->env, own->entry.session);
     for (uint32_t i = 0; path != NULL && i < path->count; i++) {
         if (!moving_handlers_is_connected(path->at[i]))
             continue;
@@ -141,6 +160,14 @@ static void end_within(const struct moving_handlers *moving, struct announcement
         own->ends_ns = ends_ns;
 }
 
+/* A node that has left cannot withdraw its announcement. Callers would wait for the handler again
+ * if the answer ended first. */
+static bool is_answer_needed(const struct service_env *env, const struct announcement *own)
+{
+    return own->entry.handler_kind == OWNERSHIP_KIND_RETURNED &&
+           outlives_node(env, directory_first_of_session(env->directory, own->answered));
+}
+
 /* A client whose session could not be resumed registers under a new one, so an additional handler
  * counts as a return too. One that was there all along does not: it may yet unregister. */
 static void poll_bucket(struct moving_handlers *moving, const struct list *bucket)
@@ -153,7 +180,7 @@ static void poll_bucket(struct moving_handlers *moving, const struct list *bucke
         if (is_back || (others > own->others && own->ends_ns != UINT64_MAX))
             end_within(moving, own, HANDLER_OVERLAP_MS);
         own->others = others;
-        if (moving->env->context->now_ns < own->ends_ns)
+        if (moving->env->context->now_ns < own->ends_ns || is_answer_needed(moving->env, own))
             continue;
         directory_delete(moving->env->directory, &own->entry);
         free_announcement(moving, own);
@@ -269,12 +296,13 @@ static void answer_direct_as(struct moving_handlers *moving, const struct sessio
 {
     const struct handler *move;
     uint8_t digest[DIGEST_BYTES];
-    while ((move = find_unanswered(moving->env->directory, id, path)) != NULL) {
-        struct announcement *answer =
-            publish_entry(moving, session, OWNERSHIP_KIND_RETURNED,
-                          make_digest(move->session, span_text(""), digest));
+    while ((move = find_unanswered(moving->env, id, path)) != NULL) {
+        const struct session_id answered = move->session;
+        struct announcement *answer = publish_entry(moving, session, OWNERSHIP_KIND_RETURNED,
+                                                    make_digest(answered, span_text(""), digest));
         if (answer == NULL)
             return; /* callers wait until the announcement expires */
+        answer->answered = answered;
         end_within(moving, answer, HANDLER_ANSWER_MS);
     }
 }
@@ -303,6 +331,14 @@ void moving_handlers_flush(const struct moving_handlers *moving)
         directory_push(moving->env->directory);
 }
 
+/* The default drain leaves idle durable sessions alone until the node stops. Without an
+ * announcement, they would seem to have no handlers until their clients have logged in again. */
+static bool awaits_idle_session(const struct moving_handlers *moving, const struct session *session)
+{
+    return session->is_durable && moving->env->context->config->drain_limit_ms == MESH_DRAIN_AUTO &&
+           moving->count < IDLE_ANNOUNCEMENTS_MAX;
+}
+
 void moving_handlers_disconnected(struct moving_handlers *moving, struct session *session)
 {
     bool is_sent_away = session->leaving.cause != GOODBYE_CAUSE_NONE &&
@@ -316,7 +352,8 @@ void moving_handlers_disconnected(struct moving_handlers *moving, struct session
     bool keeps_id =
         session->reconnect_ms > 0 || (session->terms != NULL && session->terms->expiry_s > 0);
     bool is_drained =
-        session->reason == CLOSE_REASON_NODE_STOPPING && session->leaving.state == SESSION_UNLISTED;
+        session->reason == CLOSE_REASON_NODE_STOPPING &&
+        (session->leaving.state == SESSION_UNLISTED || awaits_idle_session(moving, session));
     if (keeps_id && (is_sent_away || is_drained))
         moving_handlers_announce_direct(moving, session);
     for (struct list_node *at = bucket_of(moving, session->id)->first; at != NULL; at = at->next) {
@@ -353,9 +390,9 @@ const struct handler *moving_handlers_find(const struct moving_handlers *moving,
     const struct handler *found = NULL;
     if (!directory_has_moving_handlers(directory))
         return NULL;
-    for (; found == NULL && path.bytes > 0 && find_at(directory, kind, path) == NULL;
+    for (; found == NULL && path.bytes > 0 && find_at(moving->env, kind, path) == NULL;
          path = path_parent(path))
-        found = find_at(directory, OWNERSHIP_KIND_MOVING + kind, path);
+        found = find_at(moving->env, OWNERSHIP_KIND_MOVING + kind, path);
     return found;
 }
 
@@ -383,7 +420,7 @@ struct session *moving_handlers_find_local(const struct moving_handlers *moving,
 bool moving_handlers_awaits_direct(const struct moving_handlers *moving, struct session_id session,
                                    struct span path)
 {
-    return find_unanswered(moving->env->directory, session, path) != NULL;
+    return find_unanswered(moving->env, session, path) != NULL;
 }
 
 bool moving_handlers_awaits_session(const struct moving_handlers *moving, struct session_id session)
@@ -394,7 +431,7 @@ bool moving_handlers_awaits_session(const struct moving_handlers *moving, struct
         if (session_id_equal(own->session, session) &&
             own->entry.handler_kind == KIND_MOVING_DIRECT &&
             own->ends_ns > moving->env->context->now_ns &&
-            !is_answered(moving->env->directory, own->entry.session))
+            !is_answered(moving->env, own->entry.session))
             return true;
     }
     return false;
@@ -404,8 +441,7 @@ bool moving_handlers_has_returned(const struct moving_handlers *moving, struct s
                                   struct span path)
 {
     uint8_t digest[DIGEST_BYTES];
-    return find_at(moving->env->directory, KIND_MOVING_DIRECT,
-                   make_digest(session, path, digest)) != NULL;
+    return find_at(moving->env, KIND_MOVING_DIRECT, make_digest(session, path, digest)) != NULL;
 }
 
 bool moving_handlers_update(struct moving_handlers *moving)

@@ -14,7 +14,9 @@
  *
  * Direct handlers, which serve requests to a session's ID, are not in the directory, because each
  * of a million clients may have some. Callers could thus not see one return, so the node where it
- * registers again publishes a short-lived answer to its announcement.
+ * registers again publishes a short-lived answer to its announcement. Their announcements stay in
+ * force for HANDLER_RETURN_MS after their node has left, because the default drain disconnects
+ * durable sessions only when the node stops, and cannot wait for them.
  * Memory: a record of MEMORY_PROPERTIES for each announcement of this node. */
 #ifndef WEFT_MESH_REQUESTS_MOVING_HANDLERS_H
 #define WEFT_MESH_REQUESTS_MOVING_HANDLERS_H

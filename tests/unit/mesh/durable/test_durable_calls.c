@@ -2,6 +2,7 @@
 #include <criterion/criterion.h>
 
 #include "mesh/loop/core.h"
+#include "mesh/loop/services.h"
 #include "mesh/session_timeouts.h"
 #include "tests/unit/mesh/durable/devices.h"
 #include "tests/unit/mesh/returners.h"
@@ -120,19 +121,111 @@ Test(moving_calls, a_request_by_id_fails_as_unexecuted_if_the_client_stays_away)
     cr_assert_eq(cluster_count(2, COUNTER_handler_move_timeouts), 1);
 }
 
-Test(moving_calls, a_request_to_a_filter_reports_the_move)
+/* Stops node 0 with the default drain, which disconnects the pump only at its end. */
+static void stop_by_default(void)
+{
+    cluster_nodes[0].config.drain_limit_ms = MESH_DRAIN_AUTO;
+    cluster_tell(cluster_connect(0), MESH_DRAIN);
+    devices_await(pump, KIND_GOODBYE);
+}
+
+static void await_failover(void)
+{
+    devices_await_adoption(1);
+    cluster_wait_ms(500);
+    cr_assert(cluster_nodes[0].is_stopped);
+}
+
+static void call_by_filter(uint64_t correlation)
 {
     const struct request request = {
         .path = span_text("valve"), .type = VALUE_STRING, .filter = span_text("has $Name")};
+    cluster_say(office, KIND_REQUEST, correlation, &request_schema, &request, span_text("open"));
+}
+
+static enum error outcome_of_part(uint64_t correlation)
+{
     struct part part;
+    devices_await(office, KIND_PART);
+    const struct message *message = cluster_find(office, KIND_PART, correlation);
+    cr_assert_not_null(message);
+    cr_assert_eq(schema_decode(&part_schema, message->fields, &part), ERROR_OK);
+    return (enum error)part.outcome;
+}
+
+static void expect_requests_to_outwait_the_stop(void)
+{
+    stop_by_default();
+    call_by_id(office, 2, "valve", "open");
+    call_by_filter(3);
+    await_failover();
+    call_by_id(office, 4, "valve", "open");
+    call_by_filter(5);
+    return_at(1);
+    cr_assert_eq(cluster_letters(pump, KIND_REQUEST), 4);
+    cr_assert_eq(devices_total(COUNTER_handler_move_timeouts), 0);
+}
+
+Test(moving_calls, requests_wait_for_a_busy_session_after_its_node_has_left)
+{
+    call_by_id(office, 1, "valve", "open");
+    cluster_respond(pump, take_request(pump, "open"), "done");
+    expect_requests_to_outwait_the_stop();
+}
+
+Test(moving_calls, requests_wait_for_an_idle_session_after_its_node_has_left)
+{
+    expect_requests_to_outwait_the_stop();
+}
+
+Test(moving_calls, a_session_that_has_returned_after_a_stop_is_not_awaited_again)
+{
+    stop_by_default();
+    await_failover();
+    pump = devices_resume(1, DURABLE());
+    listen_directly(pump);
+    for (uint64_t number = 1; number <= HANDLER_RETURN_MS / 250; number++) {
+        call_by_id(office, number, "valve", "open");
+        cluster_respond(pump, take_request(pump, "open"), "done");
+        cluster_wait_ms(250);
+    }
+    cr_assert_eq(cluster_nodes[1].mesh->services->requests.moving.count, 0);
+}
+
+Test(moving_calls, the_wait_after_a_stop_ends_if_the_client_stays_away)
+{
+    stop_by_default();
+    await_failover();
+    call_by_id(office, 1, "valve", "open");
+    call_by_filter(2);
+    cluster_wait_ms(HANDLER_RETURN_MS - 1500);
+    cr_assert_null(cluster_find(office, KIND_RESPONSE, 1));
+    cluster_wait_ms(1500);
+    cr_assert_eq(cluster_outcome(office, 1), ERROR_UNHANDLED);
+    cr_assert_eq(outcome_of_part(2), ERROR_UNHANDLED);
+    cr_assert_eq(cluster_count(2, COUNTER_handler_move_timeouts), 2);
+}
+
+Test(moving_calls, nothing_waits_after_a_stop_beside_a_member_that_would_not_answer)
+{
+    features_member_joined(&cluster_nodes[1].mesh->context.features,
+                           mesh_instance(cluster_nodes[2].mesh), "0.7.0");
+    features_member_joined(&cluster_nodes[2].mesh->context.features,
+                           mesh_instance(cluster_nodes[1].mesh), "0.7.0");
+    stop_by_default();
+    await_failover();
+    pump = devices_resume(1, DURABLE());
+    call_by_id(office, 1, "valve", "open");
+    cr_assert_eq(cluster_outcome(office, 1), ERROR_UNHANDLED);
+}
+
+Test(moving_calls, a_request_to_a_filter_reports_the_move)
+{
     features_member_joined(&cluster_nodes[2].mesh->context.features, /* so it does not wait */
                            mesh_instance(cluster_nodes[1].mesh), "0.6.0");
     disconnect();
-    cluster_say(office, KIND_REQUEST, 1, &request_schema, &request, span_text("open"));
-    devices_await(office, KIND_PART);
-    cr_assert_eq(schema_decode(&part_schema, cluster_find(office, KIND_PART, 1)->fields, &part),
-                 ERROR_OK);
-    cr_assert_eq(part.outcome, ERROR_CLUSTER_ROUTING);
+    call_by_filter(1);
+    cr_assert_eq(outcome_of_part(1), ERROR_CLUSTER_ROUTING);
 }
 
 Test(moving_calls, a_queued_request_by_id_follows_an_unnamed_session)
