@@ -198,10 +198,9 @@ bool session_snapshot_matches(struct failover *failover, const struct session_re
         budget->is_spent = true;
         return true;
     }
-    bool matches =
-        (filter_matches(command->filter, properties.subject, budget) &&
-         request_access_is_visible(&failover->env, command->scope, properties.subject)) ||
-        budget->is_spent;
+    bool matches = request_access_matches(&failover->env, command->scope, command->filter,
+                                          properties.subject, budget) ||
+                   budget->is_spent;
     properties_clear(&properties, memory);
     return matches;
 }

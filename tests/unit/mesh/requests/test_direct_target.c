@@ -410,3 +410,13 @@ Test(direct_target, a_part_has_the_principal_of_a_session_that_no_node_has_count
     cluster_wait_ms(1500);
     expect_principal(ERROR_CLUSTER_ROUTING, "ada");
 }
+
+Test(direct_target, a_costly_filter_is_not_evaluated_on_a_hidden_replica)
+{
+    (void)open_bait("beta");
+    cluster_crash(0);
+    cluster_refuse(0);
+    cluster_wait_ms(12000);
+    cr_assert_eq(outcome_of(viewer, heard_events_bomb()), ERROR_CLUSTER_ROUTING);
+    cr_assert_eq(outcome_of(blind, heard_events_bomb()), ERROR_OK);
+}
