@@ -52,11 +52,17 @@ static const char *check_host(const char *host, bool must_listen)
     return is_missing ? "this machine does not have that address" : NULL;
 }
 
+/* Returns whether `advertise` names a host. ":7310" has only a port, but "::1" is a host. */
+static bool parse_advertise(const struct config *config, struct address *advertised)
+{
+    return address_parse(config->advertise, 0, advertised) &&
+           (config->advertise[0] != ':' || config->advertise[1] == ':');
+}
+
 bool ports_await(const struct config *config)
 {
     struct address advertised = {.port = 0};
-    bool is_advertised =
-        address_parse(config->advertise, 0, &advertised) && config->advertise[0] != ':';
+    bool is_advertised = parse_advertise(config, &advertised);
     const struct {
         const char *host;
         bool must_listen;
@@ -138,8 +144,7 @@ bool ports_resolve(struct ports *ports, struct config *config, struct config_err
     *ports = (struct ports){0};
     if (!ports_make_numeric(config, CONFIG_HOST, config->host, "::", ports->listen.host, error))
         return false;
-    bool is_advertised =
-        address_parse(config->advertise, 0, &advertised) && config->advertise[0] != ':';
+    bool is_advertised = parse_advertise(config, &advertised);
     if (!ports_make_numeric(config, CONFIG_ADVERTISE,
                             is_advertised ? advertised.host : ports->listen.host,
                             ports->listen.host, host, error))

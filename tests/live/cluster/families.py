@@ -46,6 +46,13 @@ def a_literal_of_another_family_is_kept_with_a_warning(mesh):
         node.kill()
 
 
+def a_literal_that_begins_with_colons_needs_no_brackets(mesh):
+    for number, advertise in enumerate(("::1", "::2")):
+        node = start(mesh, f"n{number}", "::", "--advertise", advertise)
+        check(node.advertised == f"[{advertise}]", node.log())
+        node.kill()
+
+
 def all_interfaces_stand_for_an_address_that_the_machine_has(mesh):
     def ip(line):
         subprocess.run(["ip", *line.split()], check=True)
@@ -66,4 +73,5 @@ except OSError:
     sys.exit(77)
 run_tests([a_name_stands_for_an_address_on_which_the_node_listens,
            a_literal_of_another_family_is_kept_with_a_warning,
+           a_literal_that_begins_with_colons_needs_no_brackets,
            all_interfaces_stand_for_an_address_that_the_machine_has])
