@@ -15,6 +15,7 @@ static const char *const excesses[KINDS] = {"excess_clients", "excess_offline"};
 /* The sums over the serving nodes. */
 struct summary {
     uint64_t nodes, totals[KINDS];
+    unsigned nodes_by_zone;
     uint64_t state; /* running if any node's is, and otherwise the highest */
     bool is_uneven[KINDS];
 };
@@ -66,6 +67,7 @@ static struct summary summarize(const struct weft_result *result)
     for (struct weft_rows nodes = result->nodes; next_serving(&nodes, &answer);) {
         uint64_t state = value_of(&answer, "state");
         summary.nodes++;
+        summary.nodes_by_zone += value_of(&answer, "zone") != 0;
         if (summary.state != REBALANCE_RUNNING &&
             (state == REBALANCE_RUNNING || state > summary.state))
             summary.state = state;
@@ -128,6 +130,11 @@ static int write_result(struct ctl *ctl, const struct weft_result *result, bool 
     const struct output_view view = {
         .list = "nodes", .columns = columns, .columns_count = 5, .footer = footer};
     int code = output_finish(&ctl->output, document, &view);
+    if (summary.nodes_by_zone > 0 && summary.nodes_by_zone < summary.nodes)
+        output_error_note("note",
+                          "rebalance.by_zone is set on only %u of %u nodes, so rounds can end "
+                          "before the clients are spread; set it on all nodes or on none",
+                          summary.nodes_by_zone, (unsigned)summary.nodes);
     return code == EXIT_COMPLETE ? coverage_check(result) : code;
 }
 

@@ -23,7 +23,7 @@ static const char equal_settings[] =
     "sessions.expiry_max,sessions.inbox_messages,sessions.inbox_bytes,sessions.inbox_overflow,"
     "auth.chain,auth.anonymous_roles,auth.non_mqtt_roles,auth.on_timeout,auth.on_missing,"
     "auth.trust_anonymous,auth.client_properties,jwt.audience,jwt.issuer,jwt.require,jwt.claims,"
-    "jwt.principal_claim,jwt.roles_claim,jwt.default_roles,jwt.allowed_roles";
+    "jwt.principal_claim,jwt.roles_claim,jwt.default_roles,jwt.allowed_roles,rebalance.by_zone";
 
 struct range {
     unsigned lowest, highest;

@@ -56,7 +56,8 @@ def settings_that_should_be_equal_are_compared(mesh):
 
     same = {"permissions": {"*": ["*"], "member": ["read"]}, "quotas": {"a": {}, "b": {}}}
     other = {"permissions": {"*": ["*"]}, "quotas": {"b": {}, "a": {}}, "topics.max": 1000,
-             "limits": {"a": {"calls_per_second": 9}}, "topics.quotas": ["t=1MiB"]}
+             "limits": {"a": {"calls_per_second": 9}}, "topics.quotas": ["t=1MiB"],
+             "rebalance.by_zone": True}
     a = start("a", same)
     start("b", {**same, "permissions": {"member": ["read"], "*": ["*"]}, "zone": "x"}, seeds=[a])
     start("c", other, seeds=[a])
@@ -64,6 +65,8 @@ def settings_that_should_be_equal_are_compared(mesh):
     check(out == "OK: 3 nodes ready, hashes equal\n", f"the verdict is unchanged: {out}")
     check(len(errors.splitlines()) == len(other) and
           all(f"note: {key} on c differs from a" in errors for key in other), errors)
+    errors = mesh.ctl(a, "node", "rebalance", "--dry-run")[1]
+    check("rebalance.by_zone is set on only 1 of 3 nodes" in errors, errors)
 
 
 run_tests([contradictions_are_refused, the_notes_follow_reloaded_settings,
