@@ -74,7 +74,7 @@ static void warn_if_incomplete(struct mesh *mesh, uint32_t alive)
     else if (alive < mesh->context.config->expect && has_waited(mesh))
         why = "topics.wait has passed with fewer members than expect";
     else if (alive > 1 && mesh->context.config->seeds > 0 &&
-             !membership_has_found_seeds(mesh->membership) &&
+             membership_lacks_seeds(mesh->membership) &&
              !topics_has_met_serving_member(mesh->topics) &&
              mesh->joined_ns - mesh->started_ns >= SEEDS_AWAITED_NS)
         why = "it has met only starting nodes, and not all seeds have responded";

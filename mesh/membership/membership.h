@@ -179,6 +179,10 @@ const char *membership_verdict_name(enum verdict_event event);
 bool membership_awaits_seeds(const struct membership *membership);
 bool membership_has_found_seeds(const struct membership *membership);
 
+/* Returns whether a seed or a remembered peer has yet to become a member. Unlike the above, this
+ * does not wait for the next lookup of the seeds' names. */
+bool membership_lacks_seeds(const struct membership *membership);
+
 /* Returns the address of a seed that leads to no member; empty if none is known, or once the node
  * is ready. */
 const char *membership_silent_seed(const struct membership *membership);

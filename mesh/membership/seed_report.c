@@ -140,3 +140,12 @@ const char *seed_report_first_failed(const struct membership *membership)
     }
     return NULL;
 }
+
+bool seed_report_are_all_members(const struct membership *membership)
+{
+    for (uint32_t i = 0; i < membership->context->config->seeds && i < MESH_SEEDS_MAX; i++) {
+        if (!membership->seeds.list[i].has_tried_all)
+            return false;
+    }
+    return seed_report_first_failed(membership) == NULL;
+}

@@ -59,4 +59,7 @@ void seed_report_log(struct membership *membership);
 /* Returns the address of a seed that leads to no member, or NULL. */
 const char *seed_report_first_failed(const struct membership *membership);
 
+/* Returns whether every address of the seeds was dialed, and leads to a member. */
+bool seed_report_are_all_members(const struct membership *membership);
+
 #endif

@@ -38,20 +38,25 @@ bool seed_wait_has_found(const struct membership *membership, const struct seed 
     return false;
 }
 
-void seed_wait_update(struct membership *membership)
+bool seed_wait_has_known_peers(const struct membership *membership)
 {
     const struct known_peers *peers = &membership->join.peers;
+    for (uint32_t i = 0; i < peers->count; i++) {
+        if (!seed_wait_has_member_at(membership, peers->addresses[i]))
+            return false;
+    }
+    return true;
+}
+
+void seed_wait_update(struct membership *membership)
+{
     if (membership->seed_wait.has_found_all)
         return;
     for (uint32_t i = 0; i < membership->context->config->seeds && i < MESH_SEEDS_MAX; i++) {
         if (!membership->seeds.list[i].is_complete)
             return;
     }
-    for (uint32_t i = 0; i < peers->count; i++) {
-        if (!seed_wait_has_member_at(membership, peers->addresses[i]))
-            return;
-    }
-    membership->seed_wait.has_found_all = true;
+    membership->seed_wait.has_found_all = seed_wait_has_known_peers(membership);
 }
 
 /* Seeds that stop in the middle of a handshake look like ones that reject the key. A refusal

@@ -40,6 +40,9 @@ bool seed_wait_has_found(const struct membership *membership, const struct seed 
 /* Returns whether a live member advertises this gossip address. O(members). */
 bool seed_wait_has_member_at(const struct membership *membership, struct span address);
 
+/* Returns whether all remembered peers are live members. */
+bool seed_wait_has_known_peers(const struct membership *membership);
+
 /* Updates has_found_all. Call it after a lookup, and when a member has joined. */
 void seed_wait_update(struct membership *membership);
 

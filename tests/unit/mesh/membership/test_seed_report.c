@@ -68,3 +68,19 @@ Test(seed_report, a_seed_that_stalls_does_not_blame_the_joiners_address)
     cr_assert(world_run_until(world, world_agrees, 5000));
     cr_assert_eq(world->nodes[0].notices[NOTICE_REFUSED_PEER], 0);
 }
+
+Test(seed_report, no_seed_is_missing_once_the_last_one_has_joined)
+{
+    world = world_new(3, 1);
+    for (uint32_t node = 0; node < 3; node++)
+        world_seed(world, node, (const uint32_t[]){0, 1, 2}, 3);
+    world_start(world, 0);
+    world_run_ms(world, 4000);
+    world_start(world, 1);
+    world_run_ms(world, 4000);
+    cr_assert(membership_lacks_seeds(world->nodes[0].membership));
+    world_start(world, 2);
+    cr_assert(world_run_until(world, world_agrees, 1000));
+    cr_assert_not(membership_has_found_seeds(world->nodes[0].membership), "no lookup has shown it");
+    cr_assert_not(membership_lacks_seeds(world->nodes[0].membership));
+}
