@@ -224,6 +224,7 @@ static void send_held(struct auth *auth, struct login_slots *slots)
                                    sessions_at(auth->env.sessions, request->handler),
                                    PERMISSION_AUTHENTICATE, (struct span){0}))
             return;
+        require(request->copy != NULL); /* it is freed only after the request has left `held` */
         /* The queue encodes the fields at once, but borrows the body until the pull ends. */
         struct span properties = arena_copy(&auth->env.context->scratch, request->copy->properties);
         if (properties.data == NULL ||

@@ -88,7 +88,7 @@ void drain_targets_update(struct mesh *mesh)
     if (counts[best] > DRAIN_TARGETS_MAX)
         first = (uint32_t)random_below(&mesh->context.random, counts[best]);
     targets->count = 0;
-    while ((member = membership_next(mesh->membership, member)) != NULL) {
+    while (counts[best] > 0 && (member = membership_next(mesh->membership, member)) != NULL) {
         if (fitness_of(mesh, member) == best &&
             (first + index++) % counts[best] < DRAIN_TARGETS_MAX)
             targets->instances[targets->count++] = member->instance;

@@ -27,7 +27,9 @@ struct span request_access_scope(const struct service_env *env, struct span path
     const struct permission_set set = permissions_resolve(
         sessions_permissions(env->sessions), subject_find_encoded(caller, KEY_ROLES),
         subject_find_encoded(caller, KEY_PRINCIPAL));
-    return permissions_allow_somewhere(&set, PERMISSION_VIEW_SESSION) ? (struct span){0} : path;
+    if (permissions_allow_somewhere(&set, PERMISSION_VIEW_SESSION))
+        return (struct span){0};
+    return path;
 }
 
 bool request_access_is_visible(const struct service_env *env, struct span scope,

@@ -41,8 +41,10 @@ static uint64_t decode_value(struct span body)
 
 static struct span encode_key(const struct job *job, char text[KEY_BYTES])
 {
+    if (job->key == 0)
+        return (struct span){0};
     snprintf(text, KEY_BYTES, "key-%u", job->key);
-    return job->key == 0 ? (struct span){0} : span_text(text);
+    return span_text(text);
 }
 
 static struct span encode_headers(const struct job *job, enum kind kind,
