@@ -83,6 +83,7 @@ nav:
       - reference/log-events.md
       - reference/limits.md
       - reference/known-limitations.md
+      - reference/edge-cases.md
       - reference/errors.md
       - reference/filters.md
       - reference/benchmarks.md
