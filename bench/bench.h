@@ -78,6 +78,7 @@ struct bench_settings {
     const char *user, *password;        /* NULL: none; a token is a password without a user */
     const char *ca_file;                /* NULL: the system's authorities */
     uint32_t spawn;                     /* nodes that weftbench starts; 0: none */
+    double cpu_limit;                   /* of each of them, as a share of a core; 0: none */
     uint32_t clients, handlers;         /* callers in all; handlers a node */
     uint32_t publishers, topics;        /* in total */
     bool retries;                       /* pubsub: publishers use weft_set_retry */

@@ -13,6 +13,7 @@
 #include "bench/payload.h"
 #include "bench/payload_file.h"
 #include "bench/pool_settings.h"
+#include "bench/scale.h"
 #include "bench/settings.h"
 #include "bench/workload.h"
 
@@ -68,6 +69,7 @@ enum option_key {
     KEY_NODES,
     KEY_RUNS_PER_SIZE,
     KEY_SVG,
+    KEY_CPU_LIMIT,
     KEY_P99,
     KEY_BY,
     KEY_HELP,
@@ -160,6 +162,10 @@ static const struct argp_option options[] = {
      "the system's)",
      0},
     {"spawn", KEY_SPAWN, "N", 0, "start N local nodes, and stop them afterwards (instead of -s)",
+     0},
+    {"cpu-limit", KEY_CPU_LIMIT, "PERCENT", 0,
+     "limit each node that --spawn or scale starts to this share of a core; scale then measures "
+     "the capacity instead of estimating it",
      0},
     {"clients", KEY_CLIENTS, "N", 0,
      "callers, subscribers, sessions or devices, spread over the nodes (default 10)", 0},
@@ -380,6 +386,9 @@ static error_t parse_calls_and_modes(int key, const char *text, struct argp_stat
         return 0;
     case KEY_SVG:
         settings->svg_file = text;
+        return 0;
+    case KEY_CPU_LIMIT:
+        settings->cpu_limit = argument_number(state, text, "--cpu-limit", 1, 100) / 100;
         return 0;
     case KEY_P99:
         settings->p99_ns = argument_time_ns(state, text, "--p99");
@@ -679,14 +688,17 @@ static void apply_defaults(const struct arguments *arguments)
     if (bench_is(settings, "broadcast") && !is_given(arguments, KEY_HANDLERS))
         settings->handlers = 10;
     if (!is_single && settings->rate == 0 && !is_given(arguments, KEY_PIPELINE))
-        settings->rate = settings->workload->rate;
+        scale_choose_load(settings);
     /* With mixed routes, the share of the traffic that crosses nodes would depend on the size. */
     if (settings->mode == MODE_SCALE && !is_given(arguments, KEY_ROUTE) &&
+        settings->pool.workers == 0 &&
         (engine == ENGINE_CALLS || (engine == ENGINE_TRAFFIC && settings->shape == SHAPE_PAIRS)))
         settings->route = ROUTE_REMOTE;
     /* Consecutive requests to one path share a pack, which random routes would break up more, the
-     * more nodes there are. */
-    settings->has_fixed_routes = settings->mode == MODE_SCALE || is_given(arguments, KEY_SHAPE);
+     * more nodes there are. That would distort an estimate, but belongs into a measurement. */
+    bool estimates = settings->mode == MODE_SCALE && settings->cpu_limit == 0;
+    settings->has_fixed_routes =
+        (estimates && settings->pool.workers == 0) || is_given(arguments, KEY_SHAPE);
     if (!arguments->has_seed && getrandom(&settings->seed, sizeof settings->seed, 0) < 0)
         settings->seed = 1;
     settings->seed &= ((uint64_t)1 << 53) - 1;
@@ -743,6 +755,8 @@ static const char *validate_options(const struct arguments *arguments)
         return problem;
     if (arguments->servers != NULL && settings->spawn > 0)
         return "--servers uses running nodes, --spawn starts new ones: give only one of them";
+    if (settings->cpu_limit > 0 && settings->spawn == 0 && settings->mode != MODE_SCALE)
+        return "--cpu-limit applies to the nodes that weftbench starts: use --spawn or scale";
     if (bench_is(settings, "cmd") && settings->by == SELECT_MANY && is_given(arguments, KEY_WARMUP))
         return "--warmup is an option of cmd only with --by";
     if (settings->payload_file == NULL && settings->payload.type != 0 && bench_is(settings, "req"))

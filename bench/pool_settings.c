@@ -171,8 +171,8 @@ const char *pool_settings_validate(const struct bench_settings *settings)
         return pool->has_options ? "--service-time, --jobs, --concurrency, --failing, --replace, "
                                    "--phases and --caller-nodes need --pool"
                                  : NULL;
-    if ((!is_req && !bench_is(settings, "nats")) || settings->mode != MODE_SINGLE)
-        return "--pool is an option of a single run of req or nats";
+    if ((!is_req && !bench_is(settings, "nats")) || settings->mode == MODE_CAPACITY)
+        return "--pool is an option of a single run of req or nats, and of scale req";
     if (settings->handlers != 1 || settings->has_one_handler || settings->path != NULL ||
         settings->has_fixed_routes || settings->route == ROUTE_NOWHERE)
         return "--pool decides where the handlers are: omit --handlers, --one-handler, --path, "

@@ -3,11 +3,28 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "bench/pool_settings.h"
 #include "bench/result.h"
 #include "bench/run.h"
 #include "bench/scale_report.h"
 #include "bench/settings.h"
 #include "bench/stop.h"
+#include "bench/workload.h"
+
+/* The calls or messages that each client keeps in flight under a CPU limit. They must outlast the
+ * pauses of the other nodes. Fewer suffice where each one fans out, or opens a session. */
+enum { PIPELINE_CHEAP = 200, PIPELINE_COSTLY = 10 };
+
+void scale_choose_load(struct bench_settings *settings)
+{
+    if (settings->mode != MODE_SCALE || settings->cpu_limit == 0 ||
+        workload_is_listed("churn and fleet", settings->subcommand))
+        settings->rate = settings->workload->rate;
+    else if (workload_is_listed("req, direct, session, emit and mqtt", settings->subcommand))
+        settings->pipeline = PIPELINE_CHEAP;
+    else if (!workload_is_listed("conn and cmd", settings->subcommand))
+        settings->pipeline = PIPELINE_COSTLY;
+}
 
 /* Where every message reaches all receivers, only the senders or the receivers may multiply,
  * because the total load would otherwise grow with the square of the size. */
@@ -24,6 +41,7 @@ static void multiply_load(struct bench_settings *run, uint32_t nodes)
         run->number *= nodes;
         run->publishers *= nodes;
         run->connected *= nodes;
+        run->pool.workers *= nodes;
         if (run->topics > 1 || bench_is(run, "pubsub"))
             run->topics *= nodes;
     }
@@ -42,7 +60,12 @@ const char *scale_settings(const struct bench_settings *per_node, uint32_t nodes
     if (nodes == 1 && run->route == ROUTE_REMOTE)
         run->route = ROUTE_LOCAL;
     multiply_load(run, nodes);
-    return settings_complete(run);
+    if (run->pool.phases_count > 0)
+        return "scale takes --rate and --duration instead of --phases";
+    if (run->pool.workers > BENCH_POOL_MAX)
+        return "--pool counts per node, and all nodes together take at most 1000 workers";
+    const char *problem = pool_settings_validate(run);
+    return problem != NULL ? problem : settings_complete(run);
 }
 
 static int compare_costs(const void *one, const void *other)

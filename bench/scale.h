@@ -5,6 +5,9 @@
 
 #include "bench/bench.h"
 
+/* Sets the load of a series for which neither --rate nor --pipeline is given. */
+void scale_choose_load(struct bench_settings *settings);
+
 /* Derives the settings of the run on that many nodes. Returns an error, or NULL. */
 const char *scale_settings(const struct bench_settings *per_node, uint32_t nodes,
                            struct bench_settings *run);

@@ -10,6 +10,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "bench/cpu_limit.h"
 #include "bench/machine.h"
 #include "bench/stop.h"
 
@@ -47,7 +48,8 @@ static void become_node(const struct spawn *spawn, uint32_t number, const char *
     int in = open("/dev/null", O_RDONLY | O_CLOEXEC);
     if (out < 0 || in < 0 || dup2(in, 0) < 0 || dup2(out, 1) < 0 || dup2(out, 2) < 0)
         _exit(127);
-    (void)prctl(PR_SET_PDEATHSIG, SIGTERM);
+    /* A node would stay paused, with SIGTERM pending, if its limiter were killed as well. */
+    (void)prctl(PR_SET_PDEATHSIG, spawn->is_limited ? SIGKILL : SIGTERM);
     const char *seed = number > 0 ? spawn->nodes[0].gossip : NULL;
     const char *words[WORDS] = {program, "--port", "0", "--name", name, "--cluster", cluster};
     uint32_t count = 7;
@@ -129,6 +131,17 @@ static bool wait_ready(struct spawn *spawn, uint32_t number)
     return false;
 }
 
+static bool limit_nodes(struct spawn *spawn, double share)
+{
+    pid_t pids[BENCH_NODES_MAX] = {0};
+    for (uint32_t i = 0; i < spawn->count; i++)
+        pids[i] = spawn->nodes[i].pid;
+    spawn->limiter = cpu_limit_begin(pids, spawn->count, share);
+    if (spawn->limiter < 0)
+        perror("weftbench: cannot limit the nodes' CPU time");
+    return spawn->limiter > 0;
+}
+
 bool spawn_begin(struct spawn *spawn, struct bench_settings *settings)
 {
     char program[PATH_BYTES];
@@ -140,6 +153,7 @@ bool spawn_begin(struct spawn *spawn, struct bench_settings *settings)
     spawn->has_web = settings->transport == TRANSPORT_WEBSOCKET;
     spawn->has_mqtt = settings->protocol == PROTOCOL_MQTT;
     spawn->has_handler = bench_is(settings, "auth");
+    spawn->is_limited = settings->cpu_limit > 0;
     settings->servers_count = settings->spawn;
     for (uint32_t i = 0; i < settings->spawn; i++) {
         snprintf(spawn->nodes[i].name, sizeof spawn->nodes[i].name, "bench-%u", (uint8_t)(i + 1));
@@ -155,7 +169,7 @@ bool spawn_begin(struct spawn *spawn, struct bench_settings *settings)
             return false;
         settings->servers[i] = spawn->nodes[i].address;
     }
-    return true;
+    return !spawn->is_limited || limit_nodes(spawn, settings->cpu_limit);
 }
 
 /* Returns the resident size from statm's second field (in pages), or 0 if unavailable. */
@@ -186,9 +200,15 @@ void spawn_read_memory(struct spawn *spawn, bool is_full)
 
 void spawn_end(struct spawn *spawn)
 {
-    for (uint32_t i = 0; i < spawn->count; i++)
-        if (spawn->nodes[i].pid > 0)
-            (void)kill(spawn->nodes[i].pid, SIGTERM);
+    cpu_limit_end(spawn->limiter);
+    spawn->limiter = 0;
+    for (uint32_t i = 0; i < spawn->count; i++) {
+        if (spawn->nodes[i].pid <= 0)
+            continue;
+        (void)kill(spawn->nodes[i].pid, SIGTERM);
+        if (spawn->is_limited) /* the limiter may have been killed during a pause */
+            (void)kill(spawn->nodes[i].pid, SIGCONT);
+    }
     for (uint32_t i = 0; i < spawn->count; i++) {
         char path[PATH_BYTES];
         if (spawn->nodes[i].pid > 0)

@@ -12,6 +12,8 @@ struct spawn {
     bool has_web;     /* clients use the nodes' web ports */
     bool has_mqtt;    /* or their MQTT ports */
     bool has_handler; /* auth.chain begins with the handler of the workload auth */
+    bool is_limited;  /* by --cpu-limit */
+    pid_t limiter;    /* the process that enforces it */
     char folder[64];  /* holds their logs; removed at the end */
     struct {
         pid_t pid;
@@ -21,8 +23,8 @@ struct spawn {
     } nodes[BENCH_NODES_MAX];
 };
 
-/* Starts settings->spawn nodes, waits until all are ready, and sets them as the servers. Returns
- * false and prints the reason on stderr if that fails. spawn_end must be called in any case. */
+/* Starts settings->spawn nodes, waits until all are ready, sets them as the servers, and
+ * applies the CPU limit. Returns false and prints the reason on stderr if that fails. spawn_end must be called in any case. */
 bool spawn_begin(struct spawn *spawn, struct bench_settings *settings);
 
 /* Reads each node's memory: before there are sessions, or (is_full) with all of them. */
