@@ -23,8 +23,9 @@ struct spawn {
     } nodes[BENCH_NODES_MAX];
 };
 
-/* Starts settings->spawn nodes, waits until all are ready, sets them as the servers, and
- * applies the CPU limit. Returns false and prints the reason on stderr if that fails. spawn_end must be called in any case. */
+/* Starts settings->spawn nodes, waits until all are ready, sets them as the servers, and applies
+ * the CPU limit. Returns false and prints the reason on stderr if that fails. spawn_end must be
+ * called in any case. */
 bool spawn_begin(struct spawn *spawn, struct bench_settings *settings);
 
 /* Reads each node's memory: before there are sessions, or (is_full) with all of them. */
