@@ -5,6 +5,7 @@
 #include "daemon/mqtt/mqtt_outbound.h"
 #include "daemon/mqtt/mqtt_output.h"
 #include "proto/client.h"
+#include "proto/device_call.h"
 
 #include <stdlib.h>
 
@@ -122,7 +123,7 @@ static void write_error(struct mqtt_session *session, const struct return_addres
 }
 
 const char *mqtt_calls_begin(struct mqtt_session *session, const struct emit *emit,
-                             struct span payload, uint64_t reply)
+                             const struct mqtt_publish *publish, uint64_t reply)
 {
     /* The headers are in the scratch buffer, which writing an error overwrites. */
     uint8_t copy[EMIT_HEADERS_BYTES_MAX] __attribute__((uninitialized));
@@ -145,17 +146,19 @@ const char *mqtt_calls_begin(struct mqtt_session *session, const struct emit *em
         .timeout_ms =
             emit->ttl_ms < REQUEST_TIMEOUT_MS_MAX ? (uint32_t)emit->ttl_ms : REQUEST_TIMEOUT_MS_MAX,
         .response_path = call->address.path,
-        .headers =
-            mqtt_message_user_headers(headers, payload, session->settings.packet_bytes_max, copy),
+        .headers = mqtt_message_user_headers(headers, publish->payload,
+                                             session->settings.packet_bytes_max, copy),
     };
+    uint8_t flags = publish->is_duplicate ? DEVICE_CALL_RESENT : 0;
     session->context->counters[MQTT_COUNT_CALLS]++;
     /* It always fits, because MQTT_RESERVED_BYTES leaves space for both paths. */
     (void)mqtt_output_to_core(session, &(struct mqtt_native){.kind = KIND_REQUEST,
                                                              .wants_answer = true,
+                                                             .flags = flags,
                                                              .correlation = call->correlation,
                                                              .schema = &request_schema,
                                                              .fields = &request,
-                                                             .body = payload});
+                                                             .body = publish->payload});
     return NULL;
 }
 

@@ -2,7 +2,7 @@
  *
  *     PUBLISH with a Response Topic        -> REQUEST
  *     PUBLISH on it, to this client alone  <- RESPONSE
- *     nothing, as it is not subscribed     <- ERROR
+ *     nothing, as it is not subscribed     <- ERROR, unless the PUBLISH has DUP
  *
  * Memory: a block for each open call, with its Response Topic and Correlation Data. */
 #ifndef WEFT_DAEMON_MQTT_MQTT_CALLS_H
@@ -16,7 +16,7 @@ enum { MQTT_CALLS_MAX = 1024, MQTT_CALLS_BYTES_MAX = 256 * 1024 }; /* per connec
  * met; the device then gets OVERLOADED as its response.
  *   reply  the correlation of the packet's acknowledgement */
 const char *mqtt_calls_begin(struct mqtt_session *session, const struct emit *emit,
-                             struct span payload, uint64_t reply);
+                             const struct mqtt_publish *publish, uint64_t reply);
 
 /* Ends a call, and publishes its response. */
 void mqtt_calls_on_response(struct mqtt_session *session, const struct message *message);

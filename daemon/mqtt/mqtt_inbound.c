@@ -227,7 +227,7 @@ static __attribute__((noinline)) void pass_request_reply(struct mqtt_session *se
     session->context->counters[MQTT_COUNT_RECEIVED]++;
     if (!is_repeat)
         why = is_answer ? mqtt_requests_on_answer(session, emit, publish->payload)
-                        : mqtt_calls_begin(session, emit, publish->payload, reply);
+                        : mqtt_calls_begin(session, emit, publish, reply);
     if (why != NULL)
         refuse_publish(session, publish,
                        is_answer ? MQTT_IMPLEMENTATION_ERROR : MQTT_QUOTA_EXCEEDED, why);

@@ -24,8 +24,8 @@ static inline bool append_message(struct mqtt_session *session, const struct mqt
         envelope_encode(&envelope, &writer);
     size_t left = writer.left;
     message_encode(message->schema, message->fields, (uint8_t)message->kind,
-                   message->wants_answer ? MESSAGE_WANTS_ANSWER : 0, message->correlation,
-                   message->body.bytes, &writer);
+                   (uint8_t)(message->flags | (message->wants_answer ? MESSAGE_WANTS_ANSWER : 0)),
+                   message->correlation, message->body.bytes, &writer);
     writer_span(&writer, message->body);
     if (left - writer.left > session->settings.packet_bytes_max + MQTT_RESERVED_BYTES)
         return false;

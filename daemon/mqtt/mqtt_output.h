@@ -10,6 +10,7 @@
 struct mqtt_native {
     enum kind kind;
     bool wants_answer;
+    uint8_t flags; /* besides MESSAGE_WANTS_ANSWER */
     uint64_t correlation;
     const struct schema *schema;
     const void *fields;

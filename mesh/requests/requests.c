@@ -24,6 +24,7 @@
 #include "mesh/service_base/session_lookup.h"
 #include "mesh/sessions/quotas.h"
 #include "mesh/sessions/session_resume.h"
+#include "proto/device_call.h"
 #include "proto/path.h"
 
 enum { NUMBER_BYTES = 8 };
@@ -501,13 +502,16 @@ static enum error route_cached_from_session(struct requests *requests,
  * response, and otherwise with a response. */
 static __attribute__((noinline)) bool admit_device_call(struct requests *requests,
                                                         struct session *session,
-                                                        struct span response_path, uint64_t number)
+                                                        struct span response_path,
+                                                        const struct message *message)
 {
+    bool is_resent = (message->flags & DEVICE_CALL_RESENT) != 0;
+    uint64_t number = message->correlation;
     struct strbuf text;
     struct span parsed;
     if (path_parse(response_path, &parsed) != ERROR_OK ||
         !sessions_is_permitted(requests->env.sessions, session, PERMISSION_READ_TOPIC, parsed) ||
-        !requests->is_subscribed(requests->emitter, session, parsed)) {
+        (!is_resent && !requests->is_subscribed(requests->emitter, session, parsed))) {
         strbuf_start(&text,
                      "the caller is not subscribed to, or may not read, its response topic ");
         strbuf_add_span(&text, response_path);
@@ -536,7 +540,7 @@ static enum error route_from_session(struct requests *requests, struct session *
     if (!number_is_free(requests, session, number))
         return ERROR_INVALID_MESSAGE;
     if (request.response_path.bytes > 0 &&
-        !admit_device_call(requests, session, request.response_path, number))
+        !admit_device_call(requests, session, request.response_path, message))
         return ERROR_OK;
     struct payload payload = {.type = request.type,
                               .body = message->body,

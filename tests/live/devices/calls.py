@@ -5,7 +5,7 @@ import signal
 from _responders import cluster, device, secured
 import _hooks
 import _mqtt
-from _mesh import check, run_tests
+from _mesh import Mesh, check, run_tests
 
 REPLIES = "devices/meter/replies"
 
@@ -59,6 +59,18 @@ def errors_are_responses(mesh):
     check(call(meter, "services/slow").payload == b"late", "there is space again")
 
 
+def a_resent_call_needs_no_subscription_but_the_permission(mesh: Mesh) -> None:
+    """MQTT.js subscribes again only after its resent messages are acknowledged."""
+    a, keys = secured(mesh)
+    meter = _mqtt.connect(a, "meter", user="meter", password=keys["meter"])
+    for qos in (1, 2):
+        got = call(meter, "services/open", qos, dup=True)
+        check((got.topic, error_of(got)) == (REPLIES, "NO_HANDLER"), got)
+    check(meter.try_publish("services/open", response_topic="secret", dup=True) == 0x87,
+          "not readable")
+    check(meter.try_publish("services/open", response_topic=REPLIES) == 0x87, "not resent")
+
+
 def a_webhook_sees_the_principal_of_permitted_calls(mesh):
     a, keys = secured(mesh)
     shop = _hooks.open_shop(mesh)
@@ -83,4 +95,5 @@ def a_webhook_sees_the_principal_of_permitted_calls(mesh):
 
 _hooks.need_hooks()
 run_tests([the_response_reaches_only_the_caller, errors_are_responses,
+           a_resent_call_needs_no_subscription_but_the_permission,
            a_webhook_sees_the_principal_of_permitted_calls])
