@@ -20,6 +20,8 @@ enum {
     STALL_S = 60,
     STATS_TICKS = 40,    /* 10 s */
     PINGRESP_TICKS = 20, /* 5 s; some clients wait only 10 s, whatever their keepalive */
+    /* How long input waits for SUBACK: up to 1 s, as long as the core waits for a silent member. */
+    HOLD_TICKS = 4,
 };
 
 #define TICK_NS (250 * CLOCK_MS_NS)
@@ -33,12 +35,14 @@ struct mqtt_client {
     struct core_link link; /* must be first; it opens with the first frame */
     struct mqtt_session *session;
     struct mqtt_thread *thread;
-    uint64_t input_ns; /* of the client's last input, the last reply, or the end of a pause */
+    uint64_t input_ns;    /* of the client's last input, the last reply, or the end of a pause */
+    uint64_t output_tick; /* the first tick after its last output */
     uint32_t unread_bytes;
     uint32_t throttled_ticks; /* since it was throttled, or last got a PINGRESP for that */
+    uint8_t held_ticks;       /* since its input began to wait for SUBACK */
     bool is_websocket, is_paused, is_counted, is_congested, is_watching, is_login_slow;
     struct list *slot; /* NULL: it has no keepalive */
-    struct list_node in_slot, in_congested, in_throttled, in_replaced, in_watchers;
+    struct list_node in_slot, in_congested, in_throttled, in_held, in_replaced, in_watchers;
 };
 
 static struct client_connection *connection_of(const struct mqtt_client *client)
@@ -116,6 +120,7 @@ static void release_client(struct mqtt_client *client)
         list_remove(&thread->congested, &client->in_congested);
         list_remove(&thread->replaced, &client->in_replaced);
         list_remove(&thread->throttled, &client->in_throttled);
+        list_remove(&thread->held, &client->in_held);
         list_remove(&thread->watchers, &client->in_watchers);
         thread->clients--;
         atomic_fetch_sub(&thread->shared->clients, client->is_counted);
@@ -168,6 +173,7 @@ static bool send_to_client(struct mqtt_client *client, struct bytebuf *output)
     struct bytebuf *message = &client->thread->message;
     uint8_t header[LINK_FRONT_BYTES];
     client->thread->context.counters[MQTT_COUNT_BYTES_SENT] += packets.bytes;
+    client->output_tick = client->thread->tick;
     output->bytes = 0;
     if (!client->is_websocket) {
         stream_write(client->link.stream, packets);
@@ -191,6 +197,9 @@ static void update_reading(struct mqtt_client *client)
                        (client->is_login_slow && mqtt_session_is_only_waiting(client->session));
     bool must_pause =
         !wants_input || client->is_congested || client->unread_bytes > UNREAD_BYTES_MAX;
+    if (!wants_input && client->session->is_held &&
+        !list_has(&client->thread->held, &client->in_held))
+        list_append(&client->thread->held, &client->in_held);
     if (must_pause == client->is_paused)
         return;
     client->is_paused = must_pause;
@@ -201,6 +210,7 @@ static void update_reading(struct mqtt_client *client)
             list_append(&client->thread->throttled, &client->in_throttled);
         return;
     }
+    client->held_ticks = 0;
     client->input_ns = clock_now_ns();
     stream_resume(client->link.stream);
 }
@@ -520,13 +530,22 @@ static void check_keepalives(struct list *slot, uint64_t now_ns)
     }
 }
 
-/* Returns how often a throttled client gets PINGRESP. One that awaits no acknowledgment gets as few
- * as possible: if it has closed its socket, any packet makes it discard what it has yet to send. */
+/* Returns how long a client must have been throttled to get PINGRESP. One that awaits no
+ * acknowledgment gets it late: if it has closed its socket, any packet makes it discard what it has
+ * yet to send. */
 static uint32_t pingresp_ticks(const struct mqtt_session *session)
 {
     uint32_t ticks = (uint32_t)(session->keepalive_s * CLOCK_S_NS / 2 / TICK_NS);
     return session->replies.first != session->replies.end && ticks > PINGRESP_TICKS ? PINGRESP_TICKS
                                                                                     : ticks;
+}
+
+/* Paho for Java disconnects at a PINGRESP that it has not requested. It has requested one by the
+ * time it has received nothing for a whole keepalive. */
+static bool is_ping_due(const struct mqtt_client *client)
+{
+    return client->thread->tick - client->output_tick >
+           client->session->keepalive_s * CLOCK_S_NS / TICK_NS;
 }
 
 /* Keeps clients connected that are not being read. A PINGREQ can be behind megabytes of messages,
@@ -542,11 +561,27 @@ static void answer_unread_pings(struct mqtt_thread *thread)
             client->throttled_ticks = 0;
         } else if (client->is_counted && !stream_is_blocked(stream) &&
                    ++client->throttled_ticks >= pingresp_ticks(client->session) &&
-                   client->is_paused) {
+                   client->is_paused && is_ping_due(client)) {
             client->throttled_ticks = 0;
             mqtt_session_answer_unread_ping(client->session);
             (void)finish_call(client);
         }
+    }
+}
+
+/* Limits the wait for SUBACK. The limit covers all input that was read before the pause, so that
+ * alternating SUBSCRIBE and PUBLISH packets do not add up their waits. */
+static void release_overdue_holds(struct mqtt_thread *thread)
+{
+    for (struct list_node *at = thread->held.first, *next; at != NULL; at = next) {
+        struct mqtt_client *client = CONTAINER_OF(at, struct mqtt_client, in_held);
+        next = at->next;
+        if (client->session->is_held && ++client->held_ticks < HOLD_TICKS)
+            continue;
+        list_remove(&thread->held, at);
+        client->held_ticks = 0;
+        mqtt_session_release_hold(client->session);
+        (void)finish_call(client);
     }
 }
 
@@ -593,6 +628,8 @@ void mqtt_frontend_run(struct mqtt_thread *thread)
     while (thread->is_ticking && now_ns >= thread->tick * TICK_NS) {
         uint64_t tick = thread->tick++;
         check_keepalives(&thread->slots[tick % MQTT_FRONTEND_SLOTS], now_ns);
+        if (now_ns < thread->tick * TICK_NS) /* a stall of this thread counts as one tick */
+            release_overdue_holds(thread);
         answer_unread_pings(thread);
         if (tick % STATS_TICKS == 0)
             publish_stats(thread);

@@ -18,6 +18,7 @@ struct mqtt_thread {
     uint64_t tick;          /* the next one to run */
     struct list congested;  /* clients that are not read while the core is congested */
     struct list throttled;  /* clients with a keepalive whose input waits for the core */
+    struct list held;       /* clients whose PUBLISH waits for SUBACK */
     struct list replaced;   /* clients whose remaining input a takeover awaits */
     struct list watchers;   /* of $SYS */
     struct bytebuf message; /* for a WebSocket */

@@ -1,7 +1,9 @@
 /* (M1) Packets take effect in order. While the session waits for the core, they stay in `input`.
  * (M2) The core holds a bounded amount of a session's messages: a PING follows each BARRIER_BYTES,
  *      and input waits while more than WINDOW_BYTES are not confirmed by a PONG. A client that the
- *      core slows down is therefore slowed down by TCP, even at QoS 0. */
+ *      core slows down is therefore slowed down by TCP, even at QoS 0.
+ * (M3) A PUBLISH waits for the SUBACK of every earlier SUBSCRIBE. Until then other nodes may not
+ *      know the subscription, and would drop a reply to the message. The driver limits the wait. */
 #include "daemon/mqtt/mqtt_session.h"
 
 #include "daemon/mqtt/mqtt_inbound.h"
@@ -77,7 +79,8 @@ bool mqtt_session_wants_input(const struct mqtt_session *session)
 {
     if (session->state != MQTT_OPEN)
         return session->state == MQTT_NEW;
-    return session->replies.end - session->replies.first <= session->settings.receive_max &&
+    return !session->is_held &&
+           session->replies.end - session->replies.first <= session->settings.receive_max &&
            session->pending_filters <= PENDING_FILTERS_MAX &&
            session->sent_bytes - session->processed_bytes <= WINDOW_BYTES;
 }
@@ -249,6 +252,13 @@ static struct span handle_plain_acks(struct mqtt_session *session, struct span i
     return input;
 }
 
+/* A connection that is being taken over has no time to wait. */
+static bool must_hold(const struct mqtt_session *session, const struct mqtt_packet *packet)
+{
+    return packet->type == MQTT_PUBLISH && session->input_ping == 0 &&
+           mqtt_subscribe_is_awaited(session);
+}
+
 /* Handles complete packets until the session must wait. Returns the rest. */
 static struct span handle_packets(struct mqtt_session *session, struct span input)
 {
@@ -262,6 +272,10 @@ static struct span handle_packets(struct mqtt_session *session, struct span inpu
                 break;
             input = mqtt_inbound_skip(session, input);
             continue;
+        }
+        if (session->requests != NULL && must_hold(session, &packet)) {
+            session->is_held = true;
+            break;
         }
         if (session->state == MQTT_NEW)
             mqtt_login_on_connect(session, &packet);
@@ -290,6 +304,7 @@ static void handle_buffered(struct mqtt_session *session)
     struct bytebuf *input = &session->input;
     if (input->bytes == 0)
         return;
+    session->is_held = false;
     struct span rest = handle_packets(session, span_of(input->data, input->bytes));
     if (rest.bytes == 0) {
         free_input(session);
@@ -307,6 +322,21 @@ void mqtt_session_from_client(struct mqtt_session *session, struct span bytes)
         buffer_input(session, rest);
     if (!is_direct)
         handle_buffered(session);
+    finish_call(session);
+}
+
+static void release_hold(struct mqtt_session *session)
+{
+    if (!session->is_held)
+        return;
+    session->overdue_serials = UINT64_MAX; /* includes the SUBSCRIBE packets in `input` */
+    handle_buffered(session);
+    session->overdue_serials = session->filter_serials;
+}
+
+void mqtt_session_release_hold(struct mqtt_session *session)
+{
+    release_hold(session);
     finish_call(session);
 }
 
@@ -357,6 +387,8 @@ static void handle_answer(struct mqtt_session *session, const struct message *me
         mqtt_inbound_on_answer(session, serial, code, outcome.text);
         break;
     case MQTT_CALL_FILTER:
+        if (mqtt_subscribe_refusal_closes(code)) /* what has waited must not be lost for that */
+            release_hold(session);
         mqtt_subscribe_on_answer(session, serial, code);
         break;
     case MQTT_CALL_STATS:

@@ -32,6 +32,10 @@ void mqtt_session_from_core(struct mqtt_session *session, struct span frame, uin
  * the core, and the keepalive timer must not expire. */
 bool mqtt_session_wants_input(const struct mqtt_session *session);
 
+/* Lets buffered PUBLISH packets proceed without SUBACK. Call it when session->is_held has lasted
+ * too long. Later ones do not wait either, until the overdue subscriptions are answered. */
+void mqtt_session_release_hold(struct mqtt_session *session);
+
 /* Returns whether the session awaits CONNACK, and its client has sent nothing since CONNECT that
  * would have to take effect if the connection ended now. */
 bool mqtt_session_is_only_waiting(const struct mqtt_session *session);

@@ -114,6 +114,7 @@ struct mqtt_session {
     bool is_bridge, is_resumed, has_assigned_id;
     bool wants_reasons; /* Request Problem Information */
     bool has_stats;     /* it has subscribed to $SYS */
+    bool is_held;       /* `input` begins with a PUBLISH that waits for SUBACK */
     uint16_t keepalive_s;
     uint32_t packet_bytes_max; /* that the client accepts */
     uint32_t pending_filters;  /* of `requests` */
@@ -138,8 +139,9 @@ struct mqtt_session {
     struct mqtt_request *requests, *last_request; /* SUBSCRIBE and UNSUBSCRIBE, oldest first */
     struct mqtt_calls *calls;                     /* NULL: it has called no handler */
     uint64_t filter_serials;
-    uint64_t input_ping; /* the PING that awaits mqtt_session_confirm_input; 0: none */
-    uint32_t expiry_s;   /* as the client requested it */
+    uint64_t overdue_serials; /* while a filter below this is unanswered, no PUBLISH waits */
+    uint64_t input_ping;      /* the PING that awaits mqtt_session_confirm_input; 0: none */
+    uint32_t expiry_s;        /* as the client requested it */
     bool has_capped_keepalive;
     struct session_id random;
     void *user; /* the driver's */

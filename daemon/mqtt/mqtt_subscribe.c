@@ -120,8 +120,7 @@ void mqtt_subscribe_on_answer(struct mqtt_session *session, uint64_t serial, enu
         request = request->next;
     if (request == NULL || (request->codes[serial - request->first_serial] & PENDING) == 0)
         return;
-    /* Many devices never retry a refused SUBSCRIBE, but all of them reconnect. */
-    if (code == ERROR_CLUSTER_ROUTING || code == ERROR_NOT_READY) {
+    if (mqtt_subscribe_refusal_closes(code)) {
         mqtt_output_end(session, MQTT_SERVER_BUSY,
                         span_text("this node cannot confirm the subscription now; connect again"));
         return;
@@ -132,6 +131,16 @@ void mqtt_subscribe_on_answer(struct mqtt_session *session, uint64_t serial, enu
         mqtt_filters_revert(&session->filters, mqtt_output_call(MQTT_CALL_FILTER, serial));
     request->pending--;
     send_replies(session);
+}
+
+bool mqtt_subscribe_is_awaited(const struct mqtt_session *session)
+{
+    const struct mqtt_request *request = session->requests;
+    if (request != NULL && request->first_serial < session->overdue_serials)
+        return false;
+    while (request != NULL && !request->is_subscribe)
+        request = request->next;
+    return request != NULL;
 }
 
 /* ---- SUBSCRIBE and UNSUBSCRIBE ---- */

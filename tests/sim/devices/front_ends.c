@@ -132,6 +132,8 @@ void front_ends_due(struct world *world, const struct event_queue_event *event)
         mqtt_session_from_core(connection->session, bytes, event->number);
     else
         mqtt_session_from_client(connection->session, bytes);
+    /* This driver has no timer, so a PUBLISH's wait for SUBACK is overdue at once. */
+    mqtt_session_release_hold(connection->session);
     if (connection->session->input_ping != 0 && mqtt_session_wants_input(connection->session))
         mqtt_session_confirm_input(connection->session);
     carry_output(world, event, connection);

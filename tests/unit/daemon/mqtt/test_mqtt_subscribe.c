@@ -52,6 +52,74 @@ Test(mqtt_subscribe, suback_waits_for_all_filters_while_input_continues)
     peers_expect("b0 0006 00 11");
 }
 
+/* Sends two pairs of SUBSCRIBE and PUBLISH in one piece. Returns the first correlation. */
+static uint64_t send_pipeline(void)
+{
+    peers_open(PEERS_V311);
+    peers_write(peers_bytes("82 06 0001 \"a\" 01 30 03 \"x\" 82 06 0002 \"b\" 01 30 03 \"y\""));
+    uint64_t first = take_call(KIND_SUBSCRIBE);
+    cr_assert(peers_core_is_idle() && !mqtt_session_wants_input(peers_session));
+    return first;
+}
+
+static void take_emit(const char *path)
+{
+    struct emit emit;
+    (void)peers_take(KIND_EMIT, &emit_schema, &emit);
+    cr_assert(span_equal(emit.path, span_text(path)));
+}
+
+Test(mqtt_subscribe, a_publish_waits_for_each_earlier_suback)
+{
+    confirm(send_pipeline());
+    peers_expect("90 0001 01");
+    take_emit("x");
+    uint64_t second = take_call(KIND_SUBSCRIBE);
+    cr_assert(peers_core_is_idle());
+    peers_fail(second, ERROR_ACCESS_DENIED);
+    take_emit("y");
+    mqtt_peers_send("a2 0003 \"a\"");
+    (void)take_call(KIND_UNSUBSCRIBE);
+    mqtt_peers_send("30 \"z\"");
+    take_emit("z");
+}
+
+Test(mqtt_subscribe, no_publish_waits_while_a_subscription_is_overdue)
+{
+    uint64_t first = send_pipeline();
+    mqtt_session_release_hold(peers_session);
+    mqtt_peers_send("30 \"z\"");
+    take_emit("x");
+    uint64_t second = take_call(KIND_SUBSCRIBE);
+    take_emit("y");
+    take_emit("z");
+    confirm(first);
+    confirm(second);
+    mqtt_peers_send("82 0003 \"c\" 01");
+    (void)take_call(KIND_SUBSCRIBE);
+    mqtt_peers_send("30 \"z\"");
+    cr_assert(peers_core_is_idle(), "the next one waits again");
+}
+
+Test(mqtt_subscribe, a_waiting_publish_precedes_the_end_of_its_connection)
+{
+    peers_fail(send_pipeline(), ERROR_CLUSTER_ROUTING);
+    take_emit("x");
+    (void)take_call(KIND_SUBSCRIBE);
+    take_emit("y");
+    cr_assert_eq(peers_session->state, MQTT_ENDED);
+}
+
+Test(mqtt_subscribe, a_takeover_ends_the_wait_for_suback)
+{
+    (void)send_pipeline();
+    peers_answer(KIND_PING, CLIENT_PING_AFTER_INPUT, NULL, NULL, "");
+    take_emit("x");
+    (void)take_call(KIND_SUBSCRIBE);
+    take_emit("y");
+    cr_assert(mqtt_session_wants_input(peers_session));
+}
+
 Test(mqtt_subscribe, before_version_5_there_is_one_failure_code)
 {
     peers_open(PEERS_V311);
