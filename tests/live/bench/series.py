@@ -4,11 +4,12 @@ import json
 import math
 import os
 import pathlib
+import shutil
 import signal
 from xml.etree import ElementTree
 
 from _load_faults import Kind, at, corrupt, faulty_proxy, measure, run
-from _mesh import BIN, check, run_tests
+from _mesh import BIN, check, run_tests, wait_until
 
 
 def scale_keeps_the_load_per_node(mesh):
@@ -16,6 +17,7 @@ def scale_keeps_the_load_per_node(mesh):
     done = run("scale session get --nodes 1,3 -c 2 -d 500ms --warmup 0s "
                f"--json {result} --svg {chart}")
     check("(estimate)" in done.stdout and "run 2 of 2: 3 nodes" in done.stderr, f"{done}")
+    check("--cpu-limit" in done.stdout, f"the estimate refers to the measurement: {done}")
     rows = json.loads(result.read_text())["rows"]
     check([row["result"]["sent"] for row in rows] == [100, 300], f"the load grows: {rows}")
     check(rows[0]["messages"] == 0 and rows[1]["messages"] >= 2, f"all commands cross: {rows}")
@@ -27,6 +29,49 @@ def scale_keeps_the_load_per_node(mesh):
     for workload in "auth --warmup 0s", "fleet -r 50":
         row, = measure(f"scale {workload} --nodes 2 -c 2 -d 500ms")["rows"]
         check(len(row["result"]["cost"]["nodes"][1]["frames"]) == 2, f"counters are read: {row}")
+
+
+def scale_measures_under_a_cpu_limit(mesh):
+    result, chart = pathlib.Path(mesh.folder, "a.json"), pathlib.Path(mesh.folder, "a.svg")
+    done = run("scale req --pool 2 --nodes 1,2 -c 2 --cpu-limit 4 -d 1s --warmup 200ms "
+               f"--timeout 60s --json {result} --svg {chart}")
+    check("(measured)" in done.stdout and "limited to 4% of a core" in done.stdout, f"{done}")
+    check("Measured capacity" in chart.read_text(), "the chart is not called an estimate")
+    rows = json.loads(result.read_text())["rows"]
+    for row in rows:
+        settings = row["result"]["settings"]
+        check(settings["loop"] == "closed" and settings["pipeline"] > 1, f"it saturates: {row}")
+        check(0 < row["mean_node_share"] <= row["busiest_node_share"] * 1.001, f"{row}")
+        check(math.isclose(row["measured_capacity_per_s"], row["result"]["sent"]), f"{row}")
+        check(row["estimated_capacity_per_s"] > 0 and row["limit_share"] == 0.04, f"{row}")
+    rates = [row["measured_capacity_per_s"] / row["busiest_node_share"] for row in rows]
+    check(math.isclose(rows[1]["gain"], rates[1] / rates[0]), f"the gain is per share: {rows}")
+    done = run("scale req --nodes 1 -c 1 -r 5 --cpu-limit 100 -d 500ms --warmup 0s")
+    check("+ No node reached its limit" in done.stdout, f"a light load is marked: {done}")
+
+
+def state_of(pid):
+    """Returns the process's state as a letter, which is Z once it has ended."""
+    try:
+        return pathlib.Path(f"/proc/{pid}/stat").read_text().rsplit(") ", 1)[1][0]
+    except (FileNotFoundError, ProcessLookupError):
+        return "Z"
+
+
+def limited_nodes_pause_and_end_with_weftbench(mesh):
+    for ending in signal.SIGTERM, signal.SIGKILL:
+        bench = mesh.run(f"weftbench-{ending}", [
+            os.path.join(BIN, "weftbench"), *"req --spawn 1 --cpu-limit 1 -P 50 -d 5m".split()])
+        path = pathlib.Path("/proc/{0}/task/{0}/children".format(bench.process.pid))
+        node, = wait_until(lambda: [pid for pid in path.read_text().split()
+                                    if state_of(pid) == "T"], "the node is paused")
+        logs = os.path.dirname(os.readlink(f"/proc/{node}/fd/1"))
+        children = path.read_text().split()
+        bench.signal(ending)
+        bench.wait_exit()
+        wait_until(lambda: set(map(state_of, children)) == {"Z"}, "no process is left")
+        if ending == signal.SIGKILL:
+            shutil.rmtree(logs)
 
 
 def an_interrupted_scale_reports_the_finished_sizes(mesh):
@@ -67,6 +112,10 @@ def wrong_options_are_refused(_):
                         ("scale req --nodes 33", "1 to 32"), ("scale req --spawn 2", "--nodes"),
                         ("scale conn -c 1000", "at --nodes 8"), ("req --nodes 2", "of scale"),
                         ("scale req --svg /nowhere/a.svg", "can't write"),
+                        ("req -s :1 --cpu-limit 5", "--spawn or scale"),
+                        ("scale req --cpu-limit 0", "1 to 100"),
+                        ("scale req --pool 200", "at --nodes 8"),
+                        ("scale req --pool 2 --phases 5:1s", "--phases"),
                         ("capacity req", "--p99"), ("capacity conn --p99 1s", "churn"),
                         ("session ls", "set or get"), ("session or", "set or get"),
                         ("req --file a.json", "--path"), ("req --path a --check", "verify"),
@@ -75,6 +124,8 @@ def wrong_options_are_refused(_):
         check(text in error, f"the error for {words} has {text!r}: {error}")
 
 
-run_tests([scale_keeps_the_load_per_node, an_interrupted_scale_reports_the_finished_sizes,
+run_tests([scale_keeps_the_load_per_node, scale_measures_under_a_cpu_limit,
+           limited_nodes_pause_and_end_with_weftbench,
+           an_interrupted_scale_reports_the_finished_sizes,
            capacity_finds_the_rate_at_which_calls_fail, wrong_options_are_refused],
           needs=["python3"])

@@ -4,6 +4,7 @@
 #include "bench/capacity.h"
 #include "bench/result.h"
 #include "bench/scale.h"
+#include "bench/scale_report.h"
 #include "bench/workload.h"
 
 Test(series, the_search_ends_within_five_percent_from_above_and_below)
@@ -75,6 +76,25 @@ Test(series, the_work_per_node_is_the_same_at_every_size)
             cr_assert_eq(run.publishers, publishers == 0 ? 1 : nodes);
         }
     }
+}
+
+Test(series, a_measurement_omits_the_time_in_which_the_last_calls_finish)
+{
+    struct bench_settings settings = {.workload = workload_find("broadcast"), .cpu_limit = 0.05};
+    cJSON *result = cJSON_Parse("{\"settings\":{\"duration_s\":4},\"sent\":1000,\"rate_done\":200,"
+                                "\"cost\":{\"operation\":{\"per_s\":2000,\"cpu_us\":40,"
+                                "\"busiest_node_cpu_us\":24}}}");
+    struct scale_measurement row = scale_report_measure(&settings, 2, result);
+    cr_assert_float_eq(row.capacity_per_s, 2500, 1e-6);
+    cr_assert_float_eq(row.busiest_share, 0.048, 1e-9);
+    cr_assert_float_eq(row.mean_share, 0.04, 1e-9);
+    cr_assert(row.has_reached_limit);
+    settings.cpu_limit = 0.06;
+    settings.rate = 250; /* an open loop begins its calls whether or not the nodes keep up */
+    row = scale_report_measure(&settings, 2, result);
+    cr_assert_float_eq(row.capacity_per_s, 2000, 1e-6);
+    cr_assert(!row.has_reached_limit);
+    cJSON_Delete(result);
 }
 
 static bool is_saturated(const char *text)
