@@ -4,7 +4,7 @@ import math
 from html import escape
 
 WIDTH, HEIGHT = 640, 360
-LEFT, RIGHT, TOP, BOTTOM = 56, 560, 76, 304
+LEFT, RIGHT, TOP, BOTTOM = 56, 616, 96, 304
 COLORS = ("#0b6bcb", "#b45309", "#333333")  # distinct with color blindness
 
 
@@ -20,7 +20,7 @@ def grid_step(highest: float) -> float:
 
 def line_chart(title: str, subtitle: str, x_label: str,
                series: dict[str, list[tuple[int, float]]]) -> str:
-    """Returns a chart of one or two lines with the same x values. The y axis begins at 0."""
+    """Returns a chart of up to three lines with the same x values. The y axis begins at 0."""
     xs = [x for x, _ in next(iter(series.values()))]
     highest = 1.1 * max(y for points in series.values() for _, y in points)
     step = grid_step(highest)
@@ -42,6 +42,7 @@ def line_chart(title: str, subtitle: str, x_label: str,
         parts += [f'<path d="M{LEFT} {level:.0f}H{RIGHT}" stroke="{"#ddd" if line else "#888"}"/>',
                   text(LEFT - 8, level + 4, f"{line * step:g}", 'text-anchor="end"')]
     parts += [text(locate(x, 0)[0], BOTTOM + 20, str(x), 'text-anchor="middle"') for x in xs]
+    labels: list[tuple[float, float]] = []  # a value is left out if it would cover one of them
     for index, (name, points) in enumerate(series.items()):
         color, dashes = COLORS[index], ' stroke-dasharray="7 4"' if index == 1 else ""
         path = " ".join("{:.1f},{:.1f}".format(*locate(*point)) for point in points)
@@ -51,7 +52,13 @@ def line_chart(title: str, subtitle: str, x_label: str,
             left, top = locate(x, y)
             is_lower = any(other[at][1] > y for other in series.values())
             baseline = top + (20 if is_lower and top + 24 < BOTTOM else -10)
-            parts += [f'<circle cx="{left:.1f}" cy="{top:.1f}" r="4" fill="{color}"/>',
-                      text(left, baseline, f"{y:.1f}", f'text-anchor="middle" fill="{color}"')]
-        parts.append(text(left + 28, baseline, name, f'font-weight="bold" fill="{color}"'))
+            parts.append(f'<circle cx="{left:.1f}" cy="{top:.1f}" r="4" fill="{color}"/>')
+            if all(abs(left - other_left) > 32 or abs(baseline - other_baseline) > 12
+                   for other_left, other_baseline in labels):
+                labels.append((left, baseline))
+                parts.append(text(left, baseline, f"{y:.{0 if highest > 100 else 1}f}",
+                                  f'text-anchor="middle" fill="{color}"'))
+        legend = 20 + sum(56 + 8 * len(before) for before in list(series)[:index])
+        parts += [f'<path d="M{legend} 68h24" stroke="{color}" stroke-width="2.5"{dashes}/>',
+                  text(legend + 30, 72, name, f'font-weight="bold" fill="{color}"')]
     return "\n".join([*parts, "</svg>"])

@@ -110,7 +110,8 @@ def run_weftbench(options: argparse.Namespace, words: Sequence[object], seconds:
     if done.returncode != 0:
         sys.exit(f"{' '.join(line)} ended with {done.returncode}:\n{done.stdout}{done.stderr}")
     said = json.loads(done.stdout)
-    if said["verdict"] != "PASS" or set(said["outcomes"]) - {"OK", *tolerated}:
+    runs = [row["result"] for row in said["rows"]] if "rows" in said else [said]
+    if said["verdict"] != "PASS" or any(set(run["outcomes"]) - {"OK", *tolerated} for run in runs):
         sys.exit(f"weftbench found a violation: {done.stdout}")
     return said
 

@@ -1,84 +1,181 @@
 #!/usr/bin/env python3
-"""Measures the capacity of clusters whose nodes each get a small share of a core, beside NATS.
+"""Measures the capacity of clusters whose nodes each get the same share of a core, beside NATS.
 
-With cpulimit, one machine stands in for several slow ones, so the estimate of `weftbench scale` can
-be tested. Every message crosses one link. cpulimit stops a node for about 100 ms at a time, so many
-messages must be in flight to keep the nodes busy. It holds the share only roughly, so the table
-also has the share that the busiest node has used. The estimate comes from the same load without a
-limit.
+weft's figures come from `weftbench scale --cpu-limit`. The NATS servers get the same limiter
+(limit.c) and as many messages in flight. A cell has the operations per second, and the share of a
+core that the busiest node has used. The gain compares the rate per share that was used.
 """
 
 import argparse
 import contextlib
+import json
 import os
-import statistics
 import subprocess
 import sys
 import tempfile
-from typing import Any
+from typing import Any, NamedTuple
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-from _arena import enter, new_parser  # noqa: E402
-from _servers import Node, Server, nats_cluster, run_weftbench  # noqa: E402
+from _arena import ROOT, enter, new_parser  # noqa: E402
+from _chart import line_chart  # noqa: E402
+from _servers import Program, nats_cluster, run_weftbench  # noqa: E402
 
-LOADS = {"Requests": (["req", "--check"], ["nats", "--echo"]), "Emitted": (["emit"], ["nats"])}
-
-
-def start_cluster(options: argparse.Namespace, folder: str, is_nats: bool,
-                  count: int) -> dict[str, Server]:
-    """Returns the servers by their addresses."""
-    if is_nats:
-        return nats_cluster(folder, count)
-    nodes = [Node(options, folder, 0)]
-    nodes += [Node(options, folder, number, nodes[0].gossip) for number in range(1, count)]
-    return {node.clients: node for node in nodes}
+WORKERS = 4  # per node
+CLIENTS = 7  # per node: at 8 nodes, one for each link
+# As in weftbench: the share of its limit that a saturated node uses, and the shares above which
+# the machine or a client process affects the result.
+LIMIT_REACHED, MACHINE_SHARE_MAX, GENERATOR_SHARE_MAX = 0.9, 0.8, 0.9
 
 
-def measure(options: argparse.Namespace, words: list[str], count: int, is_limited: bool) -> Any:
-    """Runs a closed loop on a new cluster, and returns the cost per operation."""
+class Load(NamedTuple):
+    title: str
+    weft: str
+    nats: str | None = None
+
+
+LOADS = {
+    "requests": Load("Requests, fixed paths with one worker", "req --shape pairs",
+                     "nats --echo --route {route}"),
+    "paths": Load("Requests, random paths with a pool each", f"req --handlers {WORKERS}"),
+    "pool": Load("Requests, one pool on all nodes", f"req --pool {WORKERS}",
+                 "nats --pool {workers}"),
+    "broadcast": Load("Recipients of broadcasts", "broadcast"),
+    "emit": Load("Emitted messages", "emit", "nats --route {route}"),
+    "logins": Load("Logins", "conn"),
+}
+CHARTED = {("paths", "weft"): "weft: pools, random paths", ("requests", "NATS"): "NATS",
+           ("requests", "weft"): "weft: fixed paths"}
+
+
+class Point(NamedTuple):
+    per_s: float
+    share: float  # of a core, used by the busiest node
+    is_doubtful: bool  # the limit was not the bottleneck
+    result: Any
+
+
+Series = dict[tuple[str, str], dict[int, Point]]  # by load and system, then by nodes
+
+
+def timing(options: argparse.Namespace) -> list[str]:
+    return ["--warmup", f"{options.seconds / 4}s", "-d", f"{options.seconds}s", "--timeout", "60s"]
+
+
+def measure_weft(options: argparse.Namespace, name: str, count: int) -> Point:
+    words: list[object] = ["scale", *LOADS[name].weft.split(), "--nodes", count, "-c", CLIENTS,
+                           "--cpu-limit", options.percent]
+    if name == "logins":  # about as many as one node admits in that time
+        words += ["-n", round(50 * options.percent * options.seconds)]
+    else:
+        words += timing(options) + ([] if name == "broadcast" else ["-P", options.pipeline])
+    row, = run_weftbench(options, words, 10 * options.seconds)["rows"]
+    return Point(row["measured_capacity_per_s"], row["busiest_node_share"],
+                 row["saturated"] or not row["limit_reached"], row["result"])
+
+
+def measure_nats(options: argparse.Namespace, load: str, count: int, limit: Program) -> Point:
+    words = load.format(route="remote" if count > 1 else "local", workers=WORKERS * count).split()
     with tempfile.TemporaryDirectory() as folder, contextlib.ExitStack() as stack:
-        servers = start_cluster(options, folder, words[0] == "nats", count)
+        servers = nats_cluster(folder, count)
         for server in servers.values():
             stack.callback(server.process.wait)
             stack.callback(server.process.kill)
-            if is_limited:
-                limiter = stack.enter_context(subprocess.Popen(
-                    ["cpulimit", "-q", "-l", str(options.percent), "-p", str(server.process.pid)],
-                    stdout=subprocess.DEVNULL))
-                stack.callback(limiter.terminate)
-        seconds = options.seconds if is_limited else 1
-        load = ["-s", ",".join(servers), "-c", options.clients * count, "-P", options.pipeline,
-                "--route", "remote", "--shape", "pairs", "--timeout", "60s", "--warmup",
-                f"{seconds / 2}s", "-d", f"{seconds}s"]
-        return run_weftbench(options, [*words, *load], seconds)["cost"]["operation"]
+        pids = [str(server.process.pid) for server in servers.values()]
+        limiter = stack.enter_context(subprocess.Popen([limit.path, str(options.percent), *pids]))
+        stack.callback(limiter.terminate)
+        result = run_weftbench(options, [*words, "-s", ",".join(servers), "-c", CLIENTS * count,
+                                         "-P", options.pipeline, *timing(options)], options.seconds)
+    cost = result["cost"]
+    share = cost["operation"]["per_s"] * cost["operation"]["busiest_node_cpu_us"] / 1e6
+    return Point(result["sent"] / options.seconds, share,
+                 share < LIMIT_REACHED * options.percent / 100 or
+                 cost["machine_busy_share"] > MACHINE_SHARE_MAX or
+                 cost["busiest_client_share"] > GENERATOR_SHARE_MAX, result)
 
 
-def describe(costs: list[Any]) -> str:
-    rate = statistics.median(cost["per_s"] for cost in costs)
-    share = statistics.median(cost["per_s"] * cost["busiest_node_cpu_us"] / 1e4 for cost in costs)
-    return f"{rate:,.0f} ({share:.1f}%)"
+def measure_all(options: argparse.Namespace, limit: Program) -> Series:
+    """The systems and sizes take turns. Returns the round of the median rate for each."""
+    rounds: dict[tuple[str, str, int], list[Point]] = {}
+    for _ in range(options.rounds):
+        for name in options.loads:
+            for count in options.nodes:
+                points = {"weft": measure_weft(options, name, count)}
+                if (load := LOADS[name].nats) and not options.no_peers:
+                    points["NATS"] = measure_nats(options, load, count, limit)
+                for system, point in points.items():
+                    print(f"{name}, {system}, {count}: {describe(point)}", file=sys.stderr)
+                    rounds.setdefault((name, system, count), []).append(point)
+    series: Series = {}
+    for (name, system, count), runs in rounds.items():
+        runs.sort(key=lambda run: run.per_s)
+        series.setdefault((name, system), {})[count] = runs[len(runs) // 2]
+    return series
+
+
+def describe(point: Point) -> str:
+    rate = float(f"{point.per_s:.3g}")
+    return f"{rate:,.0f} ({100 * point.share:.1f}%){' ?' if point.is_doubtful else ''}"
+
+
+def print_table(sizes: list[int], series: Series) -> None:
+    """From one node to two, traffic begins to cross nodes, so the gain is given from both."""
+    bases = sizes[:-1][:2]
+    headings = ["Load", "System", *map(str, sizes), *(f"Gain from {base}" for base in bases)]
+    print(f"| {' | '.join(headings)} |\n{'|---' * len(headings)}|")
+    for (name, system), points in series.items():
+        rates = {count: point.per_s / point.share for count, point in points.items()}
+        cells = [LOADS[name].title, system, *map(describe, points.values()),
+                 *(f"{rates[sizes[-1]] / rates[base]:.1f}" for base in bases)]
+        print(f"| {' | '.join(cells)} |")
+    if any(point.is_doubtful for points in series.values() for point in points.values()):
+        print("\n? No node reached its limit, or the machine was saturated. Repeat it on an idle "
+              "machine,\nwith a higher --pipeline or a lower --percent.")
+
+
+def draw_chart(percent: float, series: Series) -> str:
+    lines = {label: [(count, point.per_s / 1000) for count, point in series[key].items()]
+             for key, label in CHARTED.items() if key in series}
+    return line_chart("Measured capacity, in thousands of requests per second",
+                      f"Each node is limited to {percent:g}% of a core. From two nodes on, every "
+                      "request crosses nodes.", "Nodes", lines)
+
+
+def parse_options() -> argparse.Namespace:
+    parser = new_parser(__doc__)
+    parser.add_argument("--nodes", default="1,2,4,8", help="cluster sizes (default 1,2,4,8)",
+                        type=lambda text: sorted(set(map(int, text.split(",")))))
+    parser.add_argument("--loads", default=",".join(LOADS), help="(default %(default)s)",
+                        type=lambda text: text.split(","))
+    parser.add_argument("--percent", type=float, default=5, help="of a core per node (default 5)")
+    parser.add_argument("--pipeline", type=int, default=200, help="per client (default 200)")
+    parser.add_argument("--seconds", type=float, default=4, help="of each run (default 4)")
+    parser.add_argument("--rounds", type=int, default=1)
+    parser.add_argument("--no-peers", action="store_true", help="measure only weft")
+    parser.add_argument("--json", metavar="FILE", help="also write the runs behind the table")
+    parser.add_argument("--svg", metavar="FILE", help="also draw the chart of requests")
+    options = parser.parse_args()
+    if set(options.loads) - set(LOADS):
+        parser.error(f"--loads takes some of {','.join(LOADS)}")
+    if options.svg and (len(options.nodes) < 2 or "requests" not in options.loads):
+        parser.error("--svg needs two sizes, and the load requests")
+    return options
 
 
 def main() -> None:
-    parser = new_parser(__doc__)
-    parser.add_argument("--nodes", default="2,4,8", help="cluster sizes (default 2,4,8)")
-    parser.add_argument("--percent", type=int, default=5, help="of a core per node (default 5)")
-    parser.add_argument("--clients", type=int, default=7, help="per node (default 7)")
-    parser.add_argument("--pipeline", type=int, default=500, help="per client (default 500)")
-    parser.add_argument("--seconds", type=float, default=6, help="of each run (default 6)")
-    parser.add_argument("--rounds", type=int, default=3)
-    options = parser.parse_args()
-    enter("iproute2", "nats-server", "cpulimit")
-    print("| Load | Nodes | Estimate | weft | NATS |\n|---|---|---|---|---|")
-    for name, (weft, nats) in LOADS.items():
-        for count in map(int, options.nodes.split(",")):
-            free, limited, peer = [], [], []
-            for _ in range(options.rounds):
-                free.append(measure(options, weft, count, False)["busiest_node_cpu_us"])
-                limited.append(measure(options, weft, count, True))
-                peer.append(measure(options, nats, count, True))
-            print(f"| {name} | {count} | {options.percent * 1e4 / statistics.median(free):,.0f} | "
-                  f"{describe(limited)} | {describe(peer)} |", flush=True)
+    options = parse_options()
+    enter("iproute2", *([] if options.no_peers else ["nats-server"]))
+    with tempfile.TemporaryDirectory() as folder:
+        limit = Program(folder, "limit", os.path.join(ROOT, "bench", "cpu_limit.c"))
+        series = measure_all(options, limit)
+    print_table(options.nodes, series)
+    if options.json:
+        with open(options.json, "w") as file:
+            json.dump([{"load": name, "system": system, "nodes": count, **point._asdict()}
+                       for (name, system), points in series.items()
+                       for count, point in points.items()], file)
+    if options.svg:
+        with open(options.svg, "w") as file:
+            print(draw_chart(options.percent, series), file=file)
 
 
 if __name__ == "__main__":

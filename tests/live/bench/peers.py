@@ -1,5 +1,6 @@
-"""bench/peers/requests.py, deliveries.py and pools.py run: their programs build, each system
-answers, the tables have their ratios. Without NATS and Bun, which a test need not install."""
+"""bench/peers/requests.py, deliveries.py, pools.py and capacity.py run: their programs build, each
+system answers, the tables have their ratios. Without NATS and Bun, which a test need not
+install."""
 
 import json
 import os
@@ -69,6 +70,19 @@ def pools_are_compared_between_two_builds(mesh):
         check(done.returncode == 0 and row in done.stdout, f"it prints a table: {done}")
 
 
+def capacity_is_measured_under_a_cpu_limit(mesh):
+    chart = os.path.join(mesh.folder, "capacity.svg")
+    done = subprocess.run(
+        [sys.executable, "-B", os.path.join(SOURCE, "bench", "peers", "capacity.py"), "--bin", BIN,
+         "--no-peers", "--nodes", "1,2", "--loads", "requests,logins", "--seconds", "0.3",
+         "--percent", "10", "--pipeline", "10", "--svg", chart],
+        stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=240, check=False)
+    check(done.returncode == 0 and "| 1 | 2 | Gain from 1 |" in done.stdout and
+          "| Logins | weft | " in done.stdout, f"it prints a table: {done}")
+    with open(chart) as file:
+        check(file.read().count("<circle") == 2, "the chart has a point for each size")
+
+
 def the_generator_rejects_a_server_that_conflates(mesh):
     """A stand-in for NATS delivers only the second update of a burst."""
     many = Program(mesh.folder, "many", "-lssl", "-lcrypto")
@@ -90,4 +104,5 @@ def the_generator_rejects_a_server_that_conflates(mesh):
 
 run_tests([weft_is_measured_beside_libzmq_by_hand, many_sessions_are_measured_over_both_transports,
            deliveries_are_compared_between_two_configurations,
-           pools_are_compared_between_two_builds, the_generator_rejects_a_server_that_conflates])
+           pools_are_compared_between_two_builds, capacity_is_measured_under_a_cpu_limit,
+           the_generator_rejects_a_server_that_conflates])
