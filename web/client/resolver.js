@@ -81,8 +81,10 @@ export function openSocket(Socket, url, address) {
                 return upgrade.apply(handler, values);
             };
         }
-        return dispatchers().at(handler.onConnect ? 0 : -1)
-            .dispatch(address ? redirect(request, address) : request, handler);
+        // With HTTP/2, which undici 8 (Node 26) offers, a WebSocket is a stream on a pooled
+        // connection, so a redial would reuse the connection that has just fallen silent.
+        const own = { ...address ? redirect(request, address) : request, allowH2: false };
+        return dispatchers().at(handler.onConnect ? 0 : -1).dispatch(own, handler);
     };
     const { webSocketOptions } = dispatchers().at(-1);
     const socket = new Class(url,

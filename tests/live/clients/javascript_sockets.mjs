@@ -65,3 +65,18 @@ test('an address is chosen beside a newer dispatcher', OLD_UNDICI, () => withMes
         socket.onopen = () => process.exit(0);
         process.exitCode = 1;`);
 }));
+
+test("Node's WebSocket gets no shared HTTP/2 connection", BUILT_IN, () => withMesh(async mesh => {
+    const { stdout, stderr } = await run(`import { connect } from '${CLIENT}weft.js';
+        void WebSocket; // installs the dispatchers
+        const agent = globalThis[Symbol.for('undici.globalDispatcher.2')]
+            ?? globalThis[Symbol.for('undici.globalDispatcher.1')];
+        const dispatch = agent.dispatch.bind(agent);
+        agent.dispatch = (request, handler) => {
+            console.log(request.allowH2);
+            return dispatch(request, handler);
+        };
+        await (await connect('${(await mesh.start('a')).url}', { wait: true })).close();`);
+    assert.match(stdout, /^(false\n)+$/);
+    assert.doesNotMatch(stderr, /confirmed/);
+}));
