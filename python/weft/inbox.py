@@ -124,7 +124,7 @@ class _Job:
 
     delivery: _Delivery
     is_retry: bool = False  # a callback has received the delivery before
-    failures: int = 0  # of this consumer
+    failures: int = 0  # of this consumer's callback, or of `dead_letter` once `fatal` is set
     fatal: BaseException | None = None  # the error of the last permitted attempt
     timer: asyncio.TimerHandle | None = None  # until it is due
     is_started: bool = False
@@ -271,8 +271,8 @@ class _Consumer:
             self._give_back(retry)
             return
         pause = min(RETRY_S * 2 ** min(job.failures, 5), RETRY_MAX_S)
-        if retry.failures == self.wanted.max_attempts:
-            retry.fatal, pause = error, 0
+        if job.fatal is None and retry.failures == self.wanted.max_attempts:
+            retry.fatal, retry.failures, pause = error, 0, 0
         elif self.wanted.max_attempts is None:
             self._note_stuck(job, "Set max_attempts and dead_letter for")
         elif job.fatal is not None:

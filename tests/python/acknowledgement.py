@@ -153,6 +153,18 @@ class Attempts(AckTest):
         await self.expect_acks("1")
         self.assertEqual((letters, self.values()), ([("j1", "ValueError(2)")] * 2, ["j1"] * 2))
 
+    async def test_the_pauses_of_dead_letter_start_again_at_1_s(self) -> None:
+        times = []
+
+        def bury(*_: object) -> None:
+            times.append(asyncio.get_running_loop().time())
+            raise OSError
+
+        await self.subscribe("jobs/+", self.refuse, delivery=1, max_attempts=2, dead_letter=bury)
+        job(self.nodes[0], 1)
+        await asyncio.sleep(10)
+        self.assertEqual([round(each - times[0]) for each in times], [0, 1, 3, 7])
+
     async def test_nack_counts_as_an_attempt(self) -> None:
         await self.subscribe("jobs/+", lambda update: update.nack("bad"), delivery=1,
                              manual_ack=True, max_attempts=1,

@@ -541,6 +541,17 @@ test('a batch can be acknowledged after its loop, and the rest comes again', asy
     assert.deepEqual([await acks(), values()], [['1-2'], ['j3']]);
 });
 
+test('the pauses of deadLetter start again at 1 s', async context => {
+    const { mesh, subscribe } = await start(context), times = [];
+    const fail = () => Promise.reject(new Error('no'));
+    watchConsole(context);
+    await subscribe('jobs/1',
+        { delivery: 1, maxAttempts: 2, deadLetter: () => fail(times.push(Date.now())) }, fail);
+    mesh.say(job(1));
+    await sleep(10000);
+    assert.deepEqual(times.map(time => Math.round((time - times[0]) / 1000)), [0, 1, 3, 7]);
+});
+
 test('after maxAttempts, deadLetter is called until it succeeds', async context => {
     const { mesh, client, subscribe, acks } = await start(context), letters = [];
     let attempts = 0;

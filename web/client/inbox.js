@@ -530,13 +530,16 @@ export class Inbox {
             });
     }
 
-    /** @param {Entry} entry @param {Consumer} consumer @param {Job} job @param {() => void} step */
+    /** Takes the step after a pause. The pauses of `deadLetter` start again at the shortest.
+     *  @param {Entry} entry @param {Consumer} consumer @param {Job} job @param {() => void} step */
     #retry(entry, consumer, job, step) {
         if (!entry.consumers.includes(consumer)) return this.#giveBack(entry, job);
+        const { failures } = job, { maxAttempts } = consumer;
+        const doublings = failures - (failures < maxAttempts ? 1 : maxAttempts);
         consumer.waiting.set(job, setTimeout(() => {
             consumer.waiting.delete(job);
             step();
-        }, Math.min(RETRY_MS * 2 ** (job.failures - 1), RETRY_MAX_MS)));
+        }, Math.min(RETRY_MS * 2 ** doublings, RETRY_MAX_MS)));
         return undefined;
     }
 
