@@ -94,7 +94,8 @@ class Client(Logins, Messages, Emitter, Rooms, Grants):
         await self._session.login(principal, credentials, seconds(timeout))
 
     async def close(self) -> None:
-        """Closes the session, even a durable one. Calls in flight fail with CANCELLED."""
+        """Closes the session, even a durable one. Calls in flight fail with CANCELLED. If no node
+        confirms the close, it logs a warning and returns normally."""
         await self._close(False)
 
     async def shutdown(self, timeout: Duration = 10.0) -> bool:

@@ -65,8 +65,6 @@ _TRANSIENT = {Code.NOT_READY, Code.LIMIT_REACHED, Code.OVERLOADED, Code.CLUSTER_
 _UNSUBSCRIBE = frozenset({Kind.UNSUBSCRIBE})
 _CALLS = _UNSUBSCRIBE | {Kind.REQUEST, Kind.CANCEL, Kind.COMMAND, Kind.SET, Kind.REMOVE,
                          Kind.FETCH, Kind.KEEP, Kind.REAUTHENTICATE, Kind.EMIT}
-# These end only the connection of a durable session.
-_DETACHING = {Reason.CONNECTION_LOST, Reason.QUEUE_LIMIT_REACHED}
 
 _OTHER_LOOP = ("the client belongs to another event loop: make one for each, or call "
                "asyncio.run_coroutine_threadsafe(.., loop)")
@@ -130,6 +128,7 @@ class Session:
         self._token, self._epoch = b"", 0
         self._over: asyncio.Future[bool] = self.loop.create_future()  # True: try the node last
         self._is_begun = False
+        self._is_end_confirmed = False  # a node has reported that the session is closed
         self._runner: asyncio.Task[Any] | None = None  # the task of run()
         self.is_abandoned = False  # another process has it since a fork
         self._timers: weakref.WeakSet[asyncio.TimerHandle] = weakref.WeakSet()
@@ -560,6 +559,7 @@ class Session:
         self._learn(message.body)
         if channel is self.here:
             if fields.get("reason"):  # the session was closed while the client was away
+                self._is_end_confirmed = True
                 channel.greeting.set_exception(Closed(fields["reason"], text))
                 return
             if code == Code.NO_SUCH_SESSION and self._token:
@@ -710,10 +710,11 @@ class Session:
         elif reason == Reason.MOVED:
             self._token = b""  # another client has gone on with it
             self._break(channel, "another client took the session over")
-        elif self.is_durable and reason in _DETACHING:
+        elif ((reason == Reason.CONNECTION_LOST and self._named) or  # it logs in again by name
+              (reason == Reason.QUEUE_LIMIT_REACHED and self.is_durable)):
             self._break(channel, text or str(Reason(reason)))
         elif not self._over.done():
-            self._token = b""
+            self._token, self._is_end_confirmed = b"", True
             self._over.set_exception(Closed(reason, text))
 
     def _break(self, channel: Channel, why: str, is_last: bool = False) -> None:
@@ -766,19 +767,24 @@ class Session:
 
     async def leave(self, detach: bool, fire_will: bool) -> None:
         """Ends the session or only its connection. A durable session or a will would treat a lost
-        GOODBYE as a crash, so their client reconnects until a node confirms it."""
+        GOODBYE as a crash, so their client reconnects until a node confirms it. Logs a warning
+        if none has."""
+        has_session = self.id is not None and not self.closed.done()
         self._begin_leaving()
         await self._part(detach, fire_will)
         self._attempts.skip_backoff()
         deadline = self.loop.time() + LEAVE_S
         while (self.is_durable or (self.options.will and self.id)) and not self.closed.done():
             if self.loop.time() > deadline:
-                LOG.warning("no node has confirmed the close: %s", self.failure)
-                return
+                break
             if self.here.is_open:
                 self._fell_silent(f"{self.here.node} has not answered GOODBYE")
             await asyncio.sleep(POLL_S)
             await self._part(detach, fire_will)
+        if has_session and not self._is_end_confirmed:
+            why = self.closed.result().text if self.closed.done() else ""
+            LOG.warning("no node has confirmed the close: %s",
+                        why or self.failure or f"{self.here.node} has not answered GOODBYE")
 
     def abandon(self) -> None:
         """Leaves the session to another process. Its calls end if this one runs the loop again."""

@@ -480,6 +480,49 @@ class Durable(EmitTest):
         await asyncio.sleep(60)
         self.assertEqual(len(self.opened), 2)
 
+    async def test_a_close_whose_reconnection_is_denied_is_logged(self):
+        a = self.nodes[0]
+        for node in self.nodes:
+            node.refusal = {"code": Code.ACCESS_DENIED, "text": "revoked"}
+        a.links[-1].cut()
+        with self.assertLogs("weft", "WARNING") as logged:
+            logging.disable(logging.NOTSET)
+            await self.client.close()
+        self.assertIn("no node has confirmed the close: revoked", logged.output[0])
+
+
+class Named(EmitTest):
+    options = {"name": "w"}
+
+    async def test_a_session_that_ended_during_a_sleep_is_opened_again(self):
+        a = self.nodes[0]
+        await self.client.handle("jobs", str)
+        a.say(Kind.GOODBYE, "client_goodbye", reason=Reason.CONNECTION_LOST)
+        await until(lambda: a.count(Kind.REGISTER) == 2)
+        self.assertNotEqual(self.opened[0].session, self.opened[1].session)
+        a.say(Kind.GOODBYE, "client_goodbye", reason=Reason.QUEUE_LIMIT_REACHED)
+        self.assertEqual((await self.client.wait_closed()).reason, Reason.QUEUE_LIMIT_REACHED)
+
+
+class Closing(EmitTest):
+    async def test_a_close_is_logged_only_if_no_node_confirms_it(self):
+        a = self.nodes[0]
+        logging.disable(logging.NOTSET)
+        with self.assertNoLogs("weft", "WARNING"):
+            await self.client.close()
+            await self.new_client().close()
+        for is_cut in False, True:
+            client, a.is_hung = self.new_client(), False
+            await client.open()
+            a.is_hung, self.mesh.is_down = True, is_cut
+            if is_cut:
+                a.links[-1].cut()
+            with self.assertLogs("weft", "WARNING") as logged:
+                await client.close()
+                await client.close()
+            self.assertEqual(len(logged.output), 1)
+            self.assertIn("no node has confirmed the close", logged.output[0])
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { Addresses } from '../../web/client/addresses.js';
+import { ERRORS } from '../../web/client/wire.js';
 import { answer, FakeMesh, SESSION, sleep, text, turn, until } from './_fake_node.mjs';
 
 test('what is said in one turn leaves in one frame', async () => {
@@ -478,3 +479,34 @@ test('the frame that commits a move registers the handlers', async () => {
     client.close();
     assert.equal(kinds[kinds.lastIndexOf('HELLO') + 1], 'REGISTER');
 });
+
+test('a named session that ended during a sleep is opened again', async () => {
+    const mesh = new FakeMesh(), client = await mesh.connect({ name: 'w' });
+    await Promise.all([client.handle('jobs', () => 1), mesh.done('REGISTER')]);
+    mesh.welcome.session = '3333333333333333-4444444444444444';
+    mesh.say({ kind: 'GOODBYE', fields: { reason: 3 } }); // connection_lost
+    await mesh.done('REGISTER');
+    assert.equal(client.id, mesh.welcome.session);
+    mesh.say({ kind: 'GOODBYE', fields: { reason: 4 } }); // queue_limit_reached
+    assert.equal(client.state, 'closed');
+});
+
+const DENIED = Number(Object.keys(ERRORS).find(code => ERRORS[code] === 'ACCESS_DENIED'));
+const CLOSES = {
+    answers: () => {},
+    hangs: ({ socket }) => void (socket.send = socket.close = () => {}),
+    resets: mesh => void (mesh.socket.send = () => setImmediate(() => mesh.cut({ code: 1006 }))),
+    'is gone': mesh => mesh.cut(),
+};
+for (const [what, fail] of Object.entries(CLOSES))
+    for (const options of [{}, { name: 'w' }, { name: 'w', expiry: 1000 }])
+        test(`a close of ${JSON.stringify(options)} when the node ${what}`, async context => {
+            const mesh = new FakeMesh(), warn = context.mock.method(console, 'warn', () => {});
+            mesh.welcome.expiry_s = options.expiry && 1;
+            const client = await mesh.connect(options);
+            mesh.greet = () => ({ kind: 'REFUSED', fields: { code: DENIED, text: 'revoked' } });
+            fail(mesh);
+            await Promise.all([client.close(), client.close()]);
+            assert.deepEqual(warn.mock.calls.map(call => call.arguments[0].split(': ')[1]),
+                what === 'answers' ? [] : ['no node has confirmed the close']);
+        });

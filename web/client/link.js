@@ -9,6 +9,7 @@ const TICK_MS = 1000;
 const CLOSE_MS = 2000;
 const UPLOAD_MS = 90000; // a node gives one frame no longer either
 const PAGE_REFUSED = 4403; // the close code; the reason names the node's setting
+const ABNORMAL = 1006; // the close code if no close frame has arrived
 const DIAL_MS = 10000, WELCOME_MS = 35000; // an authentication may take 30 s
 
 /**
@@ -36,8 +37,9 @@ export class Link {
     /** @type {WebSocket} */ #socket;
     /** Who hears of it; may change. @type {LinkOwner} */ owner;
     /** @type {ReturnType<typeof setInterval>} */ #timer;
-    /** The connection is over, on the node's side, too. @type {Promise<void>} */ ended;
-    /** @type {() => void} */ #end = () => {};
+    /** The connection is over, on the node's side, too. Resolves with whether the node has sent a
+     *  close frame. @type {Promise<boolean>} */ ended;
+    /** @type {(isClean: boolean) => void} */ #end = () => {};
     readAt = 0; // when the current frame was read, by performance.now()
     #url;
     #isOver = false;
@@ -67,7 +69,7 @@ export class Link {
                 + (message ? `: ${message}` : ''));
         };
         this.#socket.onclose = event => {
-            this.#end();
+            this.#end(event.code !== ABNORMAL);
             this.#lose(`${url} closed the connection${event.reason ? `: ${event.reason}` : ''}`,
                 event.code === PAGE_REFUSED ? 'refused' : undefined);
         };
@@ -119,7 +121,7 @@ export class Link {
             if (hasAdvanced()) return this.#cutLater(hasAdvanced);
             /** @type {any} */ (this.#socket).terminate?.();
             streamOf(this.#socket)?.destroy?.();
-            this.#end();
+            this.#end(false);
         }, CLOSE_MS);
         this.ended.then(() => clearTimeout(timer));
     }

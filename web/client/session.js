@@ -48,8 +48,6 @@ const DENIED_PAUSES_MS = [1000, 3000, 9000];
 // through. Credit limits the replies, because a GRANT leaves only after those before it.
 /** @type {Set<unknown>} */
 const LIMITED = new Set(['REQUEST', 'COMMAND', 'SET', 'REMOVE', 'FETCH', 'KEEP', 'EMIT']);
-// These end only the connection of a durable session.
-const DETACHING = new Set(['connection_lost', 'queue_limit_reached']);
 // These do not wait in the backlog. The first three add their jobs to it.
 /** @type {Set<unknown>} */
 const URGENT = new Set(['REQUEST', 'REQUESTS', 'AUTHENTICATE', 'CANCEL', 'RENEW']);
@@ -102,6 +100,7 @@ export class Session {
     /** While it is set, no other quorum search begins.
      *  @type {ReturnType<typeof setTimeout> | undefined} */ #quorumTimer;
     /** After close(), until a node has confirmed it. @type {Promise<void> | undefined} */ #leaving;
+    #isEndConfirmed = false; // a node has reported that the session is closed
     #isDraining = false; // the current node has sent MOVE
     #addresses;
     #denials = 0; // since the session was last open
@@ -182,11 +181,12 @@ export class Session {
     }
 
     /** Ends the session. The promise is resolved when the node has all that was said, or does not
-     *  answer. @param {boolean} [detach] ends only the connection of a durable session
+     *  answer, which is logged. @param {boolean} [detach] ends only the connection of a durable session
      *  @param {import('./acks.js').Acks} [acks] */
     async close(detach = false, acks = undefined) {
         const owner = this.#owner, error = new WeftError('SESSION_CLOSED',
             'this client closed the session', { reason: 'closed_by_client' });
+        const hasSession = this.state !== 'closed' && !!this.id, wasOpen = this.#state === 'open';
         if (this.state !== 'closed') {
             this.#flush();
             acks?.stop(fields => this.here.link?.say({ kind: 'ACK', fields }));
@@ -200,7 +200,11 @@ export class Session {
         }
         if (this.#leaving) await this.#leaving;
         this.#finish(error, true);
-        await Promise.all([this.here.link?.ended, this.#former?.link?.ended]);
+        const [isClean] = await Promise.all([this.here.link?.ended, this.#former?.link?.ended]);
+        // A closing WebSocket drops the node's GOODBYE, but its closing handshake follows ours.
+        if (!hasSession || (this.#leaving ? this.#isEndConfirmed : wasOpen && isClean)) return;
+        console.warn('weft: no node has confirmed the close: '
+            + (wasOpen && !this.#leaving ? `${this.node} has not answered GOODBYE` : this.failure));
     }
 
     /** @param {boolean} detach @param {import('./acks.js').Acks} [acks] */
@@ -223,9 +227,7 @@ export class Session {
             },
         };
         this.#search?.skipBackoff();
-        for (let deadline = Infinity; this.#state !== 'closed';) {
-            if (Date.now() >= deadline)
-                return console.warn(`weft: no node has confirmed the close: ${this.failure}`);
+        for (let deadline = Infinity; this.#state !== 'closed' && Date.now() < deadline;) {
             const { link } = this.here;
             const isUp = () => this.#state === 'open' && this.here.link === link;
             // The node of a resumed session repeats the deliveries whose ACKs it has missed.
@@ -574,6 +576,7 @@ export class Session {
             this.#reportFailure(name, text);
             this.#lost(`${name}: ${text ?? ''}`, false);
         } else {
+            if (this.#leaving) this.failure = `${name}: ${text ?? ''}`;
             this.#finish(new WeftError(name, text, { retry_after_ms: retryAfter }));
         }
     }
@@ -601,9 +604,11 @@ export class Session {
         } else if (reason === 'moved') { // another client goes on with it: open a new one
             this.#token = null;
             this.#lost('the session was resumed elsewhere', false);
-        } else if (this.isDurable && DETACHING.has(reason)) {
+        } else if ((reason === 'connection_lost' && this.#named) // it logs in again by name
+            || (reason === 'queue_limit_reached' && this.isDurable)) {
             this.#lost(text || reason, false);
         } else {
+            this.#isEndConfirmed = true;
             this.#finish(new WeftError('SESSION_CLOSED',
                 text || `the session was closed: ${reason}`, { reason }));
         }

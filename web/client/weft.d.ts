@@ -216,7 +216,7 @@ export interface Client {
     login(principal: string, credentials: string | Uint8Array,
         options?: CallOptions): Promise<void>;
     /** Closes the session. Resolves when the node has received all pending messages, or has stopped
-     *  responding. */
+     *  responding. If no node confirms the close, it logs a warning and still resolves. */
     close(): Promise<void>;
     /** Unregisters all handlers, finishes the requests and logins that it holds, and closes, at the
      *  latest after `timeout` (default: 10 s). Resolves with whether all of them finished. It waits
