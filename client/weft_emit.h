@@ -182,6 +182,14 @@ WEFT_EXPORT enum weft_error weft_set_max_attempts(struct weft_client *client, co
                                                   const char *group, uint32_t max_attempts,
                                                   weft_dead_letter_fn *dead_letter);
 
+/* ---- conflation ---- */
+
+/* Lets a slow callback skip to the latest value that was set in a topic with the policy `always`,
+ * as a watcher does. Messages are never skipped. It applies to the subscription with this selector
+ * outside a group, until weft_unsubscribe_emitted. Returns WEFT_OK, WEFT_INVALID_ARGUMENT (see
+ * weft_last_mistake) or WEFT_OVERLOADED (no memory). */
+WEFT_EXPORT enum weft_error weft_conflate_emitted(struct weft_client *client, const char *selector);
+
 /* ---- named sessions ---- */
 
 /* Names the session. Call it right after weft_new. A principal has at most one session of a name:

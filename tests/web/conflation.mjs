@@ -8,19 +8,25 @@ const plain = (path, n, more) => ({ kind: 'UPDATE', body: text(`${path}${n}`),
     fields: { path, type: 2, term: 1, instance: 1, n, ...more } });
 const marked = (...words) => ({ ...plain(...words), flags: MERGEABLE });
 const removal = path => ({ kind: 'UNSUBSCRIBED', fields: { path, reason: 4 } });
+const emitted = (value, fields) =>
+    ({ kind: 'DELIVER', body: text(value), fields: { path: 'a', type: 2, origin: 9, ...fields } });
+const CONFLATED = { emitted: true, conflate: true };
 const series = (make, count) => Array.from({ length: count }, (_, at) => make('a', at + 1));
 
-async function start(context, { work = () => sleep(250), isLoop = false, ...options } = {}) {
-    const mesh = new FakeMesh(), seen = [], client = await mesh.connect(options);
+async function start(context, { work = () => sleep(250), isLoop = false, wanted = {},
+    ...options } = {}) {
+    const mesh = new FakeMesh(), seen = [];
+    mesh.welcome.takes_emit = true;
+    const client = await mesh.connect(options);
     const take = ({ value, gone, isResync }) => {
         seen.push(gone ?? value + (isResync ? '!' : ''));
         return work();
     };
     const loop = async () => {
-        for await (const update of client.subscribe('**')) await take(update);
+        for await (const update of client.subscribe('**', wanted)) await take(update);
     };
     context.after(() => client.close());
-    const stop = isLoop ? loop() : client.subscribe('**', (_, update) => take(update));
+    const stop = isLoop ? loop() : client.subscribe('**', (_, update) => take(update), wanted);
     await mesh.done('SUBSCRIBE');
     const after = ms => sleep(ms).then(() => seen.splice(0).join(' '));
     await after(1);
@@ -58,6 +64,23 @@ for (const isLoop of [false, true]) {
             { kind: 'UNSUBSCRIBED', fields: { selector: '**', reason: 1 } });
         assert.equal(await after(1000), 'a1 a3');
     });
+
+    test(`with emitted, a slow ${what} skips values only on request`, async context => {
+        for (const [wanted, seen] of [[{ emitted: true }, 'a1 a2 a3'], [CONFLATED, 'a1 a3'],
+            [{ ...CONFLATED, manualAck: true }, 'a1 a3']]) {
+            const { mesh, after } = await start(context, { isLoop, wanted });
+            mesh.say(...series(marked, 3));
+            assert.equal(await after(1000), seen);
+        }
+    });
+
+    test(`with conflate, a slow ${what} gets every message, after older values`, async context => {
+        const { mesh, after } = await start(context, { isLoop, wanted: CONFLATED });
+        mesh.say(...series(marked, 3), emitted('e1', { seq: 1 }), emitted('e2', { seq: 2 }),
+            marked('a', 4), marked('a', 5), emitted('e3', { seq: 3, position: 1, delivery: 1 }),
+            marked('a', 6), marked('a', 7));
+        assert.equal(await after(3000), 'a1 a3 e1 e2 a5 e3 a7');
+    });
 }
 
 test('a merged update keeps the position of the oldest', async context => {
@@ -83,8 +106,8 @@ test('an unfinished callback delays only its topic, and leaves the window open',
 });
 
 test('no callback follows stop() or close()', async context => {
-    for (const isClose of [false, true]) {
-        const { mesh, client, after, stop } = await start(context);
+    for (const [isClose, wanted] of [[false], [true], [false, CONFLATED], [true, CONFLATED]]) {
+        const { mesh, client, after, stop } = await start(context, { wanted });
         mesh.say(...series(marked, 3));
         await (isClose ? client.close() : Promise.all([(await stop)(), mesh.done('UNSUBSCRIBE')]));
         assert.equal(await after(1000), 'a1');

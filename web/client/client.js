@@ -35,7 +35,7 @@ const RETRY_MS = 20, RETRY_MAX_MS = 500;
 const STATES = /** @type {Record<string, string | undefined>} */ (
     { connect: 'open', disconnect: 'disconnected', close: 'closed' });
 const SUBSCRIBE_OPTIONS = ['last', 'late', 'amendments', 'emitted', 'delivery', 'group', 'skipOwn',
-    'replay', 'manualAck', 'maxAttempts', 'deadLetter', ...CALL_OPTIONS];
+    'replay', 'manualAck', 'maxAttempts', 'deadLetter', 'conflate', ...CALL_OPTIONS];
 const REQUEST_OPTIONS = ['wait', 'idempotent', 'isIdempotent', 'to', 'affinity', 'headers',
     'onPart', ...CALL_OPTIONS];
 const HANDLE_OPTIONS = ['direct', 'isDirect', 'shared', 'isShared', 'sticky', 'isSticky',

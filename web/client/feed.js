@@ -113,24 +113,35 @@ export class Feed {
         lane.push({ update, isMergeable, release: this.#wire.reserve() });
     }
 
+    /** Delivers a topic's waiting updates now, because a message that bypasses the feed must not
+     *  overtake them. @param {string} path */
+    flush(path) {
+        const lane = this.#lanes.get(this.#keyOf({ path }));
+        if (lane?.waiting.some(({ update }) => update.path === path)) this.#empty(lane, true);
+    }
+
     /** Empties the feed, because its subscription ends.
-     *  @param {boolean} isOwnWish the program has ended it, so its callback gets no more */
-    end(isOwnWish) {
+     *  @param {boolean} isOwnWish the program has ended it, so its callback gets no more
+     *  @param {boolean} [delivers] what waits */
+    end(isOwnWish, delivers = !isOwnWish || this.#isLoop) {
         clearTimeout(this.#pause);
         this.#pause = undefined;
         this.#paused.clear();
-        for (const lane of this.#lanes.values()) {
-            lane.merge();
-            while (lane.waiting.length > 0) {
-                const { update, release } = lane.shift();
-                if (!isOwnWish || this.#isLoop) this.#wire.tell(this.#then, update.value, update);
-                release();
-            }
-        }
+        for (const lane of this.#lanes.values()) this.#empty(lane, delivers);
         this.#lanes.clear();
     }
 
-    /** @param {Update} update */
+    /** @param {Lane} lane @param {boolean} delivers */
+    #empty(lane, delivers) {
+        lane.merge();
+        while (lane.waiting.length > 0) {
+            const { update, release } = lane.shift();
+            if (delivers) this.#wire.tell(this.#then, update.value, update);
+            release();
+        }
+    }
+
+    /** @param {{ path: string }} update */
     #keyOf({ path }) {
         return this.#hasLanePerTopic ? path : '';
     }

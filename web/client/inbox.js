@@ -19,6 +19,7 @@ import { EMPTY, readGroups } from './codec.js';
 import { INBOX_WINDOW } from './credit.js';
 import { checkNode, readDelivery } from './emitter.js';
 import { mistake } from './errors.js';
+import { Feed } from './feed.js';
 import { hint } from './hints.js';
 import { Overlap } from './overlap.js';
 import { Places } from './places.js';
@@ -43,10 +44,11 @@ const NO_ACKS = { ack() {}, nack() {} }; // for updates that are not in the inbo
  *     a delivery for one consumer. isRepeat: another consumer has left it unfinished
  * @typedef {{ then: import('./weft.js').Watcher, delivery: number, skipOwn: boolean,
  *             replay: number, isReady: boolean, hasGap?: boolean, overtaken?: Set<string>,
- *             manualAck: boolean, maxAttempts: number,
+ *             manualAck: boolean, maxAttempts: number, feed?: Feed,
  *             deadLetter: import('./weft.js').SubscribeOptions['deadLetter'],
  *             waiting: Map<Job, ReturnType<typeof setTimeout> | undefined> }} Consumer
- *     waiting: the jobs that await a retry, with its timer, or else update.ack()
+ *     waiting: the jobs that await a retry, with its timer, or else update.ack().
+ *     feed: with `conflate`, for all updates that are not in the inbox
  * @typedef {{ key: string, selector: string, group: string, tags: (number | bigint)[],
  *             pattern: RegExp | null, consumers: Consumer[], offered: number, held: Job[],
  *             mayExist: boolean, isRenewing?: boolean, retained: Set<string>,
@@ -86,6 +88,23 @@ function consumerOf(then, { delivery, skipOwn, replay = 'always', last, late, am
     };
 }
 
+/** Returns the callback for updates that are not in the inbox, and so are never retried. A consumer
+ *  whose options expect failures survives these too, because the publisher chooses the level.
+ *  @param {Consumer} consumer @returns {import('./weft.js').Watcher} */
+function watcherOf({ then, manualAck, deadLetter }) {
+    if (!manualAck && !deadLetter) return then;
+    return (value, update) => {
+        const log = (/** @type {unknown} */ error) =>
+            console.error(`weft: the callback for "${update.path}" failed:`, error);
+        try {
+            const result = /** @type {any} */ (then(value, update));
+            return typeof result?.then === 'function' ? Promise.resolve(result).catch(log) : result;
+        } catch (error) {
+            return log(error);
+        }
+    };
+}
+
 /** @param {Entry} entry @param {Fields} fields of a retained message */
 function noteRetained({ retained, unseen }, { path, clears }) {
     unseen.delete(path);
@@ -121,6 +140,7 @@ export class Inbox {
         const consumer = consumerOf(then, options), { group = '', timeout, signal } = options;
         if (typeof group !== 'string') throw mistake('group must be a string');
         checkNode(this.#session);
+        if (options.conflate) consumer.feed = new Feed(this.#wire, watcherOf(consumer), isLoop);
         const entry = this.#entry(trimmed(selector), group);
         this.#dropped.delete(entry.key);
         entry.consumers.push(consumer);
@@ -202,6 +222,7 @@ export class Inbox {
     /** @param {Entry} entry @param {Consumer} consumer */
     #detach(entry, consumer) {
         entry.consumers = entry.consumers.filter(other => other !== consumer);
+        consumer.feed?.end(true, false);
         for (const [job, timer] of consumer.waiting) {
             clearTimeout(timer);
             job.isRepeat = true;
@@ -359,13 +380,14 @@ export class Inbox {
     }
 
     /** Delivers a value that was set, or a published message.
-     *  @param {Fields} fields @param {Uint8Array | import('./texts.js').Whole} body */
-    update(fields, body) {
+     *  @param {Fields} fields @param {Uint8Array | import('./texts.js').Whole} body
+     *  @param {boolean} [isMergeable] */
+    update(fields, body, isMergeable) {
         if (this.#entries.size === 0) return;
         if (fields.is_emitted || fields.is_snapshot || fields.amends_term) return;
         const consumers = this.#matching(fields.path).flatMap(entry => entry.consumers);
         if (consumers.length === 0 || !this.#versions.take(fields)) return;
-        for (const consumer of consumers) this.#notify(consumer, updateOf(fields, body));
+        for (const consumer of consumers) this.#notify(consumer, updateOf(fields, body), isMergeable);
     }
 
     /** A topic is gone, so its versions may start again. @param {string} path */
@@ -450,6 +472,7 @@ export class Inbox {
     /** @param {Entry} entry @param {Consumer} consumer @param {Job} job */
     #run(entry, consumer, job) {
         const { delivery } = job, { fields, body } = delivery;
+        if (fields.position) consumer.feed?.flush(fields.path);
         if (!entry.consumers.includes(consumer)) return this.#giveBack(entry, job);
         const update = emittedUpdateOf(fields, body, job.failures > 0 || !!job.isRepeat);
         if (!fields.position) return this.#notify(consumer, update);
@@ -466,13 +489,11 @@ export class Inbox {
         });
     }
 
-    /** Passes on an update that is not in the inbox, and so is never retried. A consumer whose
-     *  options expect failures survives this one too, because the publisher chooses the level.
-     *  @param {Consumer} consumer @param {any} update */
-    #notify({ then, manualAck, deadLetter }, update) {
-        if (!manualAck && !deadLetter) return this.#wire.tell(then, update.value, update);
-        return this.#call(() => then(update.value, update), () => {},
-            error => console.error(`weft: the callback for "${update.path}" failed:`, error));
+    /** Passes on an update that is not in the inbox.
+     *  @param {Consumer} consumer @param {any} update @param {boolean} [isMergeable] */
+    #notify(consumer, update, isMergeable) {
+        if (consumer.feed) consumer.feed.put(update, isMergeable);
+        else this.#wire.tell(watcherOf(consumer), update.value, update);
     }
 
     /** Returns the functions that end an attempt. Only the first outcome counts.

@@ -19,7 +19,7 @@ import { versionOf } from './versions.js';
 
 const GONE = ['', 'requested', 'authorization', 'back_pressure', 'removed'];
 const EMITTED_OPTIONS = /** @type {const} */ (['delivery', 'group', 'skipOwn', 'replay',
-    'manualAck', 'maxAttempts', 'deadLetter']);
+    'manualAck', 'maxAttempts', 'deadLetter', 'conflate']);
 const FIRST = { term: 0, instance: 0, n: 0 };
 const LAST_MAX = 10000, ALL = 2 ** 32 - 1; // as `last` on the wire: all that follow the places
 // Of places: in one SUBSCRIBE, and in those of all selectors, which wait to be sent together.
@@ -372,7 +372,7 @@ export class Subscriptions {
     #update(fields, sent, texts, isMergeable) {
         const body = texts?.take(fields, sent);
         if (!body) return;
-        this.#inbox.update(fields, body);
+        this.#inbox.update(fields, body, isMergeable);
         const { path, type, term, instance, n } = fields, version = { term, instance, n };
         const last = this.#values.get(path), round = this.#round;
         if (last) last.round = round;

@@ -434,6 +434,9 @@ export interface SubscribeOptions extends CallOptions {
     /** Whether current values are delivered first; with 'if_new', only if the session did not have
      *  the subscription. Default: 'always'. */
     replay?: 'always' | 'if_new' | 'never';
+    /** A slow callback or loop skips to the latest value that was set in a topic with the policy
+     *  `always`, as it does without `emitted`. Messages are never skipped. */
+    conflate?: boolean;
     /** Only `update.ack()` acknowledges a message, at any time. A session can hold 896. */
     manualAck?: boolean;
     /** Passes a message of level 1 or 2 to `deadLetter` after this many failed attempts. */

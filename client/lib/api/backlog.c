@@ -312,3 +312,17 @@ bool backlog_flush(struct weft_client *client)
         deliver_oldest(client);
     return !client->is_destroyed;
 }
+
+void backlog_flush_path(struct weft_client *client, const struct subscriber *subscriber,
+                        struct span path)
+{
+    const struct topic_update fields = {.path = path};
+    const struct backlog_call call = {.subscriber = subscriber, .fields = &fields};
+    uint8_t buffer[KEY_BYTES_MAX];
+    uint32_t open = path_map_get(&client->backlog.open, key_of(&call, buffer));
+    if (open == 0 || client->is_closing)
+        return;
+    __attribute__((cleanup(entry_free))) struct backlog_entry *entry =
+        take_entry(&client->backlog, open - 1);
+    call_watcher(client, &entry->call);
+}

@@ -51,6 +51,11 @@ void backlog_trim(struct weft_client *client);
  * destroyed the client. */
 bool backlog_flush(struct weft_client *client);
 
+/* Delivers the subscriber's mergeable update of the path now, if one waits. The watcher may destroy
+ * the client. */
+void backlog_flush_path(struct weft_client *client, const struct subscriber *subscriber,
+                        struct span path);
+
 /* Discards the updates of a subscriber that ends. */
 void backlog_forget(struct backlog *backlog, const struct subscriber *subscriber);
 

@@ -9,13 +9,16 @@
  *      otherwise keep it.
  * (S3) A retained message that was cleared while the client was away is reported as removed. The
  *      node is asked for those that no replay has brought again, one page at a time and with
- *      pauses, so that the program keeps its share of a rate limit. */
+ *      pauses, so that the program keeps its share of a rate limit.
+ * (S4) With conflation, only mergeable values wait in the backlog, so at most one for each path. It
+ *      is delivered before anything else of its path, and before that is acknowledged. */
 #include "client/lib/api/emit_subscriptions.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/lib/api/backlog.h"
 #include "client/lib/api/emit.h"
 #include "client/lib/api/inbox.h"
 #include "client/lib/api/subscriptions.h"
@@ -35,6 +38,12 @@ enum {
     RETAINED_MAX = 100000, /* paths that a subscription remembers */
     COMPARE_MS = 250,
     PAGE_ROWS = 10000,
+};
+
+/* Represents a subscription in the backlog, because its entry moves. */
+struct emit_conflation {
+    struct subscriber subscriber;
+    uint64_t tag;
 };
 
 /* ---- the list ---- */
@@ -130,6 +139,7 @@ void emit_subscriptions_clear(struct emit_subscriptions *all)
 {
     for (uint32_t i = 0; i < all->count; i++) {
         free(all->entries[i].memory);
+        free(all->entries[i].conflation);
         path_map_clear(&all->entries[i].retained);
     }
     free(all->entries);
@@ -464,6 +474,16 @@ static struct emit_subscription *find_active(const struct weft_client *client, c
     return entry == NULL || entry->is_ending ? NULL : entry;
 }
 
+/* Removes the callback, and discards the values that wait for it. */
+static void drop_callback(struct weft_client *client, struct emit_subscription *entry)
+{
+    if (entry->conflation != NULL)
+        backlog_forget(&client->backlog, &entry->conflation->subscriber);
+    free(entry->conflation);
+    entry->conflation = NULL;
+    entry->callback = NULL;
+}
+
 enum weft_error weft_unsubscribe_emitted(struct weft_client *client, const char *selector,
                                          const char *group)
 {
@@ -479,7 +499,7 @@ enum weft_error weft_unsubscribe_emitted(struct weft_client *client, const char 
         return WEFT_LIMIT_REACHED;
     set_state(&client->emit_subscriptions, entry, 0, true);
     entry->has_gap = false;
-    entry->callback = NULL;
+    drop_callback(client, entry);
     path_map_clear(&entry->retained);
     entry->unseen = 0;
     if (client->emit_subscriptions.ended != NULL)
@@ -504,6 +524,31 @@ enum weft_error weft_set_max_attempts(struct weft_client *client, const char *se
     return WEFT_OK;
 }
 
+static void on_conflated_value(struct weft_client *client, const struct weft_topic_value *topic,
+                               void *user)
+{
+    const struct emit_conflation *conflation = user;
+    const struct emit_audience audience = {.is_tagged = true, .tag = conflation->tag};
+    const struct weft_emitted message = {.path = topic->path, .value = topic->value};
+    (void)emit_subscriptions_deliver(client, &audience, &message, 0);
+}
+
+enum weft_error weft_conflate_emitted(struct weft_client *client, const char *selector)
+{
+    struct emit_subscription *entry = find_active(client, selector, NULL);
+    if (entry == NULL || entry->callback == NULL)
+        return last_error_set(client, WEFT_INVALID_ARGUMENT,
+                              "no subscription outside a group has this selector; call "
+                              "weft_subscribe_emitted first");
+    if (entry->conflation == NULL &&
+        (entry->conflation = calloc(1, sizeof *entry->conflation)) == NULL)
+        return WEFT_OVERLOADED;
+    entry->conflation->subscriber.watcher =
+        (struct weft_watcher){.value = on_conflated_value, .user = entry->conflation};
+    entry->conflation->tag = entry->fields.tag;
+    return WEFT_OK;
+}
+
 void emit_subscriptions_abandon(struct weft_client *client, const char *selector, const char *group,
                                 enum weft_error error)
 {
@@ -514,7 +559,7 @@ void emit_subscriptions_abandon(struct weft_client *client, const char *selector
         return;
     }
     set_state(&client->emit_subscriptions, entry, 0, false);
-    entry->callback = NULL;
+    drop_callback(client, entry);
     entry->slot = 0;
 }
 
@@ -616,6 +661,25 @@ bool emit_subscriptions_has_callback(const struct emit_subscriptions *all,
     return entry != NULL && entry->callback != NULL;
 }
 
+bool emit_subscriptions_flush(struct weft_client *client, struct span path)
+{
+    const struct emit_audience audience = {.path = path};
+    const struct emit_subscription *entry;
+    uint32_t step = 0;
+    while (!client->is_destroyed &&
+           (entry = next_entry(&client->emit_subscriptions, &audience, &step)) != NULL)
+        if (entry->conflation != NULL)
+            backlog_flush_path(client, &entry->conflation->subscriber, path);
+    return !client->is_destroyed;
+}
+
+static void deliver_conflated(struct weft_client *client, const struct emit_subscription *entry,
+                              struct backlog_call call)
+{
+    call.subscriber = &entry->conflation->subscriber;
+    backlog_deliver(client, &call);
+}
+
 bool emit_subscriptions_deliver(struct weft_client *client, const struct emit_audience *audience,
                                 const struct weft_emitted *message, uint64_t after_claim)
 {
@@ -632,7 +696,10 @@ bool emit_subscriptions_deliver(struct weft_client *client, const struct emit_au
             note_retained(&all->entries[entry - all->entries],
                           span_of(message->path.data, message->path.bytes), message->is_removed);
         client->emit_subscriptions.called_tag = entry->fields.tag;
-        entry->callback(client, message, entry->user);
+        if (audience->mergeable != NULL && entry->conflation != NULL)
+            deliver_conflated(client, entry, *audience->mergeable);
+        else
+            entry->callback(client, message, entry->user);
     }
     return has_any;
 }

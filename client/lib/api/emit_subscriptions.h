@@ -17,8 +17,9 @@ struct emit_subscription {
     weft_dead_letter_fn *dead_letter;
     uint32_t max_attempts; /* 0: unlimited */
     void *user;
-    uint64_t claim; /* numbers the claims, from 1; 0: its messages are held */
-    uint64_t slot;  /* of the SUBSCRIBE or UNSUBSCRIBE whose reply counts */
+    struct emit_conflation *conflation; /* NULL: its callback gets every value */
+    uint64_t claim;                     /* numbers the claims, from 1; 0: its messages are held */
+    uint64_t slot;                      /* of the SUBSCRIBE or UNSUBSCRIBE whose reply counts */
     bool is_pattern;
     bool is_ending; /* until the node has answered UNSUBSCRIBE */
     bool has_begun; /* a node has accepted it */
@@ -57,6 +58,7 @@ struct emit_audience {
     bool is_tagged; /* only the one with `tag`; else all outside groups that match the path */
     bool is_group;
     uint64_t tag;
+    const struct backlog_call *mergeable; /* for those with conflation; NULL: it is no such value */
 };
 
 void emit_subscriptions_clear(struct emit_subscriptions *all);
@@ -100,6 +102,10 @@ bool emit_subscriptions_has_unclaimed(const struct emit_subscriptions *all,
 /* Returns whether the subscription of a tagged message has a callback. */
 bool emit_subscriptions_has_callback(const struct emit_subscriptions *all,
                                      struct emit_audience audience);
+
+/* Delivers the values of the path that wait for subscriptions with conflation, so that what follows
+ * does not overtake them. Returns false if a callback has destroyed the client. */
+bool emit_subscriptions_flush(struct weft_client *client, struct span path);
 
 /* Calls the callbacks of the audience that were claimed after `after_claim`. message NULL: calls
  * none. Returns whether the audience has any subscription, even an ending one. A callback may have

@@ -19,6 +19,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/lib/api/backlog.h"
 #include "client/lib/api/emit_subscriptions.h"
 #include "client/lib/client.h"
 #include "client/lib/core/calls.h"
@@ -229,8 +230,10 @@ static bool is_duplicate(struct weft_client *client, struct identity identity)
 
 static struct emit_audience audience_of(const struct emit_delivery *fields)
 {
-    return (struct emit_audience){fields->path, fields->is_group || fields->is_replay,
-                                  fields->is_group, fields->tag};
+    return (struct emit_audience){.path = fields->path,
+                                  .is_tagged = fields->is_group || fields->is_replay,
+                                  .is_group = fields->is_group,
+                                  .tag = fields->tag};
 }
 
 /* Returns whether a job has arrived for a subscription that the program has ended. */
@@ -262,6 +265,12 @@ static bool has_former(const struct weft_client *client)
 struct weft_text weft_emitted_principal(const struct weft_client *client)
 {
     return client_text(client->inbox.principal);
+}
+
+/* Delivers the path's conflated values. Returns false if a callback has destroyed the client. */
+static bool flush_values(struct weft_client *client, struct span path)
+{
+    return client->backlog.count == 0 || emit_subscriptions_flush(client, path);
 }
 
 static bool run_callbacks(struct weft_client *client, const struct emit_audience *audience,
@@ -443,7 +452,7 @@ void inbox_on_deliver(struct weft_client *client, const struct message *message)
     const enum slot_route route = client->reading_from;
     struct emit_delivery fields;
     if (schema_decode(&emit_delivery_schema, message->fields, &fields) != ERROR_OK ||
-        match_deferred(client, &fields, message->body, route))
+        !flush_values(client, fields.path) || match_deferred(client, &fields, message->body, route))
         return;
     bool is_current = route == SLOT_CURRENT, is_repeat = is_current && fields.is_redelivery;
     uint32_t known = is_repeat ? path_map_get(&inbox->received, position_key(&fields.position)) : 0;
@@ -576,10 +585,12 @@ struct weft_emitted inbox_repeat(const struct inbox_held *copy, struct span *pri
 /* ---- values and published messages ---- */
 
 bool inbox_on_update(struct weft_client *client, const struct topic_update *fields,
-                     const struct weft_value *value)
+                     const struct weft_topic_value *topic, bool is_mergeable)
 {
-    const struct emit_audience audience = {.path = fields->path};
-    const struct weft_emitted message = {.path = client_text(fields->path), .value = *value};
+    const struct backlog_call call = {NULL, BACKLOG_MERGEABLE, fields, topic};
+    const struct emit_audience audience = {.path = fields->path,
+                                           .mergeable = is_mergeable ? &call : NULL};
+    const struct weft_emitted message = {.path = client_text(fields->path), .value = topic->value};
     /* Snapshots, late messages and amendments are for the session's other subscriptions. */
     bool is_wanted =
         !fields->is_emitted && !fields->is_snapshot && !fields->is_late && fields->amends_term == 0;
@@ -587,7 +598,13 @@ bool inbox_on_update(struct weft_client *client, const struct topic_update *fiel
         is_wanted =
             !is_duplicate(client, (struct identity){fields->instance + fields->term, fields->n,
                                                     path_map_hash(fields->path)});
-    return run_callbacks(client, &audience, is_wanted ? &message : NULL, fields->principal, 0);
+    if (!is_mergeable && !flush_values(client, fields->path))
+        return true;
+    if (!run_callbacks(client, &audience, is_wanted ? &message : NULL, fields->principal, 0))
+        return false;
+    if (client->backlog.count > 0)
+        backlog_trim(client);
+    return true;
 }
 
 bool inbox_on_removal(struct weft_client *client, struct span path)
@@ -595,5 +612,6 @@ bool inbox_on_removal(struct weft_client *client, struct span path)
     const struct emit_audience audience = {.path = path};
     const struct weft_emitted message = {
         .path = client_text(path), .value.type = WEFT_BINARY, .is_removed = true};
-    return run_callbacks(client, &audience, &message, (struct span){0}, 0);
+    return !flush_values(client, path) ||
+           run_callbacks(client, &audience, &message, (struct span){0}, 0);
 }

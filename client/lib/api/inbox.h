@@ -60,7 +60,7 @@ void inbox_on_deliver(struct weft_client *client, const struct message *message)
 /* Deliver an UPDATE, with its whole value, or a topic's removal to the subscriptions to emitted
  * messages. Return whether one of them matches. A callback may have destroyed the client. */
 bool inbox_on_update(struct weft_client *client, const struct topic_update *fields,
-                     const struct weft_value *value);
+                     const struct weft_topic_value *topic, bool is_mergeable);
 bool inbox_on_removal(struct weft_client *client, struct span path);
 
 /* Delivers the held messages that no longer have to wait. A callback may destroy the client. */

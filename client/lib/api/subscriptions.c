@@ -593,7 +593,8 @@ void subscriptions_on_update(struct weft_client *client, const struct topic_upda
         !deltas_apply(client, fields, seq == 0, true, &body))
         return;
     calls_value_decode(&topic.value, fields->type, body);
-    if (client->emit_subscriptions.count > 0 && inbox_on_update(client, fields, &topic.value) &&
+    if (client->emit_subscriptions.count > 0 &&
+        inbox_on_update(client, fields, &topic, is_mergeable) &&
         (client->is_destroyed || !is_subscribed(all, fields->path)))
         return;
     if (all->common.watcher.value == NULL && all->made_with == 0)

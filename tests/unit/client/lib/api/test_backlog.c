@@ -178,3 +178,74 @@ Test(backlog, a_watcher_may_destroy_the_client_while_updates_wait)
     scene_until(scene.client == NULL);
     cr_assert_str_eq(scene.log, "a1;a3;");
 }
+
+/* ---- subscriptions to emitted messages ---- */
+
+static void on_emitted(struct weft_client *client, const struct weft_emitted *message, void *user)
+{
+    const struct weft_topic_value topic = {.value = message->value};
+    if (message->is_removed)
+        scene_log("removed;");
+    on_value(client, &topic, user);
+}
+
+static void subscribe_emitted(bool conflates)
+{
+    const struct weft_watcher none = {0};
+    weft_watch(scene.client, &none);
+    cr_assert_eq(weft_conflate_emitted(scene.client, "+"), WEFT_INVALID_ARGUMENT);
+    cr_assert_eq(weft_subscribe_emitted(scene.client, "+", NULL, on_emitted, NULL, NULL), WEFT_OK);
+    if (conflates)
+        cr_assert_eq(weft_conflate_emitted(scene.client, "+"), WEFT_OK);
+    scene_settle();
+}
+
+static void add_emitted(const char *value, uint64_t position)
+{
+    const struct emit_delivery fields = {.path = span_of(value, 1),
+                                         .type = VALUE_STRING,
+                                         .position = position,
+                                         .delivery = position > 0};
+    message_encode(&emit_delivery_schema, &fields, KIND_DELIVER, 0, 0, strlen(value), &writer);
+    writer_span(&writer, span_text(value));
+}
+
+Test(backlog, an_emitted_subscription_gets_every_value_by_default)
+{
+    subscribe_emitted(false);
+    add_three();
+    expect("a1;a2;a3;");
+}
+
+Test(backlog, a_conflated_emitted_subscription_skips_only_values_and_keeps_their_order)
+{
+    const struct unsubscribed end = {.path = span_text("a"), .reason = UNSUBSCRIBED_REMOVED};
+    subscribe_emitted(true);
+    add_three();
+    add_emitted("a-level-0", 0);
+    add_three();
+    add_emitted("a-level-1", 1);
+    add_three();
+    add(0, "a4");
+    add_three();
+    message_encode(&unsubscribed_schema, &end, KIND_UNSUBSCRIBED, 0, 0, 0, &writer);
+    add_three();
+    expect("a1;a3;a-level-0;a3;a-level-1;a3;a4;a3;removed;a3;");
+}
+
+static void unsubscribe_emitted(void)
+{
+    cr_assert_eq(weft_unsubscribe_emitted(scene.client, "+", NULL), WEFT_OK);
+}
+
+Test(backlog, no_conflated_value_follows_the_end_of_an_emitted_subscription)
+{
+    subscribe_emitted(true);
+    at_second_call = unsubscribe_emitted;
+    add_three();
+    add(MARKED, "b1");
+    add_emitted("a-level-1", 1);
+    expect("a1;a3;");
+    scene_until(!scene.client->backlog.has_timer);
+    cr_assert_str_empty(scene.log);
+}
