@@ -142,3 +142,11 @@ test('a cancelled request leaves the window once, even if its handler goes on', 
     await sleep(2000);
     assert.deepEqual(await credits(), []);
 });
+
+test('updates that wait when a loop is left return their share of the window', async context => {
+    const { mesh, stop } = await start(context,
+        { isLoop: true, window: 4, work: () => sleep(100).then(() => assert.fail('leave')) });
+    mesh.say(...[...'abcd'].map(path => marked(path, 1)));
+    await Promise.all([assert.rejects(stop, /leave/), mesh.done('UNSUBSCRIBE')]);
+    assert.equal((await mesh.all('GRANT')).at(-1).fields.messages_limit, 4);
+});

@@ -136,5 +136,6 @@ async function* generate(client, begin, isEnd, { signal, emitted }, left) {
         for (const off of listening) off();
         for (const { taken } of waiting) taken(NOT_TAKEN);
         await stop?.().catch(() => {}); // the session is over, and so is this
+        for (const { taken } of waiting) taken(NOT_TAKEN); // stop() has emptied the feed
     }
 }
