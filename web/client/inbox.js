@@ -387,7 +387,8 @@ export class Inbox {
         if (fields.is_emitted || fields.is_snapshot || fields.amends_term) return;
         const consumers = this.#matching(fields.path).flatMap(entry => entry.consumers);
         if (consumers.length === 0 || !this.#versions.take(fields)) return;
-        for (const consumer of consumers) this.#notify(consumer, updateOf(fields, body), isMergeable);
+        for (const consumer of consumers)
+            this.#notify(consumer, updateOf(fields, body), isMergeable);
     }
 
     /** A topic is gone, so its versions may start again. @param {string} path */

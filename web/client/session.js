@@ -181,7 +181,8 @@ export class Session {
     }
 
     /** Ends the session. The promise is resolved when the node has all that was said, or does not
-     *  answer, which is logged. @param {boolean} [detach] ends only the connection of a durable session
+     *  answer, which is logged.
+     *  @param {boolean} [detach] ends only the connection of a durable session
      *  @param {import('./acks.js').Acks} [acks] */
     async close(detach = false, acks = undefined) {
         const owner = this.#owner, error = new WeftError('SESSION_CLOSED',
