@@ -14,7 +14,7 @@ SKIPPED = 77
 TYPED = [["python/weft"], ["examples/shop"], ["examples/http/price.py", "docs/pictures/peers.py"],
          ["examples/chat/backend.py"], ["tests/lint/structure.py"],
          ["examples/accounts", "--ignore-missing-imports"],  # Debian 12's argon2 has no types
-         ["examples/archive"],
+         ["examples/archive"], ["docs/pictures/timeline.py"],
          ["packaging/references.py"], ["tests/suites/shard.py"],
          ["tests/sim/reports.py", "tests/sim/verdicts.py"],
          [f"bench/peers/{name}.py" for name in ("deliveries", "capacity", "scaling")]]
