@@ -15,6 +15,7 @@ enum {
     BENCH_PROCS_MAX = 64,
     BENCH_OUTCOMES = 64,
     BENCH_NAME_BYTES = 130,
+    BENCH_ADDRESS_BYTES = 270, /* host:port */
     BENCH_PROPERTIES = 32,
     BENCH_SPAWN_MAX = 32,
     BENCH_RUNS_MAX = 25,
@@ -73,6 +74,7 @@ struct bench_settings {
     const char *subcommand;               /* the workload's name */
     const char *servers[BENCH_NODES_MAX]; /* one a node: host:port, or ws[s]://host:port */
     uint32_t servers_count;
+    bool is_target_inherited; /* they come from WEFT_SERVER */
     enum bench_transport transport;
     const char *key_file, *server_keys; /* NULL: nothing is encrypted */
     const char *user, *password;        /* NULL: none; a token is a password without a user */
@@ -97,8 +99,10 @@ struct bench_settings {
     uint32_t runs;       /* how many times the command runs */
     enum bench_selection by; /* of cmd and broadcast */
     bool checks;
-    bool reconnects; /* sessions reconnect after a lost connection */
-    bool fails_over; /* and they are given all servers, and must keep their IDs */
+    bool reconnects;     /* sessions reconnect after a lost connection */
+    bool fails_over;     /* and they are given all servers, and must keep their IDs */
+    bool follows;        /* req: callers and handlers follow the members of the cluster */
+    bool shows_timeline; /* also if standard error is no terminal */
     struct weft_property properties[BENCH_PROPERTIES]; /* properties that each session offers */
     uint32_t properties_count;
     enum bench_route route;
@@ -106,7 +110,7 @@ struct bench_settings {
     enum bench_mode mode;
     uint32_t timeout_ms;
     double failed_percent_max; /* req: the run fails if a larger share of its requests does */
-    const char *json_file;
+    const char *json_file, *svg_file;
     const char *compare_file; /* an earlier result */
     /* of the workloads that make calls: */
     bool has_one_handler;      /* in the whole cluster, on the first node */
@@ -124,7 +128,6 @@ struct bench_settings {
     /* of scale and capacity: */
     uint32_t sizes[BENCH_SPAWN_MAX], sizes_count; /* of the clusters, ascending */
     uint32_t runs_per_size;
-    const char *svg_file;
     uint64_t p99_ns;
     /* of emit, mqtt and nats: */
     enum bench_protocol protocol;

@@ -142,6 +142,8 @@ static void on_lost(struct weft_client *client, struct weft_text errmsg, void *u
         count_refusal(report, weft_last_refusal(client));
     else if (!session->is_open)
         report->unanswered++;
+    if (!session->was_open && weft_last_refusal(client) == WEFT_OK)
+        login_warn_unreachable(client);
     mark_closed(session);
 }
 

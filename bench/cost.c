@@ -40,10 +40,12 @@ static void print_nodes(const struct meter *meter, uint64_t count, const char *w
         printf("nodes      %.2f us of CPU a %s:", all_us, what);
         for (uint32_t i = 0; i < meter->settings->servers_count; i++) {
             printf("%s %s ", i == 0 ? "" : ",", meter->names[i]);
-            if (meter->nodes[i].has_ended)
-                printf("ended");
+            const struct meter_node *node = &meter->nodes[i];
+            if (node->has_cpu)
+                printf("%.2f%s", meter_us_each(node->cpu_ns, count),
+                       node->has_ended ? " (ended)" : "");
             else
-                printf("%.2f", meter_us_each(meter->nodes[i].cpu_ns, count));
+                printf("%s", node->has_ended ? "ended" : "unknown");
         }
         puts("");
     }
@@ -95,8 +97,10 @@ static void add_nodes(cJSON *to, const struct meter *meter, uint64_t count, cons
         cJSON_AddStringToObject(object, "name", meter->names[i]);
         if (node->has_ended)
             cJSON_AddTrueToObject(object, "ended");
-        else if (node->pid > 0 || node->has_cpu)
+        if (node->has_cpu || (node->pid > 0 && !node->has_ended))
             cJSON_AddNumberToObject(object, key, meter_us_each(node->cpu_ns, count));
+        if (node->served_s > 0)
+            cJSON_AddNumberToObject(object, "served_s", (double)node->served_s);
         if (node->busiest_thread_ns > 0)
             cJSON_AddNumberToObject(object, thread_key,
                                     meter_us_each(node->busiest_thread_ns, count));
@@ -109,7 +113,7 @@ static void add_nodes(cJSON *to, const struct meter *meter, uint64_t count, cons
 /* Returns what the nodes sent each other per operation, without the meter's own queries. */
 static double sent_each(const struct meter *meter, uint64_t sent, uint64_t count)
 {
-    uint64_t own = UINT64_C(2) * (meter->settings->servers_count - 1) * meter->intervals;
+    uint64_t own = UINT64_C(2) * (meter->settings->servers_count - 1) * meter->queries;
     return sent > own ? (double)(sent - own) / (double)count : 0;
 }
 

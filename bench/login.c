@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "client/lib/cluster.h"
 #include "client/lib/net/tls.h"
 #include "common/text_file.h"
 
@@ -84,7 +85,8 @@ struct weft_client *login_new_client_at(const struct bench_settings *settings,
     FILE *out = open_memstream(&list, &bytes);
     if (out == NULL)
         return NULL;
-    for (uint32_t i = 0; i < (settings->fails_over ? settings->servers_count : 1); i++)
+    for (uint32_t i = 0;
+         i < (settings->fails_over || settings->follows ? settings->servers_count : 1); i++)
         fprintf(out, "%s%s", i == 0 ? "" : ",",
                 settings->servers[(server + i) % settings->servers_count]);
     bool is_listed = fclose(out) == 0;
@@ -92,5 +94,16 @@ struct weft_client *login_new_client_at(const struct bench_settings *settings,
     all.no_reconnect = !settings->reconnects;
     struct weft_client *client = is_listed ? login_new_client(settings, &all) : NULL;
     free(list);
+    if (client != NULL && settings->follows) /* also if the cluster begins with one node */
+        cluster_accept_any_node(client);
     return client;
+}
+
+void login_warn_unreachable(const struct weft_client *client)
+{
+    static bool is_printed;
+    if (is_printed || weft_is_closed(client) || weft_last_failure(client)[0] == '\0')
+        return;
+    is_printed = true;
+    fprintf(stderr, "weftbench: %s; still trying\n", weft_last_failure(client));
 }

@@ -13,9 +13,13 @@ bool login_load(struct bench_settings *settings, const char *password_file);
 struct weft_client *login_new_client(const struct bench_settings *settings,
                                      const struct weft_options *options);
 
-/* Like login_new_client, for a caller or handler that begins at that server. With --failover it is
- * given the other servers too. Ignores `servers` and `no_reconnect` of the options. */
+/* Like login_new_client, for a caller or handler that begins at that server. With --failover or
+ * --follow it is given the other servers too. Ignores `servers` and `no_reconnect` of the
+ * options. */
 struct weft_client *login_new_client_at(const struct bench_settings *settings,
                                         const struct weft_options *options, uint32_t server);
+
+/* Prints why a client has no session yet, if that is known. It does so once in a process. */
+void login_warn_unreachable(const struct weft_client *client);
 
 #endif

@@ -1,6 +1,5 @@
 #include "bench/measurement.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -25,26 +24,41 @@ static bool have_reached(const struct measurement *measurement, enum worker_stag
     return true;
 }
 
-static bool pump(struct measurement *measurement, int timeout_ms)
+static void sample_timeline(struct measurement *measurement, bool is_last)
 {
+    const struct worker_report *reports[BENCH_PROCS_MAX];
+    for (uint32_t i = 0; i < measurement->settings->procs; i++)
+        reports[i] = report_of(measurement, i);
+    timeline_sample(&measurement->timeline, reports, machine_now_ns(), is_last);
+}
+
+static void continue_timeline(struct measurement *measurement)
+{
+    struct timeline *timeline = &measurement->timeline;
+    uint64_t now_ns = machine_now_ns();
+    if (timeline->settings == NULL || measurement->measure_ns == 0 ||
+        now_ns < measurement->measure_ns)
+        return;
+    if (timeline->begin_ns == 0)
+        timeline_begin(timeline, measurement->measure_ns);
+    members_poll(&measurement->members, now_ns);
+    if (now_ns >= timeline_due_ns(timeline))
+        sample_timeline(measurement, false);
+}
+
+bool measurement_pump(struct measurement *measurement, int timeout_ms)
+{
+    bool is_whole = procs_pump(measurement->procs, timeout_ms);
     meter_keepalive(&measurement->meter);
-    return procs_pump(measurement->procs, timeout_ms) && !stop_is_requested();
+    continue_timeline(measurement);
+    return is_whole && !stop_is_requested();
 }
 
 static bool pump_until(struct measurement *measurement, enum worker_stage stage)
 {
-    bool is_on_terminal = isatty(STDERR_FILENO) != 0;
-    while (!have_reached(measurement, stage)) {
-        if (!pump(measurement, MEASUREMENT_POLL_MS))
+    while (!have_reached(measurement, stage))
+        if (!measurement_pump(measurement, MEASUREMENT_POLL_MS))
             return false;
-        uint64_t sent = 0;
-        for (uint32_t i = 0; i < measurement->settings->procs; i++)
-            sent += report_of(measurement, i)->tally.sent;
-        if (is_on_terminal && stage == WORKER_DONE)
-            fprintf(stderr, "\r%" PRIu64 " %s sent   ", sent, measurement->unit);
-    }
-    if (is_on_terminal)
-        fprintf(stderr, "\r%40s\r", "");
     return true;
 }
 
@@ -68,7 +82,8 @@ static bool warm_up(struct measurement *measurement)
         return false;
     for (uint64_t now_ns; (now_ns = machine_now_ns()) < measurement->measure_ns;) {
         uint64_t left_ms = (measurement->measure_ns - now_ns) / 1000000 + 1;
-        if (!pump(measurement, left_ms < MEASUREMENT_POLL_MS ? (int)left_ms : MEASUREMENT_POLL_MS))
+        if (!measurement_pump(measurement,
+                              left_ms < MEASUREMENT_POLL_MS ? (int)left_ms : MEASUREMENT_POLL_MS))
             return false;
     }
     if (settings->warmup_ns > 0)
@@ -85,6 +100,30 @@ static void collect_names(struct measurement *measurement)
                        BENCH_NAME_BYTES);
 }
 
+static void on_member_event(void *user, const char *event, const char *name)
+{
+    timeline_add_event(user, machine_now_ns(), event, name);
+}
+
+/* Watching the members costs the nodes CPU time, which would distort the cost of a light load, so
+ * it is done only for somebody who looks at the result. */
+static void prepare_timeline(struct measurement *measurement)
+{
+    const struct bench_settings *settings = measurement->settings;
+    struct timeline *timeline = &measurement->timeline;
+    timeline->settings = settings;
+    timeline->members = &measurement->members;
+    timeline->out = settings->shows_timeline || isatty(STDERR_FILENO) != 0 ? stderr : NULL;
+    if (measurement->meter.client == NULL ||
+        (timeline->out == NULL && settings->svg_file == NULL && !settings->follows))
+        return;
+    enum weft_error error =
+        members_begin(&measurement->members, measurement->meter.client, on_member_event, timeline);
+    if (error != WEFT_OK)
+        fprintf(stderr, "weftbench: the timeline lacks the members, which need view_mesh: %s\n",
+                weft_error_name(error));
+}
+
 bool measurement_begin(struct measurement *measurement, const struct spawn *spawn)
 {
     const struct bench_settings *settings = measurement->settings;
@@ -93,18 +132,31 @@ bool measurement_begin(struct measurement *measurement, const struct spawn *spaw
     collect_names(measurement);
     meter_begin(&measurement->meter, settings, spawn, measurement->nodes);
     meter_connect(&measurement->meter);
+    if (settings->mode == MODE_SINGLE)
+        prepare_timeline(measurement);
     return true;
 }
 
 bool measurement_run(struct measurement *measurement, const struct spawn *spawn)
 {
-    return measurement_begin(measurement, spawn) && warm_up(measurement) &&
-           pump_until(measurement, WORKER_DONE);
+    bool has_run = measurement_begin(measurement, spawn) && warm_up(measurement) &&
+                   pump_until(measurement, WORKER_DONE);
+    measurement_end_timeline(measurement);
+    return has_run;
+}
+
+void measurement_end_timeline(struct measurement *measurement)
+{
+    if (measurement->timeline.begin_ns != 0)
+        sample_timeline(measurement, true);
 }
 
 void measurement_end(struct measurement *measurement, bool has_run)
 {
-    if (has_run)
+    if (has_run) {
         measurement_read_meter(measurement);
+        measurement->meter.queries += measurement->members.counter_queries;
+        members_end(&measurement->members);
+    }
     meter_end(&measurement->meter);
 }

@@ -25,7 +25,9 @@ struct thread_use {
 struct meter_reading {
     uint64_t at_ns;
     struct machine_ticks ticks;
+    bool has_members; /* the query was answered, so a node that is not listed is no member */
     struct {
+        uint64_t instance; /* 0: not listed */
         uint64_t cpu_ns, reported_cpu_ms;
         struct thread_use threads[THREADS_MAX]; /* without further ones */
         bool has_flows;
@@ -217,7 +219,11 @@ static void read_flows(struct meter *meter, struct meter_reading *reading)
     while (weft_next_node(&nodes, &answer)) {
         uint32_t server = server_of(meter, answer.node);
         struct weft_counter_row row;
-        if (server == meter->settings->servers_count || answer.error != WEFT_OK)
+        reading->has_members = true;
+        if (server == meter->settings->servers_count)
+            continue;
+        reading->nodes[server].instance = answer.instance;
+        if (answer.error != WEFT_OK)
             continue;
         reading->nodes[server].has_flows = true;
         while (weft_next_counter(&answer.rows, &row)) {
@@ -310,7 +316,7 @@ static void add_differences(struct meter *meter, const struct meter_reading *now
 {
     const struct meter_reading *before = meter->before;
     uint64_t busiest_ns = 0;
-    meter->intervals++;
+    meter->queries++;
     meter->took_ns += now->at_ns - before->at_ns;
     meter->ticks.idle += used_ns(before->ticks.idle, now->ticks.idle);
     meter->ticks.all += used_ns(before->ticks.all, now->ticks.all);
@@ -320,6 +326,9 @@ static void add_differences(struct meter *meter, const struct meter_reading *now
         node->busiest_thread_ns +=
             busiest_thread_ns(before->nodes[i].threads, now->nodes[i].threads);
         node->has_ended |= now->nodes[i].cpu_ns < before->nodes[i].cpu_ns;
+        uint64_t was = before->nodes[i].instance, is = now->nodes[i].instance;
+        node->has_ended |= node->pid == 0 && was != 0 && is == 0 && now->has_members;
+        node->has_restarted |= was != 0 && is != 0 && is != was;
         node->has_flows = now->nodes[i].has_flows && before->nodes[i].has_flows;
         bool is_reported = node->pid == 0 && node->has_flows &&
                            now->at_ns - before->at_ns >= REPORTED_CPU_INTERVAL_MIN_NS;

@@ -28,7 +28,9 @@ struct meter_node {
     uint64_t cpu_ns;            /* between the two readings */
     uint64_t busiest_thread_ns; /* of it, by the thread that used most; 0: not known */
     bool has_cpu;               /* cpu_ns is known */
-    bool has_ended;             /* ended between them: its CPU time is unknown, and 0 here */
+    bool has_ended;             /* ended between them, so only --follow knows its CPU time */
+    bool has_restarted;         /* between them */
+    uint64_t served_s;          /* with --follow, for how long it was seen to run */
     bool has_flows;             /* its counters were read both times */
     struct meter_flow flows[METER_CHANNELS];
 };
@@ -45,7 +47,7 @@ struct meter {
     uint64_t busiest_cpu_ns;                  /* of the process that used most */
     uint64_t took_ns;                         /* between the two readings */
     struct machine_ticks ticks;
-    uint32_t intervals; /* pairs of readings */
+    uint32_t queries; /* for counters, whose messages the readings have counted */
     struct meter_reading *before;
 };
 

@@ -39,7 +39,8 @@ static void on_request(struct weft_client *client, const struct weft_incoming *i
 {
     struct responder *responder = user;
     /* Several handlers share a caller's requests, and broadcasts may overtake each other. */
-    bool is_ordered = responder->responders->settings->handlers == 1 && !incoming->is_direct;
+    const struct bench_settings *settings = responder->responders->settings;
+    bool is_ordered = settings->handlers == 1 && !settings->follows && !incoming->is_direct;
     if (responder->callers != NULL)
         responders_verify(responder, &incoming->value, is_ordered);
     weft_respond(client, incoming->responder, &incoming->value);
@@ -64,7 +65,7 @@ static enum weft_error send_echo(struct call *call, const struct weft_value *pay
 static enum weft_error serve_echo(struct responder *responder)
 {
     char path[REQUESTERS_PATH_BYTES];
-    requesters_path(responder->responders->settings, responder->server, path);
+    requesters_path(responder->responders->settings, responder->path, path);
     return weft_handle(responder->client, path, on_request, responders_on_registered, responder);
 }
 

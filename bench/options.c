@@ -15,6 +15,7 @@
 #include "bench/pool_settings.h"
 #include "bench/scale.h"
 #include "bench/settings.h"
+#include "bench/target.h"
 #include "bench/workload.h"
 
 enum option_key {
@@ -41,6 +42,8 @@ enum option_key {
     KEY_SERVER_KEY,
     KEY_RECONNECT,
     KEY_FAILOVER,
+    KEY_FOLLOW,
+    KEY_TIMELINE,
     KEY_RUNS,
     KEY_COMPARE,
     KEY_PUBLISHERS,
@@ -107,6 +110,8 @@ static const struct {
     {KEY_TIMEOUT, "--timeout", CALLS ", pubsub, emit, mqtt, nats and fleet"},
     {KEY_MAX_FAILED, "--max-failed", CALLS},
     {KEY_FAILOVER, "--failover", CALLS},
+    {KEY_FOLLOW, "--follow", "req"},
+    {KEY_TIMELINE, "--timeline", CALLS ", pubsub, emit, mqtt and nats"},
     {KEY_PUBLISHERS, "--publishers", "pubsub, emit, mqtt and nats"},
     {KEY_TOPICS, "--topics", "pubsub and mqtt"},
     {KEY_PAYLOAD, "--payload", "req, emit, mqtt and nats"},
@@ -132,7 +137,7 @@ static const struct {
     {KEY_ECHO, "--echo", "nats"},
     {KEY_NODES, "--nodes", "scale"},
     {KEY_RUNS_PER_SIZE, "--runs", "scale"},
-    {KEY_SVG, "--svg", "scale"},
+    {KEY_SVG, "--svg", CALLS ", pubsub, emit, mqtt, nats and scale"},
     {KEY_P99, "--p99", "capacity"},
 };
 
@@ -140,8 +145,8 @@ enum { PARTICULAR = sizeof particular / sizeof particular[0] };
 
 static const struct argp_option options[] = {
     {"servers", KEY_SERVERS, "HOST:PORT,..", 0,
-     "node addresses, one per node (default host 127.0.0.1; default :7310, mqtt :1883, nats "
-     ":4222); also ws:// and wss://",
+     "node addresses, one per node (default host 127.0.0.1; default WEFT_SERVER with weftctl's "
+     "keys and login, else :7310, mqtt :1883, nats :4222); also ws:// and wss://",
      0},
     {"transport", KEY_TRANSPORT, "TRANSPORT", 0,
      "transport of all sessions: zmq (default), or websocket, for which --servers lists web ports "
@@ -229,6 +234,19 @@ static const struct argp_option options[] = {
      "give every caller and handler all of --servers, and fail the run if a session ID changes; "
      "implies --reconnect and a default --max-failed of 0",
      0},
+    {"follow", KEY_FOLLOW, NULL, 0,
+     "req: use all members of the cluster, let the callers move, and start handlers on each node "
+     "that joins; implies --reconnect",
+     0},
+    {"timeline", KEY_TIMELINE, NULL, 0,
+     "print a line each second on standard error, with joins, departures and moves (default on a "
+     "terminal)",
+     0},
+    /* ambiguous since --timeline: */
+    {"ti", KEY_TIMEOUT, "TIME", OPTION_HIDDEN, NULL, 0},
+    {"tim", 0, NULL, OPTION_ALIAS | OPTION_HIDDEN, NULL, 0},
+    {"time", 0, NULL, OPTION_ALIAS | OPTION_HIDDEN, NULL, 0},
+    {"svg", KEY_SVG, "FILE", 0, "also draw the timeline; scale: the capacity by size", 0},
     {"timeout", KEY_TIMEOUT, "TIME", 0, "timeout of a request or update (default 10s)", 0},
     {"max-failed", KEY_MAX_FAILED, "PERCENT", 0,
      "fail the run if more than this share of calls fails (default 0; a single run of req: 100)",
@@ -286,7 +304,6 @@ static const struct argp_option options[] = {
     {"runs", KEY_RUNS_PER_SIZE, "N", 0,
      "scale: measure each size N times, and report the run with the median CPU time (default 1)",
      0},
-    {"svg", KEY_SVG, "FILE", 0, "scale: also draw a chart", 0},
     {"p99", KEY_P99, "TIME", 0,
      "capacity: the latency limit, such as 5ms or 0.5ms; the search begins at --rate", 0},
     {0},
@@ -373,6 +390,12 @@ static error_t parse_calls_and_modes(int key, const char *text, struct argp_stat
         return 0;
     case KEY_FILE:
         settings->payload_file = text;
+        return 0;
+    case KEY_FOLLOW:
+        settings->follows = settings->reconnects = true;
+        return 0;
+    case KEY_TIMELINE:
+        settings->shows_timeline = true;
         return 0;
     case KEY_ECHO:
         settings->echoes = true;
@@ -625,44 +648,6 @@ static error_t parse_option(int key, char *text, struct argp_state *state)
     }
 }
 
-static bool has_port(const char *address)
-{
-    const char *port = strrchr(address, ':') + 1; /* split_servers has put one there */
-    char *end = NULL;
-    unsigned long number = strtoul(port, &end, 10);
-    return end != port && *end == '\0' && *port != '-' && number > 0 && number <= UINT16_MAX;
-}
-
-/* "a:1,tcp://b,:2" -> full addresses. Those with ws:// or wss:// are complete. */
-static bool split_servers(struct bench_settings *settings, char *list)
-{
-    const char *const ports[] = {":7310", settings->uses_tls ? ":8883" : ":1883", ":4222"};
-    if (strcasestr(list, "ws://") != NULL || strcasestr(list, "wss://") != NULL)
-        settings->transport = TRANSPORT_WEBSOCKET;
-    bool is_web = settings->transport == TRANSPORT_WEBSOCKET;
-    char *rest = NULL;
-    for (char *word = strtok_r(list, ",", &rest); word != NULL; word = strtok_r(NULL, ",", &rest)) {
-        if (strncasecmp(word, "tcp://", 6) == 0 && word[6] != '\0')
-            word += 6;
-        bool is_complete = strstr(word, "://") != NULL;
-        if (is_complete && !is_web)
-            return false;
-        const char *scheme = is_web && !is_complete ? "ws://" : "";
-        const char *host = word[0] == ':' ? "127.0.0.1" : "";
-        const char *port = strchr(word, ':') != NULL ? ""
-                           : is_web                  ? ":8310"
-                                                     : ports[settings->protocol];
-        char *address = NULL;
-        if (settings->servers_count == BENCH_NODES_MAX ||
-            asprintf(&address, "%s%s%s%s", scheme, host, word, port) < 0)
-            return false;
-        settings->servers[settings->servers_count++] = address;
-        if (!is_complete && !has_port(address))
-            return false;
-    }
-    return settings->servers_count > 0;
-}
-
 static bool is_given(const struct arguments *arguments, int key)
 {
     for (uint32_t i = 0; i < PARTICULAR; i++)
@@ -709,9 +694,10 @@ static const char *validate_mode(const struct arguments *arguments)
     const struct bench_settings *settings = arguments->settings;
     if (settings->compare_file != NULL || is_given(arguments, KEY_HOLD))
         return "--compare and --hold apply to a single run, not to scale or capacity";
-    if (settings->svg_file != NULL &&
-        strcmp(settings->svg_file, settings->json_file == NULL ? "-" : settings->json_file) == 0)
-        return "--svg needs a file of its own";
+    if (settings->follows || settings->shows_timeline)
+        return "--follow and --timeline apply to a single run, not to scale or capacity";
+    if (settings->svg_file != NULL && settings->mode == MODE_CAPACITY)
+        return "--svg applies to a single run or to scale, not to capacity";
     if (settings->mode == MODE_SCALE)
         return arguments->servers != NULL || settings->spawn > 0 || settings->path != NULL ||
                        bench_is(settings, "nats")
@@ -767,6 +753,15 @@ static const char *validate_options(const struct arguments *arguments)
         (is_given(arguments, KEY_ROUTE) || is_given(arguments, KEY_HANDLERS)))
         return "--path and --one-handler decide where the handlers are: omit --route and "
                "--handlers";
+    if (settings->svg_file != NULL &&
+        strcmp(settings->svg_file, settings->json_file == NULL ? "-" : settings->json_file) == 0)
+        return "--svg needs a file of its own";
+    if (settings->follows && (is_given(arguments, KEY_ROUTE) || is_given(arguments, KEY_SHAPE) ||
+                              settings->has_one_handler || settings->pool.workers > 0))
+        return "--follow puts handlers of one path on every node: omit --route, --shape, "
+               "--one-handler and --pool";
+    if (settings->follows && settings->transport != TRANSPORT_ZMQ)
+        return "--follow needs --transport zmq, because WebSocket clients learn no addresses";
     return settings->mode == MODE_SINGLE ? NULL : validate_mode(arguments);
 }
 
@@ -792,16 +787,10 @@ static bool can_write(const char *name)
 
 static void finish_options(struct arguments *arguments)
 {
-    static char one_server[] = "127.0.0.1"; /* the port is the transport's */
     struct bench_settings *settings = arguments->settings;
-    char *servers = arguments->servers == NULL ? one_server : arguments->servers;
-    const char *problem = NULL;
     apply_defaults(arguments);
-    if (settings->spawn == 0 && !split_servers(settings, servers))
-        problem =
-            "--servers takes 1 to 64 addresses such as 127.0.0.1:7310,:7320 with ports from 1 "
-            "to 65535";
-    else
+    const char *problem = target_choose(settings, arguments->servers, &arguments->password_file);
+    if (problem == NULL)
         problem = validate_options(arguments);
     if (problem == NULL && settings->mode == MODE_SINGLE) /* the others do so for each run */
         problem = settings_complete(settings);
@@ -811,6 +800,8 @@ static void finish_options(struct arguments *arguments)
         !can_compare(settings) || !payload_file_load(settings) || !can_write(settings->json_file) ||
         !can_write(settings->svg_file))
         exit(BENCH_USAGE);
+    if (arguments->servers == NULL && settings->spawn == 0 && settings->mode != MODE_SCALE)
+        target_print(settings);
 }
 
 void options_parse(int count, char **words, struct bench_settings *settings)

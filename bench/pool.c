@@ -50,8 +50,7 @@ static bool measure(struct pool *pool, const struct spawn *spawn)
     struct procs *procs = procs_begin(PROCESSES, sizeof(struct worker_report), run_side, pool);
     if (procs == NULL)
         return false;
-    pool->measurement =
-        (struct measurement){.settings = pool->settings, .procs = procs, .unit = "requests"};
+    pool->measurement = (struct measurement){.settings = pool->settings, .procs = procs};
     bool has_run = measurement_run(&pool->measurement, spawn);
     measurement_end(&pool->measurement, has_run);
     procs_end_first(procs, 1); /* the workers must answer until the callers have ended */
@@ -62,6 +61,7 @@ static bool measure(struct pool *pool, const struct spawn *spawn)
     tally_add(&pool->report.tally, &workers->tally);
     pool->report.seconds = (double)(callers->stopped_ns - pool->measurement.measure_ns) / 1e9;
     pool->report.meter = pool->measurement.meter;
+    pool->report.timeline = &pool->measurement.timeline;
     memcpy(pool->report.nodes, pool->report.meter.names, sizeof pool->report.nodes);
     procs_destroy(&procs);
     return has_run;

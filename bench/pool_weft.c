@@ -29,6 +29,14 @@ static void on_opened(struct weft_client *client, const struct weft_opened *open
     link->is_ready |= !link->is_worker;
 }
 
+static void on_lost(struct weft_client *client, struct weft_text errmsg, void *user)
+{
+    const struct pool_link *link = user;
+    (void)errmsg;
+    if (!link->is_ready)
+        login_warn_unreachable(client);
+}
+
 static void on_closed(struct weft_client *client, const struct weft_closed *closed, void *user)
 {
     (void)client;
@@ -85,6 +93,7 @@ static void open_link(struct pool_link *link)
     const struct weft_options options = {.context = side->worker.context,
                                          .request_timeout_ms = settings->timeout_ms,
                                          .opened = on_opened,
+                                         .lost = on_lost,
                                          .closed = on_closed,
                                          .user = link};
     link->client = login_new_client_at(settings, &options, link->server);

@@ -202,6 +202,7 @@ static bool write_json(struct pubsub *pubsub)
                                     pubsub->closed[i]);
     report_json_latency(object, settings, &tally->latency);
     cost_json(object, &pubsub->measurement.meter, pubsub->received, pubsub->receiving_seconds);
+    timeline_take_json(&pubsub->measurement.timeline, object);
     return report_json_end(object, settings, has_passed(pubsub));
 }
 
@@ -226,8 +227,7 @@ enum bench_exit pubsub_run(const struct bench_settings *settings, struct spawn *
         free(pubsub.sums);
         return BENCH_NOT_RUN;
     }
-    pubsub.measurement =
-        (struct measurement){.settings = settings, .procs = pubsub.procs, .unit = "updates"};
+    pubsub.measurement = (struct measurement){.settings = settings, .procs = pubsub.procs};
     bool has_run = measurement_run(&pubsub.measurement, spawn) && wait_for_delivery(&pubsub);
     measurement_end(&pubsub.measurement, has_run);
     procs_end(pubsub.procs);

@@ -9,6 +9,7 @@
 #include "bench/compare.h"
 #include "bench/machine.h"
 #include "bench/stop.h"
+#include "bench/timeline_chart.h"
 #include "bench/workload.h"
 
 static const struct {
@@ -152,6 +153,7 @@ static void add_settings(cJSON *to, const struct bench_settings *settings)
     if (settings->hold_ns != UINT64_MAX)
         cJSON_AddNumberToObject(object, "hold_s", (double)settings->hold_ns / 1e9);
     cJSON_AddBoolToObject(object, "check", settings->checks);
+    cJSON_AddBoolToObject(object, "follow", settings->follows);
     cJSON_AddBoolToObject(object, "one_handler", settings->has_one_handler);
     cJSON_AddStringToObject(object, "path", settings->path == NULL ? "" : settings->path);
     cJSON_AddStringToObject(object, "seed", seed);
@@ -239,6 +241,11 @@ bool report_json_end(cJSON *object, const struct bench_settings *settings, bool 
         char *text = cJSON_PrintUnformatted(object);
         is_done = report_write_file(settings->json_file, text) && is_done;
         cJSON_free(text);
+    }
+    if (settings->svg_file != NULL && settings->mode == MODE_SINGLE) {
+        char *svg = timeline_chart_draw(cJSON_GetObjectItemCaseSensitive(object, "timeline"));
+        is_done = report_write_file(settings->svg_file, svg) && is_done;
+        free(svg);
     }
     if (older != NULL) /* beside the table, or, where standard output is JSON, on standard error */
         compare_print(report_table_is_wanted(settings) ? stdout : stderr, older, object);

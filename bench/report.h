@@ -35,8 +35,8 @@ void report_json_latency(cJSON *to, const struct bench_settings *settings,
 void report_json_tally(cJSON *to, const struct tally *tally);
 
 /* Adds the verdict and frees the object. Before that, writes it to settings->json_file ("-":
- * stdout) and compares it with settings->compare_file, if they are set. Returns false and prints
- * a line on stderr if that fails. */
+ * stdout), draws its timeline in settings->svg_file and compares it with settings->compare_file,
+ * if they are set. Returns false and prints a line on stderr if that fails. */
 bool report_json_end(cJSON *object, const struct bench_settings *settings, bool has_passed);
 
 /* Writes the text and a newline to a file ("-": stdout). Returns false after printing an error. */

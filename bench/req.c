@@ -3,15 +3,13 @@
 /* Requesters and echo handlers are sessions of worker processes (req_worker.h). Each path belongs
  * to one node's handlers, so the path determines the route: a requester on node i uses the path of
  * node i (local), of another node (remote), or of a random one (mixed). This process starts all
- * workers at once, shows progress, reads the meters at the start and end of the measurement, and
- * aggregates. */
+ * workers at once, keeps the timeline, reads the meters at the start and end of the measurement,
+ * and aggregates. */
 
-#include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
+#include "bench/follow.h"
 #include "bench/machine.h"
 #include "bench/measurement.h"
 #include "bench/report.h"
@@ -20,18 +18,13 @@
 #include "bench/stop.h"
 
 static const uint64_t HEAD_START_NS = 50000000; /* so that all processes begin together */
-static const uint64_t SHOWN_NS = 500000000;
-
-enum { POLL_MS = 100 };
 
 struct req {
     const struct bench_settings *settings;
     struct worker_job job;
     struct procs *procs;
     struct measurement measurement;
-    uint64_t measure_ns, shown_ns;
-    bool is_on_terminal;
-    struct tally shown; /* of the progress line */
+    struct bench_settings reported; /* with the nodes that --follow has added */
     struct req_report report;
 };
 
@@ -46,32 +39,11 @@ static bool start_workers(struct req *req)
 {
     const struct bench_settings *settings = req->settings;
     const struct worker_start command = {machine_now_ns() + HEAD_START_NS};
-    req->measure_ns = command.start_ns + settings->warmup_ns;
+    req->measurement.measure_ns = command.start_ns + settings->warmup_ns;
     return procs_command(req->procs, &command, sizeof command);
 }
 
 /* ---- meanwhile ---- */
-
-static void show_progress(struct req *req)
-{
-    uint64_t now_ns = machine_now_ns();
-    if (!req->is_on_terminal || now_ns - req->shown_ns < SHOWN_NS)
-        return;
-    struct tally tally = {.sent = 0};
-    for (uint32_t i = 0; i < req->settings->procs; i++)
-        tally_add(&tally, &report_of(req, i)->tally);
-    double seconds = (double)(now_ns - req->shown_ns) / 1e9;
-    double rate = (double)(tally.latency.count - req->shown.latency.count) / seconds;
-    if (now_ns < req->measure_ns)
-        fprintf(stderr, "\rwarming up   ");
-    else
-        fprintf(stderr, "\r%6.1f s  %" PRIu64 " answered, %.0f/s, p99 %.0f us   ",
-                (double)(now_ns - req->measure_ns) / 1e9, tally.latency.count,
-                req->shown_ns == 0 ? 0 : rate,
-                (double)histogram_quantile(&tally.latency, 0.99) / 1e3);
-    req->shown = tally;
-    req->shown_ns = now_ns;
-}
 
 static bool are_done(const struct req *req)
 {
@@ -90,27 +62,26 @@ static bool pump_until(struct req *req, uint64_t until_ns)
         if (now_ns >= until_ns || are_done(req))
             return true;
         uint64_t left_ms = (until_ns - now_ns) / 1000000 + 1;
-        if (!procs_pump(req->procs, left_ms < POLL_MS ? (int)left_ms : POLL_MS) ||
-            stop_is_requested())
+        if (!measurement_pump(&req->measurement,
+                              left_ms < MEASUREMENT_POLL_MS ? (int)left_ms : MEASUREMENT_POLL_MS))
             return false;
-        meter_keepalive(&req->measurement.meter);
-        show_progress(req);
     }
 }
 
 /* Returns false if a process has failed. */
 static bool run_measurement(struct req *req)
 {
-    if (pump_until(req, req->measure_ns)) {
+    bool has_meter = false;
+    if (pump_until(req, req->measurement.measure_ns)) {
         if (req->settings->warmup_ns > 0)
             measurement_read_meter(&req->measurement);
-        /* Calls that are answered after --duration count, so their cost must count too. */
-        if (pump_until(req, UINT64_MAX))
-            measurement_read_meter(&req->measurement);
+        /* Calls that are answered after --duration count, so their cost must count too. A signal
+         * from a terminal also reaches spawned nodes, which then cannot be read. */
+        has_meter =
+            pump_until(req, UINT64_MAX) || (stop_is_requested() && req->settings->spawn == 0);
     }
     bool is_whole = stop_is_requested() || are_done(req);
-    if (req->shown_ns != 0)
-        fprintf(stderr, "\r%60s\r", "");
+    measurement_end(&req->measurement, has_meter);
     return is_whole;
 }
 
@@ -140,8 +111,8 @@ static void add_up(struct req *req)
     for (uint32_t i = 0; i < req->settings->procs; i++) {
         const struct worker_report *report = report_of(req, i);
         tally_add(&req->report.tally, &report->tally);
-        double seconds = report->stopped_ns > req->measure_ns
-                             ? (double)(report->stopped_ns - req->measure_ns) / 1e9
+        double seconds = report->stopped_ns > req->measurement.measure_ns
+                             ? (double)(report->stopped_ns - req->measurement.measure_ns) / 1e9
                              : 0;
         if (i < req_worker_calling(req->settings) && seconds > req->report.seconds)
             req->report.seconds = seconds;
@@ -155,7 +126,8 @@ static void add_up(struct req *req)
 
 static bool run(struct req *req, const struct spawn *spawn)
 {
-    req->measurement = (struct measurement){.settings = req->settings, .procs = req->procs};
+    req->measurement.settings = req->settings;
+    req->measurement.procs = req->procs;
     if (!measurement_begin(&req->measurement, spawn))
         return false;
     if (req->settings->warmup_ns == 0) /* a short run could end before a later reading */
@@ -163,6 +135,9 @@ static bool run(struct req *req, const struct spawn *spawn)
     bool is_whole = start_workers(req) && run_measurement(req);
     meter_end(&req->measurement.meter);
     req->report.meter = req->measurement.meter;
+    req->report.timeline = &req->measurement.timeline;
+    if (req->settings->follows)
+        follow_add_costs(&req->reported, &req->report.meter, &req->measurement.members);
     memcpy(req->report.nodes, req->report.meter.names, sizeof req->report.nodes);
     return is_whole;
 }
@@ -170,8 +145,7 @@ static bool run(struct req *req, const struct spawn *spawn)
 enum bench_exit req_run(const struct bench_settings *settings, struct spawn *spawn)
 {
     static struct req req;
-    req = (struct req){
-        .settings = settings, .job = {settings}, .is_on_terminal = isatty(STDERR_FILENO) != 0};
+    req = (struct req){.settings = settings, .job = {settings}, .reported = *settings};
     req.procs =
         procs_begin(settings->procs, sizeof(struct worker_report), req_worker_run, &req.job);
     if (req.procs == NULL)
@@ -179,6 +153,7 @@ enum bench_exit req_run(const struct bench_settings *settings, struct spawn *spa
     bool has_run = run(&req, spawn);
     /* Callers first: handlers must answer until the last caller has ended. */
     procs_end_first(req.procs, req_worker_calling(settings));
+    measurement_end_timeline(&req.measurement); /* with the calls that a signal found in flight */
     procs_end(req.procs);
     if (has_run)
         add_up(&req);
@@ -186,8 +161,8 @@ enum bench_exit req_run(const struct bench_settings *settings, struct spawn *spa
     if (!has_run)
         return BENCH_NOT_RUN;
     if (report_table_is_wanted(settings))
-        req_report_print(settings, &req.report);
-    if (!req_report_write(settings, &req.report))
+        req_report_print(&req.reported, &req.report);
+    if (!req_report_write(&req.reported, &req.report))
         return BENCH_NOT_RUN;
     return req_report_has_passed(settings, &req.report) ? BENCH_PASSED : BENCH_FAILED;
 }

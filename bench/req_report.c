@@ -94,6 +94,8 @@ void req_report_print(const struct bench_settings *settings, const struct req_re
     report_print_machine(settings);
     if (settings->path != NULL)
         printf(", path %s", settings->path);
+    else if (settings->follows)
+        printf(", one path on all members");
     else if (settings->has_one_handler)
         printf(", one handler");
     else if (!bench_is(settings, "auth"))
@@ -110,7 +112,9 @@ void req_report_print(const struct bench_settings *settings, const struct req_re
         pool_report_print(report->pool);
     cost_print(&report->meter, done(settings, report) * bench_recipients(settings));
     print_checks(settings, &report->tally.checks);
-    if (settings->checks && report->tally.reconnects > 0)
+    if (settings->checks && settings->follows)
+        puts("           order not checked, because several handlers share the requests");
+    else if (settings->checks && report->tally.reconnects > 0)
         printf("           order not checked, because sessions reconnected %" PRIu64 " times\n",
                report->tally.reconnects);
     print_failed(settings, report);
@@ -145,7 +149,8 @@ static void add_requests(cJSON *to, const struct bench_settings *settings,
         cJSON_AddStringToObject(to, "command", settings->command);
     if (report->pool != NULL)
         pool_report_json(to, report->pool);
-    if (!bench_is(settings, "req") || settings->path != NULL || report->pool != NULL)
+    if (!bench_is(settings, "req") || settings->path != NULL || report->pool != NULL ||
+        settings->follows)
         return;
     cJSON *spread = cJSON_AddObjectToObject(to, "spread");
     for (uint32_t i = 0; i < settings->servers_count; i++)
@@ -172,5 +177,6 @@ bool req_report_write(const struct bench_settings *settings, struct req_report *
     cost_json(object, &report->meter, done(settings, report) * bench_recipients(settings),
               report->seconds);
     add_checks(object, settings, &report->tally.checks);
+    timeline_take_json(report->timeline, object);
     return report_json_end(object, settings, req_report_has_passed(settings, report));
 }

@@ -5,12 +5,14 @@
 #include "bench/meter.h"
 #include "bench/pool_report.h"
 #include "bench/tally.h"
+#include "bench/timeline.h"
 
 struct req_report {
     char nodes[BENCH_NODES_MAX][BENCH_NAME_BYTES]; /* names, by server */
     double seconds;                                /* measured */
     struct tally tally;
-    struct meter meter;             /* read twice; after an interrupted run took_ns is 0 */
+    struct meter meter; /* took_ns is 0 unless it was read twice */
+    struct timeline *timeline;
     const struct pool_report *pool; /* NULL without --pool */
 };
 

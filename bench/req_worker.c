@@ -87,6 +87,7 @@ static bool prepare_worker(struct req_worker *self, uint32_t number)
     uint32_t sessions = settings->clients +
                         (operation->has_target ? settings->clients : responders_wanted(settings));
     uint32_t own = sessions / settings->procs;
+    sessions += responders_spare(settings) + settings->follows; /* and its scout */
     if (operation->release == requesters_close_session)
         sessions += CALL_SESSIONS_MAX;
     if (settings->checks && operation->serve != NULL)
@@ -113,6 +114,11 @@ static enum worker_opening check_open(const struct worker *worker,
 }
 
 /* ---- the run ---- */
+
+static void follow_cluster(struct worker *worker)
+{
+    responders_follow(&((struct req_worker *)worker)->responders);
+}
 
 /* Callers send until they are done; handlers answer until the end. Returns false if the parent
  * no longer reads. */
@@ -151,6 +157,8 @@ static bool run_worker(struct req_worker *self)
     uint64_t start_ns = worker_start_await(&self->worker);
     if (start_ns == 0)
         return false;
+    if (self->worker.settings->follows && self->responders.count > 0)
+        self->worker.refresh = follow_cluster;
     if (self->requesters.count > 0)
         requesters_begin(&self->requesters, start_ns);
     return run_measurement(self);

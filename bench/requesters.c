@@ -107,7 +107,7 @@ static struct call *take_call(struct requesters *requesters)
 static uint32_t choose_node(struct requesters *requesters, const struct requester *requester)
 {
     uint32_t nodes = requesters->settings->servers_count;
-    if (requesters->settings->has_one_handler)
+    if (requesters->settings->has_one_handler || requesters->settings->follows)
         return 0;
     if (requesters->operation->has_target || requesters->settings->has_fixed_routes)
         /* The offset keeps a few callers with mixed routes from all being local. */
@@ -244,8 +244,8 @@ static struct weft_client *open_client(struct requester *requester, uint32_t ser
                                          .opened = on_opened,
                                          .user = requester};
     struct weft_client *client = login_new_client_at(settings, &options, server);
-    if (!settings->fails_over)       /* it would shuffle the servers */
-        weft_begin_anywhere(client); /* among a host name's addresses */
+    if (!settings->fails_over && !settings->follows) /* it would shuffle the servers */
+        weft_begin_anywhere(client);                 /* among a host name's addresses */
     return client;
 }
 
@@ -336,7 +336,8 @@ bool requesters_probe(struct requesters *requesters, int commands)
     if (settings->route == ROUTE_NOWHERE || operation->probes == PROBES_NONE)
         return true;
     uint64_t deadline_ns = machine_now_ns() + (settings->path == NULL ? 15 : 3) * SECOND_NS;
-    bool reaches_all = operation->probes == PROBES_PER_PAIR && !settings->has_one_handler;
+    bool reaches_all =
+        operation->probes == PROBES_PER_PAIR && !settings->has_one_handler && !settings->follows;
     for (uint32_t i = 0; i < requesters->count && i < settings->servers_count; i++)
         for (uint32_t j = 0; j < (reaches_all ? settings->servers_count : 1); j++)
             if (!probe_server(&requesters->all[i], j, deadline_ns, commands))

@@ -6,7 +6,7 @@
 #include "bench/cost.h"
 #include "common/text_file.h"
 
-enum { FILE_BYTES_MAX = 1 << 20, KEY_BYTES = 64 }; /* a result is a few KiB */
+enum { FILE_BYTES_MAX = 16 << 20, KEY_BYTES = 64 }; /* a full timeline has a few MiB */
 
 /* Above this load, threads often wait for a core, and then handle several messages per wake-up. */
 static const double MACHINE_SHARE_MAX = 0.8;

@@ -11,6 +11,7 @@
 #include "bench/cmd.h"
 #include "bench/conn.h"
 #include "bench/fleet.h"
+#include "bench/follow.h"
 #include "bench/pool.h"
 #include "bench/pubsub.h"
 #include "bench/req.h"
@@ -29,7 +30,8 @@ enum bench_exit run_once(struct bench_settings *settings)
 {
     static struct spawn spawn;
     enum bench_exit code = BENCH_NOT_RUN;
-    if (settings->spawn == 0 || spawn_begin(&spawn, settings))
+    if (settings->spawn > 0 ? spawn_begin(&spawn, settings)
+                            : !settings->follows || follow_discover(settings))
         code = engines[settings->workload->engine](settings, &spawn);
     spawn_end(&spawn);
     return code;

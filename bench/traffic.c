@@ -88,6 +88,7 @@ static bool write_json(struct traffic *traffic)
     cJSON_AddNumberToObject(receipts, "disconnected", counts->disconnected);
     report_json_latency(object, settings, &traffic->tally.latency);
     cost_json(object, &traffic->measurement.meter, counts->received, traffic->seconds);
+    timeline_take_json(&traffic->measurement.timeline, object);
     return report_json_end(object, settings, has_passed(traffic));
 }
 
@@ -100,8 +101,7 @@ enum bench_exit traffic_run(const struct bench_settings *settings, struct spawn 
     if (procs == NULL)
         return BENCH_NOT_RUN;
     traffic.settings = settings;
-    traffic.measurement =
-        (struct measurement){.settings = settings, .procs = procs, .unit = "messages"};
+    traffic.measurement = (struct measurement){.settings = settings, .procs = procs};
     bool has_run = measurement_run(&traffic.measurement, spawn);
     measurement_end(&traffic.measurement, has_run);
     procs_end(procs);

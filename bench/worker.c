@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "bench/event_loop.h"
+#include "bench/login.h"
 #include "bench/machine.h"
 #include "bench/procs.h"
 
@@ -40,7 +41,7 @@ bool worker_poll(struct worker *worker, uint64_t until_ns)
 bool worker_send_report(struct worker *worker, bool is_last)
 {
     bool has_tail = worker->marks != NULL && (is_last || worker->always_sends_marks);
-    worker->reported_ns = machine_now_ns();
+    worker->report->at_ns = worker->reported_ns = machine_now_ns();
     if (worker->refresh != NULL)
         worker->refresh(worker);
     return procs_send_report(worker->reports, worker->report, worker->report_bytes,
@@ -64,6 +65,10 @@ bool worker_open(struct worker *worker, uint64_t limit_ns,
         if (worker_poll(worker, deadline_ns))
             return false;
         opening = check_open(worker, &culprit);
+        if (opening == WORKER_NOT_YET && culprit != NULL && weft_is_closed(culprit))
+            opening = WORKER_REFUSED;
+        else if (opening == WORKER_NOT_YET && culprit != NULL)
+            login_warn_unreachable(culprit);
     }
     if (opening != WORKER_OPEN && culprit != NULL)
         fprintf(stderr, "weftbench: a session could not be opened: %s\n",

@@ -21,6 +21,7 @@ struct worker_start {
 /* The first part of every such process's report. */
 struct worker_report {
     enum worker_stage stage;
+    uint64_t at_ns; /* on machine_now_ns: when the report was sent */
     /* On machine_now_ns: when the last request was sent or the last result came, whichever was
      * later. 0: not yet, or not in this process. */
     uint64_t stopped_ns;
@@ -40,8 +41,7 @@ struct worker {
     uint64_t *marks; /* the tail of the report; NULL: none */
     size_t marks_count;
     bool always_sends_marks;                /* with each report, not only with the last */
-    void (*refresh)(struct worker *worker); /* updates the report before it is sent; NULL: always
-                                               up to date */
+    void (*refresh)(struct worker *worker); /* runs before each report, to update it; may be NULL */
     bool (*poll)(struct worker *worker, uint64_t until_ns); /* replaces the context; NULL: no */
 };
 

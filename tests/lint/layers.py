@@ -41,6 +41,7 @@ PURE_COMMON = ("common/list.h", "common/loglinear.h")  # ISO C only, so the core
 KEY_FILES = ("common/keyfile.h", "common/keystore.h", "common/text_file.h")  # linked into libweft
 FRAMES = "client/lib/net/websocket_frames.h"  # for what measures servers of others
 TLS = "client/lib/net/tls.h"  # likewise
+CLUSTER = "client/lib/cluster.h"  # no public call lists the addresses that nodes advertise
 SODIUM = ("client/ctl/cmd_key.c", "client/ctl/values.c")  # weftctl: password hashes, base64
 STANDSTILL = "daemon/base/stall.h"  # for weftsim too: its processes stop as the daemon does
 # For weftctl too: it judges filters without a node.
@@ -149,7 +150,8 @@ def ours_refused(root, path, target):
     elif room == "client/hooks":
         allowed = top in ("proto", "common") or room_of(target) == room or target in PUBLIC_HEADERS
     elif room == "bench":
-        allowed = (top in ("bench", "common") or target in PUBLIC_HEADERS or target == TLS or
+        allowed = (top in ("bench", "common") or target in PUBLIC_HEADERS or
+                   target in (TLS, CLUSTER) or
                    (path.startswith("bench/peers/") and target == FRAMES))
     elif room == "examples":
         allowed = False

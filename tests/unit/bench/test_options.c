@@ -4,6 +4,7 @@
 
 #include <criterion/criterion.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 enum { WORDS_MAX = 24 };
@@ -233,4 +234,41 @@ Test(options, abbreviations_that_later_options_share_keep_their_meaning)
     parse("cmd close --j - --rep 3");
     cr_assert_str_eq(settings.json_file, "-");
     cr_assert_eq(settings.runs, 3);
+}
+
+static void parse_in_environment(const char *line)
+{
+    setenv("WEFT_SERVER", "127.0.0.2:1,127.0.0.3:1", 1);
+    setenv("WEFT_USER", "admin", 1);
+    setenv("WEFT_PASSWORD_FILE", "/dev/null", 1);
+    parse(line);
+}
+
+Test(options, the_variables_of_weftctl_apply_without_servers)
+{
+    parse_in_environment("pubsub");
+    cr_assert_eq(settings.servers_count, 2);
+    cr_assert_str_eq(settings.user, "admin");
+    cr_assert_str_eq(settings.password, "");
+}
+
+Test(options, another_user_does_not_get_the_password_of_the_environment)
+{
+    parse_in_environment("req --user ana");
+    cr_assert_null(settings.password);
+}
+
+Test(options, capacity_and_other_ports_ignore_the_variables)
+{
+    const char *lines[] = {"capacity req --p99 5ms", "mqtt", "req --transport websocket"};
+    for (size_t i = 0; i < sizeof lines / sizeof lines[0]; i++) {
+        parse_in_environment(lines[i]);
+        cr_assert_not_null(strstr(settings.servers[0], "127.0.0.1:"), "%s", lines[i]);
+        cr_assert(settings.user == NULL && settings.password == NULL, "%s", lines[i]);
+    }
+}
+
+Test(options, follow_needs_the_addresses_that_only_zmq_provides, .exit_code = BENCH_USAGE)
+{
+    parse("req --follow --transport websocket");
 }

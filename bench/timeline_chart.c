@@ -1,0 +1,170 @@
+#include "bench/timeline_chart.h"
+
+/* One panel for each figure, above a common axis of time. Every axis is linear and begins at zero.
+ * Joins and departures are lines through all panels, and moves are dots above them. */
+
+#include <math.h>
+
+#include "bench/result.h"
+
+enum { WIDTH = 720, HEIGHT = 590, LEFT = 64, RIGHT = 696, TOP = 76, BOTTOM = 550 };
+enum { TIME_STEPS_MAX = 12, LABEL_ROWS = 3, LABEL_HEIGHT = 13 };
+
+#define BLUE "#0b6bcb"
+#define RED "#c62828"
+
+static const struct panel {
+    const char *title; /* NULL: the unit per second */
+    const char *key, *lower_key;
+    double factor;
+    int top, bottom, steps_max;
+    const char *color;
+} panels[] = {
+    {NULL, "per_s", NULL, 1, TOP, 216, 5, BLUE},
+    {"p99 and p50 (dashed), ms", "p99_us", "p50_us", 1e-3, 246, 316, 3, BLUE},
+    {"failed", "failed", NULL, 1, 346, 386, 2, RED},
+    {"members", "members", NULL, 1, 416, 466, 3, BLUE},
+    {"busiest node, % of a core", "busiest_node_share", NULL, 100, 496, BOTTOM, 3, BLUE},
+};
+
+struct plot {
+    FILE *out;
+    const cJSON *timeline, *seconds;
+    double end_s;
+};
+
+static double x_of(const struct plot *plot, double at_s)
+{
+    return LEFT + (RIGHT - LEFT) * at_s / plot->end_s;
+}
+
+/* Returns a round step of which at most steps_max reach `highest`. */
+static double choose_step(double highest, int steps_max)
+{
+    double least = highest / steps_max, unit = pow(10, floor(log10(least)));
+    return unit * (least <= unit ? 1 : least <= 2 * unit ? 2 : least <= 5 * unit ? 5 : 10);
+}
+
+/* Returns the highest value of a key, but at least `least`. */
+static double find_highest(const cJSON *entries, const char *key, double least)
+{
+    const cJSON *entry;
+    cJSON_ArrayForEach(entry, entries)
+    {
+        if (result_number(entry, key) > least)
+            least = result_number(entry, key);
+    }
+    return least;
+}
+
+/* Node names come from the cluster, so anything that could be markup is replaced. */
+static void draw_string(FILE *out, const cJSON *object, const char *key)
+{
+    const char *text = cJSON_GetStringValue(result_item(object, key));
+    for (; text != NULL && *text != '\0'; text++)
+        fputc(*text < ' ' || *text > '~' || *text == '<' || *text == '>' || *text == '&' ? '?'
+                                                                                         : *text,
+              out);
+}
+
+static void draw_curve(const struct plot *plot, const struct panel *panel, const char *key,
+                       double top_value)
+{
+    const cJSON *second;
+    char command = 'M';
+    fprintf(plot->out,
+            "<path fill='none' stroke='%s' stroke-width='2' stroke-linecap='round' %sd='",
+            panel->color, key == panel->key ? "" : "stroke-dasharray='3 4' ");
+    cJSON_ArrayForEach(second, plot->seconds)
+    {
+        double value = result_number(second, key) * panel->factor;
+        if (!isnan(value)) /* "h0" makes a single point visible */
+            fprintf(plot->out, "%c%.1f %.1f%s", command, x_of(plot, result_number(second, "at_s")),
+                    panel->bottom - (panel->bottom - panel->top) * value / top_value,
+                    command == 'M' ? "h0" : "");
+        command = isnan(value) ? 'M' : 'L';
+    }
+    fputs("'/>\n", plot->out);
+}
+
+static void draw_panel(const struct plot *plot, const struct panel *panel)
+{
+    /* Counts get whole steps. */
+    double least = panel->lower_key == NULL ? panel->steps_max / panel->factor : 1;
+    double highest = find_highest(plot->seconds, panel->key, least) * panel->factor;
+    double step = choose_step(highest, panel->steps_max);
+    int steps = (int)ceil(highest / step);
+    for (int line = 0; line <= steps; line++) {
+        int y = panel->bottom - (panel->bottom - panel->top) * line / steps;
+        bool is_large = step >= 1000 && line > 0;
+        fprintf(plot->out,
+                "<path d='M%d %dH%d' stroke='%s'/><text x='%d' y='%d' text-anchor='end'>%g%s"
+                "</text>\n",
+                LEFT, y, RIGHT, line == 0 ? "#888" : "#ddd", LEFT - 8, y + 4,
+                line * step / (is_large ? 1000 : 1), is_large ? "k" : "");
+    }
+    fprintf(plot->out, "<text x='%d' y='%d' font-weight='bold' fill='#111'>", LEFT, panel->top - 7);
+    if (panel->title == NULL)
+        draw_string(plot->out, plot->timeline, "unit");
+    fprintf(plot->out, "%s</text>\n", panel->title == NULL ? "s per second" : panel->title);
+    draw_curve(plot, panel, panel->key, step * steps);
+    if (panel->lower_key != NULL)
+        draw_curve(plot, panel, panel->lower_key, step * steps);
+}
+
+static void draw_events(const struct plot *plot)
+{
+    const cJSON *events = result_item(plot->timeline, "events"), *event;
+    int labels = 0;
+    cJSON_ArrayForEach(event, events)
+    {
+        double x = x_of(plot, result_number(event, "at_s"));
+        if (result_item(event, "node") == NULL) {
+            fprintf(plot->out, "<circle cx='%.1f' cy='%d' r='3' fill='#e08a00'/>\n", x, TOP);
+            continue;
+        }
+        int y = 20 + LABEL_HEIGHT * (labels++ % LABEL_ROWS);
+        bool is_right = x > WIDTH * 0.75;
+        fprintf(plot->out,
+                "<path d='M%.1f %dV%d' stroke='#999' stroke-dasharray='2 3'/>"
+                "<text x='%.1f' y='%d' text-anchor='%s'>",
+                x, y - 9, BOTTOM, x + (is_right ? -4 : 4), y, is_right ? "end" : "start");
+        draw_string(plot->out, event, "node");
+        fputc(' ', plot->out);
+        draw_string(plot->out, event, "event");
+        fputs("</text>\n", plot->out);
+    }
+    if (labels < cJSON_GetArraySize(events))
+        fprintf(plot->out,
+                "<text x='%d' y='%d' text-anchor='end'><tspan fill='#e08a00'>&#9679;</tspan> "
+                "sessions moved</text>\n",
+                RIGHT, TOP - 7);
+}
+
+char *timeline_chart_draw(const cJSON *timeline)
+{
+    char *svg = NULL;
+    size_t bytes = 0;
+    struct plot plot = {open_memstream(&svg, &bytes), timeline, result_item(timeline, "seconds"),
+                        1};
+    if (plot.out == NULL)
+        return NULL;
+    plot.end_s = find_highest(result_item(timeline, "events"), "at_s",
+                              find_highest(plot.seconds, "at_s", 1));
+    fprintf(plot.out,
+            "<svg xmlns='http://www.w3.org/2000/svg' viewBox='0 0 %d %d' width='%d' role='img' "
+            "font-family='sans-serif' font-size='11' fill='#444'>\n"
+            "<title>Timeline of a weftbench run</title>\n"
+            "<rect width='100%%' height='100%%' rx='6' fill='#fff'/>\n",
+            WIDTH, HEIGHT, WIDTH);
+    for (size_t i = 0; i < sizeof panels / sizeof panels[0]; i++)
+        draw_panel(&plot, &panels[i]);
+    draw_events(&plot);
+    double step = choose_step(plot.end_s, TIME_STEPS_MAX);
+    for (int i = 0; i * step <= plot.end_s; i++)
+        fprintf(plot.out, "<text x='%.1f' y='%d' text-anchor='middle'>%g s</text>\n",
+                x_of(&plot, i * step), BOTTOM + 20, i * step);
+    fputs("</svg>", plot.out);
+    fclose(plot.out);
+    return svg;
+}

@@ -1,0 +1,91 @@
+/* test_timeline.c - a run's figures second by second, and their chart. */
+#include "bench/timeline.h"
+
+#include <criterion/criterion.h>
+#include <stdlib.h>
+
+#include "bench/result.h"
+#include "bench/timeline_chart.h"
+#include "bench/workload.h"
+
+static const uint64_t MS_NS = 1000000, BEGIN_NS = 5000000000;
+
+static struct bench_settings settings;
+static struct members members;
+static struct timeline timeline;
+static struct worker_report report;
+
+static void begin(void)
+{
+    settings =
+        (struct bench_settings){.workload = workload_find("req"), .subcommand = "req", .procs = 1};
+    timeline.settings = &settings;
+    timeline.members = &members;
+    timeline_begin(&timeline, BEGIN_NS);
+}
+
+static void answer(uint32_t count, uint64_t latency_ns)
+{
+    report.tally.outcomes[WEFT_OK] += count;
+    for (uint32_t i = 0; i < count; i++)
+        histogram_add(&report.tally.latency, latency_ns);
+}
+
+static void sample(uint64_t reported_ms, uint64_t now_ms, bool is_last)
+{
+    const struct worker_report *reports[] = {&report};
+    report.at_ns = BEGIN_NS + reported_ms * MS_NS;
+    timeline_sample(&timeline, reports, BEGIN_NS + now_ms * MS_NS, is_last);
+}
+
+static double figure(int second, const char *key)
+{
+    return result_number(cJSON_GetArrayItem(result_item(timeline.json, "seconds"), second), key);
+}
+
+Test(timeline, a_steady_rate_does_not_depend_on_the_age_of_the_reports)
+{
+    begin();
+    answer(800, MS_NS);
+    sample(800, 1000, false);
+    answer(1200, MS_NS);
+    sample(2000, 2010, false);
+    cr_assert_float_eq(figure(0, "per_s"), 1000, 1e-9);
+    cr_assert_float_eq(figure(1, "per_s"), 1000, 1e-9);
+    cr_assert_eq(timeline_due_ns(&timeline), BEGIN_NS + 3000 * MS_NS);
+}
+
+Test(timeline, a_slow_second_does_not_affect_the_next_one)
+{
+    begin();
+    answer(100, 50 * MS_NS);
+    sample(1000, 1000, false);
+    answer(100, MS_NS);
+    sample(2000, 2000, false);
+    cr_assert_float_eq(figure(0, "p99_us"), 50000, 400);
+    cr_assert_float_eq(figure(1, "p99_us"), 1000, 8);
+}
+
+Test(timeline, a_short_rest_is_kept_only_if_it_has_failures)
+{
+    begin();
+    sample(1000, 1000, false);
+    sample(1050, 1050, true);
+    cr_assert_eq(timeline.samples, 1);
+    report.tally.outcomes[WEFT_TIMEOUT] = 2;
+    sample(1100, 1100, true);
+    cr_assert_float_eq(figure(1, "outcomes.TIMEOUT"), 2, 1e-9);
+}
+
+Test(timeline, the_chart_survives_missing_figures_and_markup_in_names)
+{
+    begin();
+    sample(1000, 1000, false);
+    timeline_add_event(&timeline, BEGIN_NS, "joined", "<a&b>");
+    char *charts[] = {timeline_chart_draw(timeline.json), timeline_chart_draw(NULL)};
+    cr_assert_not_null(strstr(charts[0], ">?a?b? joined<"));
+    for (int i = 0; i < 2; i++) {
+        cr_assert(strstr(charts[i], "nan") == NULL && strstr(charts[i], "inf") == NULL);
+        free(charts[i]);
+    }
+}
