@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # quickstart.sh - starts three nodes on free ports (fixed ones could be in use), and shows a
-# request, a topic, a command and a load crossing the cluster. Under load, it then adds a node and
+# request, a topic and a command crossing the cluster. Under load, it then adds a node and
 # removes it again. In the sources, it first installs what is missing and builds weft. In a release
 # archive, or if the programs are in the directory $WEFT_BIN, it uses those.
 #
@@ -227,14 +227,17 @@ wait "$opener" 2>/dev/null
 wait_for "$state/open.out" "closed_by_controller"
 echo "The client on c received: $(grep closed_by "$state/open.out")"
 
-# ---- a short load ------------------------------------------------------------------------------
-
-say "A short load: callers on one node, handlers on another, every answer checked."
-run weftbench req -s "$a,$b,$c" -c 10 -d 3s --route remote --check
-
 # ---- scaling under load ------------------------------------------------------------------------
 
-say "120 clients connect, and a caller keeps sending requests."
+say "A load follows the cluster, checks every answer, and prints a line each second."
+words=(req -s "$a" --follow --timeline -r 1000 -d 5m --warmup 0s --check --max-failed 0)
+printf '$ weftbench %s &\n' "${words[*]}"
+weftbench "${words[@]}" 2> >(tee "$state/load.err") >"$state/load.out" &
+load=$!
+started+=("$load")
+wait_for "$state/load.err" "following"
+
+say "120 further clients connect."
 for server in "$a" "$b" "$c"; do
     printf '$ weftctl -s %s session open --number 40 --prop demo=yes &\n' "$server"
     weftctl -s "$server" session open --number 40 --prop demo=yes >/dev/null \
@@ -242,14 +245,7 @@ for server in "$a" "$b" "$c"; do
     started+=($!) helpers+=($!)
     wait_for "$state/$server.err" "weftctl: ready"
 done
-(
-    until [ -e "$state/scaled" ]; do
-        weftctl -s "$a" req hello again || exit 1
-        sleep 0.05
-    done
-) >"$state/load.out" 2>&1 &
-caller=$!
-started+=("$caller")
+wait_for "$state/load.err" "busiest node"
 
 say "Add a fourth node. Rebalancing gives it its share of the sessions."
 start_node d --seed "$seed" --set drain.limit=25s
@@ -257,6 +253,7 @@ fourth=$!
 wait_for "$state/d.log" " ready"
 run weftctl -s "$a" check cluster --nodes 4
 run weftctl -s "$a" node rebalance
+wait_for "$state/load.err" " 4  " # a line with four members
 
 say "Remove it again. It drains, so its sessions continue on the other nodes."
 run kill -TERM "$fourth"
@@ -264,10 +261,13 @@ wait "$fourth" || fail "node d could not drain" "$state/d.log"
 grep -o "drained .*" "$state/d.log"
 run weftctl -s "$a" check cluster --nodes 3
 run weftctl -s "$a" node rebalance --dry-run
-touch "$state/scaled"
-wait "$caller" || fail "a request failed" "$state/load.out"
-echo "$(weftctl -s "$a" session ls -f 'has demo' -o jsonl | grep -c .) of 120 sessions are open," \
-    "and all $(grep -c "hi from" "$state/load.out") requests were answered."
+wait_for "$state/load.err" "node d left"
+
+say "End the load. It passes only if no request has failed."
+run kill -TERM "$load"
+wait "$load" || fail "the load did not pass" "$state/load.out"
+cat "$state/load.out"
+echo "$(weftctl -s "$a" session ls -f 'has demo' -o jsonl | grep -c .) of 120 sessions are open."
 
 if [ "$keep" = yes ]; then
     say "The nodes keep running. Some commands to try:"
@@ -275,7 +275,7 @@ if [ "$keep" = yes ]; then
     echo "  weftctl -s $b cluster status"
     echo "  weftctl -s $b session open &"
     echo "  weftctl -s $c session ls"
-    echo "  weftbench req -s $a,$b,$c -c 50 -d 10s --route mixed --check"
+    echo "  weftbench req -s $a,$b,$c -c 50 -d 10s --check --max-failed 0"
     say "To stop the nodes: $(printf %q "$0") --stop"
     say "To chat from one node to another, open both:"
     echo "  http://$web_a/examples/chat.html"
