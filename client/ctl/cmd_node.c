@@ -877,6 +877,8 @@ int cmd_node_cluster_check(struct ctl *ctl)
         ctl->timeout_ms = whole_ms;
         uint64_t now_ms = ctl_now_ms();
         if (verdict == VERDICT_OK || now_ms >= end_ms) {
+            if (status != NULL)
+                (void)coverage_check(status); /* names the members that did not answer */
             if (status != NULL &&
                 check_notes_print(ctl, status, verdict == VERDICT_OK, text, sizeof text))
                 verdict = VERDICT_WARNING;

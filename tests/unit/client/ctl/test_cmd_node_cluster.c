@@ -131,6 +131,7 @@ Test(cmd_node_cluster_straw, a_check_that_fails_is_critical_after_its_time)
     play_run(&play, "-s $S -t 1s check cluster --nodes 2");
     cr_assert_eq(play.code, 2);
     cr_assert_str_eq(play.out, "CRITICAL: 1 of 2 nodes ready; 1 answered of 2 members\n");
+    cr_assert_not_null(strstr(play.err, "weftctl: PARTIAL: hay did not answer"), "%s", play.err);
     play_run(&play, "-s $S -t 1s -o json check cluster --nodes 2");
     cr_assert_not_null(strstr(play.out, "\"CRITICAL\""));
     play_run(&play, "-s 127.0.0.1:1 -t 50ms -o jsonl check cluster --nodes 2");
