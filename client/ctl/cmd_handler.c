@@ -737,8 +737,8 @@ static void drain_requests(struct reply *reply)
 static int serve_requests(struct reply *reply)
 {
     const struct ctl *ctl = reply->stream.ctl;
-    uint64_t end_ms = ctl_end_ms(ctl), ready_ms = ctl_now_ms() + ctl->timeout_ms;
-    while (!ctl_is_stopped() && ctl_now_ms() < end_ms) {
+    uint64_t end_ms = ctl_end_ms(ctl), ready_ms = ctl_ready_ms(ctl);
+    while (!ctl_is_stopped() && (!reply->stream.is_ready || ctl_now_ms() < end_ms)) {
         (void)weft_progress(reply->client);
         progress_commands(reply);
         if (reply->stream.is_closed || reply->stream.error != WEFT_OK)

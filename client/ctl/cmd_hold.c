@@ -118,10 +118,10 @@ static int open_all(struct hold *hold, struct weft_context *context)
 static int hold_sessions(struct hold *hold, struct weft_context *context)
 {
     const struct ctl *ctl = hold->ctl;
-    uint64_t end_ms = ctl_end_ms(ctl), ready_ms = ctl_now_ms() + ctl->timeout_ms;
+    uint64_t end_ms = ctl_end_ms(ctl), ready_ms = ctl_ready_ms(ctl);
     while (hold->ended < hold->wanted && !ctl_is_stopped()) {
         uint64_t now_ms = ctl_now_ms();
-        if (now_ms >= end_ms || (ctl->count > 0 && hold->lines >= ctl->count))
+        if ((hold->is_ready && now_ms >= end_ms) || (ctl->count > 0 && hold->lines >= ctl->count))
             return EXIT_COMPLETE;
         if (!hold->is_ready && now_ms >= ready_ms)
             return ctl_report_no_session(ctl, hold->clients[hold->wanted - 1]);

@@ -63,7 +63,7 @@ static const struct argp_option common_options[] = {
      1},
     {"watch", KEY_WATCH, "TIME", OPTION_ARG_OPTIONAL, "repeat a listing (every 1s; -w2s)", 1},
     {"count", KEY_COUNT, "N", 0, "stop a stream or a repeated listing after N", 1},
-    {"for", KEY_FOR, "TIME", 0, "stop it after this time", 1},
+    {"for", KEY_FOR, "TIME", 0, "stop it after this time; a stream that never began fails", 1},
     {"prop", KEY_PROP, "K=V", 0, "a property of this session", 1},
     {"user", KEY_USER, "NAME", 0, "principal to log in as (default WEFT_USER, anonymous)", 1},
     {"password-file", KEY_PASSWORD, "FILE", 0,

@@ -17,6 +17,7 @@
 enum {
     CONNECT_MS = 5000, /* for one attempt to connect */
     EXPLAIN_MS = 1000, /* for the library to report its failure on a busy machine */
+    READY_MS = 1000,   /* for a stream to become ready, however short --for is */
 };
 
 static volatile sig_atomic_t is_stopped, is_pressed;
@@ -81,6 +82,14 @@ uint64_t ctl_now_ms(void)
 uint64_t ctl_end_ms(const struct ctl *ctl)
 {
     return ctl->for_ms == 0 ? UINT64_MAX : ctl_now_ms() + ctl->for_ms;
+}
+
+uint64_t ctl_ready_ms(const struct ctl *ctl)
+{
+    uint64_t wait_ms = ctl->for_ms > READY_MS ? ctl->for_ms : READY_MS;
+    if (ctl->for_ms == 0 || wait_ms > ctl->timeout_ms)
+        wait_ms = ctl->timeout_ms;
+    return ctl_now_ms() + wait_ms;
 }
 
 /* ---- signals ---- */
@@ -394,8 +403,8 @@ void ctl_stream_options(struct stream *stream, struct weft_options *options)
 int ctl_stream_follow(struct stream *stream, struct weft_client *client)
 {
     const struct ctl *ctl = stream->ctl;
-    uint64_t end_ms = ctl_end_ms(ctl), ready_ms = ctl_now_ms() + ctl->timeout_ms;
-    while (!ctl_is_stopped() && ctl_now_ms() < end_ms) {
+    uint64_t end_ms = ctl_end_ms(ctl), ready_ms = ctl_ready_ms(ctl);
+    while (!ctl_is_stopped() && (!stream->is_ready || ctl_now_ms() < end_ms)) {
         if (stream->is_closed || stream->error != WEFT_OK)
             return report_refusal(ctl, stream->error, stream->errmsg, stream->line, stream->column);
         if (ctl_stream_is_full(stream) || stream->is_over)

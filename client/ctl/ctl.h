@@ -202,6 +202,9 @@ int ctl_report_no_session(const struct ctl *ctl, const struct weft_client *clien
 /* Returns the time at which a stream must end; UINT64_MAX without --for. */
 uint64_t ctl_end_ms(const struct ctl *ctl);
 
+/* Returns the time at which a stream that is not ready fails. --for ends only one that is ready. */
+uint64_t ctl_ready_ms(const struct ctl *ctl);
+
 /* Opens a session if there is none, within the timeout. Gives up once each server has failed,
  * unless keeps_dialing. Returns EXIT_COMPLETE, or EXIT_ERROR after reporting the reason. */
 int ctl_connect(struct ctl *ctl);
