@@ -437,10 +437,11 @@ static int write_vector(struct ctl *ctl, const struct change *change,
     cJSON_Delete(document);
     if (!is_written)
         return output_error_report("INTERNAL", "out of memory");
+    bool is_empty = !coverage_report_replicas(result) && result->matched == 0;
     int code = coverage_check(result);
     if (report_failed(result))
         return EXIT_PARTIAL;
-    return code == EXIT_COMPLETE && result->matched == 0 ? coverage_report_empty(ctl) : code;
+    return code == EXIT_COMPLETE && is_empty ? coverage_report_empty(ctl) : code;
 }
 
 /* Reports an error and the nodes that did not answer: --expect-max can fail because of them. */

@@ -157,6 +157,21 @@ uint32_t coverage_count_dead(const struct ctl *ctl)
     return dead;
 }
 
+bool coverage_report_replicas(const struct weft_result *result)
+{
+    struct span rest = span_of(result->nodes.data, result->nodes.bytes);
+    struct node_answer answer;
+    enum error error;
+    while (schema_group_next(&node_answer_schema, &rest, &answer, &error)) {
+        if (answer.has_changed_replicas) {
+            output_error_note("NOTE", "sessions of a lost node that await failover were changed "
+                                      "too; the counts omit them");
+            return true;
+        }
+    }
+    return false;
+}
+
 int coverage_report_empty(const struct ctl *ctl)
 {
     uint32_t dead = coverage_count_dead(ctl);

@@ -26,6 +26,9 @@ int coverage_check(const struct weft_result *result);
  * the last result. */
 uint32_t coverage_count_dead(const struct ctl *ctl);
 
+/* Returns whether a command has changed sessions that await failover, and notes that on stderr. */
+bool coverage_report_replicas(const struct weft_result *result);
+
 /* After an empty result, warns on stderr if there are dead members. Returns EXIT_NOTHING. */
 int coverage_report_empty(const struct ctl *ctl);
 

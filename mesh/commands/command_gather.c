@@ -33,6 +33,7 @@ struct member_part {
     struct tracked_node tracked;
     uint64_t arrivals; /* 0: it runs a release without follow-up rounds */
     uint32_t matched, applied, failed, removed;
+    bool has_changed_replicas;
     uint8_t reason_bytes;
     char reason[UINT8_MAX]; /* why sessions failed; the texts of all releases fit */
 };
@@ -261,6 +262,7 @@ static void note_coverage(struct pending_command *pending, const struct result *
     part->applied = member->applied += part->applied;
     part->failed = member->failed += part->failed;
     part->removed = member->removed += part->removed;
+    part->has_changed_replicas = member->has_changed_replicas |= result->has_changed_replicas;
 }
 
 /* Adds a node's reply, if it is pending. */

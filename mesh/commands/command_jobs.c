@@ -333,11 +333,11 @@ static bool is_revoking(const struct command *command)
            (command->verb == COMMAND_CHANGE_ROLES && command->remove_roles.bytes > 0);
 }
 
-/* Closes or lists the matching sessions of lost nodes, and returns the gaps. They are not counted.
- * One that matches therefore stops a command with expect_max in its first round, and the second
- * must not change it. */
-static uint8_t reach_stranded(struct commands *commands, struct job_start *start,
-                              const struct filter *filter, bool only_counts)
+/* Closes or lists the matching sessions of lost nodes, and notes that in `result`. They are not
+ * counted. One that matches therefore stops a command with expect_max in its first round, and the
+ * second must not change it. */
+static void reach_stranded(struct commands *commands, struct job_start *start,
+                           const struct filter *filter, bool only_counts, struct result *result)
 {
     const struct command *command = start->command;
     struct stranded_command stranded = {.filter = filter,
@@ -356,7 +356,9 @@ static uint8_t reach_stranded(struct commands *commands, struct job_start *start
     failover_match_stranded(commands->failover, &stranded);
     if (command->verb == COMMAND_DISCONNECT) /* their connections have ended with their node */
         start->replicas.count = 0;
-    return stranded.gaps;
+    else
+        result->has_changed_replicas = stranded.has_reached;
+    result->gaps = stranded.gaps;
 }
 
 /* Runs this node's part. Returns true if *reply is the result for start->origin, and false if
@@ -372,15 +374,14 @@ static bool run_command(struct commands *commands, struct job_start *start,
     if (is_found && command->verb == COMMAND_DISCONNECT)
         spare_connections(command, &matching);
     bool only_counts = command->dry_run || command->phase == COMMAND_PIN;
-    uint8_t gaps = is_found ? reach_stranded(commands, start, filter, only_counts) : 0;
-    filter_destroy(&filter);
     if (is_found) {
         *reply = (struct command_result){
             .result = {.node = span_text(commands->env.context->config->name),
-                       .matched = matching.count,
-                       .gaps = gaps}};
+                       .matched = matching.count}};
+        reach_stranded(commands, start, filter, only_counts, &reply->result);
         command_coverage_report(commands, command, &reply->result);
     }
+    filter_destroy(&filter);
     if (is_found && !only_counts) {
         struct command_job *job = start_job(commands, start, &matching, reply);
         session_match_clear(&commands->env, &start->replicas);

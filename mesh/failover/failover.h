@@ -67,7 +67,8 @@ struct stranded_command {
     struct span roles; /* groups of role; if not empty, only those that have one of them */
     bool closes;       /* they also get a tombstone .. */
     struct span text;  /* .. with this text */
-    uint8_t gaps;      /* the result: bits of enum result_gap */
+    uint8_t gaps;      /* the result: bits of enum result_gap .. */
+    bool has_reached;  /* .. and whether it has closed or listed one that awaits its client */
 };
 
 /* Ends or lists the matching sessions of lost nodes, or reports that the command misses them. Fills

@@ -498,6 +498,7 @@ static void list_stranded(struct failover *failover, struct session_replica *rep
     bool is_newest = awaits_client(failover, replica);
     bool is_listed = !command->budget.is_spent && !(command->is_pinned && is_newest) &&
                      session_match_append(env, command->to_edit, replica->session);
+    command->has_reached |= is_newest && is_listed;
     /* The coordinator may have joined too late to know that the owner can still be running. */
     if (is_newest && lost_nodes_is_silent(env, lost_nodes_find(env, replica->from)))
         command->gaps |= RESULT_GAP_STRANDED;
@@ -520,6 +521,7 @@ static void match_stranded(struct failover *failover, struct session_replica *re
     if (!session_snapshot_matches(failover, &record, command))
         return;
     bool is_closed = command->closes && is_newest && !command->budget.is_spent;
+    command->has_reached |= is_closed;
     if (is_closed)
         tombstones_add(&failover->env, replica->session, record.token_hash.data, command->text);
     else if (is_newest && !is_late)

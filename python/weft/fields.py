@@ -410,7 +410,8 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
         (8, "total", "uint", False, False, 4294967295),
         (9, "took_us", "uint", False, False, 18446744073709551615),
         (10, "rows", "groups", False, False, 1048576),
-        (11, "removed", "uint", False, False, 4294967295)],
+        (11, "removed", "uint", False, False, 4294967295),
+        (12, "has_changed_replicas", "bool", False, False, 0)],
     "role": [
         (1, "name", "text", True, False, 64)],
     "session_row": [

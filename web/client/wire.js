@@ -499,6 +499,7 @@ export const TABLES = {
         '9 took_us uint',
         '10 rows groups 1048576',
         '11 removed uint 4294967295',
+        '12 has_changed_replicas bool',
     ],
     role: [
         '1 name! text 64',

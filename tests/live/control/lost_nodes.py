@@ -7,7 +7,7 @@ import signal
 
 from _controlled import OPEN, eventually, listing, with_clients
 from _http import Api
-from _mesh import check, run_tests
+from _mesh import check, run_tests, wait_until
 from _python import until, weft
 from _web import start
 
@@ -97,5 +97,23 @@ async def sessions_that_exist_only_on_a_frozen_node_are_reported(mesh, connect):
     c.signal(signal.SIGCONT)
 
 
+def a_change_of_sessions_that_await_failover_is_a_success(mesh):
+    a, b, c = start_three(mesh, "--set", "sessions.reconnect=1m")
+    client = mesh.ctl_stream(c, "session", "open")
+    session = json.loads(wait_until(client.out, "the session opens"))["id"]
+    mesh.ctl(a, "session", "set", session, "tier=gold")
+    wait_until(lambda: mesh.counters(c)["copies_due"] == 0, "the replica has been sent")
+    mesh.wait_agreed(a, b, c)
+    client.signal(signal.SIGSTOP)  # so that it does not fail over
+    c.kill()
+    mesh.wait_members(a, {"a": "alive", "b": "alive", "c": "dead"})
+    for words in (("set", "x=1"), ("close", "--yes")):
+        _, errors = mesh.ctl(a, "session", *words, "--until-complete", "-f", GOLD, code=0)
+        check("await failover were changed" in errors, errors)
+    mesh.ctl(a, "session", "close", "--yes", "--until-complete", "-f", GOLD, code=3)
+    client.kill()
+
+
 run_tests([complete_results_name_a_frozen_node_until_it_returns,
+           a_change_of_sessions_that_await_failover_is_a_success,
            sessions_that_exist_only_on_a_frozen_node_are_reported])

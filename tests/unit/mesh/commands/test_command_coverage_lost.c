@@ -102,6 +102,31 @@ Test(lost_node_results, a_late_client_continues_with_the_changes_made_meanwhile)
     cr_assert_str_eq(returners_property(asker, &client, "$Roles"), "\"op\"");
 }
 
+/* Returns whether a node reports, in the last result, that it has changed replicas. */
+static bool has_changed_replicas(void)
+{
+    struct node_answer answers[CLUSTER_NODES];
+    bool has_changed = false;
+    for (size_t i = cluster_answers(asker, CALL, answers, CLUSTER_NODES); i > 0; i--)
+        has_changed = has_changed || answers[i - 1].has_changed_replicas;
+    return has_changed;
+}
+
+Test(lost_node_results, a_change_of_replicas_is_reported_although_they_are_not_counted)
+{
+    crash();
+    (void)RUN(.verb = COMMAND_CLOSE, .dry_run = true);
+    cr_expect_not(has_changed_replicas());
+    (void)RUN(.verb = COMMAND_DISCONNECT);
+    cr_expect_not(has_changed_replicas());
+    cr_expect_eq(RUN(.verb = COMMAND_SET_CONFLATED).matched, 0);
+    cr_expect(has_changed_replicas());
+    cr_expect_eq(RUN(.verb = COMMAND_CLOSE).matched, 0);
+    cr_expect(has_changed_replicas());
+    (void)RUN(.verb = COMMAND_CLOSE);
+    cr_expect_not(has_changed_replicas(), "the session has ended");
+}
+
 Test(lost_node_results, a_late_client_does_not_undo_a_close)
 {
     crash_long_ago();
