@@ -143,6 +143,7 @@ static const struct notice_form forms[] = {
     .texts = {"outcome"}, .values = {"clients", "offline", "evicted", "migrated"}
 #define NOTICES_DRAINED .values = {"moved", "finished", "cut", "took_ms", "migrated"}
 #define NOTICES_DRAIN_INCOMPLETE .values = {"sessions"}
+#define NOTICES_DRAIN_ALONE .values = {"sessions"}
 #define NOTICES_LEFT .values = {NULL}
 #define NOTICES_NAME_LOST .texts = {"name"}
 #define NOTICES_MESH_REFUSED .texts = {"by", "why"}
@@ -371,7 +372,7 @@ void log_events_write(struct log_events *log_events, struct logger *logger,
 
 int log_events_exit_code(enum mesh_notice_code code)
 {
-    if (code == NOTICE_DRAIN_INCOMPLETE)
+    if (code == NOTICE_DRAIN_INCOMPLETE || code == NOTICE_DRAIN_ALONE)
         return EXIT_INTERNAL;
     return code == NOTICE_NAME_LOST || code == NOTICE_MESH_REFUSED ? EXIT_REFUSED : EXIT_STOPPED;
 }

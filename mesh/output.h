@@ -504,9 +504,15 @@ static inline const char *mesh_denial_text(uint64_t denial)
       "flight, requests aborted at `drain.limit`, and offline sessions handed over.", "")          \
     /* stopped: values: sessions */                                                                \
     X(DRAIN_INCOMPLETE, error, "drain-incomplete", "sessions",                                     \
-      "The node stops, although no staying member with room has these sessions. It exits with "    \
-      "code 1.",                                                                                   \
+      "The node stops, although no staying member with room has these sessions, or no quorum "     \
+      "has their large inboxes. It exits with code 1.",                                            \
       "start this node again with its files; then add capacity or raise drain.limit")              \
+    /* the same */                                                                                 \
+    X(DRAIN_ALONE, error, "drain-incomplete", "sessions",                                          \
+      "No member stays to take these sessions, but a lost one may only be cut off, and go on "     \
+      "without them. The node exits with code 1.",                                                 \
+      "no member stays, and a lost one may still be running; keep this node's files, and start "   \
+      "it again with the cluster")                                                                 \
     X(LEFT, info, "left", "",                                                                      \
       "The node left the cluster as requested. This appears as `stopped` in the log.", "")         \
     /* stopped: a member of this name lives; texts: name */                                        \

@@ -242,10 +242,14 @@ static bool has_finished_calls(const struct mesh *mesh, const struct session *se
     bool may_repeat =
         !session->resends_calls &&
         (mesh->drain.stage == DRAIN_ON ? session->terms != NULL : session->is_durable);
+    /* When a whole cluster stops, its last node has no majority for the messages in flight. */
+    const struct durable *durable = mesh->services->durable;
+    bool is_hopeless = mesh->drain.stage == DRAIN_ON && departure_cannot_commit(durable) &&
+                       !departure_has_staying_member(durable);
     if (!session->resends_calls && backlog_awaits_scan(&mesh->backlog, session->connection))
         return false;
     return in_flight == 0 ||
-           (may_repeat &&
+           ((may_repeat || is_hopeless) &&
             mesh->context.now_ns - sessions_extras(session)->leaving_since_ns >= NAMED_NS &&
             in_flight == emitter_in_flight(mesh->services->emitter, session));
 }

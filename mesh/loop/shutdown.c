@@ -58,6 +58,7 @@ static void leave_when_settled(struct deadline *due)
     if (durable->stage != DURABLE_LEFT && (!may_wait || is_confirmed(mesh)) &&
         departure_audit(durable, may_wait)) {
         mesh->shutdown.at_risk = departure_finish(durable);
+        mesh->shutdown.is_alone = !departure_has_staying_member(durable);
         durable_leave(durable);
     }
     if (durable->stage == DURABLE_LEFT && departure_trim_file(durable)) {
@@ -137,7 +138,7 @@ void shutdown_update(struct mesh *mesh)
         close_sessions(mesh, sessions_unparked(mesh->sessions), false); /* its last iteration */
         emit_stopped(mesh, code, texts);
     } else if (mesh->stage == MESH_STOPPING && membership_has_left(mesh->membership)) {
-        emit_stopped(mesh, mesh->shutdown.at_risk > 0 ? NOTICE_DRAIN_INCOMPLETE : NOTICE_LEFT,
-                     texts);
+        code = mesh->shutdown.is_alone ? NOTICE_DRAIN_ALONE : NOTICE_DRAIN_INCOMPLETE;
+        emit_stopped(mesh, mesh->shutdown.at_risk > 0 ? code : NOTICE_LEFT, texts);
     }
 }

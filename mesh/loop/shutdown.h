@@ -21,6 +21,7 @@ struct shutdown {
     struct deadline deadline; /* then the node waits for its peers .. */
     uint64_t ends_ns;         /* .. until this time at most */
     uint32_t at_risk;         /* sessions that no staying member can continue */
+    bool is_alone;            /* no member stays */
 };
 
 struct mesh;

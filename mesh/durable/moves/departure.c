@@ -2,6 +2,7 @@
 #include "mesh/durable/moves/departure.h"
 
 #include "mesh/durable/host/host_state.h"
+#include "mesh/durable/name_index.h"
 #include "mesh/durable/named.h"
 #include "mesh/durable/replicas/hint_queues.h"
 #include "mesh/durable/replicas/peer_stream.h"
@@ -78,18 +79,23 @@ bool departure_has_staying_member(const struct durable *durable)
     return count_staying(durable) > 0;
 }
 
-/* Returns whether a staying member has a replica of the session. With needs_slot, that member must
- * also be able to host it. */
-static bool has_staying_copy(const struct durable *durable, const struct named *named,
-                             bool needs_slot)
+bool departure_cannot_commit(const struct durable *durable)
 {
+    return durable->quorum.replicas > 0 && durable->sync.lacks_members;
+}
+
+/* Counts the staying members that have a replica of the session. With needs_slot, they must also be
+ * able to host it. */
+static uint32_t count_staying_copies(const struct durable *durable, const struct named *named,
+                                     bool needs_slot)
+{
+    uint32_t copies = 0;
     for (uint32_t i = 0; i < named->host.holder_count; i++) {
         const struct holder *holder = &named->host.holders[i];
-        if (named_has_copy(durable, holder) && member_status_is_staying(holder->peer) &&
-            !(needs_slot && holder->peer->status.is_full))
-            return true;
+        copies += named_has_copy(durable, holder) && member_status_is_staying(holder->peer) &&
+                  !(needs_slot && holder->peer->status.is_full);
     }
-    return false;
+    return copies;
 }
 
 static bool is_resumable(const struct durable *durable, const struct named *named)
@@ -112,16 +118,37 @@ static bool is_at_risk(const struct durable *durable, const struct named *named)
     bool has_will =
         will_state_of(named->session) != WILL_NONE && durable_replicas_wanted(durable) > 0;
     return named->host.is_stored && (is_resumable(durable, named) || has_will) &&
-           !has_staying_copy(durable, named, is_resumable(durable, named)) &&
+           count_staying_copies(durable, named, is_resumable(durable, named)) == 0 &&
            !has_staying_receiver(durable, named);
+}
+
+/* Returns whether a quorum needs this node's copy of a large inbox. Without it, no message of the
+ * session's host commits until the inbox has reached another member, which can take minutes. A
+ * small one gets there in one step. */
+static bool is_needed_for_quorum(const struct durable *durable, struct named *named)
+{
+    uint32_t replicas = durable->quorum.replicas;
+    if (replicas == 0 || name_index_is_queue(&named->key) ||
+        durable_fits_step(durable, named_inbox(durable, named), 0) ||
+        count_staying(durable) <= replicas)
+        return false;
+    if (named->session != NULL) {
+        uint32_t copies =
+            count_staying_copies(durable, named, false) + has_staying_receiver(durable, named);
+        return is_resumable(durable, named) && copies <= replicas;
+    }
+    /* The host drops this replica as soon as a staying member has the one that replaces it. */
+    const struct durable_peer *host = named->replica.source;
+    return named->replica.state == REPLICA_FOLLOWING && host != NULL &&
+           member_status_is_staying(host) && member_status_is_supported(durable, host) &&
+           durable_replicas_wanted(durable) <= replicas;
 }
 
 /* Returns whether a hosted session's replicas would repeat what is still on its way to other nodes,
  * or, once the node has stopped sequencing, whether it is at risk until its transfer arrives. */
 static bool is_unsettled(const struct durable *durable, const struct named *named)
 {
-    bool can_commit = durable->quorum.replicas == 0 || !durable->sync.lacks_members;
-    if (can_commit && host_state_awaits_answers(durable, named))
+    if (!departure_cannot_commit(durable) && host_state_awaits_answers(durable, named))
         return true;
     return durable->departure.is_retired && host_state_is_frozen(durable, named) &&
            is_at_risk(durable, named);
@@ -133,13 +160,14 @@ bool departure_audit(struct durable *durable, bool may_wait)
     if (departure->slot == 0)
         departure->at_risk = 0;
     for (uint32_t left = context_slice(durable->env.context, AUDIT_WORK); left > 0; left--) {
-        const struct named *named = slots_next(&durable->named, &departure->slot);
+        struct named *named = slots_next(&durable->named, &departure->slot);
         if (named == NULL || (named->session != NULL && may_wait && is_unsettled(durable, named))) {
             departure->slot = 0;
             return named == NULL;
         }
-        if (named->session != NULL && departure->is_draining)
-            departure->at_risk += is_at_risk(durable, named);
+        if (departure->is_draining)
+            departure->at_risk += (named->session != NULL && is_at_risk(durable, named)) ||
+                                  is_needed_for_quorum(durable, named);
     }
     return false;
 }

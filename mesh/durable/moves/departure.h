@@ -53,6 +53,9 @@ void departure_begin(struct durable *durable);
 /* Returns whether any other member is not leaving too. O(members). */
 bool departure_has_staying_member(const struct durable *durable);
 
+/* Returns whether sessions need a majority, and too few members are left for one. */
+bool departure_cannot_commit(const struct durable *durable);
+
 /* Returns whether too few nodes stay to commit sessions, or one of three or more. Those that leave
  * then keep their files, and stay expected as if they had crashed. O(members). */
 bool departure_keeps_files(const struct durable *durable);
@@ -69,7 +72,8 @@ bool departure_confirm_log(struct durable *durable);
 bool departure_audit(struct durable *durable, bool may_wait);
 
 /* Decides what stays in the sessions file, after an audit. Returns the number of sessions that no
- * staying member could continue; 0 if there was no drain, or if no member stays. */
+ * staying member could continue, or whose large inbox no staying quorum has. Returns 0 if there was
+ * no drain, or if the whole cluster stops. */
 uint32_t departure_finish(struct durable *durable);
 
 /* Drops the next slice of the other sessions from the file. Returns true when none is left. */

@@ -50,7 +50,7 @@ def a_drain_without_reachable_members_fails(mesh):
     cluster.wait_agreed()
     cluster.create(10)
     cluster.stop_and_remove(last, code=1)
-    last.wait_log(" drain-incomplete sessions=10")
+    last.wait_log(" drain-incomplete sessions=10 .*no member stays")
 
 
 def a_zone_fails(mesh):

@@ -46,7 +46,8 @@ static void on_stopped(void *state, struct world *world, uint32_t node, enum mes
 {
     if (world->disk_topics != NULL) /* like the daemon before it exits */
         disk_topics_flush(world, node);
-    ((struct stage *)state)->incomplete += why == NOTICE_DRAIN_INCOMPLETE;
+    ((struct stage *)state)->incomplete +=
+        why == NOTICE_DRAIN_INCOMPLETE || why == NOTICE_DRAIN_ALONE;
 }
 
 /* ---- steps ---- */

@@ -142,6 +142,24 @@ Test(quorum, a_drain_keeps_its_file_if_too_few_nodes_stay)
     EXPECT_VALUES(devices_resume(HOST, DURABLE()), "1 2");
 }
 
+Test(quorum, a_message_that_can_no_longer_commit_does_not_hold_up_the_last_drain)
+{
+    cluster_disconnect(open_session(1));
+    uint32_t publisher = emitters_open(HOST);
+    cluster_hold(HOST, holder, CHANNEL_FORWARD);
+    cluster_hold(HOST, third, CHANNEL_FORWARD);
+    EMIT(publisher, "jobs/a", "2", .delivery = 1);
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++)
+        cluster_tell(cluster_connect(node), MESH_DRAIN);
+    run_disks(ALL_DISKS, 5000);
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++) {
+        cr_assert(cluster_nodes[node].is_stopped, "node %u", node);
+        cr_assert_eq(cluster_nodes[node].stopped_with, NOTICE_LEFT);
+    }
+    cr_assert_eq(cluster_letters(publisher, KIND_EMITTED), 0);
+    cr_assert_eq(devices_closed(publisher), CLOSE_REASON_NODE_STOPPING);
+}
+
 Test(quorum, the_file_that_a_drain_has_kept_brings_back_no_session_that_has_ended)
 {
     cluster_disconnect(open_session(1));

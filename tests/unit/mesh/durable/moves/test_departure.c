@@ -81,3 +81,17 @@ Test(departure, the_default_drain_lets_a_durable_client_finish_and_moves_no_sess
     cluster_wait_ms(2000);
     cr_assert(cluster_nodes[0].is_stopped && cluster_nodes[0].stopped_with == NOTICE_LEFT);
 }
+
+Test(departure, a_shutdown_after_a_crash_blames_the_lost_member_and_not_the_capacity)
+{
+    cluster_nodes[0].config.drain_limit_ms = cluster_nodes[1].config.drain_limit_ms = 5000;
+    devices_start(3);
+    cluster_disconnect(devices_subscriber(0, 1));
+    cluster_crash(2);
+    cluster_wait_ms(15000);
+    cluster_tell(cluster_connect(1), MESH_DRAIN);
+    cluster_tell(cluster_connect(0), MESH_DRAIN);
+    cluster_wait_ms(5000);
+    cr_assert(cluster_nodes[0].is_stopped);
+    cr_assert_eq(cluster_nodes[0].stopped_with, NOTICE_DRAIN_ALONE);
+}

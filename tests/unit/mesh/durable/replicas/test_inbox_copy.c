@@ -246,3 +246,57 @@ Test(inbox_copy, hints_leave_space_on_the_link)
     run_until_sent(1, 0, INBOX_BYTES / 2);
     expect_all_messages(0);
 }
+
+/* Drains a node until its limit ends the drain, and returns how it has stopped. */
+static enum mesh_notice_code drain_to_limit(uint32_t node, uint32_t from, uint32_t to)
+{
+    cluster_hold(from, to, CHANNEL_FORWARD);
+    cluster_tell(cluster_connect(node), MESH_DRAIN);
+    for (int trips = 0; !cluster_nodes[node].is_stopped; trips++) {
+        cr_assert_lt(trips, 100);
+        round_trip(from, to, TRIP_MS);
+    }
+    cr_assert_lt(sent_bytes[from][to], INBOX_BYTES, "the copy is not complete");
+    return cluster_nodes[node].stopped_with;
+}
+
+Test(inbox_copy, the_drain_of_a_host_fails_if_no_quorum_has_the_inbox)
+{
+    (void)start_majority();
+    cluster_nodes[0].config.drain_limit_ms = 100; /* too short for the replica to time out */
+    cluster_hold(0, 1, CHANNEL_FORWARD);
+    cluster_hold(0, 2, CHANNEL_FORWARD);
+    cluster_tell(cluster_connect(0), MESH_DRAIN);
+    cluster_wait_ms(3000);
+    cr_assert(cluster_nodes[0].is_stopped);
+    cr_assert_eq(cluster_nodes[0].stopped_with, NOTICE_DRAIN_INCOMPLETE);
+}
+
+Test(inbox_copy, the_drain_of_a_former_host_fails_if_no_quorum_has_the_inbox)
+{
+    uint32_t holder = start_majority();
+    cr_assert_eq(drain_to_limit(0, holder, 3 - holder), NOTICE_DRAIN_INCOMPLETE);
+}
+
+Test(inbox_copy, the_drain_of_a_replica_fails_if_no_quorum_has_the_inbox)
+{
+    uint32_t holder = start_majority();
+    cr_assert_eq(drain_to_limit(holder, 0, 3 - holder), NOTICE_DRAIN_INCOMPLETE);
+}
+
+Test(inbox_copy, a_drain_succeeds_once_a_quorum_has_the_inbox)
+{
+    uint32_t holder = start_majority();
+    cluster_nodes[0].config.inbox_slice_bytes = cluster_nodes[holder].config.inbox_slice_bytes;
+    cluster_tell(cluster_connect(0), MESH_DRAIN);
+    cluster_wait_ms(4000);
+    cr_assert(cluster_nodes[0].is_stopped);
+    cr_assert_eq(cluster_nodes[0].stopped_with, NOTICE_LEFT);
+}
+
+Test(inbox_copy, without_a_majority_one_staying_copy_is_enough_for_a_drain)
+{
+    cluster_nodes[0].config.drain_limit_ms = 5000;
+    uint32_t holder = start_with_inbox(3);
+    cr_assert_eq(drain_to_limit(0, holder, 3 - holder), NOTICE_LEFT);
+}
