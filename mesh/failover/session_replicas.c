@@ -284,7 +284,7 @@ static void renew_lease(struct session_replicas *replicas, uint64_t from,
 
 void session_replicas_members_changed(struct failover *failover)
 {
-    for (uint8_t i = 0; i < RECORD_BUCKETS; i++) {
+    for (uint32_t i = 0; i < RECORD_BUCKETS; i++) {
         for (struct replica_lease *lease = failover->replicas->leases[i]; lease != NULL;
              lease = lease->next) {
             bool is_lost = peers_find(failover->env.peers, lease->from) == NULL;
@@ -293,7 +293,7 @@ void session_replicas_members_changed(struct failover *failover)
             lease->lost_ns = is_lost ? failover->env.context->now_ns : 0;
             lease->is_outdated = true;
             if (!is_lost)
-                request_bucket(failover->env.context, lease->from, i);
+                request_bucket(failover->env.context, lease->from, (uint8_t)i);
         }
     }
 }

@@ -150,7 +150,7 @@ void session_replicator_members_changed(struct failover *failover)
 }
 
 /* Replaces a member's replicas of a bucket. The lease of a former replica node expires instead. */
-static void reset_target(struct session_replicator *replicator, uint8_t number, uint64_t instance)
+static void reset_target(struct session_replicator *replicator, uint32_t number, uint64_t instance)
 {
     struct bucket *bucket = &replicator->buckets[number];
     for (uint32_t i = 0; i < bucket->target_count; i++) {
@@ -164,7 +164,7 @@ static void reset_target(struct session_replicator *replicator, uint8_t number, 
 
 void session_replicator_link_lost(struct failover *failover, uint64_t instance)
 {
-    for (uint8_t i = 0; i < RECORD_BUCKETS; i++)
+    for (uint32_t i = 0; i < RECORD_BUCKETS; i++)
         reset_target(failover->replicator, i, instance);
 }
 
