@@ -502,7 +502,7 @@ int main(int argc, char **argv)
         keyring_destroy(&files.keyring);
         return fail(is_there ? EXIT_USAGE : EXIT_CANNOT_LISTEN, error.text);
     }
-    stored_roles_warn(&config, &config.mesh, &files.users, files.keyring);
+    stored_roles_warn(&config, &config.mesh, &files.users, files.keyring, files.shared.acl);
     if (options.action == OPTIONS_CHECK_TOKEN)
         return check_token(&options, &config, &files);
     zmq_version(&major, &minor, &patch);

@@ -400,7 +400,8 @@ static void apply_reload(struct loop *loop, struct settings_fresh *fresh)
     reload_update_revoked(loop);
     core_input_simple(&loop->core, MESH_RECONFIGURED);
     reload_apply_keys(loop, fresh->keys);
-    stored_roles_warn(fresh->config, &loop->config->mesh, &loop->users, loop->keyring);
+    stored_roles_warn(fresh->config, &loop->config->mesh, &loop->users, loop->keyring,
+                      loop->shared.acl);
     log_keys_and_warnings(loop, fresh->config);
     if (config_is_open(loop->config) && !was_open)
         warn_open_access(loop);

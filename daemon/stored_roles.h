@@ -8,8 +8,10 @@
 const char *stored_roles_find(const void *owner, struct span principal);
 
 /* Records a warning for each role in the local files that `effective`, which includes the shared
- * configuration, does not mention. keyring may be NULL. */
+ * configuration, does not mention, and for each role in `limits` and `quotas` that nothing else
+ * names. keyring and acl may be NULL. */
 void stored_roles_warn(struct config *config, const struct mesh_config *effective,
-                       const struct users *users, const struct keyring *keyring);
+                       const struct users *users, const struct keyring *keyring,
+                       const struct shared_acl *acl);
 
 #endif

@@ -503,8 +503,7 @@ void config_get(const struct config *config, enum config_key key, char text[CONF
 
 enum { CONFIG_NAME_BYTES = 48 };
 
-/* Returns the Levenshtein distance of two names; SIZE_MAX if one is too long for a key. */
-static size_t config_distance(const char *a, const char *b)
+size_t config_distance(const char *a, const char *b)
 {
     size_t row[CONFIG_NAME_BYTES + 1];
     size_t width = strlen(b);

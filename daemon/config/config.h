@@ -636,6 +636,9 @@ bool config_fail(struct config_error *error, const char *format, ...)
 bool config_fail_key(const struct config *config, enum config_key key, struct config_error *error,
                      const char *format, ...) __attribute__((format(printf, 4, 5)));
 
+/* Returns the Levenshtein distance of two names; SIZE_MAX if one is too long for a key. */
+size_t config_distance(const char *a, const char *b);
+
 /* Records a warning for the log, about a setting that works but is probably unintended. */
 void config_warn(struct config *config, const char *format, ...)
     __attribute__((format(printf, 2, 3)));

@@ -673,6 +673,44 @@ static void warn_few_copies(struct config *config)
                     : "sessions.safety majority prevents that with up to seven nodes");
 }
 
+/* The default of `expect` implies nothing about the number of nodes. */
+static void warn_high_quorum(struct config *config)
+{
+    const struct mesh_config *mesh = &config->mesh;
+    if (mesh->expect > 1 && mesh->min_members > mesh->expect)
+        config_warn(config,
+                    "writes.min_members is %u, but expect is %u: with that many nodes, none is "
+                    "ready or accepts writes; take both from `weftctl cluster plan --nodes N`",
+                    mesh->min_members, mesh->expect);
+}
+
+#define ABOVE_MEMORY                                                                               \
+    "inbox_bytes is above memory.inboxes, so messages are dropped before it is reached; lower "    \
+    "it, or raise memory.inboxes"
+
+/* Warns of the first such role in `limits` or `quotas`. */
+static void warn_large_role_inbox(struct config *config, enum config_key key,
+                                  const struct role_limits *limits)
+{
+    for (uint32_t i = 0; i < limits->count; i++) {
+        const struct role_limit *given = &limits->given[i];
+        uint64_t bytes = limits->are_quotas ? given->quota.inbox_bytes : given->inbox.bytes;
+        if (bytes <= config->mesh.inbox_memory_max)
+            continue;
+        config_warn(config, "%s: role %s: " ABOVE_MEMORY, config_key_name(key), given->role);
+        return;
+    }
+}
+
+static void warn_large_inboxes(struct config *config)
+{
+    if (config->origins[CONFIG_INBOX_BYTES] != CONFIG_DEFAULT &&
+        config->mesh.inbox_bytes > config->mesh.inbox_memory_max)
+        config_warn(config, "sessions." ABOVE_MEMORY);
+    warn_large_role_inbox(config, CONFIG_LIMITS, &config->limits);
+    warn_large_role_inbox(config, CONFIG_QUOTAS, &config->quotas);
+}
+
 /* Checks that a limit holds so many messages above 1 MiB. */
 static bool check_holds(struct config *config, enum config_key key, uint64_t bytes,
                         unsigned messages, struct config_error *error)
@@ -742,6 +780,8 @@ bool config_check_all(struct config *config, struct config_error *error)
     warn_handler_lockout(config);
     warn_weak_guarantees(config);
     warn_few_copies(config);
+    warn_high_quorum(config);
+    warn_large_inboxes(config);
     warn_mqtt(config);
     config_gossip_warn(config);
     config->mesh.name = config->name;

@@ -14,14 +14,14 @@ static bool role_limits_fail(char errmsg[MESH_CONFIG_ERRMSG_BYTES], const char *
     return false;
 }
 
-/* Reads a number, or a size as text. */
+/* Reads a number or a size. Either may be quoted, as in any other setting. */
 static bool parse_wide(const cJSON *value, uint64_t most, bool is_size, uint64_t *number)
 {
     *number = UINT64_MAX;
     if (cJSON_IsNumber(value) && value->valuedouble >= 0 && value->valuedouble <= (double)most)
         *number = (uint64_t)value->valuedouble;
-    if (cJSON_IsString(value) && is_size)
-        (void)units_parse_size(value->valuestring, number);
+    if (cJSON_IsString(value))
+        (void)(is_size ? units_parse_size : units_parse_number)(value->valuestring, number);
     return *number <= most && (!cJSON_IsNumber(value) || (double)*number == value->valuedouble);
 }
 

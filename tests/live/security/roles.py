@@ -3,6 +3,7 @@
 import json
 import os
 import pathlib
+import re
 import subprocess
 
 from _mesh import BIN, check, run_tests
@@ -97,5 +98,20 @@ def the_node_warns_of_misspelled_roles(mesh):
     check(a.log().count(UNKNOWN) == 2, "a reload logs the same")
 
 
-run_tests([can_i_uses_the_stored_roles, the_roles_of_a_key_are_used_and_checked,
+def the_node_warns_of_misspelled_roles_in_limits(mesh):
+    def unknown(**settings):
+        words = configure(mesh, {"ada": "member,slow"}, **settings)
+        done = subprocess.run([f"{BIN}/weftd", *words, "--check-config"], capture_output=True,
+                              text=True, check=True)
+        return re.findall(r"(\w+): no permission, user or key has the role (\w+)", done.stderr)
+
+    roles = {"limits": {"slow": {}, "member": {}, "membre": {}}, "quotas": {"*": {}, "paid": {}}}
+    found = unknown(**roles)
+    check(found == [("limits", "membre"), ("quotas", "paid")], f"{found}")
+    found = unknown(**roles, **{"auth.chain": ["users", "handler:gate"]})
+    check(found == [("limits", "membre")], f"a handler can assign other roles: {found}")
+
+
+run_tests([the_node_warns_of_misspelled_roles_in_limits,
+           can_i_uses_the_stored_roles, the_roles_of_a_key_are_used_and_checked,
            weftctl_warns_of_misspelled_roles, the_node_warns_of_misspelled_roles])

@@ -211,6 +211,20 @@ Test(config_file, a_role_with_only_inbox_limits_has_no_rate)
     cr_assert_eq(config.mesh.role_inboxes[2].limits.dormant_ms, 4233600000U);
 }
 
+Test(config_file, numbers_in_limits_and_quotas_may_be_quoted)
+{
+    cr_assert(
+        parse("{\"limits\": {\"a\": {\"inbox_messages\": \"40\", \"calls_per_second\": \"9\"}},"
+              " \"quotas\": {\"a\": {\"sessions\": \"2\"}}}"),
+        "%s", error.text);
+    cr_assert_eq(config.limits.given[0].inbox.messages, 40);
+    cr_assert_eq(config.limits.given[0].rate.calls, 9);
+    cr_assert_eq(config.quotas.given[0].quota.sessions, 2);
+    cr_assert_not(parse("{\"quotas\": {\"a\": {\"sessions\": \"\"}}}"));
+    cr_assert_not(parse("{\"quotas\": {\"a\": {\"sessions\": \"2KiB\"}}}"));
+    cr_assert_not(parse("{\"quotas\": {\"a\": {\"sessions\": \"10000001\"}}}"));
+}
+
 Test(config_file, mistakes_in_a_list_of_quotas_are_explained)
 {
     static const char *const cases[][2] = {
