@@ -142,17 +142,20 @@ struct settings_fresh {
     struct jwt_policy *jwt; /* NULL: auth.chain has no step `jwt` */
     struct keyring *keys;   /* NULL: none are in use, before or now */
     struct shared_acl *acl; /* from the shared configuration; NULL: there is none */
+    bool has_pipe;          /* a file cannot be reread, which is no obstacle to a restart */
 };
 
 /* Returns whether the file can be read a second time, or none is set. Reading a pipe again would
  * block the loop. */
-static bool is_rereadable(const char *file, struct config_error *error)
+static bool is_rereadable(struct settings_fresh *fresh, const char *file,
+                          struct config_error *error)
 {
     struct stat status = {.st_mode = 0};
     if (file == NULL || file[0] == '\0')
         return true;
     if (strcmp(file, "-") != 0 && stat(file, &status) != 0)
         return true; /* the reader reports the error */
+    fresh->has_pipe = !S_ISREG(status.st_mode) && !S_ISDIR(status.st_mode);
     return S_ISREG(status.st_mode) ||
            config_fail(error, "%.300s is not a regular file, so it can't be reloaded", file);
 }
@@ -193,15 +196,15 @@ static bool check_complete(const struct users *old, const struct users *now,
 static bool read_files(const struct loop *loop, struct settings_fresh *fresh,
                        struct config_error *error)
 {
-    if (!is_rereadable(loop->options->file, error) ||
+    if (!is_rereadable(fresh, loop->options->file, error) ||
         !options_load(loop->options, fresh->config, error) ||
         !check_bound_host(loop, fresh->config, error) ||
-        !is_rereadable(fresh->config->users_file, error) ||
+        !is_rereadable(fresh, fresh->config->users_file, error) ||
         !users_read(&fresh->users, fresh->config->users_file, error) ||
         !check_complete(&loop->users, &fresh->users, error) ||
-        !is_rereadable(fresh->config->web_token_file, error) ||
+        !is_rereadable(fresh, fresh->config->web_token_file, error) ||
         !access_tokens_read(&fresh->tokens, fresh->config->web_token_file, error) ||
-        !is_rereadable(fresh->config->jwt_keys, error) ||
+        !is_rereadable(fresh, fresh->config->jwt_keys, error) ||
         !jwt_verifier_read(fresh->config, shared_reload_documents(&loop->shared), &fresh->jwt,
                            error))
         return false;
@@ -419,13 +422,25 @@ static void apply_reload(struct loop *loop, struct settings_fresh *fresh)
     shared_reload_retry(loop);
 }
 
+void reload_count_errors(struct loop *loop)
+{
+    uint64_t errors = loop->is_config_invalid;
+    for (unsigned i = 0; i < CERTIFICATE_USES; i++)
+        errors += loop->gateway.certificates[i].refused.text[0] != '\0';
+    core_input_count(&loop->core, COUNTER_config_errors,
+                     errors - mesh_counter(loop->core.mesh, COUNTER_config_errors));
+}
+
 void reload_config(struct loop *loop)
 {
     static struct config config;
     struct config_error error;
     struct settings_fresh fresh = {.config = &config};
     loop->file_stamp = options_file_stamp(loop->options);
-    if (read_files(loop, &fresh, &error) && rebuild_acl(loop, &fresh, &error)) {
+    bool is_valid = read_files(loop, &fresh, &error) && rebuild_acl(loop, &fresh, &error);
+    loop->is_config_invalid = !is_valid && !fresh.has_pipe;
+    reload_count_errors(loop);
+    if (is_valid) {
         apply_reload(loop, &fresh);
         return;
     }

@@ -50,6 +50,9 @@ void reload_log_settings(struct loop *loop);
  * After any error, nothing changes. */
 void reload_config(struct loop *loop);
 
+/* Updates the gauge config_errors, which raises the condition config-invalid. */
+void reload_count_errors(struct loop *loop);
+
 /* Logs loop->reloaded. Call it when that is due and mesh_is_reloading has become false. */
 void reload_log_done(struct loop *loop);
 

@@ -362,6 +362,7 @@ X(links_failed, "Live members to which this node's link has failed.")           
       "Age of the oldest unsaved change while shared.file fails or lags by 10 s; otherwise 0.")    \
     X(shared_versions,                                                                             \
       "Active versions of the shared configuration; more than one is a conflict.")                 \
+    X(config_errors, "Configuration and certificates whose last reload has failed.")               \
     X(reloads_failed, "Configuration reloads that failed and changed nothing.")                    \
     X(web_requests, "HTTP requests received on the web port.")                                     \
     X(web_refused, "Requests and connections that the web port refused.")                          \

@@ -69,6 +69,13 @@ static void collect_findings(const struct weft_result *status, bool includes_pen
     }
 }
 
+/* safety_notes_print compares the settings afresh, also those of older nodes, and scripts know its
+ * notes and its verdict. This condition therefore only adds a note to a strict check. */
+static bool is_about_settings(const struct condition_row *row)
+{
+    return span_equal(row->name, span_text("safety-settings-differ"));
+}
+
 bool check_notes_append_conditions(const struct weft_result *status, char *text, size_t text_bytes)
 {
     struct findings findings = {0};
@@ -76,12 +83,16 @@ bool check_notes_append_conditions(const struct weft_result *status, char *text,
     collect_findings(status, true, &findings);
     if (findings.evaluating == 0)
         (void)snprintf(text + used, text_bytes - used, "; no node reports conditions");
+    unsigned named = 0;
     for (unsigned i = 0; i < findings.count; i++) {
+        if (is_about_settings(&findings.rows[i]))
+            continue;
         used = strlen(text);
-        (void)snprintf(text + used, text_bytes - used, "%s%.*s", i == 0 ? "; conditions: " : ", ",
+        (void)snprintf(text + used, text_bytes - used, "%s%.*s",
+                       named++ == 0 ? "; conditions: " : ", ",
                        SPAN_ARGUMENTS(findings.rows[i].name));
     }
-    return findings.count > 0 || findings.evaluating == 0;
+    return named > 0 || findings.evaluating == 0;
 }
 
 static void print_other_details(const struct weft_result *status, const struct condition_row *first)
@@ -111,6 +122,8 @@ static void print_conditions(const struct weft_result *status, bool is_strict)
     collect_findings(status, is_strict, &findings);
     for (unsigned i = 0; i < findings.count; i++) {
         const struct condition_row *row = &findings.rows[i];
+        if (!is_strict && is_about_settings(row))
+            continue;
         output_error_note("note", "%.*s (%sreported by %s): %.*s. %.*s", SPAN_ARGUMENTS(row->name),
                           row->is_pending ? "pending; " : "", findings.nodes[i].text,
                           SPAN_ARGUMENTS(row->detail), SPAN_ARGUMENTS(row->remedy));

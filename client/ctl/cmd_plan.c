@@ -39,6 +39,7 @@ struct survey {
     struct names absent, unready;
     struct names pinned;    /* members whose file does not determine the settings of a plan */
     struct names older;     /* members before 0.6.0 */
+    struct names available; /* members whose sessions.safety is not majority */
     bool has_shared_expect; /* a member's `expect` comes from the shared configuration */
     bool needs_files;       /* a member takes `expect` only from its file, or a tool writes that */
 };
@@ -87,12 +88,14 @@ static void read_settings(struct survey *survey, const struct weft_node_answer *
     read_planned_setting(survey, answer, "writes.min_members", &cluster->min_members);
     read_planned_setting(survey, answer, "expect", &cluster->expect);
     widen_range(&survey->replicas, setting_rows_number(answer->rows, "copies.number"));
-    cluster->has_majority_sessions |=
-        span_equal(span_of(safety.data, safety.bytes), span_text("majority"));
+    bool is_majority = span_equal(span_of(safety.data, safety.bytes), span_text("majority"));
+    cluster->has_majority_sessions |= is_majority;
     cluster->has_files |= setting_rows_find(answer->rows, "topics.file").value.bytes > 0;
     cluster->lacks_drain |= setting_rows_number(answer->rows, "drain.limit") == 0;
     if (safety.bytes == 0)
         add_name(&survey->older, answer->node);
+    else if (!is_majority)
+        add_name(&survey->available, answer->node);
     const struct weft_setting_row expect = setting_rows_find(answer->rows, "expect");
     survey->has_shared_expect |= setting_rows_is_from(&expect, "shared");
     survey->needs_files |= setting_rows_find(answer->rows, "shared.file").value.bytes == 0 ||
@@ -301,6 +304,10 @@ static void add_state_notes(cJSON *notes, const struct survey *survey)
         ADD_NOTE("writes.min_members %u is no majority of %u nodes, so a partition can lose "
                  "acknowledged writes until that is corrected.",
                  now->min_members.lowest, now->nodes + now->absent);
+    if (now->has_majority_sessions && survey->available.list != NULL)
+        ADD_NOTE("sessions.safety is majority on some nodes, but not on %s. The plan does not "
+                 "change that; give all nodes the same value, and reload.",
+                 survey->available.text);
     if (survey->unready.list != NULL)
         ADD_NOTE("Not ready: %s. If a node is starting or stopping, let it finish, and run the "
                  "plan again.",
@@ -475,5 +482,6 @@ int cmd_plan_run(struct ctl *ctl)
     cJSON_Delete(survey.unready.list);
     cJSON_Delete(survey.pinned.list);
     cJSON_Delete(survey.older.list);
+    cJSON_Delete(survey.available.list);
     return code;
 }

@@ -91,6 +91,7 @@ static const char *const metrics_gauge_names[COUNTERS] = {
     [COUNTER_history_bytes_max] = "history_limit_bytes",
     [COUNTER_history_eviction_age_seconds] = "history_eviction_age_seconds",
     [COUNTER_topics_file_unsaved_seconds] = "topics_file_unsaved_seconds",
+    [COUNTER_config_errors] = "config_errors",
     [COUNTER_topics_file_copies] = "topics_file_copies",
     [COUNTER_restored_shard] = "restored_shard",
     [COUNTER_restored_shards] = "restored_shards",

@@ -282,6 +282,39 @@ groups:
           summary: "logins keep being refused for a temporary reason"
           todo: "Find the reason with `weftctl events --past`. Repair the authentication handlers, or add more if they are overloaded."
 
+      - alert: WeftInboxQuotaNearlyFull
+        expr: weft_condition{name="inbox-quota-nearly-full"} == 1
+        for: 1m
+        labels: { severity: ticket }
+        annotations:
+          summary: "a tenant's inboxes are near its quota on {{ $labels.instance }}"
+          todo: "`weftctl check cluster` names a session of the tenant. Start or speed up its clients, close its abandoned sessions, or raise inbox_bytes in quotas, and reload."
+
+      - alert: WeftInboxMemoryNearlyFull
+        expr: weft_condition{name="inbox-memory-nearly-full"} == 1
+        for: 5m
+        labels: { severity: page }
+        annotations:
+          summary: "the memory for inboxes is nearly full on {{ $labels.instance }}"
+          todo: "Start or speed up the clients with the longest inboxes, close abandoned sessions, raise memory.inboxes, or add nodes."
+
+      - alert: WeftConfigInvalid
+        # WeftReloadFailed reports the failure at once, but ends although the error remains.
+        expr: weft_condition{name="config-invalid"} == 1
+        for: 15m
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ $labels.instance }} may not start again with its configuration"
+          todo: "`reload-failed` or `certificate-refused` in its log has the error. Correct it, and reload before you restart the node."
+
+      - alert: WeftSafetySettingsDiffer
+        expr: max by (job) (weft_condition{name="safety-settings-differ"}) == 1
+        for: 15m
+        labels: { severity: ticket }
+        annotations:
+          summary: "only some nodes have a safety setting"
+          todo: "`weftctl check cluster --strict` names the setting. Give all nodes the same value. writes.min_members and sessions.safety take effect with a reload, and topics.file with a restart."
+
   - name: weft-storage
     rules:
       - alert: WeftTopicsNotSaved

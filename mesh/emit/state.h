@@ -229,8 +229,10 @@ struct inbox_sweep {
     uint32_t slot; /* the next one; 0: no sweep is running */
     uint64_t work; /* slots and entries that the current slice has visited */
     uint32_t nearly_full, dormant;
-    uint64_t fullest_permille;
+    uint32_t warned; /* inboxes that were logged, and have not been below 60% since */
+    uint64_t fullest_permille, tenant_permille;
     struct session_id fullest;
+    struct session_id tenant; /* a session of the fullest tenant that is near its quota */
     uint32_t warnings_count;
     struct inbox_warning {
         struct session_id session;
@@ -473,7 +475,8 @@ struct emitter {
 
     struct {
         struct inbox_sweep sweep;
-        struct session_id fullest; /* in the last complete one */
+        struct session_id fullest, tenant; /* in the last complete one, as the following */
+        bool is_inbox_nearly_full, is_memory_nearly_full;
     } watch;
 
     struct {

@@ -3,10 +3,13 @@
 #include "mesh/loop/conditions.h"
 
 #include "mesh/durable/named_control.h"
+#include "mesh/emit/delivery/inbox_limits.h"
 #include "mesh/emit/delivery/inbox_watch.h"
 #include "mesh/emit/recovery/lost_hosts.h"
 #include "mesh/loop/core.h"
+#include "mesh/sessions/session_table.h"
 #include "mesh/sessions/session_terms.h"
+#include "proto/gossip.h"
 
 enum {
     RECENT_MS = 300000,       /* a loss is reported for several scrapes and checks */
@@ -33,23 +36,50 @@ static bool is_recent(const struct mesh *mesh, uint64_t at_ns)
 
 /* ---- messages ---- */
 
+static void add_session(struct strbuf *detail, const struct session *session)
+{
+    if (session == NULL)
+        strbuf_add(detail, "a session");
+    else if (session_terms_name(session).bytes > 0)
+        strbuf_add_span(detail, session_terms_name(session));
+    else
+        strbuf_add_id(detail, session->id);
+}
+
 static bool is_inbox_nearly_full(struct mesh *mesh, struct strbuf *detail)
 {
     const uint64_t *counters = mesh->context.counters;
-    if (counters[COUNTER_inboxes_nearly_full] == 0)
+    if (!mesh->services->emitter->watch.is_inbox_nearly_full)
         return false;
-    const struct session *fullest = inbox_watch_fullest(mesh->services->emitter);
     strbuf_add(detail, "the inbox of ");
-    if (fullest == NULL)
-        strbuf_add(detail, "a session");
-    else if (session_terms_name(fullest).bytes > 0)
-        strbuf_add_span(detail, session_terms_name(fullest));
-    else
-        strbuf_add_id(detail, fullest->id);
+    add_session(detail, inbox_watch_fullest(mesh->services->emitter));
     add_number(detail, " is ", counters[COUNTER_inbox_fullest_permille] / 10, "% full");
     if (counters[COUNTER_inboxes_nearly_full] > 1)
         add_number(detail, ", the fullest of ", counters[COUNTER_inboxes_nearly_full], "");
     return true;
+}
+
+static bool is_quota_nearly_full(struct mesh *mesh, struct strbuf *detail)
+{
+    uint64_t permille;
+    const struct session *session = inbox_watch_fullest_tenant(mesh->services->emitter, &permille);
+    if (session == NULL)
+        return false;
+    add_number(detail, "inboxes use ", permille / 10, "% of the quota of the tenant of ");
+    add_session(detail, session);
+    if (session_table_principal(session).bytes > 0) {
+        strbuf_add(detail, ", whose principal is ");
+        strbuf_add_span(detail, session_table_principal(session));
+    }
+    return true;
+}
+
+static bool is_inbox_memory_nearly_full(struct mesh *mesh, struct strbuf *detail)
+{
+    const struct emitter *emitter = mesh->services->emitter;
+    add_number(detail, "inboxes use ", inbox_limits_memory_permille(emitter) / 10,
+               "% of memory.inboxes");
+    return emitter->watch.is_memory_nearly_full;
 }
 
 static bool has_dropped_messages(struct mesh *mesh, struct strbuf *detail)
@@ -217,6 +247,60 @@ static bool is_expect_too_low(struct mesh *mesh, struct strbuf *detail)
     return config->persists_topics && config->expect > 1 && config->expect < members;
 }
 
+/* ---- configuration ---- */
+
+static bool is_config_invalid(struct mesh *mesh, struct strbuf *detail)
+{
+    strbuf_add(detail, "the last reload of the configuration or of a certificate has failed, so "
+                       "the node may not start again");
+    return mesh->context.counters[COUNTER_config_errors] > 0;
+}
+
+static uint8_t own_safety(const struct mesh *mesh)
+{
+    const struct mesh_config *config = mesh->context.config;
+    return (uint8_t)(GOSSIP_SAFETY_REPORTED | (config->min_members > 1 ? GOSSIP_SAFETY_QUORUM : 0) |
+                     (config->sessions_need_majority ? GOSSIP_SAFETY_SESSIONS : 0) |
+                     (config->persists_topics ? GOSSIP_SAFETY_FILE : 0));
+}
+
+/* Describes a setting that only some of the reporting members have. All nodes name the same member
+ * without it, so that a check prints one note. */
+static void add_difference(const struct mesh *mesh, struct strbuf *detail, enum gossip_safety bit,
+                           const char *setting)
+{
+    const struct peers *peers = &mesh->services->peers;
+    const struct node *lacking = NULL;
+    uint32_t reporting = 0, having = 0;
+    for (const struct node *node = NULL; (node = peers_next(peers, node)) != NULL;) {
+        const struct member *member = membership_find(mesh->membership, node->instance);
+        if (member == NULL || member->safety == 0)
+            continue;
+        reporting++;
+        if ((member->safety & bit) != 0)
+            having++;
+        else if (lacking == NULL || node->instance < lacking->instance)
+            lacking = node;
+    }
+    if (having == 0 || lacking == NULL)
+        return;
+    strbuf_add(detail, detail->bytes == 0 ? "" : "; ");
+    strbuf_add(detail, setting);
+    add_number(detail, " on ", having, "");
+    add_number(detail, " of ", reporting, " nodes, but not on ");
+    strbuf_add_span(detail, peers_name(lacking));
+    if (reporting - having > 1)
+        add_number(detail, " and ", reporting - having - 1, " more");
+}
+
+static bool do_settings_differ(struct mesh *mesh, struct strbuf *detail)
+{
+    add_difference(mesh, detail, GOSSIP_SAFETY_QUORUM, "writes.min_members is above 1");
+    add_difference(mesh, detail, GOSSIP_SAFETY_SESSIONS, "sessions.safety is majority");
+    add_difference(mesh, detail, GOSSIP_SAFETY_FILE, "topics.file is set");
+    return detail->bytes > 0;
+}
+
 /* ---- logins ---- */
 
 /* Unlike a login's selection of a handler, this starts no trial of an unresponsive one. */
@@ -314,6 +398,21 @@ static const struct condition_type types[] = {
      "Find the reason with `weftctl events --past`. Repair the authentication handlers or their "
      "database, or add handlers, auth.threads or nodes if they are overloaded.",
      .holds = are_logins_refused, .is_critical = true},
+    {"inbox-quota-nearly-full", "A tenant's inboxes are near its quota",
+     "Start or speed up the tenant's clients, close its abandoned sessions, or raise inbox_bytes "
+     "in quotas, and reload.",
+     .holds = is_quota_nearly_full},
+    {"inbox-memory-nearly-full", "The memory for inboxes is nearly full",
+     "Start or speed up the clients with the longest inboxes, close abandoned sessions, raise "
+     "memory.inboxes, or add nodes.",
+     .holds = is_inbox_memory_nearly_full},
+    {"config-invalid", "The configuration cannot be loaded",
+     "Correct the error that the node has logged, and reload before you restart it.",
+     .holds = is_config_invalid},
+    {"safety-settings-differ", "Only some nodes have a safety setting",
+     "Give all nodes the same settings. writes.min_members and sessions.safety take effect with a "
+     "reload, and topics.file with a restart.",
+     .holds = do_settings_differ, .quiet_ms = NODE_RESTART_MS},
 };
 _Static_assert(sizeof types / sizeof types[0] == STATS_CONDITIONS, "each one has a gauge");
 
@@ -366,6 +465,7 @@ void conditions_review(struct mesh *mesh)
 {
     mesh->services->commands.write_conditions = write_conditions;
     mesh->services->commands.conditions_owner = mesh;
+    membership_publish_safety(mesh->membership, own_safety(mesh));
     for (unsigned i = 0; i < STATS_CONDITIONS; i++) {
         struct strbuf detail;
         struct condition *condition = evaluate_condition(mesh, i, &detail);

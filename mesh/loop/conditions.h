@@ -41,8 +41,8 @@ struct conditions {
 };
 
 /* Evaluates all conditions, and logs their changes. Call it about once a second. From the first
- * call on, STATUS reports them too. The cost depends on the number of lost nodes, and not on that
- * of sessions. */
+ * call on, STATUS reports them too. The cost depends on the number of members and lost nodes, and
+ * not on that of sessions. */
 void conditions_review(struct mesh *mesh);
 
 /* Returns the name of a condition, by its index in mesh_stats.conditions. */

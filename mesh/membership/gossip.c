@@ -94,6 +94,7 @@ void gossip_send(struct membership *membership, uint32_t slot, enum kind kind, u
         swim.sessions = membership->self.sessions;
         swim.lag_us = membership->self.lag_us;
         swim.health = (uint8_t)membership->health.score;
+        swim.safety = members_peer(&membership->members, membership->members.self)->safety;
         swim.forward_up = link != NULL && link->forward_up;
         swim.forward_stalled = link != NULL && link->progress.is_stalled;
         const struct peer *peer = members_peer_if_any(&membership->members, slot);

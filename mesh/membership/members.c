@@ -376,6 +376,7 @@ const struct member *members_view(struct members *members, uint32_t slot)
         .lag_us = peer->lag_us,
         .rtt_us = peer->rtt_us,
         .health = peer->health,
+        .safety = peer->safety,
         .forward_up = peer->forward_up,
         .is_link_failed = peer->is_link_failed && members_is_live(members, slot),
         .is_self = slot == members->self,

@@ -41,7 +41,7 @@ struct peer {
     struct {
         uint64_t instance, incarnation;
     } dead_successor; /* a later instance of its name that this node knows only as dead or left */
-    uint8_t health;
+    uint8_t health, safety;
     bool forward_up;        /* its forward link to this node, as it reports */
     bool is_misrouted;      /* that link ends at another node: no frame arrives */
     bool reports_misrouted; /* it reports the same of this node's forward link */

@@ -24,6 +24,7 @@ struct member {
     uint64_t lag_us, rtt_us;
     uint32_t message_bytes_max; /* 0: unknown */
     uint32_t health;            /* its local health score; 0 is healthy */
+    uint8_t safety;             /* bits of enum gossip_safety, as it reports; 0: unknown */
     bool forward_up;            /* its forward link to this node is up, as it reports */
     bool is_link_failed;        /* it is alive, but the link between it and this node is broken */
     bool is_self;
@@ -148,6 +149,9 @@ bool membership_is_refused(const struct membership *membership, enum mesh_notice
 /* Sets the status that this node's pings and acks carry. */
 void membership_publish(struct membership *membership, uint32_t sessions, uint32_t lag_us,
                         uint64_t log_head);
+
+/* Sets the bits of enum gossip_safety that they carry too. */
+void membership_publish_safety(struct membership *membership, uint8_t safety);
 
 /* Returns whether an event may be pending. */
 bool membership_has_event(const struct membership *membership);

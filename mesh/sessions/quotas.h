@@ -31,6 +31,7 @@ struct quota_account {
     struct hashmap_key key;
     uint32_t number;
     bool has_quota;
+    bool is_nearly_full; /* its inbox_bytes; used by mesh/emit/delivery/inbox_watch.c */
     struct list sessions;
     struct mesh_quota_limits limits;
     uint64_t used[QUOTA_RESOURCES];

@@ -293,6 +293,12 @@ bool inbox_limits_is_tight(const struct emitter *emitter)
     return has_reached(emitter, config_of(emitter)->inbox_memory_max / 4 * 3);
 }
 
+uint64_t inbox_limits_memory_permille(const struct emitter *emitter)
+{
+    uint64_t max = config_of(emitter)->inbox_memory_max;
+    return has_reached(emitter, 0) ? 1000 * used_bytes(emitter) / max : 0;
+}
+
 static bool keeps_up(const struct emitter *emitter, const struct recipient *recipient)
 {
     return !recipient->session->is_connection_lost &&

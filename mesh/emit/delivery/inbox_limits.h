@@ -30,6 +30,10 @@ struct inbox_use {
 /* Returns the inbox's use of its limit in messages or in bytes, whichever is higher. */
 struct inbox_use inbox_limits_use(const struct emitter *emitter, const struct recipient *recipient);
 
+/* Returns the use of memory.inboxes in thousandths, as far as it can cost local sessions their
+ * messages: 0 while they hold too little of it for that. */
+uint64_t inbox_limits_memory_permille(const struct emitter *emitter);
+
 /* Discards expired messages, unless the session is moving. Returns how many
  * positions it has visited. */
 uint64_t inbox_limits_expire(struct emitter *emitter, struct recipient *recipient);

@@ -1,5 +1,8 @@
 """Conditions appear, and clear after their remedies. long_conditions.py has the slow ones."""
 
+import re
+import signal
+
 from _conditions import (STRANDING, Configured, expect_healthy, expect_raised, raised, run_check,
                          strand_sessions)
 from _mesh import Mesh, check, run_tests, wait_until
@@ -32,6 +35,30 @@ def settings_must_follow_the_size(mesh: Mesh) -> None:
     check("expect is 1 with 3 nodes" in run_check(cluster, "--strict")[1], "the default is noted")
 
 
+def expect_difference(cluster: Configured, detail: str) -> None:
+    for node in cluster:
+        wait_until(lambda: raised(node) == ["safety-settings-differ"], f"{node.name} reports it")
+    wait_until(lambda: re.search(f"safety-settings-differ .*{detail}",
+                                 run_check(cluster, "--strict", code=1)[1]), f"a note: {detail}")
+
+
+def all_nodes_need_a_topics_file(mesh: Mesh) -> None:
+    cluster = Configured(mesh, 1, {})
+    volatile = cluster.add("topics.file=", name="volatile")
+    expect_difference(cluster, "topics.file is set on 1 of 2 nodes, but not on volatile")
+    cluster.stop_and_remove(volatile)
+    expect_healthy(cluster)
+
+
+def a_failed_reload_counts_until_one_succeeds(mesh: Mesh) -> None:
+    cluster = Configured(mesh, 1, {})
+    cluster.path.write_text('{"sesions.max": 5}')
+    cluster[0].signal(signal.SIGHUP)
+    expect_raised(cluster, "config-invalid", "the last reload")
+    cluster.reload({})
+    expect_healthy(cluster)
+
+
 def a_majority_needs_the_settings_of_all_nodes(mesh: Mesh) -> None:
     cluster = Configured(mesh, 2, {})
     cluster.add("writes.min_members=2", "sessions.safety=majority", name="safe")
@@ -39,6 +66,9 @@ def a_majority_needs_the_settings_of_all_nodes(mesh: Mesh) -> None:
         run_check(cluster)
         verdict, _ = run_check(cluster, "--strict", code=1)
         check(f"; {setting} is " in verdict, verdict)
+        expect_difference(cluster, f": {setting} is .* on 1 of 3 nodes, but not on n. and 1 more")
+        plan = mesh.ctl(cluster[0], "cluster", "plan", "--nodes", "3")[0]
+        check("sessions.safety is majority on some nodes" in " ".join(plan.split()), plan)
         cluster.reload({"writes.min_members": 2})
     cluster.reload({"writes.min_members": 2, "sessions.safety": "majority"})
     expect_healthy(cluster)
@@ -53,5 +83,6 @@ def a_strict_check_fails_until_stranded_sessions_return(mesh: Mesh) -> None:
 
 
 run_tests([an_inbox_warns_before_it_drops, settings_must_follow_the_size,
+           all_nodes_need_a_topics_file, a_failed_reload_counts_until_one_succeeds,
            a_majority_needs_the_settings_of_all_nodes,
            a_strict_check_fails_until_stranded_sessions_return])

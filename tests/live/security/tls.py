@@ -132,9 +132,11 @@ def a_renewed_certificate_needs_no_restart(mesh):
                            "the log says why")
                 check(first.is_shown_by(a), "the old pair stays")
             wait_until(lambda: mesh.counters(a)["reloads_failed"] >= 2, "both are counted")
+            wait_until(lambda: mesh.counters(a)["config_errors"] == 1, "a restart would fail")
             second.copy_to(live)
             a.signal(signal.SIGHUP)
             wait_until(lambda: second.is_shown_by(a), "new connections get the new one")
+            wait_until(lambda: mesh.counters(a)["config_errors"] == 0, "the condition clears")
         finally:
             is_over = True
     counts = [client.result() for client in clients]

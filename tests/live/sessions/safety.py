@@ -43,7 +43,7 @@ def the_notes_follow_reloaded_settings(mesh):
                  "writes.min_members on c, d, e differs from a", "power cut")
     reload(nodes, MAJORITY)
     reload(nodes, {**MAJORITY, "writes.min_members": 1}, " reload-failed ")
-    expect_notes("2 of 5 nodes can be lost", "power cut")
+    expect_notes("2 of 5 nodes can be lost", "power cut", "config-invalid")
     reload(nodes, {})
     expect_notes()
 

@@ -1,6 +1,7 @@
 /* test_durable_conditions.c - when the conditions of mesh/loop/conditions.c begin and end. */
 #include <stdio.h>
 
+#include "mesh/emit/delivery/inbox_limits.h"
 #include "mesh/loop/core.h"
 #include "tests/unit/mesh/durable/devices.h"
 
@@ -92,4 +93,94 @@ Test(conditions, a_handler_may_be_missing_for_five_seconds)
     devices_start(1);
     EXPECT_AFTER(4, "");
     EXPECT_AFTER(3, "auth-handler-missing");
+}
+
+static uint32_t publisher;
+
+/* Leaves offline subscribers on the only node. */
+static void start_subscribers(uint32_t count)
+{
+    devices_start(1);
+    publisher = emitters_open(NEAR);
+    for (uint32_t i = 0; i < count; i++) {
+        char name[16];
+        (void)snprintf(name, sizeof name, "d%u", i);
+        uint32_t device = devices_open(NEAR, DURABLE(.name = name));
+        SUBSCRIBE(device, "jobs/+", .delivery = 1);
+        cluster_disconnect(device);
+    }
+    cluster_wait_ms(500);
+}
+
+static void publish(uint32_t count, uint32_t ttl_ms)
+{
+    char value[1000] = "";
+    memset(value, 'x', sizeof value - 1);
+    while (count-- > 0) {
+        EMIT(publisher, "jobs/a", value, .delivery = 1, .ttl_ms = ttl_ms);
+        devices_await(publisher, KIND_EMITTED);
+        cluster_forget(publisher);
+    }
+}
+
+Test(conditions, an_inbox_stays_nearly_full_until_it_is_below_60_percent)
+{
+    cluster_nodes[NEAR].config.inbox_messages = 10;
+    start_subscribers(1);
+    publish(5, 0);
+    publish(2, 20000);
+    EXPECT_AFTER(2, "");
+    publish(1, 5000);
+    EXPECT_AFTER(2, "inbox-nearly-full");
+    EXPECT_AFTER(8, "inbox-nearly-full");
+    cr_assert_eq(cluster_count(NEAR, COUNTER_inbox_fullest_permille), 700);
+    EXPECT_AFTER(12, "");
+}
+
+/* Publishes messages with that TTL until a use in thousandths has reached `permille`. */
+static void fill(uint64_t (*use)(void), uint64_t permille, uint32_t ttl_ms)
+{
+    while (use() < permille)
+        publish(1, ttl_ms);
+}
+
+static void expect_hysteresis(uint64_t (*use)(void), const char *name)
+{
+    start_subscribers(3);
+    fill(use, 400, 0);
+    fill(use, 700, 60000);
+    EXPECT_AFTER(2, "");
+    fill(use, 820, 20000);
+    EXPECT_AFTER(2, name);
+    EXPECT_AFTER(25, name);
+    cr_assert_lt(use(), 800);
+    EXPECT_AFTER(40, "");
+}
+
+enum { QUOTA_BYTES = 200000 };
+
+static uint64_t quota_use(void)
+{
+    return 1000 * cluster_nodes[NEAR].mesh->services->env.sessions->quotas.used[QUOTA_INBOX_BYTES] /
+           QUOTA_BYTES;
+}
+
+Test(conditions, a_quota_warns_before_its_tenant_loses_messages)
+{
+    static const struct mesh_quota quota = {"*", "", {.inbox_bytes = QUOTA_BYTES}};
+    cluster_nodes[NEAR].config.quotas = &quota;
+    cluster_nodes[NEAR].config.quotas_count = 1;
+    expect_hysteresis(quota_use, "inbox-quota-nearly-full");
+}
+
+static uint64_t memory_use(void)
+{
+    return inbox_limits_memory_permille(cluster_nodes[NEAR].mesh->services->emitter);
+}
+
+Test(conditions, the_memory_for_inboxes_warns_before_it_is_full)
+{
+    cluster_nodes[NEAR].config.inbox_memory_max = 1024 * 1024;
+    cluster_nodes[NEAR].config.inbox_messages = 10000;
+    expect_hysteresis(memory_use, "inbox-memory-nearly-full");
 }
