@@ -265,6 +265,7 @@ Test(options, capacity_and_other_ports_ignore_the_variables)
         parse_in_environment(lines[i]);
         cr_assert_not_null(strstr(settings.servers[0], "127.0.0.1:"), "%s", lines[i]);
         cr_assert(settings.user == NULL && settings.password == NULL, "%s", lines[i]);
+        free((void *)(uintptr_t)settings.servers[0]); /* the next line overwrites it */
     }
 }
 
