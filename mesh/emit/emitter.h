@@ -79,6 +79,9 @@ uint32_t emitter_in_flight(const struct emitter *emitter, const struct session *
 /* Returns whether the session has messages of level 1 or 2, or subscribes to them. */
 bool emitter_needs_inbox(const struct emitter *emitter, const struct session *session);
 
+/* Returns whether the session's inbox has messages. */
+bool emitter_has_unacknowledged(const struct emitter *emitter, const struct session *session);
+
 /* Lets a session that has moved finish the inbox that it has left here. Poll it from the time when
  * all nodes route to the new host, which also gets every later message. Returns true when the
  * client has acknowledged the earlier ones, which sets leaving.is_drained, or has stalled. */

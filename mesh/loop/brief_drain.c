@@ -84,6 +84,9 @@ enum brief_step brief_drain_visit(struct mesh *mesh, const struct session *sessi
     uint64_t now_ns = mesh->context.now_ns;
     if (session->leaving.state == SESSION_STAYS)
         return visit_staying(mesh, session);
+    if (session->leaving.state == SESSION_MOVE_SENT &&
+        emitter_has_unacknowledged(mesh->services->emitter, session))
+        brief->progress_ns = now_ns;
     if (session->leaving.state == SESSION_MOVE_SENT)
         brief->awaited +=
             now_ns - brief->progress_ns < brief->patience_ns || is_busy(mesh, session);

@@ -5,7 +5,9 @@
  *     durable session, busy        the same, but last, and it stays connected
  *     any other                    is left alone until the shutdown closes it
  *
- * A client is busy if it has a call in flight, or has just made or answered a request.
+ * A client is busy if it has a call in flight, or has just made or answered a request. An unnamed
+ * one with messages in its inbox is awaited too, because a slow subscriber reads MOVE late, and its
+ * inbox would end with this node.
  *
  * Durable sessions, replicas and files stay where they are. If nodes that stop in turn handed them
  * over, the last one would have the only copy, and the others would serve without it if they
@@ -16,7 +18,7 @@
 #include "mesh/node/context.h"
 
 struct brief_drain {
-    uint64_t progress_ns; /* when a client last received MOVE, or moved */
+    uint64_t progress_ns; /* when a client last received MOVE, moved, or had an inbox to finish */
     uint64_t closed_ns;   /* when a client was last closed */
     uint64_t patience_ns; /* for idle clients, from progress_ns */
     bool is_durable_turn; /* the other clients are done */

@@ -2,6 +2,8 @@
 #include <criterion/criterion.h>
 
 #include "mesh/loop/core.h"
+#include "proto/emit.h"
+#include "proto/topic.h"
 #include "tests/unit/mesh/returners.h"
 
 static uint32_t caller; /* at node 2 */
@@ -63,6 +65,24 @@ Test(brief_drain, an_idle_client_that_finds_no_other_node_is_given_up_and_can_re
     cr_assert_eq(cluster_letters(client.connection, KIND_MOVE), 1);
     cluster_wait_ms(2000);
     returners_move(&client, 1);
+}
+
+/* It reads MOVE only after its backlog, and its inbox has no replica. */
+Test(brief_drain, a_subscriber_that_is_behind_is_awaited)
+{
+    const struct subscription news = {.selector = span_text("n"), .emitted = true, .delivery = 1};
+    const struct emit message = {.path = span_text("n"), .type = VALUE_STRING, .delivery = 1};
+    struct returner client = returners_open(0, "fx");
+    cluster_say(client.connection, KIND_SUBSCRIBE, 7, &subscription_schema, &news,
+                (struct span){0});
+    cluster_wait_ms(2000);
+    cluster_say(caller, KIND_EMIT, 8, &emit_schema, &message, span_text("tea"));
+    cluster_wait_ms(100);
+    cr_assert_not_null(cluster_find(client.connection, KIND_DONE, 7));
+    terminate(0);
+    cluster_wait_ms(2000);
+    cr_assert(is_draining(0));
+    cr_assert_leq(await_end_ms(), 3100);
 }
 
 Test(brief_drain, a_worker_moves_and_finishes_its_request)
