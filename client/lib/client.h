@@ -97,6 +97,7 @@ struct weft_client {
     struct session_close closing;
     struct shutdown shutdown;
     struct migration *migration;    /* while the node drains; NULL: none */
+    struct merge *ended_merge;      /* the versions of the last migration; NULL: none */
     struct weft_client *scouts_for; /* see migration.h; NULL: not a scout */
     enum slot_route reading_from;   /* the connection of the message being handled */
     const struct reader *unread;    /* the rest of that message's frame */

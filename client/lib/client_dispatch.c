@@ -76,6 +76,8 @@ static void dispatch_response(struct weft_client *client, const struct message *
 static void dispatch_topic_message(struct weft_client *client, const struct message *message)
 {
     uint64_t seq = client->reading_from == SLOT_FORMER ? 0 : client->connection.credit.received_seq;
+    if (client->ended_merge != NULL && migration_is_late_duplicate(client, message))
+        return;
     if (client->migration == NULL || migration_merge_accept(client, message))
         subscriptions_deliver(client, message, seq);
 }

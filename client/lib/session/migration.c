@@ -276,6 +276,56 @@ void migration_merge_advance(struct weft_client *client, bool is_over)
     }
 }
 
+/* ---- after the former connection ---- */
+
+/* Far longer than a program needs for a flow control window of updates. */
+#define VERSIONS_KEPT_NS (UINT64_C(30) * 1000000000)
+
+void migration_forget_versions(struct weft_client *client)
+{
+    if (client->ended_merge != NULL)
+        migration_merge_clear(client->ended_merge);
+    free(client->ended_merge);
+    client->ended_merge = NULL;
+}
+
+/* Takes the merge out of the migration. Without memory, duplicates may be delivered. */
+static void keep_versions(struct weft_client *client)
+{
+    struct merge *merge = &client->migration->merge;
+    migration_forget_versions(client);
+    if (merge->count == 0 || (client->ended_merge = malloc(sizeof *merge)) == NULL)
+        return;
+    *client->ended_merge = *merge;
+    client->ended_merge->ended_ns = client->last_seen_ns;
+    *merge = (struct merge){0};
+}
+
+bool migration_is_late_duplicate(struct weft_client *client, const struct message *message)
+{
+    struct merge *merge = client->ended_merge;
+    struct change change;
+    if (client->last_seen_ns > merge->ended_ns + VERSIONS_KEPT_NS) {
+        migration_forget_versions(client);
+        return false;
+    }
+    const struct merge_version *topic =
+        read_change(message, &change) && !change.is_message ? merge_find(merge, change.path) : NULL;
+    if (topic == NULL)
+        return false;
+    /* Versions can begin again, as when a topic is created anew. Only those of the same sequence
+     * are therefore dropped, and anything else replaces the recorded version. */
+    bool is_same_sequence = !change.is_snapshot && change.version.n > 1 &&
+                            change.version.term == topic->delivered.term &&
+                            change.version.instance == topic->delivered.instance;
+    if (!is_same_sequence || !was_delivered(merge, &change)) {
+        record_delivered(merge, &change);
+        return false;
+    }
+    subscriptions_buffer_value(client, message); /* the base for the new node's deltas */
+    return true;
+}
+
 enum { LINGER_MS = 1000 };
 
 /* ---- the search for another node ---- */
@@ -433,6 +483,7 @@ static bool is_unsubscribe(void *user, uint8_t kind, uint64_t correlation)
 static void retain_former(struct weft_client *client)
 {
     struct migration *migration = client->migration;
+    migration_forget_versions(client);
     mark_former_slots(client);
     subscriptions_mark_former(&client->subscriptions);
     migration->former = client->connection;
@@ -512,6 +563,7 @@ void migration_end_former(struct weft_client *client)
     if (!client->migration->is_drained)
         emit_subscriptions_note_gap(&client->emit_subscriptions);
     send_buffer_append(&client->connection.buffer, &client->migration->held);
+    keep_versions(client);
     migration_clear(client);
     handlers_on_former_end(client);
     bases_clear(&client->deltas.former);

@@ -13,7 +13,9 @@
  *     new node    -> held until its snapshots are complete and the former node has caught up
  *                 -> then delivered, except what the former node has delivered
  *
- * Both nodes send published messages in order, and the cursors drop the duplicates.
+ * Both nodes send published messages in order, and the cursors drop the duplicates. A slow program
+ * can finish the former connection while the new one still has unread duplicates of values, so the
+ * versions are kept for a while longer.
  *
  * A quorum search uses a scout to leave a node that refuses writes for lack of members. That node
  * is cut off, and would never learn of the move. So WELCOME closes the old connection, and the
@@ -52,6 +54,7 @@ struct merge {
     uint32_t lagging; /* topics in which the former node is behind */
     struct merge_held *first, *last;
     size_t held_bytes;
+    uint64_t ended_ns;         /* of client->ended_merge */
     bool has_snapshots;        /* the new node has sent the values of all topics */
     bool has_new_subscription; /* the program subscribed meanwhile and expects snapshots */
     bool is_done;              /* the new node's updates are not held */
@@ -64,6 +67,13 @@ bool migration_merge_accept(struct weft_client *client, const struct message *me
 
 /* Delivers the held messages once the former node has caught up or has ended (is_over). */
 void migration_merge_advance(struct weft_client *client, bool is_over);
+
+/* Returns whether a message repeats a value or removal that the former node delivered in the last
+ * migration. Requires client->ended_merge, which it frees once no duplicate can follow. */
+bool migration_is_late_duplicate(struct weft_client *client, const struct message *message);
+
+/* Frees client->ended_merge, if there is one. */
+void migration_forget_versions(struct weft_client *client);
 
 struct migration {
     struct weft_client *scout; /* NULL: the session has moved */

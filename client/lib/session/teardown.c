@@ -73,6 +73,7 @@ void teardown_release(struct weft_client *client)
     write_retry_clear(client);
     deltas_stop(client);
     backlog_clear(client);
+    migration_forget_versions(client);
     rooms_clear(client);
     shutdown_clear(client);
     task_queue_drop(&context->tasks, client);

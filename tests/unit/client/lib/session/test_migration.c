@@ -441,3 +441,27 @@ Test(migration, tells_each_update_once_and_in_order)
         cr_assert_eq(pair.told.texts[i][0], '1' + i);
     pair_stop(&pair);
 }
+
+/* A slow program can finish the former connection while the new one has unread updates. */
+Test(migration, drops_duplicates_that_arrive_after_the_former_connection_has_ended)
+{
+    struct pair pair;
+    pair_start(&pair);
+    cr_assert_eq(weft_subscribe(pair.client, "a", NULL, NULL), WEFT_OK);
+    put_both(&pair, "1");
+    node_until(&pair.first, pair.context, pair.told.values == 1);
+    say_move(&pair.first);
+    both_until(&pair, pair.client->migration != NULL);
+    node_topics_put(&pair.first, "a", "2", false);
+    node_topics_put(&pair.first, "a", "3", false);
+    node_until(&pair.first, pair.context, pair.told.values == 3);
+    both_until(&pair, pair.client->migration->merge.is_done);
+    node_goodbye(&pair.first, 0, CLOSE_REASON_MOVED, NULL);
+    both_until(&pair, pair.client->migration == NULL);
+    node_topics_put(&pair.second, "a", "2", false);
+    node_topics_put(&pair.second, "a", "3", false);
+    node_topics_put(&pair.second, "a", "4", false);
+    both_until(&pair, pair.told.values >= 4);
+    cr_assert_str_eq(pair.told.texts[3], "4");
+    pair_stop(&pair);
+}
