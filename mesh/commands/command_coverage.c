@@ -43,6 +43,20 @@ static bool has_outdated_copies(const struct service_env *env)
     return false;
 }
 
+/* Returns whether a different view of the members may hide sessions from the command. This node may
+ * hold replicas of a member whose loss only the coordinator knows so far. Views also differ during
+ * every join, which must not hold up a listing, so that waits only if sessions are at stake. */
+static bool has_disputed_member(const struct commands *commands, const struct command *command)
+{
+    uint64_t unasked = command_coverage_members(commands) - command->members;
+    struct session_id first = {0};
+    if (unasked == 0)
+        return false;
+    return command->verb != COMMAND_LIST_SESSIONS || named_control_may_adopt(commands->durable) ||
+           (peers_find(commands->env.peers, unasked) != NULL &&
+            directory_next_session_of(commands->env.directory, unasked, &first));
+}
+
 void command_coverage_report(const struct commands *commands, const struct command *command,
                              struct result *result)
 {
@@ -57,10 +71,7 @@ void command_coverage_report(const struct commands *commands, const struct comma
                        command->phase == COMMAND_PIN;
     if (only_counts && has_outdated_copies(&commands->env))
         result->gaps |= RESULT_GAP_SETTLING;
-    /* This node may hold replicas of a member whose loss only the coordinator knows so far.
-     * Views also differ during every join, which must not hold up a listing. */
-    if (command->members != command_coverage_members(commands) &&
-        (command->verb != COMMAND_LIST_SESSIONS || named_control_may_adopt(commands->durable)))
+    if (has_disputed_member(commands, command))
         result->gaps |= RESULT_GAP_SETTLING;
     if (command->arrived_after == 0 && moves->departed_ns != 0)
         result->departed_ms = (commands->env.context->now_ns - moves->departed_ns) / MS_NS + 1;
@@ -80,6 +91,7 @@ void command_coverage_of_request(void *self, const struct filter *filter, struct
     failover_match_stranded(commands->failover, &stranded);
     spread->gaps =
         (uint8_t)(stranded.gaps | (named_control_gaps(commands->durable) & ~RESULT_GAP_MOVING));
+    spread->members = command_coverage_members(commands);
     spread->departed_ms = left_ns == 0 ? 0 : (commands->env.context->now_ns - left_ns) / MS_NS + 1;
 }
 

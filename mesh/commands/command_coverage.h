@@ -17,7 +17,8 @@ struct filter;
 struct lost_names;
 struct spread;
 
-/* Fills in `gaps` and `departed_ms` for a request to a filter. `self` is the struct commands. */
+/* Fills in `gaps`, `members` and `departed_ms` for a request to a filter. `self` is the struct
+ * commands. */
 void command_coverage_of_request(void *self, const struct filter *filter, struct span scope,
                                  struct spread *spread);
 

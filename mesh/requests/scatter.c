@@ -21,7 +21,9 @@
 #include "mesh/requests/scatter_local.h"
 #include "mesh/requests/scatter_window.h"
 #include "mesh/service_base/caller_filter.h"
+#include "mesh/service_base/lost_nodes.h"
 #include "mesh/service_base/session_match.h"
+#include "mesh/session_timeouts.h"
 
 enum { POLL_PAUSE_NS = 2000 }; /* for each waiting entry, whose visit takes a quarter of that */
 
@@ -421,6 +423,22 @@ static const char *keep_refusal(struct requests *requests, struct scatter_node *
     return part->refusal;
 }
 
+/* Returns whether the member that sent this digest may not know of a crash yet. Say that this node,
+ * A, has declared C dead, and so has not asked it. B still takes C for a member, and does not report
+ * its replicas of C's sessions as stranded. It is harmless if B only lacks a node that has joined. */
+static bool may_miss_crash(const struct requests *requests, const struct scatter *scatter,
+                           uint64_t members)
+{
+    uint64_t declared_ns = requests->env.lost_nodes->declared_ns, asked = 0;
+    const struct tracked_node *node = NULL;
+    if (members == 0 || declared_ns == 0 ||
+        scatter->started_ns >= declared_ns + DETECTION_MAX_MS * MS_NS)
+        return false;
+    while ((node = reply_tracker_next(&scatter->replies, node)) != NULL)
+        asked += node->instance;
+    return asked != members && reply_tracker_find(&scatter->replies, asked - members) == NULL;
+}
+
 /* Records a node's count, or its failure. */
 static void record_count(struct requests *requests, struct scatter *scatter,
                          struct scatter_node *part, const struct spread *spread, struct span report)
@@ -434,6 +452,8 @@ static void record_count(struct requests *requests, struct scatter *scatter,
         fail_node(requests, scatter, part, code, keep_refusal(requests, part, code, spread->text));
         return;
     }
+    if (may_miss_crash(requests, scatter, spread->members))
+        scatter->gaps |= RESULT_GAP_SETTLING;
     if (scatter->phase == SCATTER_COUNTING)
         scatter_follow_collect(requests, scatter, part->tracked.instance, spread, report);
     else

@@ -151,6 +151,8 @@ void lost_nodes_gone(const struct service_env *env, uint64_t instance, uint64_t 
     if (node == NULL || instance == env->context->instance)
         return;
     env->lost_nodes->is_unreplaced = env->lost_nodes->is_unreplaced || !has_stopped;
+    if (!has_stopped)
+        env->lost_nodes->declared_ns = now_ns;
     bool is_refusing = node->refused_ns != 0 && now_ns - node->refused_ns < REFUSAL_NS;
     const struct lost_node record = {
         .node = *node,

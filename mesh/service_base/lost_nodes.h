@@ -74,6 +74,7 @@ struct lost_nodes {
     uint32_t count, capacity;
     uint64_t changes;       /* counts those of the table and of the members */
     uint64_t returned_ns;   /* when a lost node last became a member again; 0: never */
+    uint64_t declared_ns;   /* when a member was last declared dead; 0: never */
     bool is_unreplaced;     /* a member was declared dead, and none has joined since */
     bool is_shared;         /* the cluster has had named sessions, so absences matter to others */
     bool has_file_list;     /* the sessions file had a list of nodes */
