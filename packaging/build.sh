@@ -12,4 +12,6 @@ packages_need_debian || exit 2
 install_packages $PACKAGES_TO_BUILD libcurl4-openssl-dev dpkg-dev file python3 || exit $?
 cmake --preset release -DWEFT_TESTS=OFF
 cmake --build --preset release
+cmake --build --preset release --target weft_bridge_modules ||
+    echo "Leaving out weft-bridge, which needs npm and its registry." >&2
 cpack --config build/release/CPackConfig.cmake

@@ -34,6 +34,13 @@ PAGES = {
     "weftsim": (1, []),
     "weft-hooks": (1, ["docs/guides/webhooks.md"]),  # if libcurl was there
 }
+# Programs in Python and JavaScript -> summary, arguments. Their pages have only their guides,
+# because --help needs libraries that the build does not.
+SCRIPTS = {
+    "accounts": ("keep weft's users in a database", "[OPTION...] COMMAND [ARGUMENT...]"),
+    "archive": ("store weft's messages in a database", "[OPTION...] --name NAME SELECTOR..."),
+    "bridge": ("forward topics between weft and another MQTT broker", "[OPTION...] CONFIG"),
+}
 
 
 def write_packed(path, text):
@@ -73,6 +80,14 @@ def main(programs, out, version):
         chapters = [line for page in manual for line in man_page.chapters(read_page(page))]
         write_packed(out / f"man{section}" / f"{name}.{section}.gz",
                      man_page.page(name, section, version, own, verbs, chapters))
+    for short, (summary, arguments) in SCRIPTS.items():
+        name = f"weft-{short}"
+        about = (f"{summary}. This is examples/{short} of the guide below, installed with "
+                 f"{name}.service, whose configuration is in /etc/{name}.")
+        own = help_text.Help([f"{name} {arguments}"], f"{name} - {about}", [], [], [])
+        chapters = man_page.chapters(read_page(f"docs/guides/{short}.md"))
+        write_packed(out / "man1" / f"{name}.1.gz",
+                     man_page.page(name, 1, version, own, [], chapters))
     for shell in ("bash", "zsh"):
         (out / f"completion.{shell}").write_text(completion.script(shell, helps), encoding="utf-8")
     write_packed(out / "changelog.gz", changelog(version))

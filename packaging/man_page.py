@@ -136,7 +136,8 @@ def page(name, section, version, help_text, verbs, manual):
     for number, usage in enumerate(help_text.usage):
         out += [".br"] * (number > 0) + [f"\\fB{name}\\fR{escaped(usage[len(name):])}"]
     out += [".SH DESCRIPTION", escaped(re.sub(rf"^{name} - (.)", lambda m: m[1].upper(), summary))]
-    out += [".SH OPTIONS", *options(help_text.groups)]
+    if help_text.groups:
+        out += [".SH OPTIONS", *options(help_text.groups)]
     if help_text.rest:
         out += [".SH EXAMPLES AND NOTES", *rest(help_text.rest)]
     if verbs:

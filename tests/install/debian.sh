@@ -15,9 +15,10 @@ fail() {
     exit 1
 }
 
+"$WEFT_SOURCE/packaging/bridge/modules.sh" "$WEFT_BUILD/packaging/weft-bridge"
 cpack --config "$WEFT_BUILD/CPackConfig.cmake" -B packages >cpack.log 2>&1 ||
     fail "$(cat cpack.log)"
-for package in weft weft-hooks libweft0 libweft-dev; do
+for package in weft weft-{hooks,accounts,archive,bridge} python3-weft libweft0 libweft-dev; do
     dpkg-deb -x packages/${package}_*.deb root || fail "there is no package $package"
 done
 
@@ -25,7 +26,7 @@ done
 said=$(lintian --allow-root --fail-on error,warning packages/*.deb) || fail "lintian: $said"
 
 # Below 2.0 systemd calls a service well protected. It must find the program, so the path is ours.
-for program in weftd weft-hooks; do
+for program in weftd weft-{hooks,accounts,archive,bridge}; do
     unit=root/usr/lib/systemd/system/$program.service
     sed -i "s:/usr/bin/weft:$place/root&:; /^Documentation/d" $unit
     said=$(systemd-analyze verify --man=no $unit 2>&1) || fail "$program.service: $said"

@@ -24,6 +24,7 @@ import _mqtt  # noqa: E402
 from _mesh import BIN, SOURCE, Mesh, check, run_tests  # noqa: E402
 
 PACKAGING = pathlib.Path(SOURCE, "packaging")
+COMPILED = ("weftd", "weft-hooks")
 # From <seccomp.h> and <sys/shm.h>.
 ALLOW, KILL_PROCESS, REFUSE = 0x7FFF0000, 0x80000000, 0x50000 | errno.EPERM
 MASKED_EQUAL, SHM_EXEC = 7, 0o100000
@@ -90,21 +91,21 @@ def lay_out_archive(tree: pathlib.Path) -> pathlib.Path:
                   ["-shared", "-fPIC", "preload.c", f"-o{tree}/lib/libweft-preload.so"]):
         subprocess.run(["cc", "-std=c17", "-D_GNU_SOURCE", "-O2", *words], check=True,
                        cwd=PACKAGING / "archive")
-    for unit in PACKAGING.glob("*.service"):
-        os.link(tree / "launcher", tree / "bin" / unit.stem)
-        shutil.copy(f"{BIN}/{unit.stem}", tree / "lib")
+    for program in COMPILED:
+        os.link(tree / "launcher", tree / "bin" / program)
+        shutil.copy(f"{BIN}/{program}", tree / "lib")
     return tree / "bin"
 
 
 def the_filters_take_effect(mesh: Mesh) -> None:
-    for unit in PACKAGING.glob("*.service"):
+    for program in COMPILED:
         for call, code in ((f"mprotect(0, 0, {mmap.PROT_READ})", 0),
                            (f"mprotect(0, 0, {mmap.PROT_EXEC})", 255),
                            ("fchown(-1, -1, -1)", -signal.SIGSYS)):
             script = f"import ctypes; exit(ctypes.CDLL(None).{call})"
             probe = mesh.run("probe", [sys.executable, "-c", script], cwd=mesh.folder,
-                             preexec_fn=restriction(unit.stem))
-            check(probe.wait_exit() == code, f"{call} gives {code} under {unit.name}")
+                             preexec_fn=restriction(program))
+            check(probe.wait_exit() == code, f"{call} gives {code} under {program}'s unit")
 
 
 def the_services_start_serve_and_stop(mesh: Mesh) -> None:
