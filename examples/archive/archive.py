@@ -18,11 +18,23 @@ from typing import Any
 sys.path.insert(1, str(Path(__file__).resolve().parent.parent.parent / "python"))
 import weft  # noqa: E402
 from database import Database, Message, database_at, payload_of  # noqa: E402
+from weft import _service  # noqa: E402
+from weft._service import Metric, event  # noqa: E402
 
 BATCH_MAX = 448  # half of a session's window, so that the next batch arrives during a commit
 # Nodes send level 0 messages without waiting for acknowledgements, so these limit their memory.
 QUEUE_MAX, QUEUE_BYTES_MAX = 50_000, 64 * 1024 * 1024
 RETRY_S, REPORT_S, STOP_S = 1, 10, 5
+PROBE_S = 5  # with --monitor, an idle archive checks its database this often
+
+# The problems that can repeat quickly, by their event names.
+WARNINGS = {
+    "messages-missed": "messages may have been lost in the cluster",
+    "messages-dropped": "the queue is full, so level 0 messages are dropped",
+    "messages-refused": "messages went to the table `refused`",
+    "database-stalled": "the database does not answer",
+    "database-failed": "cannot write to the database, retrying",
+}
 
 LOG = logging.getLogger("archive")
 
@@ -30,8 +42,11 @@ LOG = logging.getLogger("archive")
 class Archive:
     """The messages that wait for their commit."""
 
-    def __init__(self, database: Database) -> None:
-        self._database = database
+    def __init__(self, database: Database, probe_s: float | None = None) -> None:
+        self._database, self._probe_s = database, probe_s
+        self._weft_problem = "not connected to weft yet"
+        self._database_problem = "the database is not open yet"
+        self._stored = self._writing = 0
         self._queue: deque[Message] = deque()
         self._queued_bytes = 0
         self._has_work = asyncio.Event()
@@ -39,12 +54,41 @@ class Archive:
         self._totals: Counter[str] = Counter()
         self._quiet_until: dict[str, float] = {}
 
+    def connected(self, opened: weft.Opened) -> None:
+        self._weft_problem = ""
+        LOG.info("connected to weft", extra=event("connected", node=opened.node))
+
+    def disconnected(self, why: str) -> None:
+        self._weft_problem = f"no connection to weft: {why}"
+        LOG.warning("%s", self._weft_problem, extra=event("connection-lost", why=why))
+
+    def problem(self) -> str:
+        """Returns why messages cannot be stored now, or an empty string."""
+        return self._weft_problem or self._database_problem
+
+    def metrics(self) -> list[Metric]:
+        totals = self._totals
+        return [
+            Metric("weft_archive_connected", "gauge", "Whether the archive is connected to weft.",
+                   not self._weft_problem),
+            Metric("weft_archive_database_up", "gauge", "Whether the latest write has succeeded.",
+                   not self._database_problem),
+            Metric("weft_archive_queued_messages", "gauge",
+                   "Messages in the archive's memory that wait for their commit.",
+                   len(self._queue) + self._writing),
+            Metric("weft_archive_messages_total", "counter", "Messages by their outcome.",
+                   {"stored": self._stored, "refused": totals["messages-refused"],
+                    "dropped": totals["messages-dropped"], "missed": totals["messages-missed"]},
+                   "outcome"),
+            Metric("weft_archive_database_errors_total", "counter", "Writes that have failed.",
+                   totals["database-failed"])]
+
     def receive(self, update: weft.Update) -> None:
         if update.missed:
-            self._warn("messages may have been lost in the cluster", update.missed, update.path)
+            self._warn("messages-missed", update.missed, update.path)
         elif not update.delivery and (len(self._queue) >= QUEUE_MAX or
                                       self._queued_bytes >= QUEUE_BYTES_MAX):
-            self._warn("the queue is full, so level 0 messages are dropped", 1, update.path)
+            self._warn("messages-dropped", 1, update.path)
         elif not (self._is_stopping and update.delivery):
             now = datetime.now(timezone.utc).isoformat(" ", "milliseconds")
             self._queue.append(Message(update, now, payload_of(update)))
@@ -59,11 +103,15 @@ class Archive:
     async def run(self) -> None:
         """Writes whatever has arrived during the last commit, so batches grow with the load."""
         await self._commit([])  # creates the tables
-        LOG.info("ready")
+        if not self._database_problem:
+            LOG.info("ready", extra=event("ready"))
         while self._queue or not self._is_stopping:
             if not self._queue:
                 self._has_work.clear()
-                await self._has_work.wait()
+                try:
+                    await asyncio.wait_for(self._has_work.wait(), self._probe_s)
+                except TimeoutError:
+                    await self._commit([])
                 continue
             batch = [self._queue.popleft() for _ in range(min(len(self._queue), BATCH_MAX))]
             await self._commit(batch)
@@ -74,32 +122,39 @@ class Archive:
 
     async def _commit(self, batch: list[Message]) -> None:
         """Repeats a batch until it is stored. Unlike nack(), that keeps the order."""
-        has_failed = False
+        has_failed, self._writing = False, len(batch)
         while True:
             try:
                 write = asyncio.create_task(asyncio.to_thread(self._database.write, batch))
                 while not (await asyncio.wait([write], timeout=REPORT_S))[0]:
                     has_failed = True
-                    self._warn("the database does not answer", 1, "is a table locked?")
+                    self._database_problem = WARNINGS["database-stalled"]
+                    self._warn("database-stalled", 1, "is a table locked?")
                 refused = write.result()
                 break
             except Exception as error:
                 has_failed = True
                 why = str(error).partition("\nCONTEXT:")[0]  # the rest may quote a payload
-                self._warn("cannot write to the database, retrying", 1, why)
+                self._database_problem = f"cannot write to the database: {why}"
+                self._warn("database-failed", 1, why)
+                if self._is_stopping and not (batch or self._queue):
+                    return
                 await asyncio.sleep(RETRY_S)
+        self._database_problem, self._writing = "", 0
+        self._stored += len(batch) - len(refused)
         if has_failed:
-            LOG.info("the database works again")
+            LOG.info("the database works again", extra=event("database-recovered"))
         if refused:
-            self._warn("messages went to the table `refused`", len(refused), "see its `details`")
+            self._warn("messages-refused", len(refused), "see its `details`")
 
     def _warn(self, what: str, count: int, detail: object) -> None:
         """Logs each kind of problem at most once in REPORT_S."""
         self._totals[what] += count
         if time.monotonic() >= self._quiet_until.get(what, 0):
             self._quiet_until[what] = time.monotonic() + REPORT_S
-            LOG.warning("%s (%d so far): %s", what, self._totals[what],
-                        " ".join(str(detail).split()))
+            total, text = self._totals[what], " ".join(str(detail).split())
+            LOG.warning("%s (%d so far): %s", WARNINGS[what], total, text,
+                        extra=event(what, total=total, detail=text))
 
 
 def size_of(message: Message) -> int:
@@ -112,9 +167,8 @@ def read_password(path: str | None) -> bytes:
     return b"".join(Path(path).read_bytes().removeprefix(b"\xef\xbb\xbf").splitlines()[:1])
 
 
-async def serve(options: argparse.Namespace) -> str | None:
+async def serve(archive: Archive, options: argparse.Namespace) -> str | None:
     """Runs until a signal arrives, or returns the reason why it cannot continue."""
-    archive = Archive(database_at(options.database))
     read_password(options.password_file)  # fails now if the file is unreadable
     ends: asyncio.Queue[str | None] = asyncio.Queue()
     async with weft.Client(
@@ -122,13 +176,14 @@ async def serve(options: argparse.Namespace) -> str | None:
             principal=options.user, credentials=lambda: read_password(options.password_file),
             key_file=options.key, server_keys=options.server_key, tls=options.ca,
             ended=lambda what: ends.put_nowait(f"the subscription to {what.path} was withdrawn"),
-            lost=lambda why: LOG.warning("no connection to weft: %s", why),
-            opened=lambda _: LOG.info("connected to weft")) as client:
+            lost=lambda why: archive.disconnected(_service.explain(why, options.server_key)),
+            opened=archive.connected) as client:
         for selector in options.selectors:
             await client.subscribe(selector, archive.receive, emitted=True, delivery=1,
                                    group=options.group, manual_ack=True)
-        for stale in await client.drop_stale_subscriptions():
-            LOG.warning("left %s in the group %s, which an earlier run had joined", *stale)
+        for selector, group in await client.drop_stale_subscriptions():
+            LOG.warning("left %s in the group %s, which an earlier run had joined", selector, group,
+                        extra=event("subscription-dropped", selector=selector, group=group))
         for number in (signal.SIGINT, signal.SIGTERM):
             asyncio.get_running_loop().add_signal_handler(number, ends.put_nowait, None)
         writer = asyncio.create_task(archive.run())
@@ -145,14 +200,18 @@ async def serve(options: argparse.Namespace) -> str | None:
 
 async def serve_when_admitted(options: argparse.Namespace) -> str | None:
     """Repeats a first login that no authentication handler could decide yet, as after a reboot."""
-    while True:
-        try:
-            return await serve(options)
-        except weft.Closed as error:
-            if not error.retry_after:
-                raise
-            LOG.warning("%s", error)
-            await asyncio.sleep(error.retry_after)
+    archive = Archive(database_at(options.database), PROBE_S if options.monitor else None)
+    if task := asyncio.current_task():  # until serve() has messages to finish, as for SIGINT
+        asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, task.cancel)
+    async with _service.monitor(options.monitor, archive.problem, archive.metrics):
+        while True:
+            try:
+                return await serve(archive, options)
+            except weft.Closed as error:
+                if not error.retry_after:
+                    raise
+                LOG.warning("%s", error, extra=event("login-deferred", why=error))
+                await asyncio.sleep(error.retry_after)
 
 
 def parse_options() -> argparse.Namespace:
@@ -173,6 +232,7 @@ def parse_options() -> argparse.Namespace:
     add("--key", default=variable("WEFT_KEY"), metavar="FILE", help="your secret key, for CURVE")
     add("--server-key", default=variable("WEFT_SERVER_KEY"), help="the nodes' public keys")
     add("--ca", metavar="FILE", help="the certificate authority for wss://")
+    _service.add_options(parser)
     options = parser.parse_args()
     if not (options.name and options.group and options.expiry > 0):
         parser.error("--name and --group must not be empty, and --expiry must be above 0")
@@ -182,17 +242,21 @@ def parse_options() -> argparse.Namespace:
 
 
 def main() -> int:
-    logging.basicConfig(format="%(asctime)s %(levelname)s %(message)s")
+    options, status = parse_options(), 1
+    _service.set_up_logging(options.log_format, "%(asctime)s %(levelname)s %(message)s")
     LOG.setLevel(logging.INFO)
     try:
-        failure = asyncio.run(serve_when_admitted(parse_options()))
-    except (weft.Error, ValueError, OSError) as error:
-        failure = str(error)
-    except KeyboardInterrupt:
+        failure = asyncio.run(serve_when_admitted(options))
+    except (weft.Error, OSError) as error:
+        failure = _service.explain(error, options.server_key)
+    except ValueError as error:
+        failure, status = str(error), _service.EXIT_CONFIGURATION
+    except (KeyboardInterrupt, asyncio.CancelledError):
         failure = None
-    if failure is not None:
-        LOG.error("%s", failure)
-    return int(failure is not None)
+    if failure is None:
+        return 0
+    LOG.error("%s", failure, extra=event("failed", why=failure))
+    return status
 
 
 if __name__ == "__main__":

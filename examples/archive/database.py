@@ -56,6 +56,8 @@ class Database:
     """A connection that is reopened after each failure. One thread at a time may use it."""
 
     _connection: Any = None
+    _placeholder: str
+    _variables_max: int  # in one statement
 
     def write(self, batch: list[Message]) -> list[Row]:
         """Commits each message to one of the two tables, and returns the rows of `refused`. If
@@ -102,7 +104,12 @@ class Database:
         return refusal
 
     def _insert(self, target: str, rows: list[Row]) -> None:
-        raise NotImplementedError
+        """Uses as few statements as the limit on variables allows."""
+        marks = f"({','.join([self._placeholder] * len(rows[0]))})"
+        step = self._variables_max // len(rows[0])
+        for part in (rows[at:at + step] for at in range(0, len(rows), step)):
+            self._connection.execute(f"INSERT INTO {target} VALUES {','.join([marks] * len(part))}",
+                                     [value for row in part for value in row])
 
     def _open(self) -> None:
         raise NotImplementedError
@@ -116,6 +123,12 @@ class Database:
 
 
 class SQLite(Database):
+    """Without AUTOINCREMENT, SQLite reuses the IDs of deleted rows. The tables that weft 0.7.0
+    created lack it, and it cannot be added without copying a table. Those tables therefore stay
+    as they are, and the table `archive_ids` records the highest ID that each has had."""
+
+    _placeholder = "?"
+
     def __init__(self, path: str) -> None:
         if path in ("", ":memory:") or "://" in path or "=" in path:
             raise ValueError("--database must be a file name, or begin with postgresql://")
@@ -126,17 +139,43 @@ class SQLite(Database):
                                            check_same_thread=False)
         self._connection.execute("PRAGMA journal_mode = WAL")  # readers do not block the archive
         self._connection.execute("PRAGMA synchronous = FULL")  # a commit survives a power failure
+        self._variables_max = self._connection.getlimit(sqlite3.SQLITE_LIMIT_VARIABLE_NUMBER)
         for name, columns in TABLES.items():
-            columns = columns.format(id="INTEGER PRIMARY KEY", time="TEXT", bytes="BLOB")
+            columns = columns.format(id="INTEGER PRIMARY KEY AUTOINCREMENT", time="TEXT",
+                                     bytes="BLOB")
             self._connection.execute(f"CREATE TABLE IF NOT EXISTS {name} ({columns})")
+        self._reusing_ids = [name for name in TABLES if self._is_reusing_ids(name)]
+        for name in self._reusing_ids:
+            self._connection.execute("CREATE TABLE IF NOT EXISTS archive_ids "
+                                     "(name TEXT PRIMARY KEY, last_id INTEGER NOT NULL)")
+            self._record_last_id(name)
+
+    def _is_reusing_ids(self, table: str) -> bool:
+        """Whether SQLite assigns the table's `id`, and does so without AUTOINCREMENT."""
+        definition, = self._connection.execute(
+            "SELECT lower(sql) FROM sqlite_master WHERE type IN ('table', 'view') AND "
+            "name = ? COLLATE NOCASE", [table]).fetchone()
+        keys = [(name.lower(), kind.lower()) for _, name, kind, _, _, is_key
+                in self._connection.execute(f"PRAGMA table_info({table})") if is_key]
+        return keys == [("id", "integer")] and "autoincrement" not in definition
+
+    def _record_last_id(self, table: str) -> None:
+        self._connection.execute(f"REPLACE INTO archive_ids VALUES (?, ({last_id_query(table)}))",
+                                 [table])
 
     def _begin(self) -> None:
         self._connection.execute("BEGIN IMMEDIATE")
 
     def _insert(self, target: str, rows: list[Row]) -> None:
-        marks = f"({','.join('?' * len(rows[0]))})"
-        self._connection.execute(f"INSERT INTO {target} VALUES {','.join([marks] * len(rows))}",
-                                 [value for row in rows for value in row])
+        table, _, columns = target.partition(" (")
+        if table not in self._reusing_ids or "id" in columns.rstrip(")").split(", "):
+            super()._insert(target, rows)
+            return
+        # SQLite continues from the first row's ID.
+        last_id, = self._connection.execute(last_id_query(table)).fetchone()
+        super()._insert(f"{table} (id, {columns}",
+                        [(None if at else last_id + 1, *row) for at, row in enumerate(rows)])
+        self._record_last_id(table)
 
     def _is_refusal(self, error: Exception) -> bool:
         # The texts are those of a JSON function in an index, and of a value without an SQL type.
@@ -144,12 +183,29 @@ class SQLite(Database):
                 str(error).startswith(("malformed JSON", "Error binding parameter")))
 
 
+def last_id_query(table: str) -> str:
+    """Also considers the table itself, to which other programs may have added rows."""
+    return (f"SELECT max(coalesce((SELECT max(id) FROM {table}), 0), "
+            f"coalesce((SELECT last_id FROM archive_ids WHERE name = '{table}'), 0))")
+
+
 class PostgreSQL(Database):
+    """Leaves no prepared statement, setting or lock on the server between transactions, because
+    a pooler such as PgBouncer may run each transaction on another connection."""
+
+    _placeholder, _variables_max = "%s", 65_535
     # Without the timeouts, a server that vanishes blocks a write for many minutes.
     DEFAULTS = {"connect_timeout": 10, "keepalives_idle": 10, "keepalives_interval": 5,
                 "tcp_user_timeout": 30_000, "client_encoding": "UTF8"}
     # SQLSTATE classes: invalid data, a constraint, a size limit, and a trigger's exception.
     REFUSALS = ("22", "23", "54", "P0")
+    # Two refusals share their SQLSTATE with outages, so the server's function identifies them: a
+    # row that violates a policy, and a JSON escape that SQL_ASCII lacks (before PostgreSQL 16).
+    REFUSING_FUNCTIONS = ("ExecWithCheckOptions", "pg_unicode_to_server")
+    INSERT_POLICIES = """
+        SELECT FROM pg_policy, unnest(polroles) AS role
+        WHERE polrelid = %s::regclass AND polpermissive AND polcmd IN ('a', '*')
+              AND (role = 0 OR pg_has_role(role, 'USAGE'))"""
 
     def __init__(self, url: str) -> None:
         try:
@@ -176,12 +232,25 @@ class PostgreSQL(Database):
                     columns = columns.format(id="BIGINT GENERATED ALWAYS AS IDENTITY PRIMARY KEY",
                                              time="TIMESTAMPTZ", bytes="BYTEA")
                     connection.execute(f"CREATE TABLE {name} ({columns})")
+            # If row-level security is enabled later, one COPY fails, which leads here again.
+            self._secured = [name for name in TABLES if connection.execute(
+                "SELECT row_security_active(%s::text)", [name]).fetchone()[0]]
 
     def _begin(self) -> None:
         self._connection.execute("BEGIN; SET CONSTRAINTS ALL IMMEDIATE")  # no row may fail COMMIT
+        # Without a policy every row is a violation, but the messages are not at fault.
+        table = MESSAGES.partition(" (")[0]
+        if (table in self._secured and
+                not self._connection.execute(self.INSERT_POLICIES, [table]).rowcount):
+            raise PermissionError(f"the table {table} has row-level security, but no policy "
+                                  "lets this role insert")
 
     def _insert(self, target: str, rows: list[Row]) -> None:
-        """Uses COPY, for which psycopg needs a quarter of the CPU time of an INSERT."""
+        """Uses COPY, for which psycopg needs a quarter of the CPU time of an INSERT, except
+        under row-level security, where PostgreSQL does not support it."""
+        if target.partition(" (")[0] in self._secured:
+            super()._insert(target, rows)
+            return
         with self._connection.cursor().copy(f"COPY {target} FROM STDIN") as copy:
             for row in rows:
                 copy.write_row(row)
@@ -189,7 +258,9 @@ class PostgreSQL(Database):
     def _is_refusal(self, error: Exception) -> bool:
         return (isinstance(error, self._driver.DataError) or
                 str(error).startswith("cannot adapt type") or
-                (getattr(error, "sqlstate", None) or "").startswith(self.REFUSALS))
+                (getattr(error, "sqlstate", None) or "").startswith(self.REFUSALS) or
+                (isinstance(error, self._driver.Error) and
+                 error.diag.source_function in self.REFUSING_FUNCTIONS))
 
 
 def database_at(location: str) -> Database:

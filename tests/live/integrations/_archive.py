@@ -16,6 +16,12 @@ from _python import LIMIT_S, weft
 PROGRAM = [sys.executable, "-B", os.path.join(SOURCE, "examples/archive/archive.py")]
 
 
+def program_after(statements: str) -> list[str]:
+    """Returns a command that runs these statements in the archive's process before it starts."""
+    return [sys.executable, "-Bc", f"import sys\nsys.path[0] = {os.path.dirname(PROGRAM[-1])!r}\n"
+            f"import archive\n{statements}\nsys.exit(archive.main())"]
+
+
 class Store:
     """A database, which is SQLite without `postgres`."""
 
@@ -40,8 +46,10 @@ class Store:
     def wait_count(self, count: int) -> None:
         wait_until(lambda: self.count() == count, f"{count} values are stored", 2 * LIMIT_S)
 
-    def start_copy(self, name: str, *nodes: Node) -> Process:
-        copy = self.mesh.run(name, [*PROGRAM, "--name", name, "--database", self.location,
+    def start_copy(self, name: str, *nodes: Node, program: list[str] = PROGRAM,
+                   location: str = "") -> Process:
+        copy = self.mesh.run(name, [*program, "--name", name,
+                                    "--database", location or self.location,
                                     "-s", ",".join(node.clients for node in nodes), "sensors/**"])
         copy.wait_log("INFO ready")
         return copy
