@@ -1,10 +1,13 @@
-// config.mjs - reads and validates the bridge's configuration.
+// config.mjs - reads and validates the bridge's arguments and configuration.
 import { readFileSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { createSecureContext } from 'node:tls';
+import { parseArgs } from 'node:util';
+import { LOG_FORMATS } from './log.mjs';
 
 /**
- * @typedef {{ label: string, urls: string[], options: import('mqtt').IClientOptions }} Broker
+ * @typedef {{ label: string, urls: string[], options: import('mqtt').IClientOptions,
+ *             rate?: number }} Broker
  * @typedef {{ filter: string, produces: string, from: string, to: string }} Rule
  *     The prefix `from` is replaced by `to`, so topics that match `filter` then match `produces`.
  * @typedef {{ name: string, local: Broker, remote: Broker, outbound: Rule[], inbound: Rule[],
@@ -51,8 +54,8 @@ const readText = file => new TextDecoder('utf-8', { fatal: true }).decode(readFi
 function readBroker(label, given, folder) {
     checkKeys(label, given, { urls: 'array', username: 'string', password_file: 'string',
         ca_file: 'string', cert_file: 'string', key_file: 'string',
-        ...label === 'remote' && { version: 'string' } });
-    const { urls = [], username, version = '5' } = given;
+        ...label === 'remote' && { version: 'string', rate: 'number' } });
+    const { urls = [], username, version = '5', rate = Infinity } = given;
     const [password, ca, cert, key] = ['password_file', 'ca_file', 'cert_file', 'key_file']
         .map(name => given[name] && readText(resolve(folder, given[name])));
     check(urls.length > 0, `${label} needs "urls"`);
@@ -63,12 +66,13 @@ function readBroker(label, given, folder) {
             `${label} has certificates, but ${url} does not use TLS`);
     }
     check(['5', '3.1.1'].includes(version), `"version" of ${label} can be "5" or "3.1.1"`);
+    check(rate >= 1, `"rate" of ${label} must be at least 1 message per second`);
     check(username || password === undefined, `"password_file" of ${label} requires "username"`);
     check(ca?.includes('CERTIFICATE-----') ?? true, `"ca_file" of ${label} has no PEM certificate`);
     check(!cert === !key, `"cert_file" and "key_file" of ${label} require each other`);
     if (cert) createSecureContext({ cert, key }); // throws unless they match
-    return { label, urls, options: { username, password: password?.replace(/[\r\n]+$/, ''), ca,
-        cert, key, protocolVersion: version === '5' ? 5 : 4 } };
+    return { label, urls, rate, options: { username, password: password?.replace(/[\r\n]+$/, ''),
+        ca, cert, key, protocolVersion: version === '5' ? 5 : 4 } };
 }
 
 /** @param {any[]} given @param {boolean} isOutbound @returns {Rule[]} */
@@ -89,6 +93,24 @@ function readRules(given, isOutbound) {
     rules.forEach((a, at) => rules.slice(at + 1).forEach(b => check(!overlaps(a.filter, b.filter),
         `the rules for "${a.filter}" and "${b.filter}" overlap; a topic can have only one`)));
     return rules;
+}
+
+/** Throws an error that shows the usage, or names a wrong value. @param {string[]} args */
+export function readArguments(args) {
+    const { values, positionals } = parseArgs({ args, strict: false,
+        options: { 'monitor': { type: 'string' }, 'log-format': { type: 'string' } } });
+    const { monitor = process.env.WEFT_MONITOR, 'log-format': format = process.env.WEFT_LOG_FORMAT,
+        ...unknown } = values;
+    check(positionals.length === 1 && Object.keys(unknown).length === 0,
+        'node bridge.mjs [--monitor HOST:PORT] [--log-format text|json] CONFIG; '
+        + 'see docs/guides/bridge.md');
+    const [, ipv6, host = ipv6, port] = /^(?:\[(.+)\]|([^:]+)):(\d+)$/.exec(`${monitor}`) ?? [];
+    check(!monitor || +port > 0 && +port < 65536, '--monitor or WEFT_MONITOR needs HOST:PORT');
+    const logFormat = format ? `${format}` : undefined;
+    check(!logFormat || LOG_FORMATS.includes(logFormat),
+        '--log-format or WEFT_LOG_FORMAT can be text or json');
+    const [file] = positionals;
+    return { file, logFormat, monitor: monitor ? { host, port: +port } : undefined };
 }
 
 /** Throws an error that names the first problem. @param {string} file @returns {Config} */

@@ -5,17 +5,21 @@
 import { createRequire } from 'node:module';
 import mqtt from 'mqtt';
 import { generate } from 'mqtt-packet';
+import { KEEPALIVE_S, Keepalive } from './keepalive.mjs';
+import { Outbox } from './outbox.mjs';
+import { Pacer } from './pacer.mjs';
 import { Quarantine } from './quarantine.mjs';
 
 /**
  * @typedef {import('mqtt').IPublishPacket} Packet
  * @typedef {(packet: Packet) => Promise<void> | void} Receiver
+ * @typedef {import('./outbox.mjs').Transport['report']} Reporter
  */
 
 const WINDOW = 1024; // messages in flight, which allows 20,000 per second over a 50 ms round trip
 const WINDOW_V3 = 100; // MQTT 3.1.1 cannot announce a limit
-const BACKLOG_BYTES_MAX = 16 * 1024 * 1024, PACKET_OVERHEAD_BYTES = 256;
-const KEEPALIVE_S = 15, CONNECT_MS = 10000;
+const CONNECT_MS = 10000;
+const THROTTLED = [0x96, 0x97]; // DISCONNECT: message rate too high, quota exceeded
 const DEFERRED = new Error('the acknowledgement is deferred');
 // mosquitto disconnects a client that sends these, which would interrupt all other messages.
 const FORBIDDEN = /[\p{Cc}\p{Noncharacter_Code_Point}]/u, LEVELS_MAX = 200;
@@ -27,51 +31,60 @@ const requireInMqtt = createRequire(createRequire(import.meta.url).resolve('mqtt
 const { MQTT5_PUBACK_PUBREC_CODES: pubackCodes } = requireInMqtt('mqtt-packet/constants.js');
 for (let code = 0x80; code <= 0xff; code++) pubackCodes[code] ??= 'Refused';
 
-/** By broker, shared by the links of its persistent session. @type {Map<object, Quarantine>} */
-const quarantines = new Map();
+/** What the links of a persistent session have learned about its broker. */
+class History {
+    quarantine = new Quarantine();
+    keepaliveS = KEEPALIVE_S;
+
+    /** @param {import('./config.mjs').Broker} broker */
+    constructor({ rate }) {
+        this.pacer = new Pacer(rate);
+    }
+}
+
+/** By broker. @type {Map<object, History>} */
+const histories = new Map();
 
 export class Link {
-    /** @type {import('mqtt').IConnackPacket['properties']} */ #limits;
-    /** Sends that wait for the connection or its window. @type {(() => void)[]} */ #queue = [];
+    /** What CONNACK announces. @type {import('mqtt').IConnackPacket['properties']} */ limits;
     /** The message that is in flight alone. @type {Packet | undefined} */ #probe;
-    #quarantine = new Quarantine();
-    #backlogBytes = 0;
     #window = 0;
-    #inFlight = 0;
     #client;
+    #history;
+    #keepalive;
     #url;
 
     /** Connects to the broker's next URL. A message is acknowledged when `receive` completes.
      *  @param {import('./config.mjs').Broker} broker @param {import('mqtt').IClientOptions} options
      *  @param {AbortController} term ends the link, and is aborted if the link fails
-     *  @param {Receiver} receive */
-    constructor(broker, options, term, receive) {
+     *  @param {Receiver} receive @param {Reporter} report */
+    constructor(broker, options, term, receive, report = () => {}) {
         const { label, urls, options: login } = broker;
         term.signal.throwIfAborted();
-        if (options.clean === false) {
-            this.#quarantine = quarantines.get(broker) ?? this.#quarantine;
-            quarantines.set(broker, this.#quarantine);
-        }
+        const kept = options.clean === false ? histories : new Map();
+        /** @type {History} */
+        const history = this.#history = kept.get(broker) ?? new History(broker);
+        kept.set(broker, history);
         urls.push(this.#url = /** @type {string} */ (urls.shift()));
         const client = this.#client = mqtt.connect(this.#url, {
             ...login, ...options, properties: { ...options.properties, receiveMaximum: WINDOW },
-            keepalive: KEEPALIVE_S, connectTimeout: CONNECT_MS, reconnectPeriod: 0,
+            keepalive: history.keepaliveS, connectTimeout: CONNECT_MS, reconnectPeriod: 0,
             resubscribe: false,
         });
+        this.#keepalive = new Keepalive(client);
+        this.outbox = new Outbox({
+            window: () => Math.min(this.#window, history.quarantine.probesLeft > 0 ? 1 : Infinity),
+            send: (packet, done) => this.#send(packet, done),
+            // weft never discards a message silently, but can answer late while a node fails.
+            ping: label === 'remote' ? () => this.#keepalive.ping() : undefined,
+            report,
+        }, history.pacer);
+        this.#handleFailures(label, term, report);
         /** @type {import('net').Socket} */ (client.stream).setNoDelay?.(true);
-        const fail = (/** @type {unknown} */ why) =>
-            term.abort(new Error(`${label} broker ${this.#url}: ${why}`));
-        term.signal.addEventListener('abort', () => {
-            this.#window = 0;
-            client.end(true);
+        client.on('packetreceive', ({ cmd, messageId = 0 }) => {
+            if (cmd === 'puback' && !client.outgoing[messageId])
+                this.outbox.noteLateAcknowledgement();
         });
-        client.on('error', error => fail(error.message || Reflect.get(error, 'code')));
-        client.on('disconnect', ({ reasonCode = 0 }) => {
-            if (term.signal.aborted) return;
-            this.#quarantine.noteDisconnect(reasonCode, this.#probe);
-            fail(`DISCONNECT with the code ${reasonCode}`);
-        });
-        client.on('close', () => fail('the connection was closed'));
         // MQTT.js reads no further packet until `done`, which would allow one message per round
         // trip. Passing an error makes it continue without sending PUBACK.
         client.handleMessage = (packet, done) => {
@@ -84,58 +97,97 @@ export class Link {
         };
         /** Resolves with whether the broker had the session. @type {Promise<boolean>} */
         this.opened = new Promise(resolve => client.once('connect', connack => {
-            this.#limits = connack.properties;
-            this.#window = this.#limits?.receiveMaximum
+            this.limits = connack.properties;
+            this.#window = this.limits?.receiveMaximum
                 ?? (login.protocolVersion === 5 ? WINDOW : WINDOW_V3);
-            this.#sendQueued();
+            this.outbox.flush();
             resolve(connack.sessionPresent);
         }));
     }
 
-    get isCongested() {
-        return this.#backlogBytes > BACKLOG_BYTES_MAX;
+    /** Messages per second, or Infinity. */
+    get rate() {
+        return this.#history.pacer.rate;
     }
 
     /** @param {{ filter: string }[]} rules @param {boolean} wantsRetained the current values */
     async subscribe(rules, wantsRetained) {
         await this.opened;
-        for (const { filter } of rules)
+        for (const { filter } of rules) {
+            if (this.limits?.wildcardSubscriptionAvailable === false && /[+#]/.test(filter))
+                throw new Error(`${this.#url} supports no wildcards, as in "${filter}"`);
             await this.#client.subscribeAsync(filter,
                 { qos: 1, rap: true, rh: wantsRetained ? 0 : 2 }).catch(error => {
                 throw new Error(`${this.#url} refused "${filter}": ${error.message}`);
             });
+        }
     }
 
     /** Publishes in the order of the calls. Rejects if the broker refuses the message, or would.
      *  @param {Packet} packet */
-    async publish(packet) {
-        const { topic, payload, properties } = packet;
-        const bytes = PACKET_OVERHEAD_BYTES + (packet.length ?? 0);
-        this.#backlogBytes += bytes;
-        await new Promise(resolve => {
-            this.#queue.push(() => resolve(undefined));
-            this.#sendQueued();
-        });
-        try {
-            this.#validate(packet);
-            this.#quarantine.check(packet);
-            if (this.#quarantine.probesLeft > 0) this.#probe = packet;
-            const qos = this.#probe ? 1 : packet.qos; // only PUBACK shows that a probe has passed
-            const retain = packet.retain && this.#limits?.retainAvailable !== false;
-            await this.#client.publishAsync(topic, payload, { qos, retain, properties });
-        } finally {
-            this.#backlogBytes -= bytes;
-            if (this.#probe && this.#window > 0) this.#quarantine.probesLeft--;
-            this.#probe = undefined;
-            this.#inFlight--;
-            this.#sendQueued();
-        }
+    publish(packet) {
+        return this.outbox.publish(packet);
     }
 
-    #sendQueued() {
-        const limit = this.#quarantine.probesLeft > 0 ? Math.min(this.#window, 1) : this.#window;
-        for (; this.#inFlight < limit && this.#queue.length > 0; this.#inFlight++)
-            this.#queue.shift()?.();
+    /** @param {string} label @param {AbortController} term @param {Reporter} report */
+    #handleFailures(label, term, report) {
+        const client = this.#client, history = this.#history;
+        /** @param {unknown} why @param {unknown} [code] */
+        const fail = (why, code) => term.abort(
+            new Error(`${label} broker ${this.#url}: ${why}`, { cause: { label, code } }));
+        term.signal.addEventListener('abort', () => {
+            if (this.#window > 0 && label === 'remote')
+                history.keepaliveS = this.#keepalive.neededS;
+            this.#window = 0;
+            client.end(true);
+        });
+        client.on('error', error => {
+            const code = Reflect.get(error, 'code');
+            fail(error.message || code, code);
+        });
+        client.on('disconnect', ({ reasonCode = 0 }) => {
+            if (term.signal.aborted) return;
+            const why = `DISCONNECT with the code ${reasonCode}`;
+            history.quarantine.noteDisconnect(reasonCode, this.#probe);
+            if (THROTTLED.includes(reasonCode)) {
+                history.pacer.slowDown();
+                report('throttled', why);
+            }
+            fail(why);
+        });
+        client.on('close', () => fail('the connection was closed'));
+    }
+
+    /** @type {import('./outbox.mjs').Transport['send']} */
+    #send(packet, done) {
+        const { topic, payload, properties } = packet, { quarantine } = this.#history;
+        try {
+            this.#validate(packet);
+            quarantine.check(packet);
+        } catch (/** @type {any} */ error) {
+            if (quarantine.probesLeft > 0) quarantine.probesLeft--;
+            queueMicrotask(() => done(error));
+            return () => {};
+        }
+        if (quarantine.probesLeft > 0) this.#probe = packet;
+        const wanted = this.#probe ? 1 : packet.qos; // only PUBACK shows that a probe has passed
+        const qos = this.limits?.maximumQoS === 0 ? 0 : wanted;
+        const retain = packet.retain && this.limits?.retainAvailable !== false;
+        const noteEnd = this.#keepalive.noteSent(packet.length ?? topic.length + payload.length);
+        let isOver = false;
+        const end = (/** @type {boolean} */ isAnswered) => {
+            if (isOver || this.#window === 0) return false;
+            noteEnd(isAnswered);
+            if (this.#probe) quarantine.probesLeft--;
+            this.#probe = undefined;
+            return isOver = true;
+        };
+        this.#client.publish(topic, payload, { qos, retain, properties },
+            error => queueMicrotask(() => end(qos > 0) && done(error ?? undefined)));
+        const messageId = this.#client.getLastMessageId();
+        return () => {
+            if (end(false) && qos > 0) this.#client.removeOutgoingMessage(messageId);
+        };
     }
 
     /** @param {Packet} packet */
@@ -150,7 +202,7 @@ export class Link {
             throw new Error(`its topic exceeds ${TOPIC_BYTES_MAX} bytes with the prefix`);
         if (responseTopic !== undefined && !/^[^+#]+$/.test(responseTopic))
             throw new Error('its response topic is empty, or has a wildcard');
-        const limit = this.#limits?.maximumPacketSize;
+        const limit = this.limits?.maximumPacketSize;
         if (limit && generate({ ...packet, messageId: 1 }, { protocolVersion: 5 }).length > limit)
             throw new Error(`it exceeds the broker's limit of ${limit} bytes`);
     }

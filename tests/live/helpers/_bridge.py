@@ -9,7 +9,7 @@ import pathlib
 import shutil
 import signal
 import time
-from typing import Any
+from typing import Any, Sequence
 
 from _mesh import BIN, SOURCE, Mesh, Process, check, wait_until
 from _mqtt import Client, cluster, connect
@@ -27,7 +27,8 @@ def guide_block(language: str) -> str:
     return guide.split(f"```{language}\n")[1].split("```")[0]
 
 
-def start_bridge(mesh: Mesh, nodes: list[Any], label: str = "bridge", **changes: Any) -> Process:
+def start_bridge(mesh: Mesh, nodes: list[Any], label: str = "bridge",
+                 words: Sequence[str] = (), **changes: Any) -> Process:
     folder = pathlib.Path(mesh.folder, "example")
     if not folder.exists():
         shutil.copytree(EXAMPLE, folder, ignore=shutil.ignore_patterns("node_modules"))
@@ -35,7 +36,7 @@ def start_bridge(mesh: Mesh, nodes: list[Any], label: str = "bridge", **changes:
     config = {**json.loads((EXAMPLE / "bridge.json").read_text()),
               "local": {"urls": [f"mqtt://127.0.0.1:{node.mqtt[1]}" for node in nodes]},
               "remote": {"urls": ["mqtt://127.0.0.1:1883"]}, **changes}
-    return mesh.run(label, ["node", str(folder / "bridge.mjs"),
+    return mesh.run(label, ["node", str(folder / "bridge.mjs"), *words,
                             write(mesh, f"{label}.json", json.dumps(config))])
 
 

@@ -1,10 +1,11 @@
-"""long_bridge.py - the throughput of examples/bridge over 50 ms, and failures under load."""
+"""long_bridge.py - the throughput of examples/bridge over 50 ms, failures, and throttling."""
 
 import signal
 import time
 
 from _bridge import CLOUD, Site, Stream, start_bridge
-from _mesh import Mesh, check, in_own_network, run_tests, sized
+from _cloud import Cloud, expect_backlogs, start_copy
+from _mesh import Mesh, check, in_own_network, run_tests, sized, wait_until
 from _mqtt import cluster, connect
 from _brokers import issue, need_mosquitto, start_mosquitto
 
@@ -42,6 +43,7 @@ def an_untrusted_broker_gets_nothing_and_its_messages_wait(mesh: Mesh) -> None:
     remote = {"urls": ["mqtts://localhost:8883"], "version": "3.1.1"}
     bridge = start_bridge(mesh, nodes, remote=remote)
     bridge.wait_log("not forwarding: remote .*certificate")
+    bridge.wait_log('set "ca_file" of remote')
     stream.send(nodes[0], 3000)
     bridge.kill()
     backend.ping()
@@ -50,6 +52,23 @@ def an_untrusted_broker_gets_nothing_and_its_messages_wait(mesh: Mesh) -> None:
     stream.expect(backend)
 
 
+def a_backlog_passes_brokers_that_throttle(mesh: Mesh) -> None:
+    expect_backlogs(mesh, topics=200, count=sized(600, 20000), rates=[None, 95])
+
+
+def a_broker_that_ends_a_long_upload_is_asked_for_more_time(mesh: Mesh) -> None:
+    cloud, (node,) = Cloud(), cluster(mesh, 1)
+    bridge = start_copy(mesh, node, "site", cloud)
+    bridge.wait_log("forwarding;")
+    cloud.cuts_next_publish = True
+    connect(node).publish("site/picture", bytes(400000))
+    wait_until(lambda: cloud.accepted, "the picture arrives")
+    check(cloud.keepalives == [15, 115], f"the keepalive covers the upload: {cloud.keepalives}")
+    cloud.is_frozen = True
+    bridge.wait_log("Keepalive timeout", 100)  # sooner than the longer keepalive would
+
+
 need_mosquitto()
-run_tests([throughput_and_failures, an_untrusted_broker_gets_nothing_and_its_messages_wait],
-          needs=["namespaces"])
+run_tests([throughput_and_failures, an_untrusted_broker_gets_nothing_and_its_messages_wait,
+           a_backlog_passes_brokers_that_throttle,
+           a_broker_that_ends_a_long_upload_is_asked_for_more_time], needs=["namespaces"])
