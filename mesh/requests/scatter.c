@@ -424,8 +424,8 @@ static const char *keep_refusal(struct requests *requests, struct scatter_node *
 }
 
 /* Returns whether the member that sent this digest may not know of a crash yet. Say that this node,
- * A, has declared C dead, and so has not asked it. B still takes C for a member, and does not report
- * its replicas of C's sessions as stranded. It is harmless if B only lacks a node that has joined. */
+ * A, has declared C dead, and so has not asked it. B still takes C for a member, and does not
+ * report its replicas of C's sessions as stranded. It is harmless if B only lacks a joiner. */
 static bool may_miss_crash(const struct requests *requests, const struct scatter *scatter,
                            uint64_t members)
 {
