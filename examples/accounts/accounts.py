@@ -9,20 +9,25 @@ import os
 import re
 import signal
 import sys
+import threading
 from pathlib import Path
 from typing import Any
 
 try:
     import passwords
     import weft
-    from handler import Handler
     from importer import import_file
     from revocation import WATCH_S, Incomplete, revoke
-    from store import REMOVING, Account, DatabaseError, Store, check_name, check_roles
+    from server import Server
+    from store import (REMOVING, Account, DatabaseError, Store, check_claims, check_name,
+                       check_roles)
+    from weft._service import add_options, event, explain, set_up_logging
 except ModuleNotFoundError as missing:
     sys.exit(f"accounts: {missing}; docs/guides/accounts.md lists the requirements")
 
 log = logging.getLogger("accounts")
+SENTENCES = "%(name)s: %(message)s"
+EXIT_S = 2  # how long the exit waits for a thread whose database hangs
 OPTIONS = [  # of all commands: flag, environment variable, default, help
     ("--database", "ACCOUNTS_DATABASE", "accounts.db", "SQLite file, or postgresql:// URL"),
     ("--server", "WEFT_SERVER", "127.0.0.1:7310", "nodes, separated by commas"),
@@ -39,30 +44,7 @@ def make_client(args: argparse.Namespace, **options: Any) -> weft.Client:
 
 
 async def serve(store: Store, args: argparse.Namespace) -> None:
-    task, handler = asyncio.current_task(), Handler(store)
-    assert task is not None
-    asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, task.cancel)
-    client = make_client(args, wait=True, lost=lambda why: log.warning("not connected: %s", why),
-                         ended=lambda end: log.error("the handler was withdrawn: %s", end.error))
-    try:
-        store.find("")
-    except DatabaseError as error:
-        handler.report(str(error))
-    try:
-        async with client:
-            await client.handle_logins("accounts", handler.decide)
-            log.info("serving logins from %s at node %s", store.label, client.node)
-            try:
-                raise await client.wait_closed()
-            except asyncio.CancelledError:
-                await client.shutdown()  # decides the logins that it has received
-                raise
-    except asyncio.CancelledError:
-        log.info("stopped")
-    except weft.Error as error:
-        if error.code == weft.Code.ACCESS_DENIED:  # the node's text may blame the missing handler
-            log.error("check the password and the role of %s in the nodes' users file", args.user)
-        raise
+    await Server(store, args, make_client).run()  # a client needs the running loop
 
 
 def read_password(name: str) -> bytes:
@@ -81,8 +63,9 @@ def write_accounts(store: Store, args: argparse.Namespace) -> list[str]:
     written = []
     for name in args.names:
         password, hash = passwords.generate() if args.generate else ("", chosen.get(name, ""))
-        if (store.add([Account(name, hash, args.roles or "")]) if args.command == "add"
-                else store.change(name, hash or None, args.roles)):
+        if (store.add([Account(name, hash, args.roles or "", args.claims or "")])
+                if args.command == "add"
+                else store.change(name, hash or None, args.roles, args.claims)):
             written.append(name)
             if password:
                 print(f"{name}\t{password}" if args.names[1:] else password, flush=True)
@@ -111,11 +94,12 @@ def run(args: argparse.Namespace) -> bool:
     if args.command == "serve":
         asyncio.run(serve(store, args))
     elif args.command == "import":
-        return import_file(store, args.file, args.roles or "")
+        return import_file(store, args.file, args.roles or "", args.claims or "")
     elif args.command == "list":
         signal.signal(signal.SIGPIPE, signal.SIG_DFL)  # for `list | head`
-        for name, hash, roles in store.scan():
-            print(name, "(removal unfinished)" if hash == REMOVING else roles, sep="\t")
+        for name, hash, roles, claims in store.scan():
+            print(name, *(["(removal unfinished)"] if hash == REMOVING else
+                          [roles, claims] if claims else [roles]), sep="\t")
     elif args.command == "add":
         return write_accounts(store, args) == list(args.names)
     elif args.command == "change":
@@ -134,7 +118,7 @@ def run(args: argparse.Namespace) -> bool:
 
 def parse_arguments() -> argparse.Namespace:
     common = argparse.ArgumentParser(add_help=False, argument_default=argparse.SUPPRESS)
-    args = argparse.Namespace(names=[], role=None)
+    args = argparse.Namespace(names=[], role=None, claim=None, log_format=None)
     for flag, variable, default, text in OPTIONS:
         action = common.add_argument(flag, help=f"{text} (${variable}, else {default or 'none'})")
         setattr(args, action.dest, os.environ.get(variable) or default)
@@ -142,11 +126,13 @@ def parse_arguments() -> argparse.Namespace:
     commands = parser.add_subparsers(dest="command", required=True)
     for name, text in {"serve": "decide the cluster's logins",
                        "add": "create accounts",
-                       "change": "set passwords or roles, and end outdated logins",
+                       "change": "set passwords, roles or claims, and end outdated logins",
                        "remove": "delete accounts, and close their sessions",
-                       "list": "print all names and roles",
+                       "list": "print all names, roles and claims",
                        "import": "add the users of a password file of weft or mosquitto"}.items():
         command = commands.add_parser(name, help=text, description=text, parents=[common])
+        if name == "serve":
+            add_options(command)
         if name == "import":
             command.add_argument("file", metavar="FILE")
         if name in ("add", "change", "remove"):
@@ -154,6 +140,8 @@ def parse_arguments() -> argparse.Namespace:
         if name in ("add", "change", "import"):
             command.add_argument("--role", metavar="R,..", action="append", help="the roles of " +
                                  ("lines that have none" if name == "import" else "the account"))
+            command.add_argument("--claim", metavar="K=V,..", action="append",
+                                 help="a claim for *{claim.K} in permissions; may be repeated")
         if name in ("add", "change"):
             source = command.add_mutually_exclusive_group()
             source.add_argument("--generate", action="store_true", help="print a new password")
@@ -161,8 +149,13 @@ def parse_arguments() -> argparse.Namespace:
                                 help="read it from the terminal or standard input")
         command.allow_abbrev = False  # `--password SECRET` must not name a password file
     parser.parse_args(namespace=args)
+    return args
+
+
+def check_arguments(args: argparse.Namespace) -> None:
     args.names = list(dict.fromkeys(map(check_name, args.names)))
     args.roles = None if args.role is None else check_roles(",".join(args.role))
+    args.claims = None if args.claim is None else check_claims(args.claim)
     if args.command in ("serve", "change", "remove") and not (args.password_file or args.key):
         raise ValueError("this command logs in to weft; set WEFT_PASSWORD_FILE or --password-file")
     if args.user in args.names:
@@ -170,16 +163,29 @@ def parse_arguments() -> argparse.Namespace:
     if args.database != os.environ.get("ACCOUNTS_DATABASE") and re.search(
             r"://[^/@]*:[^/]*@|password=", args.database):
         raise ValueError("others can read a command line; put the password into ~/.pgpass")
-    return args
+
+
+def main() -> int:
+    os.umask(0o077)  # for SQLite's files
+    args = parse_arguments()
+    set_up_logging(args.log_format, SENTENCES)
+    logging.getLogger().setLevel(logging.INFO)
+    try:
+        check_arguments(args)
+        return 0 if run(args) else 1
+    except (ValueError, OSError, EOFError, ImportError, DatabaseError, Incomplete,
+            weft.Error) as failure:
+        why = explain(failure, args.server_key)
+        log.error("%s", why, extra=event("failed", why=why))
+        return 1
+    except KeyboardInterrupt:
+        return 130
 
 
 if __name__ == "__main__":
-    logging.basicConfig(level=logging.INFO, format="%(name)s: %(message)s")
-    os.umask(0o077)  # for SQLite's files
-    try:
-        sys.exit(0 if run(parse_arguments()) else 1)
-    except (ValueError, OSError, EOFError, ImportError, DatabaseError, Incomplete,
-            weft.Error) as failure:
-        sys.exit(f"accounts: {failure}")
-    except KeyboardInterrupt:
-        sys.exit(130)
+    code = main()
+    if threading.active_count() > 1:
+        deadline = threading.Timer(EXIT_S, os._exit, [code])
+        deadline.daemon = True
+        deadline.start()
+    sys.exit(code)

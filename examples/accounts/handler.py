@@ -1,15 +1,23 @@
-"""handler.py - decides logins. Nothing is cached, so all copies apply a change at once."""
+"""handler.py - decides logins. Nothing is cached, so all copies apply a change at once.
+
+A copy that has lost its database stays registered, because auth.on_missing may admit people while
+no handler is. It answers "retry later" instead, early enough for the node to ask another copy."""
 
 import asyncio
+import contextlib
+import json
 import logging
 from concurrent.futures import ThreadPoolExecutor
 
 import weft
 from passwords import Hash
-from store import REMOVING, DatabaseError, Store
+from store import REMOVING, Account, DatabaseError, Store
+from weft._service import event
 
 REVISION = "account_revision"  # the session property that records what a login was based on
 STEP_TIMEOUT_MAX_S = 4  # revocation.py relies on this bound for auth.step_timeout
+QUERY_TIMEOUT_S = STEP_TIMEOUT_MAX_S / 2  # the other half is for another copy
+PROBE_S = 1
 CONNECTIONS, HASH_THREADS = 4, 2
 HASHES_MAX = 16  # in a longer queue, logins would time out just as their turn comes
 log = logging.getLogger("accounts")
@@ -21,27 +29,77 @@ class Handler:
         self.readers = ThreadPoolExecutor(CONNECTIONS)
         self.hashers = ThreadPoolExecutor(HASH_THREADS)
         self.hashes = asyncio.Semaphore(HASHES_MAX)
-        self.problem = ""
+        self.connections = asyncio.Semaphore(CONNECTIONS)  # a wait here is load, not an outage
+        self.is_stalled = False  # a query has timed out, and none has ended since
+        self.outage = self.misconfiguration = ""
+        self.problem = ""  # one of the two, as last logged
+        self.logins = dict.fromkeys(("allowed", "denied", "retry_later", "undecided"), 0)
 
-    def report(self, problem: str) -> None:
-        """Logs the beginning and the end of an outage, instead of each refused login."""
-        if problem != self.problem:
-            log.warning("%s", f"refusing logins: {problem}" if problem else "deciding logins again")
-        self.problem = problem
+    def report(self) -> None:
+        """Logs the beginning and the end of a problem, instead of each refused login."""
+        before, self.problem = self.problem, self.misconfiguration or self.outage
+        if self.problem and self.problem != before:
+            log.warning("refusing logins: %s", self.problem,
+                        extra=event("logins-refused", why=self.problem))
+        elif before and not self.problem:
+            log.warning("deciding logins again", extra=event("logins-resumed"))
+
+    async def find(self, name: str) -> Account | None:
+        """Looks an account up, and records the state of the database. Raises DatabaseError."""
+        try:
+            async with asyncio.timeout(QUERY_TIMEOUT_S):
+                account = await asyncio.get_running_loop().run_in_executor(
+                    self.readers, self.store.find, name)
+            self.is_stalled, self.outage = False, ""
+            return account
+        except TimeoutError:
+            self.is_stalled = True
+            self.outage = f"{self.store.label}: no answer within {QUERY_TIMEOUT_S:g} s"
+            raise DatabaseError(self.outage) from None
+        except DatabaseError as error:
+            self.is_stalled, self.outage = False, str(error)
+            raise
+        finally:
+            self.report()
+
+    async def probe(self) -> None:
+        with contextlib.suppress(DatabaseError):
+            async with self.connections:
+                await self.find("")
+
+    async def keep_probing(self) -> None:
+        """Notices an outage and its end without logins, which the nodes may send elsewhere."""
+        while True:
+            await asyncio.sleep(PROBE_S)
+            await self.probe()
 
     async def decide(self, login: weft.Login) -> weft.Decision:
+        result = "undecided"  # after a timeout or an exception
+        try:
+            decision = await self.check(login)
+            result = ("retry_later" if decision == login.retry_later() else
+                      "denied" if decision == login.deny() else "allowed")
+            return decision
+        finally:
+            self.logins[result] += 1
+
+    async def check(self, login: weft.Login) -> weft.Decision:
         run = asyncio.get_running_loop().run_in_executor
-        if login.timeout > STEP_TIMEOUT_MAX_S:
-            self.report(f"auth.step_timeout must be at most {STEP_TIMEOUT_MAX_S}s on every node")
+        self.misconfiguration = (
+            "" if login.timeout <= STEP_TIMEOUT_MAX_S else
+            f"auth.step_timeout must be at most {STEP_TIMEOUT_MAX_S}s on every node")
+        self.report()
+        if self.misconfiguration:
             return login.retry_later()
         if not login.principal.isprintable():
             return login.deny()
         try:
-            account = await run(self.readers, self.store.find, login.principal)
-        except DatabaseError as error:
-            self.report(str(error))
+            async with self.connections:
+                if self.is_stalled:
+                    return login.retry_later()
+                account = await self.find(login.principal)
+        except DatabaseError:
             return login.retry_later()
-        self.report("")
         if account is None or account.hash == REMOVING:
             return login.deny()
         stored = Hash(account.hash)
@@ -55,4 +113,5 @@ class Handler:
         if not is_valid:
             return login.deny()
         return login.allow(roles=filter(None, account.roles.split(",")),
-                           properties={REVISION: account.revision})
+                           properties={REVISION: account.revision},
+                           claims=json.loads(account.claims) if account.claims else None)

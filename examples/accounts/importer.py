@@ -28,7 +28,7 @@ def parse_line(line: str, default_roles: str) -> Account:
                    check_roles(words[2]) if words[2:] else default_roles)
 
 
-def import_file(store: Store, path: str, default_roles: str) -> bool:
+def import_file(store: Store, path: str, default_roles: str, claims: str) -> bool:
     """Returns False if a line was refused. Lines are never quoted, as they may hold passwords."""
     counts = collections.Counter(added=0, unchanged=0, refused=0)
     batch: dict[str, tuple[int, Account]] = {}
@@ -42,10 +42,12 @@ def import_file(store: Store, path: str, default_roles: str) -> bool:
         for number, account in batch.values():
             if account.name in added:
                 counts["added"] += 1
-            elif store.find(account.name) == account:
-                counts["unchanged"] += 1
-            else:
+            elif (stored := store.find(account.name)) is None or stored[:3] != account[:3]:
                 refuse(number, f"{account.name} already exists with another hash or other roles")
+            elif claims and stored.claims != claims:
+                refuse(number, f"{account.name} already exists with other claims")
+            else:
+                counts["unchanged"] += 1
         batch.clear()
 
     with open(path, "rb") as file:
@@ -57,7 +59,7 @@ def import_file(store: Store, path: str, default_roles: str) -> bool:
             if not line or line.startswith("#"):
                 continue
             try:
-                account = parse_line(line, default_roles)
+                account = parse_line(line, default_roles)._replace(claims=claims)
             except ValueError as error:
                 refuse(number, error)
                 continue

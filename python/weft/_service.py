@@ -19,6 +19,8 @@ from collections.abc import AsyncIterator, Callable, Iterable, Mapping
 from datetime import datetime, timezone
 from typing import Any, NamedTuple
 
+from .client import Client
+
 EXIT_CONFIGURATION = 2  # a restart cannot cure it, so the systemd units do not try
 LOG_FORMATS = ("text", "json")  # weftd's lines, without and with --log-json
 REQUEST_S, REQUEST_BYTES, CONNECTIONS_MAX = 5, 8192, 32  # limits for the monitor's clients
@@ -98,6 +100,12 @@ def explain(why: object, server_keys: str | None) -> str:
     cause = ("it has none of the given server keys, does not use keys," if server_keys else
              "it requires keys (--server-key or WEFT_SERVER_KEY), is not a weft node,")
     return str(why).replace("it needs other keys or none, is not a weft node,", cause)
+
+
+def has_handler(client: Client) -> bool:
+    """Whether the client's node has a handler of it, which may be withdrawn and return any time."""
+    return any(each.is_handler() and each.is_answered and not each.is_withdrawn
+               for each in client._session.standings.all)
 
 
 class Metric(NamedTuple):

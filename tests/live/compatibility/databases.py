@@ -1,5 +1,6 @@
 """The examples `accounts` and `archive` continue the SQLite and PostgreSQL databases that their
-versions in a release have created and filled. Neither example migrates an existing table."""
+versions in a release have created and filled. The release's `accounts` can go on sharing its
+table after the first claim has migrated it."""
 
 import json
 import os
@@ -91,12 +92,26 @@ def continue_accounts(mesh, release, database):
     check("leaving\t(removal unfinished)\n" in listed, listed)
     handler.kill()
 
-    site.serve(node)
+    current = site.serve(node)
     check(site.run("list")[0] == listed, f"the accounts are still {listed}")
     check(log_in(site, passwords, "after")[1] == granted, f"logins still get {granted}")
     expect(node, "leaving", disabled, DENIED)
     check("is unfinished" in site.run("add", "--generate", "leaving", code=1)[1], "it is reserved")
     check("already exists" in site.run("add", "--generate", "pump", code=1)[1], "names are unique")
+
+    # The first claim migrates the table under both handlers, which go on using it.
+    shared = old.start("serve", until="serving logins")
+    tenant = site.run("add", "tenant", "--generate", "--claim", "team=a")[0].strip()
+    expect(node, "tenant", tenant, ALLOWED)
+    check(log_in(site, passwords, "migrated")[1] == granted, f"logins still get {granted}")
+    expect(node, "late", old.run("add", "late", "--generate").strip(), ALLOWED)
+    check("\ntenant\t\n" in old.run("list"), "the release lists the account without its claims")
+    check('\ntenant\t\t{"team":["a"]}\n' in site.run("list")[0], "which are kept")
+    current.signal(signal.SIGTERM)
+    check(current.wait_exit() == 0, "only the release's handler is left")
+    check(log_in(site, passwords, "shared")[1] == granted, f"it still gives {granted}")
+    shared.kill()
+    site.serve(node)
 
     # Each command watches for 15 s, so they run side by side. The last one changes nothing, and
     # would end the session of `pump` only if it computed another revision than the release.

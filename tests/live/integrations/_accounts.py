@@ -1,8 +1,8 @@
 """_accounts.py - runs examples/accounts, and nodes with the configuration that it ships."""
 
 import importlib.util
+import json
 import os
-import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -23,7 +23,10 @@ class Site:
         if importlib.util.find_spec("argon2") is None:
             raise Skipped("argon2-cffi is not installed")
         self.mesh, self.folder = mesh, Path(mesh.folder)
-        self.config = shutil.copy(EXAMPLE / "weftd.json", self.folder)
+        settings = json.loads((EXAMPLE / "weftd.json").read_text())
+        settings["permissions"]["member"] = ["update:teams/*{claim.team}/**"]
+        self.config = self.folder / "weftd.json"
+        self.config.write_text(json.dumps(settings))
         with open(self.folder / "users", "w") as users:
             for name in ("accounts", "admin"):
                 line, key = run_ctl("apikey", name, "--role", name)

@@ -103,6 +103,19 @@ def changes_and_removals_end_sessions(mesh: Mesh) -> None:
         streams.append(mesh.ctl_stream(
             b, "topic", "sub", "--delivery", "1", "config/rekeyed", *words, "--user", "rekeyed",
             "--password-file", str(site.folder / "old")))
+    tenants = dict(line.split("\t") for line in site.run(
+        "add", "moved", "freed", "--generate", "--role", "member", "--claim", "team=a"
+    )[0].splitlines())
+    members = [_mqtt.connect(b, user=user, password=key) for user, key in tenants.items()]
+    claims = [site.spawn("change", "moved", "--claim", "team=b"),
+              site.spawn("change", "freed", "--claim", "")]
+    for member in members:
+        member.wait_closed()
+    for user, key in tenants.items():
+        member = _mqtt.connect(b, user=user, password=key)
+        check(member.try_publish("teams/a/x") == 0x87, "the old claim is gone")
+        member = _mqtt.connect(b, user=user, password=key)
+        check((member.try_publish("teams/b/x") < 0x80) == (user == "moved"), "the new one applies")
     demote = site.spawn("change", "demoted", "--role", "guest")
     durable["demoted"].wait_closed()
     remove, first = overtake_login(site, handler, "gone", keys["gone"], "remove", "gone", ODD)
@@ -114,7 +127,7 @@ def changes_and_removals_end_sessions(mesh: Mesh) -> None:
     demoted = _mqtt.resume(a, "d", user="demoted", password=keys["demoted"])
     check(demoted.try_publish("telemetry/demoted/x") == 0x87, "the old role is gone")
     check(not demoted.messages, "and so is the right to its messages")
-    for command in (demote, remove, rekey):
+    for command in (demote, remove, rekey, *claims):
         check(command.wait_exit(COMMAND_S) == 0, f"{command.name} succeeds")
     for client in (first, second, durable[ODD]):
         client.wait_closed()
@@ -122,7 +135,8 @@ def changes_and_removals_end_sessions(mesh: Mesh) -> None:
         check(stream.wait_exit() != 0, "no native client resumes with the old password")
     for client in (rekeyed, demoted, durable["other"]):
         client.ping()
-    rows = json.loads(site.ctl("-o", "json", "session", "ls", "-f", "has account_revision",
+    rows = json.loads(site.ctl("-o", "json", "session", "ls", "-f",
+                               "has account_revision and not hasRoles ['member']",
                                "--keys", "$Principal,$Name"))["sessions"]
     left = sorted((row["properties"]["$Principal"], row["properties"]["$Name"]) for row in rows)
     check(left == [("demoted", "d"), ("other", "d"), ("rekeyed", "d"), ("rekeyed", "e")], f"{left}")
