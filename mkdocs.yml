@@ -45,6 +45,7 @@ nav:
       - guides/http-api.md
       - guides/mqtt.md
       - guides/devices.md
+      - guides/fleet.md
       - guides/accounts.md
       - guides/bridge.md
       - guides/mqtt-migration.md

@@ -54,6 +54,7 @@ CFLAGS="${CFLAGS:-} -ffile-prefix-map=$place/weft-$version=." \
     "$place/weft-$version/packaging/build.sh" >"$out/build.log" 2>&1 ||
     { tail -n 30 "$out/build.log"; fail "the sources do not build"; }
 mv "$place/weft-$version"/build/release/packages/*.deb "$out/"
+[ -e "$out/weft-bridge_${version}_all.deb" ] || fail "npm failed, so weft-bridge is missing"
 for architecture in amd64 arm64; do
     say "The archive for $architecture"
     "$place/weft-$version/packaging/archive/build.sh" $architecture "$out" >"$out/build.log" 2>&1 ||

@@ -123,8 +123,8 @@ assemble() {
     { printf 'package\tversion\tsource package\tsource version\n' && sort -u "$work/packages"; } \
         >"$tree/licenses/packages.tsv"
     # The manual, and the files that it refers to.
-    cp -r --parents LICENSE README.md CHANGELOG.md docs examples packaging/{container,helm} \
-        packaging/*.{service,json} "$tree/"
+    cp -r --parents LICENSE README.md CHANGELOG.md docs examples python/weft/*.{py,typed} \
+        packaging/{container,helm} packaging/*.{service,json,env} "$tree/"
     cp packaging/archive/README.txt "$tree/"
     ln -s examples/quickstart.sh "$tree/"
     chmod a-w "$tree"/lib/* # cp would otherwise overwrite the code of running programs

@@ -16,6 +16,8 @@ if(WEFT_PROFILE STREQUAL "release")
     COMMAND "${WEFT_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/containers.py")
   weft_test(install_hosts LABEL install live TIMEOUT 600
     COMMAND "${WEFT_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/hosts.py")
+  weft_test(install_fleet LABEL install live TIMEOUT 300
+    COMMAND "${WEFT_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/fleet.py")
   weft_test(install_service_filter LABEL install COMMAND "${PROJECT_SOURCE_DIR}/tests/isolated.sh"
     "${WEFT_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/service_filter.py")
   weft_long_test(install_kubernetes SUITE long LABEL install live
