@@ -73,6 +73,7 @@ static bool deliver_forwarded(struct requests *requests, struct inflight *inflig
     }
     if (requests_end_if_away(requests, inflight, local_handler))
         return false;
+    local_handlers_add_forwarder(local_handler, inflight->caller_key, context->now_ns);
     inflight->selection.is_limited = local_handler->concurrency > 0;
     enum slot_verdict verdict = local_handler->concurrency == 0
                                     ? SLOT_GRANTED

@@ -27,6 +27,7 @@
 enum {
     RECORDS_MAX = 1 << 18, /* 30 MiB; further handlers count as healthy */
     LATENCY_DECAY = 16,    /* each answer lowers the recent maximum by this fraction */
+    MEAN_WEIGHT = 16,      /* and makes up this fraction of the mean */
 };
 
 struct health_record {
@@ -34,6 +35,7 @@ struct health_record {
     uint32_t number;
     uint64_t answered_ns;
     uint64_t latency_ns;             /* decaying maximum */
+    uint64_t mean_ns;                /* moving average of the latency */
     uint64_t silence_ns, updated_ns; /* the silence is counted up to updated_ns */
     uint64_t tried_ns, interval_ns;  /* of trials; interval 0: the handler is healthy */
     uint64_t window_ns;              /* when counting `answers` began */
@@ -153,6 +155,17 @@ uint32_t handler_health_pace(const struct handler_health *health, struct session
     return is_recent ? record->pace : 0;
 }
 
+bool handler_health_outruns(const struct handler_health *health, struct session_id handler,
+                            uint32_t pace_min, struct session_id other)
+{
+    const struct health_record *own = find_record(health, handler);
+    const struct health_record *others = find_record(health, other);
+    if (own == NULL || others == NULL || own->pace < pace_min)
+        return false;
+    uint64_t limit_ns = others->mean_ns * 2 / 3;
+    return own->mean_ns < limit_ns && health->env->context->now_ns - own->answered_ns < limit_ns;
+}
+
 void handler_health_served(struct handler_health *health, struct session_id handler,
                            uint64_t sent_ns, uint32_t count)
 {
@@ -170,6 +183,7 @@ void handler_health_served(struct handler_health *health, struct session_id hand
     }
     record->answered_ns = record->updated_ns = now_ns;
     record->silence_ns = 0;
+    record->mean_ns = (record->mean_ns * (MEAN_WEIGHT - 1) + now_ns - sent_ns) / MEAN_WEIGHT;
     record->latency_ns -= record->latency_ns / LATENCY_DECAY;
     if (now_ns - sent_ns > record->latency_ns)
         record->latency_ns = now_ns - sent_ns;

@@ -37,6 +37,11 @@ void handler_health_served(struct handler_health *health, struct session_id hand
 /* Returns how many requests the handler has lately answered in 5 ms. */
 uint32_t handler_health_pace(const struct handler_health *health, struct session_id handler);
 
+/* Returns whether the handler's last pace was at least pace_min, and both its mean latency and its
+ * present silence are below two thirds of the other handler's mean latency. */
+bool handler_health_outruns(const struct handler_health *health, struct session_id handler,
+                            uint32_t pace_min, struct session_id other);
+
 /* Records that a request that was sent at sent_ns has timed out or was cancelled. */
 void handler_health_abandoned(struct handler_health *health, struct session_id handler,
                               uint64_t sent_ns);

@@ -93,6 +93,18 @@ static const struct handler_entry *find_idle(struct requests *requests,
     return NULL;
 }
 
+/* Returns whether the other handler's node is busy too: it passes requests to the fast handler
+ * here, and answers much later than that. Counting cannot show it, because the load here includes
+ * the requests of all nodes, and the other's only those of this one. Saturated nodes would swap
+ * most of their requests, one by one, which costs several times as much as serving their own.
+ * Such a handler therefore gets one request at a time, which keeps its latency known. */
+static bool would_swap(const struct requests *requests, const struct local_handler *handler,
+                       const struct handler_entry *here, const struct handler_entry *other)
+{
+    return local_handlers_has_forwarder(handler, other->instance, requests->env.context->now_ns) &&
+           handler_health_outruns(&requests->health, here->session, RUN_MIN, other->session);
+}
+
 /* Returns another handler if the local one has fallen behind or is clearly busier, else the local
  * one. Sets *load_max to the load at which the selection must be repeated. */
 static const struct handler_entry *offload_busy_handler(struct requests *requests,
@@ -119,14 +131,27 @@ static const struct handler_entry *offload_busy_handler(struct requests *request
         return here;
     for (enum rank rank = RANK_ZONE; rank <= RANK_MESH; rank++) {
         size_t count = handler_pool_collect(pool, rank, rank, candidates);
+        uint32_t run = 1; /* longer after a search, so that not every request repeats it */
+        while (count > 0) {
+            other = pick_of_two(requests, pool, candidates, count);
+            if (!would_swap(requests, handler, here, other))
+                break;
+            if (load_of(requests, other) == 0) {
+                *load_max = 1;
+                return other;
+            }
+            uint8_t *picked = memchr(candidates, (int)(other - pool->entries), count);
+            *picked = candidates[--count];
+            run = RUN_MAX;
+            *load_max = load + run;
+        }
         if (count == 0)
             continue;
-        other = pick_of_two(requests, pool, candidates, count);
         if (load > BUSY_TIMES * load_of(requests, other) + BUSY_MIN) {
             *load_max = (load - BUSY_MIN) / BUSY_TIMES + 1;
             return other;
         }
-        *load_max = load + 1;
+        *load_max = load + run;
     }
     return here;
 }

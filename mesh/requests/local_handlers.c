@@ -14,6 +14,9 @@ enum { CHUNK = 256, CHUNKS_MAX = 16384, P99_PERCENT = 99 };
  * nodes with fast handlers would swap requests, which halves their throughput. */
 #define SLOW_US 5000
 
+/* A handler forgets at this interval which nodes have forwarded requests to it. */
+#define FORWARDERS_NS (1000 * MS_NS)
+
 struct local_handlers {
     struct context *context;
     struct local_handler *chunks[CHUNKS_MAX];
@@ -286,6 +289,28 @@ bool local_handlers_are_slow(const struct local_handlers *table,
     local_handler->sampled_sum_us = local_handler->sum_us;
     local_handler->is_slow = took_us >= ended * SLOW_US; /* also if none has ended since */
     return local_handler->is_slow;
+}
+
+static uint64_t bit_of_node(uint64_t instance)
+{
+    return (uint64_t)1 << (instance % 64);
+}
+
+void local_handlers_add_forwarder(struct local_handler *local_handler, uint64_t instance,
+                                  uint64_t now_ns)
+{
+    if (now_ns - local_handler->forwarders_ns >= FORWARDERS_NS) {
+        local_handler->forwarders = 0;
+        local_handler->forwarders_ns = now_ns;
+    }
+    local_handler->forwarders |= bit_of_node(instance);
+}
+
+bool local_handlers_has_forwarder(const struct local_handler *local_handler, uint64_t instance,
+                                  uint64_t now_ns)
+{
+    return now_ns - local_handler->forwarders_ns < FORWARDERS_NS &&
+           (local_handler->forwarders & bit_of_node(instance)) != 0;
 }
 
 void local_handlers_began(struct local_handler *local_handler, uint32_t count)

@@ -47,6 +47,8 @@ struct local_handler {
     /* Used by handler_select.c: */
     bool is_behind;
     uint64_t behind_check_ns;
+    /* A bit for each node that has forwarded requests to it since forwarders_ns. */
+    uint64_t forwarders, forwarders_ns;
     /* Used by handler_slots.c, if it has a concurrency: */
     struct service_time service;
     struct list_node due;
@@ -142,5 +144,13 @@ const struct local_handler *local_handlers_next_of(const struct local_handlers *
 uint32_t local_handlers_count(const struct local_handlers *table);
 uint32_t local_handlers_count_of(const struct local_handlers *table, uint32_t session);
 void local_handlers_check(const struct local_handlers *table);
+
+/* Records that the node with that instance has forwarded a request to the handler. */
+void local_handlers_add_forwarder(struct local_handler *local_handler, uint64_t instance,
+                                  uint64_t now_ns);
+
+/* Returns whether that node has done so lately. Nodes can share a bit, so this is only a hint. */
+bool local_handlers_has_forwarder(const struct local_handler *local_handler, uint64_t instance,
+                                  uint64_t now_ns);
 
 #endif

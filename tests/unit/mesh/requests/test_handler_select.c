@@ -68,6 +68,55 @@ Test(handler_select, finds_out_that_a_quick_handler_has_become_slow)
     cr_assert_gt(shared(), 4, "%u", shared());
 }
 
+static void respond_to_all(uint32_t handler)
+{
+    const struct cluster_client *client = &cluster_clients[handler];
+    for (size_t i = 0; i < client->unacked_count; i++) {
+        if (client->letters[i].message.kind == KIND_REQUEST)
+            cluster_respond(handler, client->letters[i].message.correlation, "y");
+    }
+    cluster_forget(handler);
+}
+
+/* Asks in rounds of 8 ms, after each of which `near` answers. `far` answers after every far_rounds.
+ * Returns how many requests went to `far` in the last third. */
+static unsigned share_under_load(unsigned far_rounds, bool is_mutual)
+{
+    uint32_t far_caller = cluster_open(1, NULL, NULL);
+    unsigned before = 0;
+    for (unsigned round = 1; round <= 60; round++) { /* within the clients' initial credit */
+        ask_many(round * 100);
+        for (uint64_t i = 0; is_mutual && i < 4; i++)
+            cluster_request(far_caller, round * 100 + i, "jobs", "x");
+        cluster_wait_ms(8);
+        respond_to_all(near);
+        if (round % far_rounds == 0)
+            respond_to_all(far);
+        cluster_forget(caller);
+        cluster_forget(far_caller);
+        before = round == 40 ? shared() : before;
+    }
+    return shared() - before;
+}
+
+Test(handler_select, does_not_swap_requests_with_a_node_that_is_busy_too)
+{
+    unsigned count = share_under_load(2, true);
+    cr_assert_eq(count, 10, "one at a time: %u", count);
+}
+
+Test(handler_select, relieves_a_fast_handler_with_a_busy_node_that_answers_as_soon)
+{
+    unsigned count = share_under_load(1, true);
+    cr_assert_gt(count, 2 * 20, "%u", count);
+}
+
+Test(handler_select, relieves_a_fast_handler_with_a_slower_one_whose_node_asks_for_no_help)
+{
+    unsigned count = share_under_load(2, false);
+    cr_assert_gt(count, 2 * 10, "%u", count);
+}
+
 Test(handler_select, never_takes_a_node_that_cannot_be_reached_for_an_idle_one)
 {
     cluster_break_forward(0, 1);
