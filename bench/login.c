@@ -6,6 +6,7 @@
 
 #include "client/lib/cluster.h"
 #include "client/lib/net/tls.h"
+#include "common/keystore.h"
 #include "common/text_file.h"
 
 enum { LOGIN_BYTES_MAX = 65535 }; /* MQTT's limit */
@@ -40,6 +41,17 @@ static bool can_trust(const char *ca_file)
     return is_usable;
 }
 
+static bool can_use_keys(const struct bench_settings *settings)
+{
+    char errmsg[KEYSTORE_ERRMSG_BYTES];
+    const struct weft_options options = {.key_file = settings->key_file,
+                                         .server_keys = settings->server_keys};
+    bool is_usable = weft_check_keys(&options, errmsg, sizeof errmsg);
+    if (!is_usable)
+        fprintf(stderr, "weftbench: %s\n", errmsg);
+    return is_usable;
+}
+
 static bool is_too_long(const char *text)
 {
     return text != NULL && strlen(text) > LOGIN_BYTES_MAX;
@@ -56,7 +68,7 @@ bool login_load(struct bench_settings *settings, const char *password_file)
                 LOGIN_BYTES_MAX);
         return false;
     }
-    return settings->ca_file == NULL || can_trust(settings->ca_file);
+    return can_use_keys(settings) && (settings->ca_file == NULL || can_trust(settings->ca_file));
 }
 
 struct weft_client *login_new_client(const struct bench_settings *settings,

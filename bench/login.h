@@ -4,8 +4,8 @@
 
 #include "bench/bench.h"
 
-/* Reads the password or token, and validates --ca. Returns false and prints the reason on stderr if
- * that fails.
+/* Reads the password or token, and validates the keys and --ca. Returns false and prints the reason
+ * on stderr if that fails.
  *   password_file  NULL: with --user, the password is in WEFT_PASSWORD */
 bool login_load(struct bench_settings *settings, const char *password_file);
 

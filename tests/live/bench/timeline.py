@@ -142,6 +142,10 @@ def the_variables_of_weftctl_name_the_target(mesh: Mesh) -> None:
         done = subprocess.run([os.path.join(BIN, "weftbench"), *f"{words} {BRIEFLY}".split()],
                               env={**os.environ, **variables}, capture_output=True, text=True)
         check(done.returncode == 0 and done.stderr == log, f"{done}")
+    for name in "WEFT_KEY", "WEFT_SERVER_KEY":
+        done = subprocess.run([os.path.join(BIN, "weftbench"), "req"], capture_output=True,
+                              env={**os.environ, **variables, name: "absent.key"}, text=True)
+        check(done.returncode == 2 and "absent.key: No such file" in done.stderr, f"{done}")
 
 
 def an_address_that_does_not_answer_is_named_while_the_run_waits(mesh: Mesh) -> None:
