@@ -698,6 +698,9 @@ static const char *validate_mode(const struct arguments *arguments)
         return "--follow and --timeline apply to a single run, not to scale or capacity";
     if (settings->svg_file != NULL && settings->mode == MODE_CAPACITY)
         return "--svg applies to a single run or to scale, not to capacity";
+    if (settings->mode == MODE_SCALE && settings->cpu_limit > 0 && settings->rate > 0)
+        return "scale --cpu-limit saturates the nodes, which a fixed rate does not: omit --rate, "
+               "and use conn instead of churn or fleet";
     if (settings->mode == MODE_SCALE)
         return arguments->servers != NULL || settings->spawn > 0 || settings->path != NULL ||
                        bench_is(settings, "nats")

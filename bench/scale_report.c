@@ -43,8 +43,7 @@ static double steady_rate(const struct bench_settings *settings, const cJSON *re
 {
     double per_s = result_number(result, "cost.operation.per_s");
     enum workload_engine engine = settings->workload->engine;
-    if (settings->rate > 0 || settings->number > 0 ||
-        (engine != ENGINE_CALLS && engine != ENGINE_TRAFFIC))
+    if (settings->number > 0 || (engine != ENGINE_CALLS && engine != ENGINE_TRAFFIC))
         return per_s;
     double seconds = result_number(result, "sent") / result_number(result, "rate_done");
     return result_failures(result) > 0
@@ -122,9 +121,8 @@ static void print_measurements(const struct bench_settings *settings, const cJSO
         "CPU time and frames between nodes are per %s.\n",
         100 * settings->cpu_limit, settings->workload->unit);
     if (is_below_limit)
-        puts(
-            "+ No node reached its limit, so the cluster can do more. Raise the load (--pipeline,\n"
-            "  --clients or --rate), or lower --cpu-limit.");
+        puts("+ No node reached its limit, so the cluster can do more. Raise the load (--pipeline\n"
+             "  or --clients), or lower --cpu-limit.");
     if (is_saturated)
         puts("* This machine was saturated, so the nodes also waited for a core. Stop other "
              "programs,\n"

@@ -46,7 +46,8 @@ def scale_measures_under_a_cpu_limit(mesh):
         check(row["estimated_capacity_per_s"] > 0 and row["limit_share"] == 0.04, f"{row}")
     rates = [row["measured_capacity_per_s"] / row["busiest_node_share"] for row in rows]
     check(math.isclose(rows[1]["gain"], rates[1] / rates[0]), f"the gain is per share: {rows}")
-    done = run("scale req --nodes 1 -c 1 -r 5 --cpu-limit 100 -d 500ms --warmup 0s")
+    done = run("scale req --nodes 1 -c 1 -P 1 --pool 1 --service-time 100ms --cpu-limit 100 "
+               "-d 500ms --warmup 0s")
     check("+ No node reached its limit" in done.stdout, f"a light load is marked: {done}")
 
 
@@ -114,6 +115,8 @@ def wrong_options_are_refused(_):
                         ("scale req --svg /nowhere/a.svg", "can't write"),
                         ("req -s :1 --cpu-limit 5", "--spawn or scale"),
                         ("scale req --cpu-limit 0", "1 to 100"),
+                        ("scale req --cpu-limit 5 -r 100", "omit --rate"),
+                        ("scale churn --cpu-limit 5", "use conn"),
                         ("scale req --pool 200", "at --nodes 8"),
                         ("scale req --pool 2 --phases 5:1s", "--phases"),
                         ("capacity req", "--p99"), ("capacity conn --p99 1s", "churn"),

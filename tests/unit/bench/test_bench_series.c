@@ -90,7 +90,7 @@ Test(series, a_measurement_omits_the_time_in_which_the_last_calls_finish)
     cr_assert_float_eq(row.mean_share, 0.04, 1e-9);
     cr_assert(row.has_reached_limit);
     settings.cpu_limit = 0.06;
-    settings.rate = 250; /* an open loop begins its calls whether or not the nodes keep up */
+    settings.number = 1000; /* a run of so many calls has no duration */
     row = scale_report_measure(&settings, 2, result);
     cr_assert_float_eq(row.capacity_per_s, 2000, 1e-6);
     cr_assert(!row.has_reached_limit);
