@@ -4,7 +4,8 @@ import math
 from html import escape
 
 WIDTH, HEIGHT = 640, 360
-LEFT, RIGHT, TOP, BOTTOM = 56, 616, 96, 304
+LEFT, RIGHT, TOP, BOTTOM = 56, 584, 96, 304
+LINE_HEIGHT = 15
 COLORS = ("#0b6bcb", "#b45309", "#333333")  # distinct with color blindness
 
 
@@ -18,16 +19,26 @@ def grid_step(highest: float) -> float:
     return next(unit * factor for factor in (1, 2, 5, 10) if 5 * unit * factor >= highest)
 
 
+def spread_labels(baselines: dict[str, float]) -> dict[str, float]:
+    """Moves each label up until it clears the one below it."""
+    spread, limit = {}, math.inf
+    for name in sorted(baselines, key=lambda name: -baselines[name]):
+        spread[name] = min(baselines[name], limit)
+        limit = spread[name] - LINE_HEIGHT
+    return spread
+
+
 def line_chart(title: str, subtitle: str, x_label: str,
                series: dict[str, list[tuple[int, float]]]) -> str:
-    """Returns a chart of up to three lines with the same x values. The y axis begins at 0."""
+    """Returns a chart of up to three lines with the same x values. The y axis begins at 0. Only
+    the last values get labels, beside the plot, where they cover no line."""
     xs = [x for x, _ in next(iter(series.values()))]
     highest = 1.1 * max(y for points in series.values() for _, y in points)
     step = grid_step(highest)
     steps = math.ceil(highest / step)
 
     def locate(x: float, y: float) -> tuple[float, float]:
-        return (LEFT + 24 + (RIGHT - LEFT - 48) * (x - min(xs)) / (max(xs) - min(xs)),
+        return (LEFT + 24 + (RIGHT - LEFT - 24) * (x - min(xs)) / (max(xs) - min(xs)),
                 BOTTOM - (BOTTOM - TOP) * y / (steps * step))
 
     parts = [f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {WIDTH} {HEIGHT}" '
@@ -42,22 +53,17 @@ def line_chart(title: str, subtitle: str, x_label: str,
         parts += [f'<path d="M{LEFT} {level:.0f}H{RIGHT}" stroke="{"#ddd" if line else "#888"}"/>',
                   text(LEFT - 8, level + 4, f"{line * step:g}", 'text-anchor="end"')]
     parts += [text(locate(x, 0)[0], BOTTOM + 20, str(x), 'text-anchor="middle"') for x in xs]
-    labels: list[tuple[float, float]] = []  # a value is left out if it would cover one of them
+    baselines = spread_labels({name: locate(*points[-1])[1] + 4 for name, points in series.items()})
     for index, (name, points) in enumerate(series.items()):
         color, dashes = COLORS[index], ' stroke-dasharray="7 4"' if index == 1 else ""
         path = " ".join("{:.1f},{:.1f}".format(*locate(*point)) for point in points)
         parts.append(f'<polyline points="{path}" fill="none" stroke="{color}" '
                      f'stroke-width="2.5"{dashes}/>')
-        for at, (x, y) in enumerate(points):
-            left, top = locate(x, y)
-            is_lower = any(other[at][1] > y for other in series.values())
-            baseline = top + (20 if is_lower and top + 24 < BOTTOM else -10)
-            parts.append(f'<circle cx="{left:.1f}" cy="{top:.1f}" r="4" fill="{color}"/>')
-            if all(abs(left - other_left) > 32 or abs(baseline - other_baseline) > 12
-                   for other_left, other_baseline in labels):
-                labels.append((left, baseline))
-                parts.append(text(left, baseline, f"{y:.{0 if highest > 100 else 1}f}",
-                                  f'text-anchor="middle" fill="{color}"'))
+        parts += [f'<circle cx="{left:.1f}" cy="{top:.1f}" r="4" fill="{color}"/>'
+                  for left, top in (locate(*point) for point in points)]
+        parts.append(text(RIGHT + 10, baselines[name],
+                          f"{points[-1][1]:.{0 if highest > 100 else 1}f}",
+                          f'font-weight="bold" fill="{color}"'))
         legend = 20 + sum(56 + 8 * len(before) for before in list(series)[:index])
         parts += [f'<path d="M{legend} 68h24" stroke="{color}" stroke-width="2.5"{dashes}/>',
                   text(legend + 30, 72, name, f'font-weight="bold" fill="{color}"')]

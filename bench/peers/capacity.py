@@ -3,7 +3,9 @@
 
 weft's figures come from `weftbench scale --cpu-limit`. The NATS servers get the same limiter
 (limit.c) and as many messages in flight. A cell has the operations per second, and the share of a
-core that the busiest node has used. The gain compares the rate per share that was used.
+core that the busiest node has used. The gain compares the rate per share that was used. The spread
+is the difference between the best and the worst round, relative to the median, in the row's least
+steady cell.
 """
 
 import argparse
@@ -43,7 +45,7 @@ LOADS = {
     "emit": Load("Emitted messages", "emit", "nats --route {route}"),
     "logins": Load("Logins", "conn"),
 }
-CHARTED = {("paths", "weft"): "weft: pools, random paths", ("requests", "NATS"): "NATS",
+CHARTED = {("paths", "weft"): "weft: random paths", ("requests", "NATS"): "NATS: fixed paths",
            ("requests", "weft"): "weft: fixed paths"}
 
 
@@ -52,6 +54,7 @@ class Point(NamedTuple):
     share: float  # of a core, used by the busiest node
     is_doubtful: bool  # the limit was not the bottleneck
     result: Any
+    rounds_per_s: tuple[float, ...] = ()  # ascending
 
 
 Series = dict[tuple[str, str], dict[int, Point]]  # by load and system, then by nodes
@@ -108,7 +111,8 @@ def measure_all(options: argparse.Namespace, limit: Program) -> Series:
     series: Series = {}
     for (name, system, count), runs in rounds.items():
         runs.sort(key=lambda run: run.per_s)
-        series.setdefault((name, system), {})[count] = runs[len(runs) // 2]
+        series.setdefault((name, system), {})[count] = runs[len(runs) // 2]._replace(
+            rounds_per_s=tuple(run.per_s for run in runs))
     return series
 
 
@@ -120,12 +124,15 @@ def describe(point: Point) -> str:
 def print_table(sizes: list[int], series: Series) -> None:
     """From one node to two, traffic begins to cross nodes, so the gain is given from both."""
     bases = sizes[:-1][:2]
-    headings = ["Load", "System", *map(str, sizes), *(f"Gain from {base}" for base in bases)]
+    headings = ["Load", "System", *map(str, sizes), *(f"Gain from {base}" for base in bases),
+                "Spread"]
     print(f"| {' | '.join(headings)} |\n{'|---' * len(headings)}|")
     for (name, system), points in series.items():
         rates = {count: point.per_s / point.share for count, point in points.items()}
+        spread = max((point.rounds_per_s[-1] - point.rounds_per_s[0]) / point.per_s
+                     for point in points.values())
         cells = [LOADS[name].title, system, *map(describe, points.values()),
-                 *(f"{rates[sizes[-1]] / rates[base]:.1f}" for base in bases)]
+                 *(f"{rates[sizes[-1]] / rates[base]:.1f}" for base in bases), f"{spread:.0%}"]
         print(f"| {' | '.join(cells)} |")
     if any(point.is_doubtful for points in series.values() for point in points.values()):
         print("\n? No node reached its limit, or the machine was saturated. Repeat it on an idle "
