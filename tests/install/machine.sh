@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # machine.sh - the packages on a fresh Debian, of the release that this machine has. With nothing
-# else installed, three nodes run and the quick start works. Then weft-hooks asks a shop, and
-# programs are built with libweft-dev. Removing all leaves the configuration only, and purging
-# nothing.
+# else installed, three nodes run and the quick start works. Then weft-hooks asks a shop, a
+# device's message passes accounts, archive and bridge, and programs are built with libweft-dev.
+# Removing all leaves the configuration only, and purging nothing.
 #
 # The nodes have a network of their own, so their fixed ports are free. WEFT_BUILD is the build to
 # make packages of, or WEFT_PACKAGES a folder that has them.
@@ -49,12 +49,15 @@ is_only() { # claim, what must be left
 }
 
 packages=${WEFT_PACKAGES:-$place/packages}
-[ -n "${WEFT_PACKAGES:-}" ] || quietly cpack --config "$WEFT_BUILD/CPackConfig.cmake" -B "$packages"
+if [ -z "${WEFT_PACKAGES:-}" ]; then
+    quietly "$WEFT_SOURCE/packaging/bridge/modules.sh" "$WEFT_BUILD/packaging/weft-bridge"
+    quietly cpack --config "$WEFT_BUILD/CPackConfig.cmake" -B "$packages"
+fi
 . /etc/os-release # packages are for the release that they are built on
 quietly debootstrap --variant=minbase "$VERSION_CODENAME" "$root"
 mkdir "$root/packages" "$root/packages/examples"
 cp "$packages"/*.deb "$root/packages/"
-cp "$WEFT_SOURCE"/examples/{*.c,*.sh,hooks/shop.php} "$root/packages/examples/"
+cp "$WEFT_SOURCE"/examples/{*.c,*.sh,hooks/shop.php,accounts/weftd.json} "$root/packages/examples/"
 cp "$WEFT_SOURCE/tests/install/machine_inside.sh" "$root/packages/"
 quietly chroot "$root" ldconfig
 inside touch /etc/.pwd.lock /etc/passwd- /etc/group- /etc/shadow- /etc/gshadow- /etc/subuid- \
@@ -89,4 +92,16 @@ install_inside '/packages/weft_*.deb'
 inside install -o weft -g weft /dev/null /etc/weft/users
 inside apt-get purge -y weft
 grep -q '^weft:' "$root/etc/passwd" || { echo "FAILED: the next user may own the hashes"; exit 1; }
+
+# These come last, because Python and Node.js leave files of their own.
+install_inside '/packages/weft_*.deb /packages/weft-[ab]*.deb /packages/python3-weft_*.deb'
+run_inside services
+inside apt-get purge -y weft-accounts weft-archive weft-bridge python3-weft
+left=$(leftover | tr ' ' '\n' | grep -E 'weft-|dist-packages/weft' | grep -vE -- '-(wal|shm)$' |
+    xargs)
+[ "$left" = "./etc/weft-accounts ./etc/weft-accounts/password ./var/lib/weft-accounts \
+./var/lib/weft-accounts/accounts.db ./var/lib/weft-archive ./var/lib/weft-archive/archive.db" ] ||
+    { echo "FAILED: purging must leave exactly the secrets and databases: $left"; exit 1; }
+[ "$(grep -o '^weft-[a-z]*' "$root/etc/passwd" | sort | xargs)" = "weft-accounts weft-archive" ] ||
+    { echo "FAILED: purging must leave exactly the users who own files"; exit 1; }
 echo "a fresh Debian runs a mesh, builds programs, and is clean afterwards"
