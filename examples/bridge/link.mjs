@@ -90,8 +90,7 @@ export class Link {
         client.handleMessage = (packet, done) => {
             const { qos, messageId } = packet;
             Promise.resolve(receive(packet)).then(() => {
-                if (qos === 1 && !term.signal.aborted)
-                    client.stream.write(generate({ cmd: 'puback', messageId }));
+                if (qos === 1 && !term.signal.aborted) this.#acknowledge(messageId);
             }, error => term.abort(error));
             done(qos === 1 ? DEFERRED : undefined);
         };
@@ -127,6 +126,15 @@ export class Link {
      *  @param {Packet} packet */
     publish(packet) {
         return this.outbox.publish(packet);
+    }
+
+    /** Sends PUBACK. Those of one turn of the event loop share a system call.
+     *  @param {number} [messageId] */
+    #acknowledge(messageId) {
+        const { stream } = this.#client;
+        stream.cork();
+        stream.write(generate({ cmd: 'puback', messageId }));
+        setImmediate(() => stream.uncork());
     }
 
     /** @param {string} label @param {AbortController} term @param {Reporter} report */
