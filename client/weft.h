@@ -48,7 +48,8 @@
  *
  * Errors. If a call returns anything but WEFT_OK, it did nothing, and its callback will not be
  * called. If it returns WEFT_OK, the callback is called exactly once, unless you destroy the
- * client. */
+ * client. A callback that receives a result may be NULL: the call is made all the same, and its
+ * result is discarded, even an error. Handlers and listeners need their callback. */
 #ifndef WEFT_H
 #define WEFT_H
 
@@ -151,6 +152,14 @@ struct weft_text {
     size_t bytes;
 };
 
+/* Returns whether a received text equals the string, byte for byte. False if string is NULL. */
+WEFT_EXPORT bool weft_text_equals(struct weft_text text, const char *string);
+
+/* Copies a received text into the buffer and adds a NUL, so that you can keep it or pass it as an
+ * argument. Returns false, with "" in the buffer, if the text does not fit or contains a NUL. It
+ * never truncates, because the beginning of a path or name may be another valid one. */
+WEFT_EXPORT bool weft_text_copy(struct weft_text text, char *buffer, size_t buffer_bytes);
+
 /* A session id, which is never reused. All zero means none. */
 struct weft_session_id {
     uint64_t instance; /* of the node that created the session */
@@ -194,6 +203,9 @@ WEFT_EXPORT struct weft_value weft_string_of(const char *text, size_t bytes);
 WEFT_EXPORT struct weft_value weft_binary(const void *data, size_t bytes);
 WEFT_EXPORT struct weft_value weft_int64(int64_t value);
 WEFT_EXPORT struct weft_value weft_double(double value);
+
+/* Returns the bytes of a string, JSON or binary value as a text; empty for a number or NULL. */
+WEFT_EXPORT struct weft_text weft_value_text(const struct weft_value *value);
 
 /* Rows inside a result. Read them with the weft_next_.. function that the result names. To read
  * them again, copy the struct first. */

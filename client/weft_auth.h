@@ -67,6 +67,16 @@ WEFT_EXPORT enum weft_error weft_serve_logins(struct weft_client *client, const 
                                               weft_authenticate_fn *callback,
                                               weft_registered_fn *registered, void *user);
 
+/* Blocking variants. They wait until the node replies, for up to the client's request_timeout_ms.
+ * After an error there is no handler. */
+WEFT_EXPORT enum weft_error weft_authenticate_handler_wait(struct weft_client *client,
+                                                           const char *name,
+                                                           weft_authenticate_fn *callback,
+                                                           void *user);
+WEFT_EXPORT enum weft_error weft_serve_logins_wait(struct weft_client *client, const char *name,
+                                                   const struct weft_serve_options *options,
+                                                   weft_authenticate_fn *callback, void *user);
+
 /* Unregisters that handler. Returns the same as weft_unhandle. */
 WEFT_EXPORT enum weft_error weft_authenticate_unhandle(struct weft_client *client,
                                                        const char *name);
@@ -265,6 +275,11 @@ typedef void weft_missing_fn(struct weft_client *client, const struct weft_missi
 WEFT_EXPORT enum weft_error weft_missing_handler(struct weft_client *client, const char *path,
                                                  weft_missing_fn *callback,
                                                  weft_registered_fn *registered, void *user);
+
+/* Blocking variant. It waits until the node replies, for up to the client's request_timeout_ms.
+ * After an error there is no handler. */
+WEFT_EXPORT enum weft_error weft_missing_handler_wait(struct weft_client *client, const char *path,
+                                                      weft_missing_fn *callback, void *user);
 
 /* Unregisters the handler for that path. Returns the same as weft_unhandle. */
 WEFT_EXPORT enum weft_error weft_missing_unhandle(struct weft_client *client, const char *path);

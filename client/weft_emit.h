@@ -50,8 +50,8 @@ struct weft_emit_options {
 /* Emits a message. The messages of one connection arrive in order, even across paths, but level 0
  * may overtake the others. value NULL: an empty binary. options NULL: the defaults.
  *   callback  gets the result: above level 0, once every interested node has the message. Its
- *             `dropped` counts the subscribers whose inbox was full. It may be NULL at level 0,
- *             which is fastest; refusals are then reported as hints (weft_watch_hints).
+ *             `dropped` counts the subscribers whose inbox was full. NULL at level 0 is
+ *             fastest: the node sends no result, and refusals become hints (weft_watch_hints).
  * Returns the same errors as weft_request; after WEFT_OVERLOADED, run the client and try again. A
  * node older than 0.4.0 causes WEFT_VERSION_MISMATCH, here or in the result.
  *

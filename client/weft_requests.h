@@ -95,10 +95,11 @@ typedef void weft_sent_fn(struct weft_client *client, const struct weft_sent *se
 typedef void weft_part_fn(struct weft_client *client, const struct weft_part *part, void *user);
 typedef void weft_end_fn(struct weft_client *client, const struct weft_end *end, void *user);
 
-/* The callbacks of one request. This struct is not copied: it must live until `end` is called. */
+/* The callbacks of one request. Each may be NULL, and so may the pointer to this struct. It is not
+ * copied: it must live until the request has ended. */
 struct weft_matching_calls {
-    weft_sent_fn *sent; /* may be NULL */
-    weft_part_fn *part; /* may be NULL */
+    weft_sent_fn *sent;
+    weft_part_fn *part;
     weft_end_fn *end;
 };
 
@@ -112,6 +113,15 @@ WEFT_EXPORT enum weft_error weft_request_matching(struct weft_client *client, co
                                                   const struct weft_request_options *options,
                                                   const struct weft_matching_calls *calls,
                                                   void *user, uint64_t *request);
+
+/* Blocking variant. Calls `part` (may be NULL) for each session while it waits, and returns the
+ * end. Never returns NULL. If the request could not be sent, `outcome` is the error of
+ * weft_request_matching. */
+WEFT_EXPORT const struct weft_end *
+weft_request_matching_wait(struct weft_client *client, const char *filter, const char *path,
+                           const struct weft_value *value,
+                           const struct weft_request_options *options, weft_part_fn *part,
+                           void *user);
 
 /* ---- requests and responses with affinity keys and headers ----
  * Headers are those of emitted messages, at most 32 KiB. Names that begin with ':' or "weft-", in
@@ -132,7 +142,7 @@ struct weft_call_options {
     uint64_t reserved[6]; /* must be 0 */
 };
 
-/* Like weft_request, weft_request_wait and weft_request_matching, with all options (NULL: the
+/* Like weft_request, weft_request_matching and their blocking variants, with all options (NULL: the
  * defaults). A request to a filter cannot have wait_ms, `to` or `affinity`. */
 WEFT_EXPORT enum weft_error weft_request_with(struct weft_client *client, const char *path,
                                               const struct weft_value *value,
@@ -146,6 +156,11 @@ WEFT_EXPORT enum weft_error
 weft_request_matching_with(struct weft_client *client, const char *filter, const char *path,
                            const struct weft_value *value, const struct weft_call_options *options,
                            const struct weft_matching_calls *calls, void *user, uint64_t *request);
+WEFT_EXPORT const struct weft_end *
+weft_request_matching_with_wait(struct weft_client *client, const char *filter, const char *path,
+                                const struct weft_value *value,
+                                const struct weft_call_options *options, weft_part_fn *part,
+                                void *user);
 
 /* All zero is equivalent to weft_respond. */
 struct weft_response_options {

@@ -115,6 +115,11 @@ WEFT_EXPORT bool weft_next_status(struct weft_rows *rows, struct weft_status_row
 WEFT_EXPORT bool weft_next_counter(struct weft_rows *rows, struct weft_counter_row *row);
 WEFT_EXPORT bool weft_next_verdict(struct weft_rows *rows, struct weft_verdict_row *row);
 
+/* Looks up a key in the rows for weft_next_property, without advancing them. Returns whether it is
+ * there. Sets *value, which may be NULL, to its value, or to an empty text if it is not. */
+WEFT_EXPORT bool weft_find_property(struct weft_rows properties, const char *key,
+                                    struct weft_text *value);
+
 #ifdef __cplusplus
 }
 #endif

@@ -70,6 +70,8 @@ struct wait_result {
     void *memory;
     struct weft_response response;
     struct weft_rows headers; /* of the response */
+    struct weft_end end;
+    weft_part_fn *part; /* the caller's, while it waits for that end */
     struct weft_result result;
     struct weft_topic_result topic;
     struct weft_topics topics;

@@ -187,6 +187,62 @@ const struct weft_response *weft_request_with_wait(struct weft_client *client, c
                     weft_request_with(client, path, value, options, on_response, NULL, NULL));
 }
 
+static void on_part(struct weft_client *client, const struct weft_part *part, void *user)
+{
+    if (client->wait_result.part != NULL)
+        client->wait_result.part(client, part, user);
+}
+
+static void on_end(struct weft_client *client, const struct weft_end *end, void *user)
+{
+    (void)user;
+    struct wait_result *answer = &client->wait_result;
+    size_t used = 0;
+    answer->is_complete = true;
+    answer->end = *end;
+    answer->memory = malloc(end->message.bytes + end->nodes.bytes + 1);
+    if (answer->memory == NULL) {
+        answer->end = (struct weft_end){.outcome = WEFT_INTERNAL};
+        return;
+    }
+    answer->end.message = copy_text(answer, &used, end->message);
+    answer->end.nodes = copy_rows(answer, &used, end->nodes);
+}
+
+static const struct weft_matching_calls matching_calls = {.part = on_part, .end = on_end};
+
+const struct weft_end *weft_request_matching_with_wait(struct weft_client *client,
+                                                       const char *filter, const char *path,
+                                                       const struct weft_value *value,
+                                                       const struct weft_call_options *options,
+                                                       weft_part_fn *part, void *user)
+{
+    static const struct weft_end in_callback = {.outcome = WEFT_INVALID_ARGUMENT,
+                                                .message = IN_CALLBACK};
+    static const struct weft_end gone = {.outcome = WEFT_SESSION_CLOSED};
+    if (!may_wait(client))
+        return &in_callback;
+    enum weft_error error = weft_request_matching_with(client, filter, path, value, options,
+                                                       &matching_calls, user, NULL);
+    struct wait_result *answer = answer_begin(client);
+    answer->part = part;
+    answer->end.outcome = error;
+    answer->end.message = copy_last_error(client, error);
+    return error == WEFT_OK && !wait_for_answer(client) ? &gone : &answer->end;
+}
+
+const struct weft_end *weft_request_matching_wait(struct weft_client *client, const char *filter,
+                                                  const char *path, const struct weft_value *value,
+                                                  const struct weft_request_options *options,
+                                                  weft_part_fn *part, void *user)
+{
+    const struct weft_call_options all = {
+        .timeout_ms = options == NULL ? 0 : options->timeout_ms,
+        .is_idempotent = options != NULL && options->is_idempotent,
+    };
+    return weft_request_matching_with_wait(client, filter, path, value, &all, part, user);
+}
+
 static void on_result(struct weft_client *client, const struct weft_result *result, void *user)
 {
     (void)user;
@@ -696,18 +752,15 @@ static enum weft_error wait_for_subscription(struct weft_client *client, const c
     return error;
 }
 
-enum weft_error weft_serve_wait(struct weft_client *client, const char *path,
-                                const struct weft_serve_options *options, weft_request_fn *callback,
-                                void *user)
+/* Waits until the node answers a registration, and removes the handler after an error. `error` is
+ * what the registering call returned. */
+static enum weft_error wait_for_handler(struct weft_client *client, enum handler_kind kind,
+                                        const char *path, enum weft_error error)
 {
-    bool is_direct = options != NULL && options->is_direct;
-    if (!may_wait(client))
-        return WEFT_INVALID_ARGUMENT;
-    enum weft_error error = weft_serve(client, path, options, callback, NULL, user);
     if (error != WEFT_OK)
         return error;
     uint64_t end_ns = reactor_now_ns() + client_ms_to_ns(client->options.request_timeout_ms);
-    while (!handlers_is_answered(client, path, is_direct, &error)) {
+    while (!handlers_is_answered(client, kind, path, &error)) {
         if (client->state == CLIENT_CLOSED)
             return WEFT_SESSION_CLOSED;
         if (reactor_now_ns() >= end_ns) {
@@ -718,8 +771,44 @@ enum weft_error weft_serve_wait(struct weft_client *client, const char *path,
             return WEFT_SESSION_CLOSED;
     }
     if (error != WEFT_OK)
-        (void)(is_direct ? weft_unhandle_direct(client, path) : weft_unhandle(client, path));
+        (void)handlers_remove(client, kind, path);
     return error;
+}
+
+enum weft_error weft_serve_wait(struct weft_client *client, const char *path,
+                                const struct weft_serve_options *options, weft_request_fn *callback,
+                                void *user)
+{
+    bool is_direct = options != NULL && options->is_direct;
+    if (!may_wait(client))
+        return WEFT_INVALID_ARGUMENT;
+    return wait_for_handler(client, is_direct ? HANDLER_DIRECT : HANDLER_REQUEST, path,
+                            weft_serve(client, path, options, callback, NULL, user));
+}
+
+enum weft_error weft_serve_logins_wait(struct weft_client *client, const char *name,
+                                       const struct weft_serve_options *options,
+                                       weft_authenticate_fn *callback, void *user)
+{
+    if (!may_wait(client))
+        return WEFT_INVALID_ARGUMENT;
+    return wait_for_handler(client, HANDLER_AUTHENTICATION, name,
+                            weft_serve_logins(client, name, options, callback, NULL, user));
+}
+
+enum weft_error weft_authenticate_handler_wait(struct weft_client *client, const char *name,
+                                               weft_authenticate_fn *callback, void *user)
+{
+    return weft_serve_logins_wait(client, name, NULL, callback, user);
+}
+
+enum weft_error weft_missing_handler_wait(struct weft_client *client, const char *path,
+                                          weft_missing_fn *callback, void *user)
+{
+    if (!may_wait(client))
+        return WEFT_INVALID_ARGUMENT;
+    return wait_for_handler(client, HANDLER_MISSING_TOPIC, path,
+                            weft_missing_handler(client, path, callback, NULL, user));
 }
 
 enum weft_error weft_handle_with_wait(struct weft_client *client, const char *path,
@@ -762,6 +851,7 @@ void wait_abandon(struct weft_client *client)
     client->is_gone = NULL;
     for (struct slot *slot; (slot = slot_table_next(&client->slots, &at)) != NULL;) {
         if ((slot->kind == SLOT_REQUEST && slot->of.response == on_response) ||
+            (slot->kind == SLOT_MATCHING && slot->of.matching == &matching_calls) ||
             (slot->kind == SLOT_COMMAND && slot->of.result == on_result) ||
             (slot->kind == SLOT_TOPIC && slot->of.topic == on_topic) ||
             (slot->kind == SLOT_TOPICS && slot->of.topics == on_topics))

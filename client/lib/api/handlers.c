@@ -311,15 +311,14 @@ void handlers_on_unregister(struct weft_client *client, const struct message *me
             handler->user);
 }
 
-bool handlers_is_answered(const struct weft_client *client, const char *path, bool is_direct,
-                          enum weft_error *answer)
+bool handlers_is_answered(const struct weft_client *client, enum handler_kind kind,
+                          const char *path, enum weft_error *answer)
 {
     struct span normal;
     bool is_found = false;
     uint32_t at = 0;
     if (arguments_normalize_path(path, &normal))
-        at = find_index(&client->handlers, is_direct ? HANDLER_DIRECT : HANDLER_REQUEST, normal,
-                        &is_found);
+        at = find_index(&client->handlers, kind, normal, &is_found);
     if (!is_found || !client->handlers.items[at].is_answered)
         return false;
     *answer = client->handlers.items[at].answer;

@@ -113,8 +113,8 @@ bool handlers_are_drained(const struct handlers *handlers);
 void handlers_on_unregister(struct weft_client *client, const struct message *message);
 
 /* Returns whether the node has answered the registration of that path, and if so sets *answer. */
-bool handlers_is_answered(const struct weft_client *client, const char *path, bool is_direct,
-                          enum weft_error *answer);
+bool handlers_is_answered(const struct weft_client *client, enum handler_kind kind,
+                          const char *path, enum weft_error *answer);
 
 /* Dispatch a REQUEST to its handler, or a CANCEL to the request that it names. */
 void handlers_on_request(struct weft_client *client, const struct message *message);

@@ -308,8 +308,6 @@ enum weft_error weft_reauthenticate(struct weft_client *client, const char *prin
         .credentials = span_of(credentials, credentials_bytes),
     };
     timeout_ms = timeout_ms > 0 ? timeout_ms : client->options.request_timeout_ms;
-    if (callback == NULL)
-        return last_error_callback(client);
     if (credentials_bytes > CREDENTIALS_BYTES_MAX)
         return last_error_set(client, WEFT_INVALID_ARGUMENT,
                               "the credentials have more than %d bytes", CREDENTIALS_BYTES_MAX);

@@ -105,6 +105,17 @@ bool weft_next_property(struct weft_rows *rows, struct weft_property_row *proper
     return true;
 }
 
+bool weft_find_property(struct weft_rows properties, const char *key, struct weft_text *value)
+{
+    struct weft_property_row row;
+    bool is_found = false;
+    while (!is_found && weft_next_property(&properties, &row))
+        is_found = !row.is_absent && weft_text_equals(row.key, key);
+    if (value != NULL)
+        *value = is_found && row.value.bytes > 0 ? row.value : (struct weft_text){"", 0};
+    return is_found;
+}
+
 _Static_assert(sizeof(struct weft_member_row) ==
                    offsetof(struct weft_member_row, is_self) + _Alignof(struct weft_member_row),
                "programs built against 0.1.0 give a row no more room than that");

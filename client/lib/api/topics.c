@@ -193,6 +193,14 @@ static enum weft_error put_setting(const struct weft_client *client, struct sett
     return setting->value.bytes > LARGE_MESSAGE_BYTES_MAX ? WEFT_LIMIT_REACHED : WEFT_OK;
 }
 
+static void discard_result(struct weft_client *client, const struct weft_topic_result *result,
+                           void *user)
+{
+    (void)client;
+    (void)result;
+    (void)user;
+}
+
 enum weft_error topics_send_write(struct weft_client *client, struct call *call,
                                   weft_topic_result_fn *callback)
 {
@@ -203,7 +211,7 @@ enum weft_error topics_send_write(struct weft_client *client, struct call *call,
     if (call->timeout_ms == 0)
         call->timeout_ms = client->options.request_timeout_ms;
     if (callback == NULL)
-        return last_error_callback(client);
+        callback = discard_result;
     if (write_retry_applies(client, call))
         return write_retry_add(client, call, callback);
     enum weft_error error = calls_send_in(client, connection_write_buffer(client), call, &slot);
@@ -420,12 +428,17 @@ enum weft_error weft_unkeep(struct weft_client *client, const char *selector, ui
 
 /* ---- fetching ---- */
 
+static void discard_topics(struct weft_client *client, const struct weft_topics *topics, void *user)
+{
+    (void)client;
+    (void)topics;
+    (void)user;
+}
+
 enum weft_error topics_fetch(struct weft_client *client, const struct topic_fetch *fields,
                              uint32_t timeout_ms, weft_topics_fn *callback, void *user)
 {
     struct slot *slot = NULL;
-    if (callback == NULL)
-        return last_error_callback(client);
     const struct call call = {
         .slot_kind = SLOT_TOPICS,
         .kind = KIND_FETCH,
@@ -437,7 +450,7 @@ enum weft_error topics_fetch(struct weft_client *client, const struct topic_fetc
     };
     enum weft_error error = calls_send(client, &call, &slot);
     if (error == WEFT_OK)
-        slot->of.topics = callback;
+        slot->of.topics = callback == NULL ? discard_topics : callback;
     return error;
 }
 

@@ -242,12 +242,17 @@ static bool has_unmatched_parenthesis(struct span filter)
     return depth < 0;
 }
 
+static void discard_result(struct weft_client *client, const struct weft_result *result, void *user)
+{
+    (void)client;
+    (void)result;
+    (void)user;
+}
+
 enum weft_error until_complete_send(struct weft_client *client, const struct command *command,
                                     struct span body, uint32_t timeout_ms, weft_result_fn *callback,
                                     void *user)
 {
-    if (callback == NULL)
-        return last_error_callback(client);
     if (command->verb == COMMAND_DISCONNECT || command->expect_max > 0)
         return last_error_set(client, WEFT_INVALID_ARGUMENT,
                               "a disconnect, or a command with expect_max, must not be repeated; "
@@ -264,7 +269,7 @@ enum weft_error until_complete_send(struct weft_client *client, const struct com
     repetition->client = client;
     repetition->started_ns = reactor_now_ns();
     repetition->until_ns = repetition->started_ns + client_ms_to_ns(timeout_ms);
-    repetition->callback = callback;
+    repetition->callback = callback == NULL ? discard_result : callback;
     repetition->user = user;
     repetition->next = client->until_complete.first;
     client->until_complete.first = repetition;

@@ -185,7 +185,7 @@ static void end_request(struct slot *slot, struct weft_response *response, uint6
     response->took_us = now_ns > slot->started_ns ? (now_ns - slot->started_ns) / 1000 : 0;
     response->at_ns = now_ns;
     slot_table_release(&client->slots, slot);
-    if (!client->is_destroyed)
+    if (!client->is_destroyed && callback != NULL)
         callback(client, response, user);
 }
 
@@ -264,8 +264,6 @@ static enum weft_error send_request(struct weft_client *client, struct request *
         .user = user,
     };
     struct slot *slot = NULL;
-    if (callback == NULL)
-        return last_error_callback(client);
     enum weft_error error = calls_request(client, path, value, options, fields, &call, &slot);
     if (error != WEFT_OK)
         return error;
@@ -379,7 +377,7 @@ static void end_scatter(struct slot *slot, struct weft_end *what)
     void *user = slot->user;
     what->took_us = (reactor_now_ns() - slot->started_ns) / 1000;
     slot_table_release(&client->slots, slot);
-    if (!client->is_destroyed)
+    if (!client->is_destroyed && calls->end != NULL)
         calls->end(client, what, user);
 }
 
@@ -471,20 +469,19 @@ send_scatter(struct weft_client *client, const char *filter, struct span headers
              const struct weft_value *value, const struct weft_request_options *options,
              const struct weft_matching_calls *calls, void *user, uint64_t *request)
 {
+    static const struct weft_matching_calls no_calls;
     struct request fields = {.filter = span_text(filter), .headers = headers};
     if (fields.filter.bytes == 0) /* on the wire, it would mean a request to a path */
         return last_error_filter(client, WEFT_INVALID_ARGUMENT);
     if (fields.filter.bytes > FILTER_BYTES_MAX || !span_is_text(fields.filter))
         return last_error_filter(client, WEFT_INVALID_FILTER);
-    if (calls == NULL || calls->end == NULL)
-        return last_error_callback(client);
     struct call call = {.slot_kind = SLOT_MATCHING, .user = user, .on_reply = on_scatter_reply};
     struct slot *slot;
     enum weft_error error = calls_request(client, path, value, options, &fields, &call, &slot);
     if (error != WEFT_OK)
         return error;
     /* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): last_error_* never return WEFT_OK */
-    slot->of.matching = calls;
+    slot->of.matching = calls == NULL ? &no_calls : calls;
     if (request != NULL)
         *request = slot_table_number(slot);
     return WEFT_OK;
@@ -526,7 +523,8 @@ static void end_retry(struct retry *retry, const struct weft_response *response)
     if (last.at_ns > copy.started_ns)
         last.took_us = (last.at_ns - copy.started_ns) / 1000;
     free_retry(retry);
-    copy.callback(copy.client, &last, copy.user);
+    if (copy.callback != NULL)
+        copy.callback(copy.client, &last, copy.user);
 }
 
 static void fail_retry(struct retry *retry, enum weft_error outcome)
@@ -589,7 +587,7 @@ static enum weft_error send_retried(struct weft_client *client, struct request *
 {
     static const struct weft_value nothing = {.type = WEFT_BINARY};
     value = value == NULL ? &nothing : value;
-    if (wait_ms == 0 || callback == NULL || path == NULL || !session_id_is_none(fields->to))
+    if (wait_ms == 0 || path == NULL || !session_id_is_none(fields->to))
         return send_request(client, fields, path, value, options, callback, user, request);
     bool has_data = value->type != WEFT_INT64 && value->type != WEFT_DOUBLE && value->data != NULL;
     size_t bytes = has_data ? value->bytes : 0, path_bytes = strlen(path) + 1;

@@ -83,6 +83,32 @@ const char *weft_version(void)
     return WEFT_VERSION;
 }
 
+bool weft_text_equals(struct weft_text text, const char *string)
+{
+    return string != NULL && span_equal(span_of(text.data, text.bytes), span_text(string));
+}
+
+bool weft_text_copy(struct weft_text text, char *buffer, size_t buffer_bytes)
+{
+    if (buffer_bytes == 0)
+        return false;
+    bool fits = text.bytes < buffer_bytes &&
+                (text.bytes == 0 || memchr(text.data, '\0', text.bytes) == NULL);
+    size_t bytes = fits ? text.bytes : 0;
+    if (bytes > 0)
+        memmove(buffer, text.data, bytes);
+    buffer[bytes] = '\0';
+    return fits;
+}
+
+struct weft_text weft_value_text(const struct weft_value *value)
+{
+    if (value == NULL || value->type == WEFT_INT64 || value->type == WEFT_DOUBLE ||
+        value->data == NULL)
+        return (struct weft_text){"", 0};
+    return (struct weft_text){value->data, value->bytes};
+}
+
 char *weft_session_id_format(struct weft_session_id id, char text[WEFT_SESSION_ID_BYTES])
 {
     (void)snprintf(text, WEFT_SESSION_ID_BYTES, "%016" PRIx64 "-%016" PRIx64, id.instance,

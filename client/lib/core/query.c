@@ -28,7 +28,7 @@ static void end_query(struct slot *slot, struct weft_result *result)
     if (slot->route == SLOT_FORMER && slot->is_by_id)
         connection_on_former_write_done(client);
     slot_table_release(&client->slots, slot);
-    if (!client->is_destroyed)
+    if (!client->is_destroyed && callback != NULL)
         callback(client, result, user);
 }
 
@@ -130,8 +130,6 @@ enum weft_error query_send_command(struct weft_client *client, struct command *c
                                    void *user)
 {
     command->timeout_ms = timeout_ms > 0 ? timeout_ms : client->options.request_timeout_ms;
-    if (callback == NULL)
-        return last_error_callback(client);
     enum weft_error error = check_texts(client, command);
     if (error != WEFT_OK)
         return error;

@@ -1,6 +1,7 @@
 /* test_wait.c - the calls that wait. */
 #include <criterion/criterion.h>
 
+#include "client/weft_auth.h"
 #include "client/weft_topics.h"
 #include "tests/unit/client/node.h"
 
@@ -50,12 +51,48 @@ Test(wait, an_answer_may_be_in_the_next_question)
     weft_destroy(&client);
 }
 
+static void on_login(struct weft_client *client, const struct weft_login *login, void *user)
+{
+    (void)user;
+    (void)weft_deny(client, login->responder);
+}
+
+static void on_missing(struct weft_client *client, const struct weft_missing *missing, void *user)
+{
+    (void)client;
+    (void)missing;
+    (void)user;
+}
+
+Test(wait, for_authentication_and_missing_topic_handlers)
+{
+    struct weft_client *client = node_straw_session();
+    const struct weft_serve_options limited = {.concurrency = 3};
+    cr_assert_eq(weft_authenticate_handler_wait(client, "db", on_login, NULL), WEFT_OK);
+    cr_assert_eq(weft_serve_logins_wait(client, "ldap", &limited, on_login, NULL), WEFT_OK);
+    cr_assert_eq(straw.concurrency, 3);
+    cr_assert_eq(weft_missing_handler_wait(client, "a", on_missing, NULL), WEFT_OK);
+    cr_assert_eq(straw.registrations, 3);
+    cr_assert_eq(weft_missing_handler_wait(client, "a", on_missing, NULL), WEFT_HANDLER_CONFLICT);
+    cr_assert_eq(weft_missing_unhandle(client, "a"), WEFT_OK, "a conflict keeps the first");
+    cr_assert_eq(weft_authenticate_handler_wait(client, "forbidden", on_login, NULL),
+                 WEFT_ACCESS_DENIED);
+    cr_assert_eq(weft_authenticate_unhandle(client, "forbidden"), WEFT_INVALID_ARGUMENT);
+    cr_assert_eq(weft_missing_handler_wait(client, "forbidden", on_missing, NULL),
+                 WEFT_ACCESS_DENIED);
+    cr_assert_eq(weft_missing_unhandle(client, "forbidden"), WEFT_INVALID_ARGUMENT);
+    weft_destroy(&client);
+}
+
 static void wait_inside(struct weft_client *client, const struct weft_incoming *incoming,
                         void *user)
 {
     (void)user;
     cr_assert_eq(weft_request_wait(client, "a", NULL, NULL)->outcome, WEFT_INVALID_ARGUMENT);
     cr_assert_eq(weft_members_wait(client, false, 0)->error, WEFT_INVALID_ARGUMENT);
+    cr_assert_eq(weft_authenticate_handler_wait(client, "db", on_login, NULL),
+                 WEFT_INVALID_ARGUMENT);
+    cr_assert_eq(weft_missing_handler_wait(client, "a", on_missing, NULL), WEFT_INVALID_ARGUMENT);
     cr_assert_eq(weft_connect(client, 10), WEFT_INVALID_ARGUMENT);
     cr_assert_eq(weft_run(client, 10), 0);
     cr_assert_eq(weft_respond(client, incoming->responder, NULL), WEFT_OK);

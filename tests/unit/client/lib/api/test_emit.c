@@ -49,7 +49,6 @@ Test(emit, explains_invalid_arguments_and_sends_nothing)
     const struct weft_header long_one = weft_header_of("a", large);
     const struct weft_value broken = weft_json("{");
     expect_invalid((struct weft_emit_options){.delivery = (enum weft_delivery)3}, "0, 1 or 2");
-    expect_invalid((struct weft_emit_options){.delivery = WEFT_AT_LEAST_ONCE}, "callback");
     expect_invalid((struct weft_emit_options){.ttl_ms = 999}, "from 1 s");
     expect_invalid((struct weft_emit_options){.reserved[2] = 1}, "reserved");
     expect_invalid((struct weft_emit_options){.reserved[0] = 1}, "reserved");

@@ -89,7 +89,6 @@ Test(grants, records_that_cannot_be_encoded_are_rejected)
         expect_rejection(weft_set_grants_wait(client, &record, 1, 0), "grant 0 of 'ada'");
     }
     record.grants_count = 0;
-    cr_assert_eq(weft_set_grants(client, &record, 1, 0, NULL, NULL), WEFT_INVALID_ARGUMENT);
     cr_assert_eq(straw.auth.records_bytes, 0);
 }
 

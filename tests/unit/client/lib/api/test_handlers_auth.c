@@ -278,5 +278,4 @@ Test(handlers_auth, a_session_says_anew_who_it_is)
     cr_assert_eq(
         weft_reauthenticate(client, "ada", "x", CREDENTIALS_BYTES_MAX + 1, 0, on_result, &said),
         WEFT_INVALID_ARGUMENT);
-    cr_assert_eq(weft_reauthenticate(client, "ada", "x", 1, 0, NULL, NULL), WEFT_INVALID_ARGUMENT);
 }

@@ -79,7 +79,7 @@ Test(topics, what_can_not_be_asked_is_refused_here)
 {
     struct weft_client *client = node_straw_session();
     static char large[1024 * 1024 + 1];
-    const struct weft_value one = weft_string("one"), number = weft_int64(1);
+    const struct weft_value number = weft_int64(1);
     const struct weft_value too_large = weft_binary(large, sizeof large);
     const struct weft_version first = {1, NODE_TOPIC_INSTANCE, 1};
     const struct weft_set_options both = {.if_absent = true, .if_version = &first};
@@ -94,10 +94,8 @@ Test(topics, what_can_not_be_asked_is_refused_here)
     cr_assert_eq(set(client, "a", "one", &no_mode), WEFT_INVALID_ARGUMENT);
     cr_assert_eq(set(client, "a", "one", &no_time), WEFT_INVALID_ARGUMENT);
     cr_assert_eq(weft_set_topic_wait(client, "a", &too_large, NULL)->error, WEFT_LIMIT_REACHED);
-    cr_assert_eq(weft_set_topic(client, "a", &one, NULL, NULL, NULL), WEFT_INVALID_ARGUMENT);
     cr_assert_eq(weft_remove_topics_wait(client, "", 0)->error, WEFT_INVALID_PATH);
     cr_assert_eq(weft_fetch_topics_wait(client, NULL, NULL)->error, WEFT_INVALID_PATH);
-    cr_assert_eq(weft_fetch_topics(client, "a", NULL, NULL, NULL), WEFT_INVALID_ARGUMENT);
     cr_assert_eq(straw.topics.count, 0);
     weft_destroy(&client);
 }
@@ -258,7 +256,6 @@ Test(topics, messages_are_published_and_the_rest_is_refused)
     cr_assert_eq(weft_publish_wait(client, "a", &hello, 0)->error, WEFT_TOPIC_EXISTS_MISMATCH);
     cr_assert_eq(weft_publish_wait(client, "a//b", &hello, 0)->error, WEFT_INVALID_PATH);
     cr_assert_eq(weft_publish_wait(client, "a", &broken, 0)->error, WEFT_INVALID_ARGUMENT);
-    cr_assert_eq(weft_publish(client, "a", &hello, 0, NULL, NULL), WEFT_INVALID_ARGUMENT);
     weft_destroy(&client);
 }
 

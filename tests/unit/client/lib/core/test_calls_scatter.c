@@ -2,6 +2,7 @@
  * order, and which handler serves them. */
 #include <criterion/criterion.h>
 
+#include "client/lib/client.h"
 #include "client/weft_requests.h"
 #include "proto/request.h"
 #include "tests/unit/client/node.h"
@@ -148,11 +149,8 @@ Test(calls_scatter, can_be_cancelled_as_other_requests)
 
 Test(calls_scatter, refuses_what_it_cannot_ask)
 {
-    static const struct weft_matching_calls endless = {.part = on_part};
     struct weft_session_id nobody = {0};
     cr_assert_eq(weft_request_matching(client, "", "a", NULL, NULL, &calls, NULL, NULL),
-                 WEFT_INVALID_ARGUMENT);
-    cr_assert_eq(weft_request_matching(client, "all", "a", NULL, NULL, &endless, NULL, NULL),
                  WEFT_INVALID_ARGUMENT);
     cr_assert_eq(weft_request_matching(client, "all", "a//b", NULL, NULL, &calls, NULL, NULL),
                  WEFT_INVALID_PATH);
@@ -208,4 +206,60 @@ Test(calls_scatter, requests_to_the_session_find_their_own_handler)
     cr_assert_eq(weft_unhandle_direct(client, "a/b"), WEFT_OK);
     cr_assert_eq(weft_unhandle_direct(client, "a/b"), WEFT_INVALID_ARGUMENT);
     cr_assert_eq(weft_unhandle(client, "a"), WEFT_OK);
+}
+
+/* Plays the node during a blocking call: two parts, then the end. */
+static void answer_waiting(struct weft_client *self, void *user)
+{
+    (void)user;
+    uint32_t at = 0;
+    uint64_t number = slot_table_number(slot_table_next(&self->slots, &at));
+    const struct response response = {.outcome = ERROR_HANDLER_LOST,
+                                      .message = span_text("n2 is lost"),
+                                      .sent = 3,
+                                      .answered = 2};
+    say_part(number, ERROR_UNHANDLED);
+    say_part(number, ERROR_OK);
+    node_say(&node, 0, &response_schema, &response, KIND_RESPONSE, number, (struct span){0});
+}
+
+static void on_part_waited(struct weft_client *self, const struct weft_part *part, void *user)
+{
+    cr_assert_eq(user, &told);
+    cr_assert_eq(weft_request_matching_wait(self, "all", "a", NULL, NULL, NULL, NULL)->outcome,
+                 WEFT_INVALID_ARGUMENT);
+    on_part(self, part, user);
+}
+
+Test(calls_scatter, blocking_passes_on_each_part_and_returns_the_end)
+{
+    cr_assert_eq(weft_post(client, answer_waiting, NULL), WEFT_OK);
+    const struct weft_end *end =
+        weft_request_matching_wait(client, "all", "chat", NULL, NULL, on_part_waited, &told);
+    cr_assert_eq(told.parts, 2);
+    cr_assert_eq(end->outcome, WEFT_HANDLER_LOST);
+    cr_assert(end->sent == 3 && end->answered == 2);
+    cr_assert(weft_text_equals(end->message, "n2 is lost"));
+    cr_assert_eq(weft_post(client, answer_waiting, NULL), WEFT_OK);
+    end = weft_request_matching_with_wait(client, "all", "chat", NULL, NULL, NULL, NULL);
+    cr_assert(end->answered == 2 && told.parts == 2);
+    end = weft_request_matching_wait(client, "all", "a//b", NULL, NULL, NULL, NULL);
+    cr_assert_eq(end->outcome, WEFT_INVALID_PATH);
+    cr_assert(weft_text_equals(end->message, weft_last_mistake(client)));
+}
+
+static void destroy_client(struct weft_client *self, const struct weft_part *part, void *user)
+{
+    (void)self;
+    (void)part;
+    (void)user;
+    weft_destroy(&client);
+}
+
+Test(calls_scatter, blocking_ends_when_a_part_destroys_the_client)
+{
+    cr_assert_eq(weft_post(client, answer_waiting, NULL), WEFT_OK);
+    cr_assert_eq(weft_request_matching_wait(client, "all", "chat", NULL, NULL, destroy_client, NULL)
+                     ->outcome,
+                 WEFT_SESSION_CLOSED);
 }

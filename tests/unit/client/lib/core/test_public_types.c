@@ -114,3 +114,34 @@ Test(value, may_be_part_of_a_text)
     cr_assert(text.type == WEFT_STRING && text.bytes == 3);
     cr_assert(json.type == WEFT_JSON && json.bytes == 3);
 }
+
+Test(public_types, a_text_is_compared_in_full)
+{
+    const struct weft_text gold = {"golden", 4};
+    cr_assert(weft_text_equals(gold, "gold"));
+    cr_assert(!weft_text_equals(gold, "gol") && !weft_text_equals(gold, "golden"));
+    cr_assert(!weft_text_equals((struct weft_text){"a\0b", 3}, "a"));
+    cr_assert(weft_text_equals((struct weft_text){0}, ""));
+    cr_assert(!weft_text_equals((struct weft_text){0}, NULL));
+}
+
+Test(public_types, a_text_is_copied_in_full_or_not_at_all)
+{
+    char copy[5] = "x";
+    cr_assert(!weft_text_copy((struct weft_text){0}, copy, 0) && copy[0] == 'x');
+    cr_assert(weft_text_copy((struct weft_text){"golden", 4}, copy, sizeof copy));
+    cr_assert_str_eq(copy, "gold");
+    cr_assert(!weft_text_copy((struct weft_text){"golden", 5}, copy, sizeof copy));
+    cr_assert_str_eq(copy, "");
+    cr_assert(!weft_text_copy((struct weft_text){"a\0b", 3}, copy, sizeof copy));
+    cr_assert(weft_text_copy((struct weft_text){0}, copy, 1) && copy[0] == '\0');
+}
+
+Test(public_types, a_value_is_a_text_unless_it_is_a_number)
+{
+    const struct weft_value json = weft_json("[1]");
+    const struct weft_value received = {.type = WEFT_INT64, .data = "12345678", .bytes = 8};
+    cr_assert(weft_text_equals(weft_value_text(&json), "[1]"));
+    cr_assert(weft_text_equals(weft_value_text(&received), ""));
+    cr_assert(weft_text_equals(weft_value_text(NULL), ""));
+}
