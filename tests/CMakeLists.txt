@@ -45,8 +45,8 @@ if(WEFT_PROFILE STREQUAL "tsan")
     live_security_keys live_topics_file live_web_threads live_clients_library_workers)
 else()
   string(JOIN "|" WEFT_SANITIZED_IN_CI ${WEFT_QUICK_TESTS} live_clients_python_rooms
-    live_delivery_slow_reader live_elastic_draining live_integrations_hooks live_security_tls
-    live_sessions_resume live_topics_file ".*attack.*" ".*hostile.*")
+    live_delivery_slow_reader live_elastic_draining live_examples_dispatch live_integrations_hooks
+    live_security_tls live_sessions_resume live_topics_file ".*attack.*" ".*hostile.*")
 endif()
 
 # The target live_programs builds what the live tests of the quick suite run, so that they can start

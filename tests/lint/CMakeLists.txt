@@ -36,10 +36,15 @@ if(WEFT_PROFILE STREQUAL "dev")
   target_compile_definitions(archive_launcher PRIVATE _GNU_SOURCE LOADER="ld.so")
   # Live tests compile this file themselves, so it needs such a target too.
   add_library(load_symbols OBJECT EXCLUDE_FROM_ALL ../live/helpers/_load_symbols.c)
+  # So do these, which their run.sh compiles.
+  file(GLOB dispatch CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/examples/dispatch/*.c")
+  add_library(example_dispatch OBJECT EXCLUDE_FROM_ALL ${dispatch})
+  set_target_properties(example_dispatch PROPERTIES C_EXTENSIONS ON)
+  target_link_libraries(example_dispatch PRIVATE weft_options weft_static)
   weft_test(static_shell LABEL lint COMMAND "${CMAKE_COMMAND}" -E chdir "${PROJECT_SOURCE_DIR}"
     shellcheck -x -s bash examples/packages.sh examples/quickstart.sh packaging/archive/build.sh
     tests/install/archive.sh tests/install/first_run.sh tests/needs.sh tests/timed.sh
-    tests/suites/report.sh packaging/bridge/modules.sh)
+    tests/suites/report.sh packaging/bridge/modules.sh examples/dispatch/run.sh)
   weft_test(static_javascript LABEL lint TIMEOUT 1500 COMMAND
     "${WEFT_PYTHON}" -B "${here}/javascript.py" --build "${CMAKE_BINARY_DIR}")
   foreach(tool analyzer cppcheck)

@@ -190,6 +190,8 @@ def check_file(root, path, graph):
             continue  # made by the build: the commit that a replay line names
         elif f"client/{target}" in PUBLIC_HEADERS and path in PUBLIC_HEADERS:
             continue  # all are installed: they find each other where they lie
+        elif target == "common.h" and path.startswith("examples/dispatch/"):
+            continue  # users copy this folder, and build it outside the repository
         elif target.split("/")[0] not in ROOMS or "/" not in target:
             reason = f'"{target}" is not rooted at the top of the repository'
         elif ".." in target or not (root / target).exists():

@@ -2,6 +2,7 @@
 
 import os
 import re
+import signal
 import subprocess
 import textwrap
 
@@ -11,6 +12,7 @@ FOLDER = os.path.join(SOURCE, "client")
 PAGE = os.path.join(SOURCE, "docs", "guides", "c.md")
 LIBRARIES = os.path.join(os.environ.get("WEFT_BUILD", ""), "lib")
 PLACE = '    printf("on node %s\\n", weft_node(client));\n'  # where the other examples go
+FRAGMENTS = "\n## Event loop and threads\n"  # from here on, the code is only compiled
 
 
 def stand_in(program, text):
@@ -24,16 +26,16 @@ def examples(node):
     """The page's programs: {subject: text}, each whole."""
     with open(PAGE, encoding="utf-8") as file:
         page = file.read()
-    found = dict(re.findall(r"^\*\*(\w+)\b.*?^```c\n(.*?)^```", page, re.MULTILINE | re.DOTALL))
-    check(list(found) == ["Connect", "Request", "Handle", "Subscribe", "Set", "Control"],
-          f"the six examples are there: {list(found)}")
-    for subject in "Workers", "Messages", "Emitted", "Manual":
-        found[subject] = re.search(rf"^## {subject}.*?^```c\n(.*?)^```", page,
-                                   re.MULTILINE | re.DOTALL).group(1)
-    program = found["Connect"]
+    blocks = re.findall(r"^#+ ([^\n]+)\n(?:(?!^#).)*?^```c\n(.*?)^```",
+                        page.split(FRAGMENTS)[0], re.MULTILINE | re.DOTALL)
+    found = {re.sub(r"^(A|The) ", "", title).split()[0].lower(): text for title, text in blocks}
+    check(list(found) == ["connecting", "worker", "caller", "courier", "controller", "office",
+                          "manual"], f"the programs are there: {list(found)}")
+    check(page.split(FRAGMENTS)[0].count("```c\n") == len(found), "and no other")
+    program = found["connecting"]
     check(program.count('"127.0.0.1:7310"') == program.count(PLACE) == 1, "others can stand in it")
     program = program.replace("127.0.0.1:7310", node.clients)
-    return {subject: program if subject == "Connect" else stand_in(program, text)
+    return {subject: program if subject == "connecting" else stand_in(program, text)
             for subject, text in found.items()}
 
 
@@ -60,32 +62,44 @@ def all_run_as_they_stand(mesh):
     a = mesh.start("a")
     mesh.wait_ready(a)
     programs = examples(a)
-    check(printed(run(mesh, programs, "Connect")) == "on node a\n", "it connects")
+    check(printed(run(mesh, programs, "connecting")) == "on node a\n", "it connects")
 
-    run(mesh, programs, "Handle")
-    out, _ = mesh.ctl(a, "req", "--wait", "20s", "hello", "Bob")
-    check(out == "hello to you\n", f"it answers: {out}")
-    check(printed(run(mesh, programs, "Request")) == "OK: hello to you\n", "it asks")
+    check(printed(run(mesh, programs, "caller")).startswith("NO_HANDLER: "), "no worker yet")
+    worker = run(mesh, programs, "worker")
+    out, _ = mesh.ctl(a, "req", "--wait", "20s", "--type", "int64", "routes", "1")
+    check(out == "take the bridge\n", f"the worker answers: {out}")
+    check(printed(run(mesh, programs, "caller")) == "take the bridge\n", "the caller asks")
+    worker.signal(signal.SIGTERM)
+    check(worker.wait_exit() == 0 and worker.log() == "", f"the worker stops: {worker.log()}")
 
-    out = printed(run(mesh, programs, "Workers"))
-    check(out == "cart of ada\ncache: miss\n", f"the key and the header arrive: {out}")
+    run(mesh, programs, "office").wait_log("does not pass logins")
+    courier = run(mesh, programs, "courier")
+    wait_until(lambda: courier.out() == "zones/north: roads are clear\n", "the topic is created")
+    out = printed(run(mesh, programs, "controller"))
+    check(out.splitlines() == [
+        "a courier is at the harbor", "again: OK", "van: OK, 1 applied",
+        "conflation: OK, 1 applied", "its van is electric", "roles: OK, 1 applied",
+        "close: OK, 1 applied"], f"the controller reaches the courier: {out}")
+    printed(courier)
 
-    watches = run(mesh, programs, "Subscribe")
-    check(printed(run(mesh, programs, "Set")) == "", "it publishes")
-    wait_until(lambda: watches.out() == "prices/tea 4.20\n", "the value comes")
-
-    chats = run(mesh, programs, "Messages")
-    wait_until(lambda: chats.out() == ": hello\n", "the message comes, from nobody in particular")
-
-    check(printed(run(mesh, programs, "Emitted")) == "resize 7\n", "the worker gets the job")
-
-    lines = sorted(printed(run(mesh, programs, "Manual")).splitlines())
+    lines = sorted(printed(run(mesh, programs, "manual")).splitlines())
     check(lines == ["giving up on readings/8: not a number", "stored 21"], f"it sorts: {lines}")
 
-    trial = mesh.ctl_stream(a, "--prop", "tier=trial", "events")
-    out = printed(run(mesh, programs, "Control"))
-    check(out == "1 closed\n", f"it closes one: {out}")
-    trial.wait_log("the trial is over")
+
+def the_office_decides_logins(mesh):
+    a = mesh.start("a", "--set", "auth.chain=handler:couriers,anonymous",
+                   "--set", 'permissions={"*": ["*"]}')
+    mesh.wait_ready(a)
+    run(mesh, examples(a), "office")
+
+    def log_in(pin):
+        path = os.path.join(mesh.folder, "pin")
+        with open(path, "w", encoding="utf-8") as file:
+            file.write(pin)
+        return "".join(mesh.ctl(a, "--user", "ada", "--password-file", path, "session", "ls",
+                                "--keys", "$Roles", "-o", "json", code=None))
+    wait_until(lambda: "courier" in log_in("1111"), "ada gets her role")
+    check("ACCESS_DENIED" in log_in("1112"), "a wrong PIN is denied")
 
 
 STUBS = """
@@ -96,16 +110,15 @@ STUBS = """
 #include <weft_topics.h>
 static inline int64_t compute(int64_t number) { return number; }
 static inline void start_thread(void *(*work)(void *), void *job) { work(job); }
-static inline const char *fetch_token(void) { return "token"; }
 """
 
 
 def the_others_can_be_built(mesh):
-    """The examples for threads, shutdown, appending, TLS and CURVE are program fragments."""
+    """The examples for threads and CURVE are program fragments."""
     with open(PAGE, encoding="utf-8") as file:
-        rest = file.read().split("\n## Event loop and threads\n")[1]
+        rest = file.read().split(FRAGMENTS)[1]
     parts = re.findall(r"^```c\n(.*?)^```", rest, re.MULTILINE | re.DOTALL)
-    check(len(parts) >= 5, f"they are there: {len(parts)}")
+    check(len(parts) == 2, f"they are there: {len(parts)}")
     path = os.path.join(mesh.folder, "part.c")
     for part in parts:
         end = part.rfind("\n}\n") + len("\n}\n") if "\n}\n" in part else 0
@@ -119,4 +132,4 @@ def the_others_can_be_built(mesh):
 
 
 if __name__ == "__main__":
-    run_tests([all_run_as_they_stand, the_others_can_be_built])
+    run_tests([all_run_as_they_stand, the_office_decides_logins, the_others_can_be_built])

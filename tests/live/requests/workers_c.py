@@ -4,7 +4,6 @@
 import asyncio
 import json
 import os
-import re
 import signal
 import subprocess
 
@@ -158,22 +157,6 @@ def a_handler_returns_with_its_permission(mesh):
     check(mesh.ctl(node, "req", "jobs", "own")[0] == "own\n", "its own registration serves")
 
 
-def the_example_of_the_guide_stops_on_sigterm(mesh):
-    node = start_node(mesh)
-    with open(os.path.join(SOURCE, "docs", "guides", "c.md"), encoding="utf-8") as file:
-        example = re.search(r"^## Shutdown.*?^```c\n(.*?\n}\n)\n(signal.*?)^```", file.read(),
-                            re.MULTILINE | re.DOTALL)
-    source = os.path.join(mesh.folder, "example.c")
-    with open(source, "w", encoding="utf-8") as file:
-        file.write(f"#include <stdio.h>\n#include <weft.h>\n{example[1]}int main(void) {{\n"
-                   f'struct weft_options options = {{.servers = "{node.clients}"}};\n'
-                   f"struct weft_client *client = weft_new(&options);\n{example[2]}}}\n")
-    worker = mesh.run("example", [build(mesh, source)], env=ENVIRONMENT)
-    check(mesh.ctl(node, "req", "--wait", "20s", "jobs", "7")[0] == "7\n", "it serves")
-    worker.signal(signal.SIGTERM)
-    check(worker.wait_exit() == 0 and worker.log() == "", f"it stops: {worker.log()}")
-
-
 if __name__ == "__main__":
     run_tests([
         expired_requests_are_dropped_and_responses_leave_during_a_burst,
@@ -181,5 +164,4 @@ if __name__ == "__main__":
         a_cancelled_job_keeps_its_place_until_its_thread_answers,
         replacing_workers_under_load_fails_no_request,
         a_handler_returns_with_its_permission,
-        the_example_of_the_guide_stops_on_sigterm,
     ])
