@@ -1,5 +1,23 @@
 /* weft.h - the C client library of weft. A client is one session in the cluster (the mesh).
  *
+ * Most programs need only these twelve functions:
+ *
+ *     weft_new               creates a client from struct weft_options
+ *     weft_connect           waits until its session is open
+ *     weft_string            makes a value; so do weft_json, weft_binary and weft_int64
+ *     weft_request_wait      sends a request to a path, and returns the response
+ *     weft_handle_wait       serves a path for the whole cluster
+ *     weft_respond           answers a request
+ *     weft_set_topic_wait    sets a topic (<weft_topics.h>)
+ *     weft_subscribe_with    receives topics and their changes (<weft_topics.h>)
+ *     weft_run               waits for work, and calls your callbacks
+ *     weft_error_sentence    describes an error
+ *     weft_shutdown_wait     finishes the requests in progress, and closes the session
+ *     weft_destroy           frees the client
+ *
+ * A function that ends in _wait blocks. Without that suffix it returns at once, and passes its
+ * result to a callback.
+ *
  *     struct weft_options options = {0};
  *     options.servers = "127.0.0.1:7310";
  *     struct weft_client *client = weft_new(&options);
@@ -9,6 +27,21 @@
  *     if (response->outcome == WEFT_OK)
  *         printf("%.*s\n", (int)response->value.bytes, (const char *)response->value.data);
  *     weft_destroy(&client);
+ *
+ * After errors, texts and values, this header has one section for each task: connecting, running
+ * the event loop, sending requests, serving requests, closing, the state of the session, diagnosing
+ * failures, finding and closing sessions, inspecting the cluster, and many clients in one event
+ * loop. The other tasks have their own headers:
+ *
+ *     <weft_requests.h>      requests to a session or a filter; workers with a concurrency
+ *     <weft_topics.h>        topics, stored messages and subscriptions
+ *     <weft_emit.h>          emitted messages and durable sessions
+ *     <weft_control.h>       changing the roles, properties and conflation of sessions
+ *     <weft_auth.h>          authentication handlers, tokens, grants and missing-topic handlers
+ *     <weft_events.h>        member and session events
+ *     <weft_rooms.h>         presence
+ *     <weft_config.h>        the shared configuration
+ *     <weft_nodes.h>         the settings and logs of nodes, and rebalancing
  *
  * Reconnecting. The library finds a node and opens the session. If the connection is lost, the
  * session resumes at the same node or fails over to another, where the library restores handlers,
@@ -44,7 +77,8 @@
  * of that client. Free only what a _new function returned, with its _destroy function.
  *
  * Units. Times are milliseconds unless the name says otherwise. Texts that you pass in are
- * NUL-terminated UTF-8. Texts that you receive are struct weft_text, without NUL.
+ * NUL-terminated UTF-8. Texts that you receive are struct weft_text, without NUL: see
+ * weft_text_equals and weft_text_copy.
  *
  * Errors. If a call returns anything but WEFT_OK, it did nothing, and its callback will not be
  * called. If it returns WEFT_OK, the callback is called exactly once, unless you destroy the
@@ -118,34 +152,7 @@ WEFT_EXPORT const char *weft_error_sentence(enum weft_error error);
  * returned an error immediately did nothing, regardless of this result. */
 WEFT_EXPORT bool weft_may_have_run(enum weft_error error);
 
-/* Returns how many ms the client should back off because its session exceeds the node's rate limit,
- * or 0. Call it after a call has completed with WEFT_LIMIT_REACHED. After a login has failed with
- * WEFT_ACCESS_DENIED, it is above 0 if no authentication handler could decide. */
-WEFT_EXPORT uint32_t weft_retry_after_ms(const struct weft_client *client);
-
-/* Why a session ended. */
-enum weft_close_reason {
-    WEFT_CLOSED_BY_CLIENT = 1,
-    WEFT_CLOSED_BY_CONTROLLER = 2,
-    WEFT_CLOSED_CONNECTION_LOST = 3,
-    WEFT_CLOSED_QUEUE_LIMIT_REACHED = 4,
-    WEFT_CLOSED_MESSAGE_TOO_LARGE = 5,
-    WEFT_CLOSED_INVALID_MESSAGE = 6,
-    WEFT_CLOSED_ACCESS_DENIED = 7,
-    WEFT_CLOSED_EXPIRED = 8,
-    WEFT_CLOSED_INTERNAL_ERROR = 9,
-    WEFT_CLOSED_NODE_STOPPING = 10,
-    WEFT_CLOSED_MOVED = 11,    /* its client continues it at another node */
-    WEFT_CLOSED_REPLACED = 12, /* another connection has taken its name */
-};
-
-/* Returns the lower-case name, such as "closed_by_client". */
-WEFT_EXPORT const char *weft_close_reason_name(enum weft_close_reason reason);
-
-/* Returns the library's version, such as "0.1.0". */
-WEFT_EXPORT const char *weft_version(void);
-
-/* ---- plain data ---- */
+/* ---- texts, session ids and values ---- */
 
 struct weft_text {
     const char *data; /* not NUL-terminated */
@@ -214,32 +221,7 @@ struct weft_rows {
     size_t bytes;
 };
 
-/* ---- contexts ----
- * A context lets many clients share one descriptor and one event loop. A program with a single
- * session needs none: weft_new creates one for it. */
-
-/* Creates a context for up to clients_max clients at a time (0: 1024; at most 10000). Returns NULL
- * if memory or descriptors have run out. Each client uses one descriptor; with keys it uses 2, and
- * 4 while it connects. Free it with weft_context_destroy. */
-WEFT_EXPORT struct weft_context *weft_context_new(uint32_t clients_max);
-
-/* Destroys the remaining clients without callbacks, then the context, and sets *context to NULL.
- * Waits until queued messages are delivered, with the limits of weft_close. Do not call it in a
- * callback. */
-WEFT_EXPORT void weft_context_destroy(struct weft_context **context);
-
-/* Returns the descriptor to poll for reading. Do not read from it or close it. */
-WEFT_EXPORT int weft_context_fd(const struct weft_context *context);
-
-/* Does all work that is ready, for every client, and calls their callbacks. Never blocks. Returns
- * how many clients had work. If there is none, it costs one system call. */
-WEFT_EXPORT int weft_context_progress(struct weft_context *context);
-
-/* Waits up to timeout_ms (-1: indefinitely) for work, then acts and returns as
- * weft_context_progress does. May return 0 early, after a signal or a timer. */
-WEFT_EXPORT int weft_context_run(struct weft_context *context, int timeout_ms);
-
-/* ---- clients ---- */
+/* ---- connecting ---- */
 
 struct weft_property {
     const char *key;
@@ -255,6 +237,25 @@ struct weft_opened {
     bool is_resumed;          /* it is the same session as before, perhaps at another node */
     bool is_recovered;        /* and no message was lost in between: it is the same node */
 };
+
+/* Why a session ended. */
+enum weft_close_reason {
+    WEFT_CLOSED_BY_CLIENT = 1,
+    WEFT_CLOSED_BY_CONTROLLER = 2,
+    WEFT_CLOSED_CONNECTION_LOST = 3,
+    WEFT_CLOSED_QUEUE_LIMIT_REACHED = 4,
+    WEFT_CLOSED_MESSAGE_TOO_LARGE = 5,
+    WEFT_CLOSED_INVALID_MESSAGE = 6,
+    WEFT_CLOSED_ACCESS_DENIED = 7,
+    WEFT_CLOSED_EXPIRED = 8,
+    WEFT_CLOSED_INTERNAL_ERROR = 9,
+    WEFT_CLOSED_NODE_STOPPING = 10,
+    WEFT_CLOSED_MOVED = 11,    /* its client continues it at another node */
+    WEFT_CLOSED_REPLACED = 12, /* another connection has taken its name */
+};
+
+/* Returns the lower-case name, such as "closed_by_client". */
+WEFT_EXPORT const char *weft_close_reason_name(enum weft_close_reason reason);
 
 /* The session has ended permanently. Free the client with weft_destroy. */
 struct weft_closed {
@@ -319,6 +320,11 @@ struct weft_options {
  * context is full. */
 WEFT_EXPORT struct weft_client *weft_new(const struct weft_options *options);
 
+/* Blocks for up to timeout_ms (negative: indefinitely) until the session is open. Returns WEFT_OK,
+ * the error of a permanent refusal, or WEFT_TIMEOUT. After a timeout weft_last_failure gives the
+ * reason, and the client keeps retrying. */
+WEFT_EXPORT enum weft_error weft_connect(struct weft_client *client, int timeout_ms);
+
 /* Makes a new client start with a random server instead of the first, so that clients with the same
  * list, or with a name that has several addresses, spread over the nodes. Call it right after
  * weft_new. Does nothing if client is NULL or has had a session. */
@@ -337,80 +343,19 @@ WEFT_EXPORT bool weft_check_options(const struct weft_options *options, char *wh
 /* Like weft_check_options, but validates only key_file and server_keys. */
 WEFT_EXPORT bool weft_check_keys(const struct weft_options *options, char *why, size_t why_bytes);
 
-/* Ends the session, frees the client and sets *client to NULL. No further callback is called. It
- * may be called in a callback. Queued messages are still sent, as with weft_close. If the client
- * has its own context, this function waits for that and frees the context. */
-WEFT_EXPORT void weft_destroy(struct weft_client **client);
+/* ---- running the event loop ---- */
 
-/* Closes the session gracefully. During the next progress call, calls in flight end with
- * WEFT_CANCELLED. `closed` is then called with WEFT_CLOSED_BY_CLIENT as soon as the node has
- * received all queued messages. On a slow network that may take up to 10 s; the wait ends after 1 s
- * without progress. A client with a durable session or a will also reconnects for up to 5 s until a
- * node confirms the close. A program may therefore exit after `closed`, or after weft_destroy. */
-WEFT_EXPORT void weft_close(struct weft_client *client);
-
-/* Like weft_close, but blocks for up to timeout_ms (negative: indefinitely) until the node confirms
- * all queued messages. If the connection is lost, it first waits for the reconnect. Returns
- * WEFT_OK, WEFT_TIMEOUT (some may be undelivered), or WEFT_SESSION_CLOSED if the session had
- * already ended. Afterwards the client is closed and can only be destroyed. */
-WEFT_EXPORT enum weft_error weft_close_wait(struct weft_client *client, int timeout_ms);
-
-/* Stops a worker gracefully. Withdraws all handlers, serves what arrives until the node has
- * confirmed that, waits until every request and login is answered, and then closes as weft_close
- * does, ending with `closed`. After timeout_ms (negative: never) it closes anyway, which cancels
- * the rest. Calls still work meanwhile, but registering a handler returns WEFT_SESSION_CLOSED. It
- * may be called in a callback, and repeatedly: the earliest time limit applies. */
-WEFT_EXPORT void weft_shutdown(struct weft_client *client, int timeout_ms);
-
-/* Like weft_shutdown, but blocks until the client is closed. Returns WEFT_OK if all was finished,
- * or WEFT_TIMEOUT if the time limit or a close came first. Like other blocking calls, it returns
- * WEFT_INVALID_ARGUMENT in a callback, and WEFT_SESSION_CLOSED if one destroys the client. */
-WEFT_EXPORT enum weft_error weft_shutdown_wait(struct weft_client *client, int timeout_ms);
-
-/* Returns the client's context: its own, or the one in its options. */
-WEFT_EXPORT struct weft_context *weft_context_of(struct weft_client *client);
-
-/* Returns whether the session is open and connected. */
-WEFT_EXPORT bool weft_is_open(const struct weft_client *client);
-
-/* Returns whether the session has ended permanently. */
-WEFT_EXPORT bool weft_is_closed(const struct weft_client *client);
-
-/* Returns the id of the current or last session; all zero before the first. */
-WEFT_EXPORT struct weft_session_id weft_session(const struct weft_client *client);
-
-/* Returns the name of the node that hosts the session; "" before the first session. Valid until the
- * next progress. */
-WEFT_EXPORT const char *weft_node(const struct weft_client *client);
-
-/* Returns the principal of the current or last session, also one that a token has named; "" if it
- * is anonymous. Nodes up to 0.3.0 do not report it, so it is then the one that was claimed. Valid
- * until the next progress call. */
-WEFT_EXPORT const char *weft_principal(const struct weft_client *client);
-
-/* Returns the comma-separated keys of the properties in weft_options that the node dropped; the
- * setting auth.client_properties lists those that clients may set. "": none, or an older node that
- * does not report them. Valid until the next progress call. */
-WEFT_EXPORT const char *weft_dropped_properties(const struct weft_client *client);
-
-/* Returns why the client is not connected, or "". Of the latest failures at its addresses, this is
- * the most informative, such as a wrong key before a node that is down. Valid until the next
- * progress call. */
-WEFT_EXPORT const char *weft_last_failure(const struct weft_client *client);
-
-/* Returns the error with which a node refused the last attempt, such as WEFT_NOT_READY. Returns
- * WEFT_OK if the attempt did not fail, or failed without an answer of a node. */
-WEFT_EXPORT enum weft_error weft_last_refusal(const struct weft_client *client);
-
-/* Returns the error message of this context's last call that returned WEFT_INVALID_ARGUMENT,
- * WEFT_INVALID_PATH or WEFT_INVALID_FILTER; "" if none did. Blocking calls also include it in their
- * result. Valid until the next such call. */
-WEFT_EXPORT const char *weft_last_mistake(const struct weft_client *client);
-
-/* weft_context_fd, weft_context_progress and weft_context_run for the client's context. */
-WEFT_EXPORT int weft_fd(const struct weft_client *client);
-WEFT_EXPORT int weft_progress(struct weft_client *client);
+/* Waits up to timeout_ms (-1: indefinitely) for work, then acts and returns as weft_progress does.
+ * May return 0 early, after a signal or a timer. Call it in a loop. */
 WEFT_EXPORT int weft_run(struct weft_client *client, int timeout_ms);
+
+/* For your own event loop: returns the descriptor to poll for reading. Do not read from it or close
+ * it. Clients that share a context have the same one. */
+WEFT_EXPORT int weft_fd(const struct weft_client *client);
+
+/* Does all work that is ready, for every client of the context, and calls their callbacks. Never
+ * blocks. Returns how many clients had work. */
+WEFT_EXPORT int weft_progress(struct weft_client *client);
 
 typedef void weft_posted_fn(struct weft_client *client, void *user);
 
@@ -423,12 +368,7 @@ typedef void weft_posted_fn(struct weft_client *client, void *user);
 WEFT_EXPORT enum weft_error weft_post(struct weft_client *client, weft_posted_fn *callback,
                                       void *user);
 
-/* Blocks for up to timeout_ms (negative: indefinitely) until the session is open. Returns WEFT_OK,
- * the error of a permanent refusal, or WEFT_TIMEOUT. After a timeout weft_last_failure gives the
- * reason, and the client keeps retrying. */
-WEFT_EXPORT enum weft_error weft_connect(struct weft_client *client, int timeout_ms);
-
-/* ---- requests ---- */
+/* ---- sending requests ---- */
 
 struct weft_request_options {
     uint32_t timeout_ms; /* 0: the client's request_timeout_ms; at most 300000 */
@@ -462,17 +402,17 @@ WEFT_EXPORT enum weft_error weft_request(struct weft_client *client, const char 
                                          const struct weft_request_options *options,
                                          weft_response_fn *callback, void *user, uint64_t *request);
 
-/* Asks the node to cancel a request. Its callback still runs, with whichever outcome came first.
- * Returns WEFT_INVALID_ARGUMENT if the request has ended, WEFT_LIMIT_REACHED without memory. */
-WEFT_EXPORT enum weft_error weft_cancel(struct weft_client *client, uint64_t request);
-
 /* Sends a request and blocks until its response. Never returns NULL. If the request could not be
  * sent, `outcome` is the error of weft_request. */
 WEFT_EXPORT const struct weft_response *
 weft_request_wait(struct weft_client *client, const char *path, const struct weft_value *value,
                   const struct weft_request_options *options);
 
-/* ---- handlers ---- */
+/* Asks the node to cancel a request. Its callback still runs, with whichever outcome came first.
+ * Returns WEFT_INVALID_ARGUMENT if the request has ended, WEFT_LIMIT_REACHED without memory. */
+WEFT_EXPORT enum weft_error weft_cancel(struct weft_client *client, uint64_t request);
+
+/* ---- serving requests ---- */
 
 /* An incoming request. Answer it once, in the callback or later. */
 struct weft_incoming {
@@ -504,11 +444,6 @@ WEFT_EXPORT enum weft_error weft_handle(struct weft_client *client, const char *
                                         weft_request_fn *callback, weft_registered_fn *registered,
                                         void *user);
 
-/* Stops serving exactly that path at once. The library rejects requests that are still in transit;
- * weft_stop_handler serves them. Returns WEFT_OK, WEFT_INVALID_PATH, WEFT_INVALID_ARGUMENT (no such
- * handler) or WEFT_LIMIT_REACHED. */
-WEFT_EXPORT enum weft_error weft_unhandle(struct weft_client *client, const char *path);
-
 /* Like weft_handle, but blocks until the node replies, for up to the client's request_timeout_ms.
  * After an error there is no handler. */
 WEFT_EXPORT enum weft_error weft_handle_wait(struct weft_client *client, const char *path,
@@ -528,6 +463,11 @@ WEFT_EXPORT enum weft_error weft_reject(struct weft_client *client, uint64_t res
 WEFT_EXPORT enum weft_error weft_fail(struct weft_client *client, uint64_t responder,
                                       const char *text);
 
+/* Stops serving exactly that path at once. The library rejects requests that are still in transit;
+ * weft_stop_handler serves them. Returns WEFT_OK, WEFT_INVALID_PATH, WEFT_INVALID_ARGUMENT (no such
+ * handler) or WEFT_LIMIT_REACHED. */
+WEFT_EXPORT enum weft_error weft_unhandle(struct weft_client *client, const char *path);
+
 /* Called when a request no longer needs an answer, so that you can stop working on it: it was
  * cancelled, it timed out, its caller is gone, or the session that received it has ended. */
 typedef void weft_cancelled_fn(struct weft_client *client, uint64_t responder, void *user);
@@ -537,6 +477,87 @@ typedef void weft_cancelled_fn(struct weft_client *client, uint64_t responder, v
  * requests. A handler with `concurrency` (<weft_requests.h>) still answers, once it has stopped. */
 WEFT_EXPORT void weft_watch_cancelled(struct weft_client *client, weft_cancelled_fn *callback,
                                       void *user);
+
+/* ---- closing ---- */
+
+/* Ends the session, frees the client and sets *client to NULL. No further callback is called. It
+ * may be called in a callback. Queued messages are still sent, as with weft_close. If the client
+ * has its own context, this function waits for that and frees the context. */
+WEFT_EXPORT void weft_destroy(struct weft_client **client);
+
+/* Closes the session gracefully. During the next progress call, calls in flight end with
+ * WEFT_CANCELLED. `closed` is then called with WEFT_CLOSED_BY_CLIENT as soon as the node has
+ * received all queued messages. On a slow network that may take up to 10 s; the wait ends after 1 s
+ * without progress. A client with a durable session or a will also reconnects for up to 5 s until a
+ * node confirms the close. A program may therefore exit after `closed`, or after weft_destroy. */
+WEFT_EXPORT void weft_close(struct weft_client *client);
+
+/* Like weft_close, but blocks for up to timeout_ms (negative: indefinitely) until the node confirms
+ * all queued messages. If the connection is lost, it first waits for the reconnect. Returns
+ * WEFT_OK, WEFT_TIMEOUT (some may be undelivered), or WEFT_SESSION_CLOSED if the session had
+ * already ended. Afterwards the client is closed and can only be destroyed. */
+WEFT_EXPORT enum weft_error weft_close_wait(struct weft_client *client, int timeout_ms);
+
+/* Stops a worker gracefully. Withdraws all handlers, serves what arrives until the node has
+ * confirmed that, waits until every request and login is answered, and then closes as weft_close
+ * does, ending with `closed`. After timeout_ms (negative: never) it closes anyway, which cancels
+ * the rest. Calls still work meanwhile, but registering a handler returns WEFT_SESSION_CLOSED. It
+ * may be called in a callback, and repeatedly: the earliest time limit applies. */
+WEFT_EXPORT void weft_shutdown(struct weft_client *client, int timeout_ms);
+
+/* Like weft_shutdown, but blocks until the client is closed. Returns WEFT_OK if all was finished,
+ * or WEFT_TIMEOUT if the time limit or a close came first. Like other blocking calls, it returns
+ * WEFT_INVALID_ARGUMENT in a callback, and WEFT_SESSION_CLOSED if one destroys the client. */
+WEFT_EXPORT enum weft_error weft_shutdown_wait(struct weft_client *client, int timeout_ms);
+
+/* ---- the state of the session ---- */
+
+/* Returns whether the session is open and connected. */
+WEFT_EXPORT bool weft_is_open(const struct weft_client *client);
+
+/* Returns whether the session has ended permanently. */
+WEFT_EXPORT bool weft_is_closed(const struct weft_client *client);
+
+/* Returns the id of the current or last session; all zero before the first. */
+WEFT_EXPORT struct weft_session_id weft_session(const struct weft_client *client);
+
+/* Returns the name of the node that hosts the session; "" before the first session. Valid until the
+ * next progress. */
+WEFT_EXPORT const char *weft_node(const struct weft_client *client);
+
+/* Returns the principal of the current or last session, also one that a token has named; "" if it
+ * is anonymous. Nodes up to 0.3.0 do not report it, so it is then the one that was claimed. Valid
+ * until the next progress call. */
+WEFT_EXPORT const char *weft_principal(const struct weft_client *client);
+
+/* Returns the comma-separated keys of the properties in weft_options that the node dropped; the
+ * setting auth.client_properties lists those that clients may set. "": none, or an older node that
+ * does not report them. Valid until the next progress call. */
+WEFT_EXPORT const char *weft_dropped_properties(const struct weft_client *client);
+
+/* ---- diagnosing failures ---- */
+
+/* Returns why the client is not connected, or "". Of the latest failures at its addresses, this is
+ * the most informative, such as a wrong key before a node that is down. Valid until the next
+ * progress call. */
+WEFT_EXPORT const char *weft_last_failure(const struct weft_client *client);
+
+/* Returns the error with which a node refused the last attempt, such as WEFT_NOT_READY. Returns
+ * WEFT_OK if the attempt did not fail, or failed without an answer of a node. */
+WEFT_EXPORT enum weft_error weft_last_refusal(const struct weft_client *client);
+
+/* Returns the error message of this context's last call that returned WEFT_INVALID_ARGUMENT,
+ * WEFT_INVALID_PATH or WEFT_INVALID_FILTER; "" if none did. Blocking calls also include it in their
+ * result. Valid until the next such call. */
+WEFT_EXPORT const char *weft_last_mistake(const struct weft_client *client);
+
+/* Returns how many ms the client should back off because its session exceeds the node's rate limit,
+ * or 0. Call it after a call has completed with WEFT_LIMIT_REACHED. After a login has failed with
+ * WEFT_ACCESS_DENIED, it is above 0 if no authentication handler could decide. */
+WEFT_EXPORT uint32_t weft_retry_after_ms(const struct weft_client *client);
+
+/* Returns the library's version, such as "0.1.0". */
+WEFT_EXPORT const char *weft_version(void);
 
 /* ---- commands and queries ----
  * They act on a session or query the mesh. All take:
@@ -570,6 +591,8 @@ struct weft_result {
 typedef void weft_result_fn(struct weft_client *client, const struct weft_result *result,
                             void *user);
 
+/* ---- finding and closing sessions ---- */
+
 /* Closes this or another session. Its client receives the reason; NULL: none. */
 WEFT_EXPORT enum weft_error weft_close_session(struct weft_client *client,
                                                struct weft_session_id session, const char *reason,
@@ -593,6 +616,23 @@ WEFT_EXPORT enum weft_error weft_list_sessions(struct weft_client *client, const
                                                const char *keys, const char *sort, uint32_t limit,
                                                uint32_t timeout_ms, weft_result_fn *callback,
                                                void *user);
+
+/* Blocking variants. They never return NULL. If the command could not be sent, `error` is the error
+ * of the asynchronous call. */
+WEFT_EXPORT const struct weft_result *weft_close_session_wait(struct weft_client *client,
+                                                              struct weft_session_id session,
+                                                              const char *reason,
+                                                              uint32_t timeout_ms);
+WEFT_EXPORT const struct weft_result *weft_get_properties_wait(struct weft_client *client,
+                                                               struct weft_session_id session,
+                                                               const char *keys,
+                                                               uint32_t timeout_ms);
+WEFT_EXPORT const struct weft_result *weft_list_sessions_wait(struct weft_client *client,
+                                                              const char *filter, const char *keys,
+                                                              const char *sort, uint32_t limit,
+                                                              uint32_t timeout_ms);
+
+/* ---- inspecting the cluster ---- */
 
 /* Lists the members as this session's node sees them: `rows`, for weft_next_member. also_gone: with
  * dead members and those that left. */
@@ -624,18 +664,6 @@ WEFT_EXPORT enum weft_error weft_verdicts(struct weft_client *client, const char
 
 /* Blocking variants. They never return NULL. If the command could not be sent, `error` is the error
  * of the asynchronous call. */
-WEFT_EXPORT const struct weft_result *weft_close_session_wait(struct weft_client *client,
-                                                              struct weft_session_id session,
-                                                              const char *reason,
-                                                              uint32_t timeout_ms);
-WEFT_EXPORT const struct weft_result *weft_get_properties_wait(struct weft_client *client,
-                                                               struct weft_session_id session,
-                                                               const char *keys,
-                                                               uint32_t timeout_ms);
-WEFT_EXPORT const struct weft_result *weft_list_sessions_wait(struct weft_client *client,
-                                                              const char *filter, const char *keys,
-                                                              const char *sort, uint32_t limit,
-                                                              uint32_t timeout_ms);
 WEFT_EXPORT const struct weft_result *weft_members_wait(struct weft_client *client, bool also_gone,
                                                         uint32_t timeout_ms);
 WEFT_EXPORT const struct weft_result *weft_handlers_wait(struct weft_client *client,
@@ -646,6 +674,34 @@ WEFT_EXPORT const struct weft_result *weft_counters_wait(struct weft_client *cli
                                                          const char *node, uint32_t timeout_ms);
 WEFT_EXPORT const struct weft_result *weft_verdicts_wait(struct weft_client *client,
                                                          const char *node, uint32_t timeout_ms);
+
+/* ---- many clients in one event loop ----
+ * A context lets many clients share one descriptor and one event loop. A program with a single
+ * session needs none: weft_new creates one for it. */
+
+/* Creates a context for up to clients_max clients at a time (0: 1024; at most 10000). Returns NULL
+ * if memory or descriptors have run out. Each client uses one descriptor; with keys it uses 2, and
+ * 4 while it connects. Free it with weft_context_destroy. */
+WEFT_EXPORT struct weft_context *weft_context_new(uint32_t clients_max);
+
+/* Destroys the remaining clients without callbacks, then the context, and sets *context to NULL.
+ * Waits until queued messages are delivered, with the limits of weft_close. Do not call it in a
+ * callback. */
+WEFT_EXPORT void weft_context_destroy(struct weft_context **context);
+
+/* Returns the descriptor to poll for reading. Do not read from it or close it. */
+WEFT_EXPORT int weft_context_fd(const struct weft_context *context);
+
+/* Does all work that is ready, for every client, and calls their callbacks. Never blocks. Returns
+ * how many clients had work. If there is none, it costs one system call. */
+WEFT_EXPORT int weft_context_progress(struct weft_context *context);
+
+/* Waits up to timeout_ms (-1: indefinitely) for work, then acts and returns as
+ * weft_context_progress does. May return 0 early, after a signal or a timer. */
+WEFT_EXPORT int weft_context_run(struct weft_context *context, int timeout_ms);
+
+/* Returns the client's context: its own, or the one in its options. */
+WEFT_EXPORT struct weft_context *weft_context_of(struct weft_client *client);
 
 #ifdef __cplusplus
 }
