@@ -3,6 +3,7 @@
 #include <stdexcept>
 #include <string>
 #include <weft.h>
+#include <weft_requests.h>
 #include <weft_topics.h>
 
 enum { REQUESTS = 100 };
@@ -47,6 +48,11 @@ static bool run(struct weft_client *client)
     return true;
 }
 
+static void on_part(struct weft_client *, const struct weft_part *, void *)
+{
+    throw 1;
+}
+
 int main(int, char **words)
 {
     struct weft_options options = {};
@@ -80,6 +86,13 @@ int main(int, char **words)
     const struct weft_response *response = weft_request_wait(client, "nobody", nullptr, nullptr);
     if (values != 1 || response->outcome != WEFT_NO_HANDLER)
         return 3;
+    try {
+        weft_request_matching_wait(client, "all", "nobody", nullptr, nullptr, on_part, nullptr);
+        return 5;
+    } catch (int) {
+    }
+    if (weft_request_wait(client, "nobody", nullptr, nullptr)->outcome != WEFT_NO_HANDLER)
+        return 6;
     if (weft_session(client).serial != session.serial || !weft_is_open(client))
         return 4;
     weft_destroy(&client);

@@ -1,4 +1,4 @@
-/* test_null_callbacks.c - every call that takes a result callback accepts NULL, however it ends. */
+/* test_client_null_callbacks.c - every call accepts NULL as its result callback. */
 #include <criterion/criterion.h>
 
 #include "client/lib/client.h"
