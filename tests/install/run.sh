@@ -43,10 +43,16 @@ built=0
 for example in "$WEFT_SOURCE"/examples/*.c; do
     name=$(basename "$example" .c)
     cp "$example" .
-    cc -Wall -Wextra -Werror -o "$name" "$name.c" "${flags[@]}"
-    ldd "$name" | grep -q "$place/$folder/libweft" || fail "$name does not use the shared library"
-    cc -o "$name-static" "$name.c" "${static_flags[@]}" -lpthread -lm
     built=$((built + 1))
+    czmq=()
+    ! grep -q '<czmq.h>' "$name.c" || read -ra czmq <<<"$(pkg-config --cflags --libs libczmq)"
+    if [ "$name" = dealer ]; then # it speaks the protocol itself
+        cc -Wall -Wextra -Werror -o "$name" "$name.c" "${czmq[@]}"
+        continue
+    fi
+    cc -Wall -Wextra -Werror -o "$name" "$name.c" "${flags[@]}" "${czmq[@]}"
+    ldd "$name" | grep -q "$place/$folder/libweft" || fail "$name does not use the shared library"
+    cc -o "$name-static" "$name.c" "${static_flags[@]}" "${czmq[@]}" -lpthread -lm
 done
 [ "$built" -gt 0 ] || fail "there is no example"
 
