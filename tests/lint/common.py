@@ -9,7 +9,7 @@ import os
 import pathlib
 import re
 import sys
-from typing import Iterator, NamedTuple
+from typing import Callable, Iterable, Iterator, NamedTuple
 
 ROOMS = ("proto", "common", "mesh", "daemon", "client", "bench", "examples", "tests")
 
@@ -25,7 +25,7 @@ class Finding(NamedTuple):
     line: int
     text: str
 
-    def __str__(self):
+    def __str__(self) -> str:
         return f"{self.path}:{self.line}: {self.text}"
 
 
@@ -59,7 +59,7 @@ TOKEN = re.compile(
 def code_only(text: str) -> str:
     """The text with comments and the insides of strings blanked, line by line in place."""
 
-    def blank(match):
+    def blank(match: re.Match[str]) -> str:
         token = match.group(0)
         if token[0] in "\"'":
             return token[0] + " " * (len(token) - 2) + token[-1]
@@ -72,7 +72,7 @@ def line_of(text: str, offset: int) -> int:
     return text.count("\n", 0, offset) + 1
 
 
-def main(check, **options):
+def main(check: Callable[..., Iterable[Finding]], **options: str) -> None:
     """Runs a lint as a program: --root, and what else the lint's check() takes."""
     parser = argparse.ArgumentParser()
     here = pathlib.Path(__file__).resolve().parents[2]

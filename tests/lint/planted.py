@@ -18,6 +18,7 @@ import documents  # noqa: E402
 import elf  # noqa: E402
 import headers  # noqa: E402
 import layers  # noqa: E402
+import ownership  # noqa: E402
 import pointers  # noqa: E402
 import sizes  # noqa: E402
 import structure  # noqa: E402
@@ -46,7 +47,44 @@ def calls(*paths):
 
 
 # lint, what is planted {path: text}, what the finding must say; "" for a clean tree.
+def parts(statement="", member="", writer="other"):
+    """The two big structs, of which one has a further member, and a file with the statement."""
+    return {
+        "common/list.h": "struct list { int count; };\nvoid push(int n, struct list *list);\n"
+                         "int size(const struct list *list);\nvoid fill(int numbers[2]);\n",
+        "mesh/emit/window.h": "struct window { int count, ring[2], *table; struct list list;\n"
+                              "struct { int n; } inner; struct list *other; };\n"
+                              "void window_clear(struct window *window);\n",
+        "mesh/emit/state.h": "struct emitter {\nstruct window window; /* written by helper.c */\n"
+                             f"{member}\n}};\nstruct emitter *emitter_of(int n);\n",
+        "mesh/durable/state.h": "struct durable {\n"
+                                "struct emitter *emitter; /* written by durable.c */\n};\n",
+        f"mesh/emit/{writer}.c": "int *f(struct emitter *e, struct durable *d, struct window *w)\n"
+                                 f"{{\n    {statement}\n}}\n"}
+
+
 TEXT_CASES = [
+    (ownership, parts("int n = e->window.count & e->window.ring[0]; size(&e->window.list);"), ""),
+    (ownership, parts("const struct list *list = &e->window.list; window_clear(&e->window);"), ""),
+    (ownership, parts("e->window.other->count = 1; /* e->window.count = 1; */"), ""),
+    (ownership, parts("e->window.count = 1;", writer="window"), ""),
+    (ownership, parts("e->window.count = 1;", writer="helper"), ""),
+    *((ownership, parts(member=member), "emitter.extra is not a part") for member in (
+        "bool extra;", "struct list extra;", "struct { int n; } extra;", "struct window extra[2];",
+        "void (*extra)(int n);", "struct named { int n; } extra;")),
+    *((ownership, parts(statement), "other.c:3: writes emitter.window") for statement in (
+        "e->window.count = 1;", "e->window.inner.n |= 1;", "e->window.ring[e->window.count]++;",
+        "if (--e->window.count) {}", "e->window.table[1] = 0;", "d->emitter->window.count = 1;",
+        "emitter_of(1)->window.count = 1;", "struct emitter *self = e; self->window.count = 1;",
+        "w->count = 1;", "*w = (struct window){0};")),
+    (ownership, parts("d->emitter = e;"), "writes durable.emitter"),
+    (ownership, parts("push(size(0), &e->window.list);"), "push() can write emitter.window"),
+    (ownership, parts("push(1, d ? 0 : &e->window.list);"), "push() can write emitter.window"),
+    (ownership, parts("fill(e->window.ring);"), "fill() can write emitter.window"),
+    (ownership, parts("memset(w, 0, 1);"), "memset() can write emitter.window"),
+    (ownership, parts("struct list *list = &e->window.list;"), "list can write emitter.window"),
+    (ownership, parts("return &e->window.count;"), "returns a pointer into emitter.window"),
+    (ownership, {"mesh/a.h": ""}, "no header defines struct durable"),
     (layers, {"proto/a.c": "#include <stdio.h>\n"}, "proto/a.c:1: <stdio.h> is not among"),
     (layers, {"mesh/filter/a.c": "#include <time.h>\n"}, "<time.h> is not among"),
     (layers, {"mesh/filter/a.c": "#include <stdlib.h>\n"}, "<stdlib.h> is for mesh/base"),
