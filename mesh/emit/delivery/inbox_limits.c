@@ -1,7 +1,8 @@
-/* inbox_limits.c - at memory.inboxes, the largest inboxes of the largest tenants count as full,
- * while all others still grow. At 125%, the largest also lose stored messages to make space for
- * that growth. A survey of all inboxes finds the largest, so nothing is kept sorted while memory
- * lasts.
+/* inbox_limits.c - admits messages to inboxes, and drops or evicts them at the limits.
+ *
+ * At memory.inboxes, the largest inboxes of the largest tenants count as full, while all others
+ * still grow. At EVICTING_QUARTERS, the largest also lose stored messages to make space for that
+ * growth. A survey of all inboxes finds the largest, so nothing is kept sorted while memory lasts.
  *
  * (B1) memory.inboxes never refuses a message for an empty inbox.
  * (B2) It costs a subscriber that keeps up nothing, unless such subscribers hold most of it.
@@ -21,10 +22,40 @@ enum {
     SCAN_PAUSE_NS = 2000,
     SURVEY_ENTRIES_MAX = 200000, /* checked for expiry in one survey: a few milliseconds */
     /* Evicting more than one message needs saves surveys, but loses messages early. */
-    EVICTED_SHARE = 64,
+    EVICTED_SHARE = 64, /* of memory.inboxes */
     EVICTED_BYTES_MAX = 4 * 1024 * 1024,
     EVICTION_ROUNDS_MAX = 4, /* each needs a survey; the next message continues */
+    /* What costs one unit of outbox_charge in a scan for expiry, and in a survey. */
+    POSITIONS_PER_WORK = 8,
+    SLOTS_PER_WORK = 2,
 };
+
+/* The thresholds of the policy, in quarters of the quantity that each group names. */
+enum {
+    /* Of memory.inboxes: */
+    LOCAL_FLOOR_QUARTERS = 1,   /* local sessions get this, however much the replicas take */
+    MODEST_TENANT_QUARTERS = 1, /* a tenant below this is spared .. */
+    MODEST_LOCAL_QUARTERS = 2,  /* .. while all local sessions hold less than this .. */
+    REPLICAS_FIT_QUARTERS = 6,  /* .. and the node, with its replicas, less than this */
+    TIGHT_QUARTERS = 3,         /* see inbox_limits_is_tight */
+    EVICTING_QUARTERS = 5,      /* refusing new messages was not enough, so stored ones go */
+    /* Of what local sessions hold: above this, those that keep up are no longer spared (B2). */
+    PROMPT_SPARED_QUARTERS = 2,
+    /* Of the largest inbox or tenant: those of a similar size share the loss with it. */
+    AMONG_LARGEST_QUARTERS = 3,
+    /* Of an inbox: one round of evictions leaves this, because another is the largest by then. */
+    EVICTION_KEEPS_QUARTERS = 3,
+    /* Of a tenant's quota: the limit for subscribers that keep up, so that its offline devices do
+     * not stop its own live traffic. */
+    PROMPT_QUOTA_QUARTERS = 5,
+};
+
+/* Returns that many quarters. Even numbers are computed as halves, which rounds less. */
+static inline uint64_t quarters_of(uint64_t whole, unsigned quarters)
+{
+    unsigned rest = quarters % 4;
+    return whole * (quarters / 4) + (rest == 2 ? whole / 2 : whole / 4 * rest);
+}
 
 /* As survey.largest_bytes: an eviction found no inbox, so none is tried before the next survey. */
 #define NOBODY_LOSES UINT64_MAX
@@ -166,7 +197,7 @@ static uint64_t discard_expired(struct emitter *emitter, struct recipient *recip
             break;
         }
     }
-    outbox_charge(emitter->env.context->outbox, (uint32_t)(at - from) / 8);
+    outbox_charge(emitter->env.context->outbox, (uint32_t)(at - from) / POSITIONS_PER_WORK);
     return at - from;
 }
 
@@ -278,19 +309,25 @@ static uint64_t used_bytes(const struct emitter *emitter)
     return used > others ? used - others : 0;
 }
 
+/* Returns what the inboxes of this node's own sessions hold, without replicas. */
+static uint64_t local_bytes(const struct emitter *emitter)
+{
+    return emitter->env.sessions->quotas.used[QUOTA_INBOX_BYTES];
+}
+
 /* Returns whether that much memory is in use. Replicas count, but only their hosts can reduce them,
- * so local sessions always get a quarter of the limit. Otherwise a large tenant on another node
+ * so local sessions always get LOCAL_FLOOR_QUARTERS. Otherwise a large tenant on another node
  * would cost the small ones here all their messages. */
 static bool has_reached(const struct emitter *emitter, uint64_t bytes)
 {
-    return emitter->env.sessions->quotas.used[QUOTA_INBOX_BYTES] >=
-               config_of(emitter)->inbox_memory_max / 4 &&
+    return local_bytes(emitter) >=
+               quarters_of(config_of(emitter)->inbox_memory_max, LOCAL_FLOOR_QUARTERS) &&
            used_bytes(emitter) >= bytes;
 }
 
 bool inbox_limits_is_tight(const struct emitter *emitter)
 {
-    return has_reached(emitter, config_of(emitter)->inbox_memory_max / 4 * 3);
+    return has_reached(emitter, quarters_of(config_of(emitter)->inbox_memory_max, TIGHT_QUARTERS));
 }
 
 uint64_t inbox_limits_memory_permille(const struct emitter *emitter)
@@ -344,7 +381,7 @@ static void survey_inboxes(struct emitter *emitter)
             prompt_bytes += inbox_cost(&recipient->inbox);
     }
     emitter->survey.spares_prompt =
-        prompt_bytes <= emitter->env.sessions->quotas.used[QUOTA_INBOX_BYTES] / 2;
+        prompt_bytes <= quarters_of(local_bytes(emitter), PROMPT_SPARED_QUARTERS);
     emitter->survey.number++;
     emitter->survey.largest_bytes = 0;
     emitter->survey.next_ns = emit_now_ns(emitter) + (uint64_t)slots * SCAN_PAUSE_NS;
@@ -352,7 +389,7 @@ static void survey_inboxes(struct emitter *emitter)
         if (is_ranked(emitter, emitter->recipients[slot]))
             survey_inbox(emitter, emitter->recipients[slot]);
     }
-    outbox_charge(emitter->env.context->outbox, slots / 2);
+    outbox_charge(emitter->env.context->outbox, slots / SLOTS_PER_WORK);
 }
 
 /* Returns whether a modest tenant may seem the largest only because most of the memory holds
@@ -361,12 +398,12 @@ static bool is_outweighed_by_replicas(const struct emitter *emitter,
                                       const struct quota_account *account)
 {
     uint64_t max = config_of(emitter)->inbox_memory_max;
-    return account->used[QUOTA_INBOX_BYTES] < max / 4 &&
-           emitter->env.sessions->quotas.used[QUOTA_INBOX_BYTES] < max / 2 &&
-           used_bytes(emitter) < max + max / 2;
+    return account->used[QUOTA_INBOX_BYTES] < quarters_of(max, MODEST_TENANT_QUARTERS) &&
+           local_bytes(emitter) < quarters_of(max, MODEST_LOCAL_QUARTERS) &&
+           used_bytes(emitter) < quarters_of(max, REPLICAS_FIT_QUARTERS);
 }
 
-/* Returns whether both the inbox and its tenant are within a quarter of the largest. */
+/* Returns whether both the inbox and its tenant are nearly as large as the largest. */
 static bool is_among_largest(const struct emitter *emitter, const struct recipient *recipient)
 {
     if (!is_ranked(emitter, recipient) || recipient_is_frozen(recipient))
@@ -374,15 +411,18 @@ static bool is_among_largest(const struct emitter *emitter, const struct recipie
     const struct quota_account *account = recipient->session->quota.account;
     return account->survey.number == emitter->survey.number &&
            !is_outweighed_by_replicas(emitter, account) &&
-           account->survey.bytes >= emitter->survey.largest_bytes / 4 * 3 &&
-           inbox_cost(&recipient->inbox) >= account->survey.largest_bytes / 4 * 3;
+           account->survey.bytes >=
+               quarters_of(emitter->survey.largest_bytes, AMONG_LARGEST_QUARTERS) &&
+           inbox_cost(&recipient->inbox) >=
+               quarters_of(account->survey.largest_bytes, AMONG_LARGEST_QUARTERS);
 }
 
-/* Evicts up to a quarter of an inbox, from the end that sessions.inbox_overflow names. */
+/* Evicts a part of an inbox, from the end that sessions.inbox_overflow names. */
 static void evict_from(struct emitter *emitter, struct recipient *recipient, uint64_t target_bytes)
 {
     struct inbox *inbox = &recipient->inbox;
-    uint64_t first = inbox->first, span = inbox->next - first, kept = inbox_cost(inbox) / 4 * 3;
+    uint64_t first = inbox->first, span = inbox->next - first;
+    uint64_t kept = quarters_of(inbox_cost(inbox), EVICTION_KEEPS_QUARTERS);
     uint32_t evicted = 0;
     for (uint64_t i = 0; i < span && inbox_cost(inbox) > kept && has_reached(emitter, target_bytes);
          i++) {
@@ -455,8 +495,6 @@ struct inbox_use inbox_limits_use(const struct emitter *emitter, const struct re
     return (struct inbox_use){of_messages, name_limit(session, LIMIT_MESSAGES)};
 }
 
-/* Subscribers that keep up get a quarter more, so that a tenant's offline devices do not stop its
- * own live traffic. */
 static bool exceeds_quota(const struct emitter *emitter, const struct recipient *recipient,
                           size_t bytes)
 {
@@ -464,7 +502,7 @@ static bool exceeds_quota(const struct emitter *emitter, const struct recipient 
     uint64_t quota = account->limits.inbox_bytes;
     uint64_t needed = account->used[QUOTA_INBOX_BYTES] + bytes + INBOX_MESSAGE_COST;
     return quota != 0 && needed > quota &&
-           (needed > quota + quota / 4 || !keeps_up(emitter, recipient));
+           (needed > quarters_of(quota, PROMPT_QUOTA_QUARTERS) || !keeps_up(emitter, recipient));
 }
 
 /* Makes what space it can without a loss to this inbox. Returns the limit that remains. */
@@ -488,7 +526,7 @@ static enum inbox_limit make_space(struct emitter *emitter, struct recipient *re
         return LIMIT_QUOTA;
     if (has_reached(emitter, max) && is_among_largest(emitter, recipient))
         return LIMIT_NODE;
-    if (has_reached(emitter, max + max / 4))
+    if (has_reached(emitter, quarters_of(max, EVICTING_QUARTERS)))
         evict_largest(emitter, bytes);
     return LIMIT_NONE;
 }
