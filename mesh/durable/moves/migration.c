@@ -1,5 +1,7 @@
-/* migration.c - a cursor circles over the sessions, so one that is busy or was refused needs no
- * state of its own: the next pass finds it again. */
+/* migration.c - chooses offline sessions and their receivers, and paces the pushes.
+ *
+ * A cursor circles over the sessions, so one that is busy or was refused needs no state of its own:
+ * the next pass finds it again. */
 #include "mesh/durable/moves/migration.h"
 
 #include "mesh/durable/host/host_state.h"
@@ -18,13 +20,24 @@ enum {
     VISITED_AT_ONCE = 2048,
     STEP_MS = 2,
     PASS_PAUSE_MS = 50,
-    PACE_MS = 2, /* 500 sessions per second, unless they are urgent */
-    HIGH_PPM = 800000,
-    GAP_START_PPM = 200000,
-    GAP_STOP_PPM = 100000,
+    PACE_MS = 2,                       /* 500 sessions per second, unless they are urgent */
+    IDLE_PASS_PAUSE_MS = 1000,         /* between passes that are not urgent */
+    PACE_PAUSE_MS = PASS_PAUSE_MS / 2, /* while the pushes are ahead of PACE_MS */
+    /* Shedding, in capacity ratios. With node A at 0.85 and node B at 0.60, A sheds to B until they
+     * are at about 0.78 and 0.68. B would have to pass A by 0.2 before a session moved back. */
+    HIGH_PPM = 800000,      /* above this a node sheds, and is no longer a preferred receiver */
+    GAP_START_PPM = 200000, /* it begins with a member that is so much emptier .. */
+    GAP_STOP_PPM = 100000,  /* .. and stops at this difference */
+    NEARLY_EMPTY_SHARE = 4, /* an inbox of at most the mean size divided by this frees no memory */
 };
 
 enum push_reason { PUSH_NONE, PUSH_REBALANCE, PUSH_SHED, PUSH_EXCESS, PUSH_DRAIN };
+
+enum push_outcome {
+    PUSH_SENT,
+    PUSH_TOO_LARGE, /* the session stays, because it would make the receiver the fuller node */
+    PUSH_COPYING,   /* its inbox is being copied ahead of it; try the same session again */
+};
 
 static bool is_urgent(enum push_reason reason)
 {
@@ -165,7 +178,7 @@ static bool relieves_node(const struct durable *durable, const struct named *nam
     uint64_t hosted = session_capacity_hosted(sessions), of_table = cost_of(durable, hosted, 0, 0);
     return of_table > HIGH_PPM || of_table >= member_status_capacity_ppm(durable) ||
            named->session->quota.used[QUOTA_INBOX_BYTES] * hosted >
-               sessions->quotas.used[QUOTA_INBOX_BYTES] / 4;
+               sessions->quotas.used[QUOTA_INBOX_BYTES] / NEARLY_EMPTY_SHARE;
 }
 
 static bool may_push(const struct durable *durable, const struct named *named,
@@ -184,8 +197,9 @@ static bool may_push(const struct durable *durable, const struct named *named,
                                  !(terms->will_state != WILL_NONE && host->grace_ns != 0));
 }
 
-/* Returns false while the inbox is being copied ahead of the session. */
-static bool push_session(struct durable *durable, struct named *named, enum push_reason reason)
+/* Starts the handover of a session to the best receiver, which must exist for that reason. */
+static enum push_outcome try_push(struct durable *durable, struct named *named,
+                                  enum push_reason reason)
 {
     struct migration *migration = &durable->migration;
     struct durable_peer *peer = choose_receiver(durable, named, reason);
@@ -193,9 +207,9 @@ static bool push_session(struct durable *durable, struct named *named, enum push
     require(peer != NULL);
     uint64_t load = load_of(durable, peer) + cost_of(durable, 1, bytes, peer->status.sessions_max);
     if (reason == PUSH_SHED && load + cost_of(durable, 1, bytes, 0) > own_load(durable))
-        return true; /* so large an inbox would only make the receiver the fuller node */
+        return PUSH_TOO_LARGE;
     if (!replicator_prepare_transfer(durable, named, peer->instance, DURABLE_HANDOVER))
-        return false;
+        return PUSH_COPYING;
     peer->push.expected_ppm = load;
     peer->push.expected_until_ns = durable_now_ns(durable) + PUSH_STATUS_MS * MS_NS;
     if (reason == PUSH_REBALANCE) {
@@ -209,7 +223,7 @@ static bool push_session(struct durable *durable, struct named *named, enum push
     migration->bytes += bytes;
     outbox_charge(durable->env.context->outbox, MOVE_WORK);
     handover_send(durable, named, peer->instance, DURABLE_HANDOVER);
-    return true;
+    return PUSH_SENT;
 }
 
 static void complete_pushes(struct durable *durable)
@@ -242,14 +256,14 @@ static uint64_t push_some(struct durable *durable, enum push_reason reason)
             migration->bytes >= PUSHING_BYTES_MAX)
             break;
         if (!is_urgent(reason) && migration->paced_ns > now_ns)
-            return PASS_PAUSE_MS / 2;
+            return PACE_PAUSE_MS;
         struct named *named = slots_next(&durable->named, &migration->cursor);
         if (named == NULL) {
             migration->cursor = 0;
-            return is_urgent(reason) ? PASS_PAUSE_MS : 1000;
+            return is_urgent(reason) ? PASS_PAUSE_MS : IDLE_PASS_PAUSE_MS;
         }
         if (may_push(durable, named, reason)) {
-            if (!push_session(durable, named, reason)) {
+            if (try_push(durable, named, reason) == PUSH_COPYING) {
                 migration->cursor = named->slot;
                 break;
             }
