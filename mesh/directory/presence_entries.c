@@ -1,7 +1,8 @@
-/* presence_entries.c - whether an entry counts depends only on the directory and the time
- * (evaluate_entry). It is reevaluated when the entry changes, when a node claims or ends the
- * session, and when its shard's is_present changes. The last affects all entries of a node, and so
- * runs incrementally.
+/* presence_entries.c - decides which directory entries count as presence in a room.
+ *
+ * That depends only on the directory and the time (evaluate_entry). An entry is reevaluated when it
+ * changes, when a node claims or ends the session, and when its shard's is_present changes. The
+ * last affects all entries of a node, and so runs incrementally.
  *
  * (E1) Of a session's entries for one room, at most one counts, if no node writes two of them. */
 #include "mesh/directory/presence_entries.h"
@@ -106,7 +107,8 @@ static bool holds_grow(struct presence_entries *entries)
     return true;
 }
 
-/* Lets an entry count for some seconds more. Returns false if out of memory. */
+/* Lets an entry count for some seconds more, unless it already has a hold, even an expired one.
+ * Returns false if out of memory. */
 static bool hold_entry(struct presence_entries *entries, struct presence_entry *presence)
 {
     if (presence->until_ns != 0)
@@ -122,9 +124,10 @@ static bool hold_entry(struct presence_entries *entries, struct presence_entry *
     return true;
 }
 
-static bool is_held(struct presence_entries *entries, struct presence_entry *presence)
+/* Returns whether the entry has a hold that has not expired. */
+static bool is_held(const struct presence_entries *entries, const struct presence_entry *presence)
 {
-    return hold_entry(entries, presence) && entries->context->now_ns < presence->until_ns;
+    return entries->context->now_ns < presence->until_ns;
 }
 
 /* Keeps an entry for rooms.grace while its moved session waits for the client. That takes several
@@ -161,11 +164,24 @@ static bool has_arrived(const struct presence_entry *presence, const struct hand
     return false;
 }
 
-/* Decides whether an entry counts.
+enum entry_verdict {
+    ENTRY_GONE,
+    ENTRY_COUNTS,
+    ENTRY_COUNTS_WHILE_HELD, /* its session may be about to enter the room on another node */
+};
+
+static enum entry_verdict counts_if(bool condition)
+{
+    return condition ? ENTRY_COUNTS : ENTRY_GONE;
+}
+
+/* Updates is_outdated, ends a hold that is no longer needed, and decides whether an entry counts.
  *   host   the shard of the node that has the session; NULL: none
  *   first  of the session's registrations */
-static bool evaluate_entry(struct presence_entries *entries, struct presence_entry *presence,
-                           const struct directory_shard *host, const struct handler *first)
+static enum entry_verdict evaluate_entry(struct presence_entries *entries,
+                                         struct presence_entry *presence,
+                                         const struct directory_shard *host,
+                                         const struct handler *first)
 {
     const struct directory_shard *shard = presence->handler->shard;
     if (is_at_host(presence, host)) {
@@ -173,12 +189,12 @@ static bool evaluate_entry(struct presence_entries *entries, struct presence_ent
          * client's next session, which is about to enter the room. */
         presence->is_outdated = presence->is_outdated && shard->visibility == SHARD_LOST;
         if (presence->is_outdated)
-            return presence->counts && is_held(entries, presence);
+            return presence->counts ? ENTRY_COUNTS_WHILE_HELD : ENTRY_GONE;
         presence->until_ns = 0;
         /* A node that returns still lists the sessions that have failed over and closed since. */
-        return presence->state == ROOM_HERE && host->is_present &&
-               (presence->counts || entries->has_ended == NULL ||
-                !entries->has_ended(entries->owner, presence->handler->session));
+        return counts_if(presence->state == ROOM_HERE && host->is_present &&
+                         (presence->counts || entries->has_ended == NULL ||
+                          !entries->has_ended(entries->owner, presence->handler->session)));
     }
     /* If a later host ends the session, it is over, and not back at this node. */
     struct session_id session = presence->handler->session;
@@ -186,18 +202,18 @@ static bool evaluate_entry(struct presence_entries *entries, struct presence_ent
                             directory_shard_session(host, session).claim >
                                 directory_shard_session(shard, session).claim;
     if (!presence->counts || has_arrived(presence, first, host))
-        return false;
+        return ENTRY_GONE;
     if (!presence->is_outdated)
-        return is_held(entries, presence);
+        return ENTRY_COUNTS_WHILE_HELD;
     bool is_offline = directory_shard_session(host, session).state != SESSION_ACTIVE;
     if (shard == entries->moved) {
         renew_hold(entries, presence, is_offline);
     } else if (is_offline) {
         /* It was adopted, and its client may take longer to notice the lost machine. */
         presence->until_ns = 0;
-        return shard->is_present;
+        return counts_if(shard->is_present);
     }
-    return is_held(entries, presence);
+    return ENTRY_COUNTS_WHILE_HELD;
 }
 
 void presence_entries_replaced(struct presence_entries *entries, struct session_id session)
@@ -223,9 +239,11 @@ void presence_entries_evaluate(struct presence_entries *entries, struct session_
         next = handler_index_next_of_session(handler);
         if (presence == NULL || handler->shard->visibility == SHARD_STAGED)
             continue;
-        presence_index_entry_count(
-            presence,
-            evaluate_entry(entries, presence, host, handler_index_first(handlers, session)));
+        enum entry_verdict verdict =
+            evaluate_entry(entries, presence, host, handler_index_first(handlers, session));
+        if (verdict == ENTRY_COUNTS_WHILE_HELD)
+            verdict = counts_if(hold_entry(entries, presence) && is_held(entries, presence));
+        presence_index_entry_count(presence, verdict == ENTRY_COUNTS);
         if (!presence->counts && handler->shard == entries->moved) {
             presence_index_entry_remove(&entries->directory->rooms, presence);
             handler_index_remove(handlers, handler);
