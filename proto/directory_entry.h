@@ -36,7 +36,7 @@ enum {
     OWNERSHIP_KIND_NODE_INTEREST =
         66, /* path: a selector; kinds from here on have pseudo-sessions */
     OWNERSHIP_KIND_SESSION_INTEREST = 67, /* see struct session_interest in emit_node.h */
-    OWNERSHIP_KIND_NAME = 68,             /* see struct durable_name in durable.h */
+    OWNERSHIP_KIND_NAME = 68,             /* see entry_letters.h */
     OWNERSHIP_KIND_LOST_HANDLER = 72,     /* path: the name of an authentication handler */
     OWNERSHIP_KIND_MOVING = 72,   /* plus enum handler_kind, so 73 to 76: moving_handlers.h */
     OWNERSHIP_KIND_RETURNED = 77, /* answers an announcement of kind 76 */

@@ -5,14 +5,12 @@
 #define WEFT_PROTO_DURABLE_H
 
 #include "proto/emit.h"
+#include "proto/entry_letters.h"
 #include "proto/topic.h"
 
 enum {
     DURABLE_KEY_BYTES = 17, /* a directory path of OWNERSHIP_KIND_NAME: a letter and a digest */
     DURABLE_CLIENT_BYTES_MAX = 400, /* what a directory value has room for */
-    DURABLE_LETTER_NAME = 'n',
-    DURABLE_LETTER_TOMBSTONE = 'd',
-    DURABLE_LETTER_QUEUE = 'q', /* in the record of a hint queue, which is not in the directory */
     DURABLE_NODES_MAX = 8, /* that share a session: its host, and present and former replicas */
     DURABLE_OP_BYTES_MAX = 1100 * 1024, /* fits a message of 1 MiB; more is sent in pieces */
     DURABLE_BLOCK_HEAD_BYTES = 17,

@@ -7,8 +7,7 @@
 #include "mesh/sessions/session_table.h"
 #include "mesh/sessions/session_terms.h"
 #include "mesh/sessions/will_state.h"
-
-enum { LETTER_WILL = 'w', LETTER_GRACE = 'g' };
+#include "proto/entry_letters.h"
 
 /* A principal is text, so the zero byte ends it. A will begins with its length. */
 static struct name_key digest(uint8_t letter, const struct session *session, struct span first,

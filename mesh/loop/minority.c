@@ -6,6 +6,7 @@
 #include "mesh/sessions/session_grants.h"
 #include "mesh/sessions/session_lifecycle.h"
 #include "mesh/sessions/session_table.h"
+#include "proto/entry_letters.h"
 
 enum {
     /* The majority's grace period for wills has been running for the seconds that this node took
@@ -16,7 +17,6 @@ enum {
     /* Disks that hold the same data fill up together. If their nodes withdrew before they had seen
      * each other's entries, the cluster would also stop serving what needs no disk. */
     WITHDRAWAL_MS = 1500,
-    LETTER_FAILING = 'f', /* of a directory entry that a node has while its disk fails */
 };
 
 /* A resumable session only loses its connection, so that its client can continue it anywhere. */

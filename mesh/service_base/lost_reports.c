@@ -15,10 +15,10 @@
  * listed once the node has stranded sessions, so that the warning outlasts a rolling restart. */
 #include "mesh/service_base/lost_reports.h"
 
+#include "proto/entry_letters.h"
 #include "proto/envelope.h"
 
 enum {
-    LETTER_ABSENT = 'x',
     ROW_HEAD_BYTES = 26,
     UNSHARED = 0x80,
     /* Only the lowest instances that know of an absence list it, and the higher ones give them time

@@ -4,10 +4,9 @@
 
 #include "mesh/node/fixed_limits.h"
 #include "mesh/service_base/lost_nodes.h"
+#include "proto/entry_letters.h"
 
 enum {
-    LETTER_CLOSED = 'c',
-    LETTER_ENDED = 'e', /* by its own client; such an entry has no value */
     PATH_BYTES = 17,
     REASON_BYTES_MAX = 128,  /* every node stores the text once for each session */
     TOMBSTONES_MAX = 131072, /* of one node: twice the default of sessions.max */

@@ -6,9 +6,9 @@
 #include "mesh/emit/publish/window.h"
 #include "mesh/emit/recovery/session_names.h"
 #include "mesh/service_base/lost_nodes.h"
+#include "proto/entry_letters.h"
 
 enum {
-    LETTER_ORIGIN = 'o',
     RETURNING_MAX = 8, /* .. unless so many have failed since, as with preemptible machines */
     SLICE_WORK = 4096, /* sessions, marks and inbox entries: about a millisecond */
     PAUSE_MIN_MS = 1000,

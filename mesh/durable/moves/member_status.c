@@ -5,9 +5,9 @@
 #include "mesh/durable/durable_state.h"
 #include "mesh/emit/recovery/session_names.h"
 #include "mesh/sessions/session_capacity.h"
+#include "proto/entry_letters.h"
 
 enum {
-    LETTER_STATUS = 's',
     PATH_BYTES = SESSION_NAMES_NODE_BYTES,
     WORDS = sizeof(struct member_status) / sizeof(uint32_t),
     CAPACITY_STEP_PERMILLE = 10, /* so that ordinary traffic does not change the entry */

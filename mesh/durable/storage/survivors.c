@@ -4,8 +4,9 @@
 
 #include "mesh/durable/named.h"
 #include "mesh/emit/recovery/session_names.h"
+#include "proto/entry_letters.h"
 
-enum { LETTER_HOST = 'h', VALUE_BYTES = 16 };
+enum { VALUE_BYTES = 16 };
 
 _Static_assert(RECORD_BUCKETS <= 64, "a bucket is a bit of a u64");
 

@@ -8,9 +8,9 @@
 #include "mesh/emit/recovery/session_names.h"
 #include "mesh/service_base/lost_nodes.h"
 #include "mesh/service_base/tombstones.h"
+#include "proto/entry_letters.h"
 
 enum {
-    LETTER_LOST = 'l',
     TICK_MS = 100,         /* the unit of continued_sessions.ticks */
     SCANNED_AT_ONCE = 512, /* about a millisecond */
     PAUSE_MS = 1000,       /* between scans, plus a millisecond for every .. */

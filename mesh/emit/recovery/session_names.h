@@ -1,10 +1,17 @@
-/* session_names.h - encodes and reads the directory entries of OWNERSHIP_KIND_NAME.
+/* session_names.h - looks up named sessions in the directory. Three types of entries refer to a
+ * name, and proto/entry_letters.h lists their paths:
+ *
+ *     name        a node hosts the session                  struct listed_name
+ *     stub        a node knows it, but does not host it     struct listed_name, enum session_stub
+ *     tombstone   the logins up to a number have ended      that number
+ *
  * Memory: none. A result points into the directory, and is valid until that changes. */
 #ifndef WEFT_MESH_EMIT_RECOVERY_SESSION_NAMES_H
 #define WEFT_MESH_EMIT_RECOVERY_SESSION_NAMES_H
 
 #include "mesh/directory/directory.h"
 #include "proto/durable.h"
+#include "proto/entry_letters.h"
 
 struct listed_name {
     uint64_t instance; /* of the node that lists it; 0: there is no such name */
@@ -16,7 +23,8 @@ struct listed_name {
 /* Returns the entry, without a value, in which `writer` records something about a node. Its path is
  * a letter for the subject, and that node's instance. */
 enum { SESSION_NAMES_NODE_BYTES = 9 };
-struct directory_entry session_names_node_entry(uint64_t writer, uint8_t letter, uint64_t instance,
+struct directory_entry session_names_node_entry(uint64_t writer, enum entry_letter letter,
+                                                uint64_t instance,
                                                 uint8_t path[SESSION_NAMES_NODE_BYTES]);
 
 /* Encodes the value of a name's entry. That of a durable session gets its client's identity. */
@@ -47,11 +55,11 @@ uint64_t session_names_find_tombstone(const struct directory *directory, struct 
 bool session_names_is_replaced(const struct directory *directory, struct session_id session,
                                uint64_t instance);
 
-/* Why a node lists a session that it does not host. The value is the first letter of that path. */
+/* Why a node lists a session that it does not host. */
 enum session_stub {
-    STUB_UNHOSTED = 'u', /* it has no room for the session */
-    STUB_MOVED = 'm',    /* it has passed the session on, and some members may not know where */
-    STUB_RESERVED = 'r', /* it is about to open the session; see name_reservation.h */
+    STUB_UNHOSTED = LETTER_UNHOSTED, /* it has no room for the session */
+    STUB_MOVED = LETTER_MOVED,       /* it has passed it on, and some members may not know where */
+    STUB_RESERVED = LETTER_RESERVED, /* it is about to open the session; see name_reservation.h */
 };
 
 enum { SESSION_NAMES_STUB_BYTES = 1 + DURABLE_KEY_BYTES };
