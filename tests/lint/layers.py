@@ -53,6 +53,8 @@ SHARED = tuple(f"mesh/shared_config/shared_{name}.h" for name in ("acl", "text",
 TOKENS = ("mesh/sessions/auth_chain.h", "mesh/sessions/claims.h")
 # For the daemon's configuration too: it warns of settings by the core's own formula.
 SUSPICION = "mesh/membership/suspicion.h"
+# The simulator's files that read a core's private state: to narrow waivers, and to print it.
+CORE_READERS = ("tests/sim/checkers/devices/inspect.c", "tests/sim/checkers/devices/name_trace.c")
 
 PROGRAM_HEADERS_REFUSED = {
     "proto": None,  # ISO C only
@@ -159,9 +161,8 @@ def ours_refused(root, path, target):
         allowed = (top == "proto" or is_door(root, target)
                    or room_of(target) in ("tests/sim", "mesh/base", "mesh/node")
                    or target in (STANDSTILL, "daemon/mqtt/mqtt_session.h", *SHARED, *PURE_COMMON)
-                   or (path == "tests/sim/devices/inspect.c" and top == "mesh")  # narrows waivers
-                   or (path == "tests/sim/devices/name_trace.c" and top == "mesh")  # only prints
-                   or (path == "tests/sim/core.c"  # nodes that are membership alone
+                   or (path in CORE_READERS and top == "mesh")
+                   or (path == "tests/sim/simulator/core.c"  # nodes that are membership alone
                        and target in ("mesh/membership/membership.h",
                                       "mesh/membership/descriptors.h",
                                       "mesh/queue/scheduler.h")))

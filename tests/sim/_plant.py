@@ -141,7 +141,7 @@ def check(root: pathlib.Path) -> Iterator[str]:
 def write_copy(copy: str, text: str) -> None:
     """Writes a source of weftsim_bugs, unless it is there: then ninja need not compile it again."""
     path = pathlib.Path(copy)
-    text = f'#include "tests/sim/planted.h"\n{text}'
+    text = f'#include "tests/sim/simulator/planted.h"\n{text}'
     if not path.exists() or path.read_text() != text:
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text(text)

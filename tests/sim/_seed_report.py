@@ -46,7 +46,7 @@ class Failure:
 
 @dataclass
 class Obligations:
-    """The obligations of one kind (tests/sim/devices/promises.h)."""
+    """The obligations of one kind (tests/sim/checkers/devices/promises.h)."""
 
     checked: int = 0  # no waiver applied
     kept: Counter[str] = field(default_factory=Counter)  # by the waiver that was not needed

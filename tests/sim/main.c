@@ -12,13 +12,13 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-#include "tests/sim/devices/incidents.h"
-#include "tests/sim/links/bad_links.h"
-#include "tests/sim/measure.h"
-#include "tests/sim/planted.h"
-#include "tests/sim/run.h"
-#include "tests/sim/tally.h"
-#include "tests/sim/world.h"
+#include "tests/sim/checkers/devices/incidents.h"
+#include "tests/sim/simulator/planted.h"
+#include "tests/sim/simulator/run.h"
+#include "tests/sim/simulator/tally.h"
+#include "tests/sim/simulator/world.h"
+#include "tests/sim/workloads/links/bad_links.h"
+#include "tests/sim/workloads/measure.h"
 #include "weft_commit.h"
 
 enum { EXIT_CHECK_FAILED = 1, EXIT_USAGE = 2, MAPPED_BYTES = 65536 };

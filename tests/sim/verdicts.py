@@ -84,7 +84,7 @@ class Series(unittest.TestCase):
 
 class Names(unittest.TestCase):
     def test_the_manual_and_the_simulator_name_the_same_defects(self) -> None:
-        header = (HERE / "devices/promises.h").read_text()
+        header = (HERE / "checkers/devices/promises.h").read_text()
         macro = header.partition("#define DEFECT_LIST")[2].partition("\n\n")[0]
         counted = re.findall(r'X\(\w+,[\s\\]*"([^"]+)"\)', macro)
         page = (ROOT / "docs/reference/known-limitations.md").read_text()

@@ -1,0 +1,351 @@
+#include "tests/sim/checkers/check_pools.h"
+
+#include "tests/sim/workloads/movers.h"
+
+static const uint64_t MS = 1000000;
+
+enum {
+    STEP_MS = 10,
+    SERVICE_MS = 40,
+    IDLE_MS = 250,      /* many round trips, which take a few ms in quiet */
+    PATIENT_MS = 60000, /* a timeout that no queue of these probes can exceed */
+    /* Longer than a hung request keeps its slot, and than the interval between the trials of a
+     * worker that is avoided. */
+    RECOVERY_MS = 90000,
+    KNOWN_MS = 1000, /* until all nodes know of a change */
+};
+
+struct probe {
+    struct sim_workers *workers;
+    struct check_jobs *jobs;
+    struct sim_clients *clients;
+    struct world *world;
+    uint32_t slots; /* of the pool */
+};
+
+static bool is_present(const struct probe *probe, uint32_t client)
+{
+    return sim_clients_is_present(probe->clients, probe->world, client);
+}
+
+/* Draws a caller that is present. The first node is never apart. */
+static uint32_t draw_caller(const struct probe *probe)
+{
+    uint32_t client = movers_draw(probe->world, probe->clients->count);
+    while (client > 0 && (sim_workers_find(probe->workers, client) || !is_present(probe, client)))
+        client--;
+    return client;
+}
+
+static void send_jobs(struct probe *probe, uint32_t client, uint32_t count, enum job_path path,
+                      uint32_t key)
+{
+    for (uint32_t i = 0; i < count; i++)
+        check_jobs_send(
+            probe->jobs, probe->world, client,
+            (struct job_options){
+                .path = path, .timeout_ms = PATIENT_MS, .key = key, .headers = probe->jobs->count});
+}
+
+static void set_pool_mode(struct probe *probe, enum worker_mode mode)
+{
+    for (uint32_t i = 0; i < WORKERS_OF_POOL; i++)
+        sim_workers_set_mode(probe->world, &probe->workers->all[i], mode);
+}
+
+/* Runs the world until a condition holds, or fails it. */
+static void await_that(struct probe *probe, bool (*holds)(struct probe *), const char *claim)
+{
+    for (uint32_t ms = 0; !world_has_failed(probe->world) && !holds(probe); ms += STEP_MS) {
+        if (ms >= RECOVERY_MS)
+            world_fail(probe->world, "pools", "after %u ms, it is not true that %s", ms, claim);
+        world_run_ms(probe->world, STEP_MS);
+    }
+}
+
+static bool is_idle(struct probe *probe)
+{
+    uint32_t tasks = 0;
+    for (uint32_t i = 0; i < WORKERS; i++)
+        tasks += probe->workers->all[i].count;
+    check_jobs_look(probe->jobs, probe->world);
+    return tasks == 0 && probe->jobs->settled == probe->jobs->count;
+}
+
+static void await_idle(struct probe *probe)
+{
+    await_that(probe, is_idle, "all requests have ended");
+}
+
+/* Registers the workers that are not, and gives a concurrency to those that have none. */
+static bool register_workers(struct probe *probe)
+{
+    uint32_t registered = 0;
+    probe->slots = 0;
+    for (struct worker *worker = probe->workers->all; worker < probe->workers->all + WORKERS;
+         worker++) {
+        const struct sim_client *record = &probe->clients->all[worker->client];
+        if (!is_present(probe, worker->client))
+            movers_come(probe->clients, probe->world, worker->client);
+        else if (record->held == 0)
+            sim_workers_register(probe->workers, probe->world, worker,
+                                 (uint16_t)(1 + movers_draw(probe->world, 3)));
+        else if (worker->concurrency == 0)
+            sim_workers_unregister(probe->workers, probe->world, worker);
+        else
+            registered += record->asked == 0;
+        probe->slots += worker->path == JOB_PATH_POOL ? worker->concurrency : 0;
+    }
+    return registered == WORKERS;
+}
+
+static void gather_workers(struct probe *probe)
+{
+    movers_come_home(&(struct movers){.clients = probe->clients, .name = "pools"}, probe->world);
+    await_that(probe, register_workers, "all workers are registered");
+    await_idle(probe);
+    world_run_ms(probe->world, KNOWN_MS);
+}
+
+/* Waits for the requests after the first `from`, which must all be answered by workers. An older
+ * node refuses keys, and its requests to a busy worker may be refused. */
+static void await_answers(struct probe *probe, uint32_t from)
+{
+    await_idle(probe);
+    for (uint32_t i = from; i < probe->jobs->count; i++) {
+        const struct job *job = &probe->jobs->jobs[i];
+        bool may_be_refused = job->ask.timeout_ms < PATIENT_MS ||
+                              check_jobs_is_older(probe->world, job->ask.caller_node);
+        if (job->ask.outcome > ERROR_HANDLER_ERROR && !may_be_refused)
+            world_fail(probe->world, "pools", "in quiet, job %u ends with %s", i + 1,
+                       error_name(job->ask.outcome));
+    }
+}
+
+/* I144, which check_jobs judges. */
+static void use_keys(struct probe *probe)
+{
+    uint32_t from = probe->jobs->count;
+    for (uint32_t client = 0; client < probe->clients->observers; client++) {
+        if (!is_present(probe, client))
+            continue;
+        for (uint32_t key = 1; key <= JOB_KEYS; key++)
+            send_jobs(probe, client, 1, JOB_PATH_POOL, key);
+        send_jobs(probe, client, 4, JOB_PATH_STICKY, 0);
+    }
+    await_answers(probe, from);
+}
+
+/* Sends one request for each slot of the blocked pool. Returns a worker that is not full then. */
+static const struct worker *fill_pool(struct probe *probe, uint32_t client)
+{
+    const struct worker *unfilled = NULL;
+    uint32_t from = probe->jobs->count;
+    bool was_unhealthy[WORKERS_OF_POOL];
+    for (uint32_t i = 0; i < WORKERS_OF_POOL; i++)
+        was_unhealthy[i] = probe->workers->all[i].was_unhealthy;
+    set_pool_mode(probe, WORKER_BLOCKED);
+    send_jobs(probe, client, probe->slots, JOB_PATH_POOL, 0);
+    world_run_ms(probe->world, IDLE_MS);
+    for (uint32_t i = 0; i < WORKERS_OF_POOL; i++) {
+        struct worker *worker = &probe->workers->all[i];
+        worker->was_unhealthy = was_unhealthy[i]; /* no node avoids it for so short a time */
+        if (worker->count < worker->concurrency && (unfilled == NULL || !worker->was_unhealthy))
+            unfilled = worker;
+    }
+    set_pool_mode(probe, WORKER_HEALTHY);
+    await_answers(probe, from);
+    return unfilled;
+}
+
+/* I145. Nodes may still avoid a worker that was unhealthy, or that a fault has made seem so. */
+static void use_all_slots(struct probe *probe, bool had_faults)
+{
+    struct world *world = probe->world;
+    uint64_t end_ns = world->now_ns + RECOVERY_MS * MS;
+    for (uint32_t client = 0; client < probe->clients->observers && !world_has_failed(world);) {
+        const struct worker *unfilled = is_present(probe, client) ? fill_pool(probe, client) : NULL;
+        if (unfilled == NULL)
+            client++;
+        else if (world->now_ns > end_ns || (!had_faults && !unfilled->was_unhealthy))
+            world_fail(world, "pools", "requests from %s wait, but client %u has a free slot",
+                       world->nodes[client].name, unfilled->client);
+        else
+            world_run_ms(world, KNOWN_MS);
+    }
+}
+
+/* I145. Returns true once all requests have ended. */
+static bool check_waiting_jobs(struct probe *probe)
+{
+    uint64_t since_ns = probe->world->now_ns - IDLE_MS * MS;
+    for (uint32_t i = probe->jobs->settled; i < probe->jobs->count; i++) {
+        const struct job *job = &probe->jobs->jobs[i];
+        if (job->ask.is_over || job->ask.handed > 0 || job->sent_ns > since_ns)
+            continue;
+        for (uint32_t w = 0; w < WORKERS_OF_POOL; w++) {
+            const struct worker *worker = &probe->workers->all[w];
+            if (worker->full_ns < since_ns &&
+                (job->key == 0 || probe->jobs->owners[job->key - 1] == worker->client))
+                world_fail(probe->world, "pools", "job %u waits, but client %u has a free slot",
+                           i + 1, worker->client);
+        }
+    }
+    return is_idle(probe);
+}
+
+/* Sends about twice what the pool can do, of which a part has keys or is in a hurry. */
+static void overload_pool(struct probe *probe)
+{
+    enum { BURSTS = 10, HURRY_MS = 300 };
+    struct world *world = probe->world;
+    uint32_t from = probe->jobs->count;
+    for (uint32_t i = 0; i < BURSTS && !world_has_failed(world); i++) {
+        uint32_t key = movers_draw(world, 4) == 0 ? 1 + movers_draw(world, JOB_KEYS) : 0;
+        send_jobs(probe, draw_caller(probe), 2 * probe->slots, JOB_PATH_POOL, key);
+        const struct job_options hurried = {.path = JOB_PATH_POOL,
+                                            .timeout_ms = 1 + movers_draw(world, HURRY_MS)};
+        check_jobs_send(probe->jobs, world, draw_caller(probe), hurried);
+        world_run_ms(world, SERVICE_MS);
+        if (movers_draw(world, 2) == 0)
+            check_jobs_cancel(probe->jobs, world, probe->jobs->count);
+    }
+    await_that(probe, check_waiting_jobs, "the overload has ended");
+    await_answers(probe, from);
+}
+
+static bool has_last_ended(struct probe *probe)
+{
+    return probe->jobs->jobs[probe->jobs->count - 1].ask.is_over;
+}
+
+/* I146 */
+static void flood_pool(struct probe *probe)
+{
+    enum { ROUNDS = 20 };
+    uint32_t from = probe->jobs->count, flooder = draw_caller(probe), other = draw_caller(probe);
+    if (flooder == other)
+        return;
+    send_jobs(probe, flooder, ROUNDS * probe->slots, JOB_PATH_POOL, 0);
+    world_run_ms(probe->world, SERVICE_MS);
+    send_jobs(probe, other, 1, JOB_PATH_POOL, 0);
+    await_that(probe, has_last_ended, "a request beside a flood has ended");
+    uint32_t served = 0;
+    for (uint32_t i = from; i < probe->jobs->count; i++)
+        served += probe->jobs->jobs[i].ask.is_over;
+    if (served > ROUNDS * probe->slots / 2)
+        world_fail(probe->world, "pools", "job %u has waited for %u requests of another caller",
+                   probe->jobs->count, served);
+    await_answers(probe, from);
+}
+
+/* I147. The failing worker is the one that the caller's node has just chosen. It keeps its keys. */
+static void fail_one_worker(struct probe *probe)
+{
+    enum { PAUSE_MS = 30, REQUESTS = 100, FAILURES_MAX = 10 };
+    uint32_t caller = draw_caller(probe), failures = 0;
+    if (check_jobs_is_older(probe->world, probe->clients->all[caller].node))
+        return;
+    send_jobs(probe, caller, 1, JOB_PATH_POOL, 0);
+    await_answers(probe, probe->jobs->count - 1);
+    struct worker *worker =
+        sim_workers_find(probe->workers, probe->jobs->jobs[probe->jobs->count - 1].ask.handler);
+    if (world_has_failed(probe->world))
+        return;
+    sim_workers_set_mode(probe->world, worker, WORKER_FAILING);
+    for (uint32_t i = 0; i < 2 * REQUESTS; i++) {
+        send_jobs(probe, caller, 1, JOB_PATH_POOL, 0);
+        world_run_ms(probe->world, PAUSE_MS);
+    }
+    await_idle(probe);
+    for (uint32_t i = probe->jobs->count - REQUESTS; i < probe->jobs->count; i++)
+        failures += probe->jobs->jobs[i].ask.handler == worker->client;
+    if (failures > FAILURES_MAX)
+        world_fail(probe->world, "pools", "after 3 s, the failing client %u gets %u of %d requests",
+                   worker->client, failures, REQUESTS);
+    use_keys(probe);
+    sim_workers_set_mode(probe->world, worker, WORKER_HEALTHY);
+}
+
+/* Drains a worker's node under load. Afterwards, the same sessions must have the same keys. */
+static void drain_node(struct probe *probe)
+{
+    struct world *world = probe->world;
+    const struct sim_client *all = probe->clients->all;
+    uint32_t node = all[probe->workers->all[0].client].node, visits = 0;
+    if (node == 0)
+        return; /* the seed of all others */
+    for (uint32_t client = probe->clients->observers; client < probe->clients->count; client++)
+        visits += all[client].visit;
+    probe->jobs->stable_from = 0;
+    probe->jobs->is_calm = false;
+    send_jobs(probe, draw_caller(probe), 4 * probe->slots, JOB_PATH_POOL, 0);
+    world_drain(world, node);
+    for (uint32_t ms = 0; world->nodes[node].core != NULL && !world_has_failed(world);
+         ms += SERVICE_MS) {
+        if (ms > WORLD_DRAIN_MS + KNOWN_MS)
+            world_fail(world, "pools", "%s has not finished its drain", world->nodes[node].name);
+        uint32_t key = movers_draw(world, JOB_KEYS + 1);
+        send_jobs(probe, draw_caller(probe), 2, JOB_PATH_POOL, key);
+        world_run_ms(world, SERVICE_MS);
+        register_workers(probe);
+    }
+    if (world_has_failed(world))
+        return;
+    world_start(world, node);
+    movers_await_node(&(struct movers){.name = "pools"}, world, node);
+    gather_workers(probe);
+    for (uint32_t client = probe->clients->observers; client < probe->clients->count; client++)
+        visits -= all[client].visit;
+    if (visits != 0)
+        check_jobs_forget_keys(probe->jobs);
+    probe->jobs->owners[JOB_KEYS + node] = 0; /* that observer has a new session */
+    probe->jobs->stable_from = probe->jobs->count + 1;
+    use_keys(probe);
+}
+
+/* I147. The processes of the pool end without a GOODBYE, so their sessions remain for a while. */
+static void end_pool(struct probe *probe)
+{
+    enum { AWAITED_MS = 2000 };
+    uint32_t from = probe->jobs->count;
+    probe->jobs->stable_from = 0;
+    for (uint32_t i = 0; i < WORKERS_OF_POOL; i++)
+        sim_clients_break(probe->clients, probe->world, probe->workers->all[i].client, LINE_CLOSED);
+    world_run_ms(probe->world, AWAITED_MS + IDLE_MS);
+    for (uint32_t client = 0; client < probe->clients->observers; client++)
+        if (is_present(probe, client))
+            send_jobs(probe, client, 1, JOB_PATH_POOL, 0);
+    await_answers(probe, from);
+    if (probe->jobs->count > from &&
+        probe->world->now_ns > probe->jobs->jobs[from].sent_ns + KNOWN_MS * MS)
+        world_fail(probe->world, "pools", "workers that have ended hide their parent path");
+}
+
+void check_pools_probe(struct sim_workers *workers, struct world *world, bool had_faults,
+                       bool return_at_once)
+{
+    struct check_jobs *jobs = workers->jobs;
+    struct probe probe = {
+        .workers = workers, .jobs = jobs, .clients = jobs->clients, .world = world};
+    workers->service_ms = SERVICE_MS;
+    gather_workers(&probe);
+    check_jobs_forget_keys(jobs);
+    jobs->is_calm = true;
+    jobs->stable_from = jobs->count + 1;
+    use_keys(&probe);
+    if (world->older == NULL && !world_has_failed(world)) { /* older nodes ignore concurrency */
+        use_all_slots(&probe, had_faults);
+        overload_pool(&probe);
+        flood_pool(&probe);
+    }
+    uint32_t choice = world_has_failed(world) ? UINT32_MAX : movers_draw(world, 3);
+    if (choice == 0)
+        fail_one_worker(&probe);
+    else if (choice == 1)
+        drain_node(&probe);
+    else if (choice == 2 && return_at_once && world->older == NULL)
+        end_pool(&probe);
+    jobs->stable_from = 0;
+    jobs->is_calm = false;
+}

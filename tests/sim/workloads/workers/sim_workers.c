@@ -1,0 +1,232 @@
+#include "tests/sim/workloads/workers/sim_workers.h"
+
+#include <stdlib.h>
+
+#include "mesh/base/require.h"
+#include "proto/request.h"
+#include "tests/sim/workloads/movers.h"
+#include "tests/sim/workloads/speech.h"
+
+static const uint64_t MS = 1000000;
+
+enum {
+    SLOW_MS = 1500,
+    REJECTED_PERCENT = 5,
+    /* A node keeps a slot for at least this long, also if its clock is fast. */
+    SLOT_KEPT_MS = REGISTRATION_SLOT_GRACE_MS * 9 / 10,
+};
+
+struct worker *sim_workers_find(struct sim_workers *workers, uint32_t client)
+{
+    uint32_t first = workers->jobs->clients->observers;
+    return client >= first && client < first + WORKERS ? &workers->all[client - first] : NULL;
+}
+
+void sim_workers_set_mode(struct world *world, struct worker *worker, enum worker_mode mode)
+{
+    static const char *const names[] = {"healthy", "slow", "failing", "blocked", "hanging"};
+    if (worker->mode != mode)
+        world_note(world, "worker %u is %s", worker->client, names[mode]);
+    worker->mode = mode;
+}
+
+/* ---- registering -----------------------------------------------------------------------------*/
+
+static void send_registration(struct sim_workers *workers, struct world *world,
+                              const struct worker *worker, enum kind kind)
+{
+    struct registration registration = {.kind = HANDLER_REQUEST,
+                                        .path = span_text(sim_clients_paths[worker->path])};
+    if (kind == KIND_REGISTER) {
+        registration.concurrency = worker->concurrency;
+        registration.is_shared = workers->is_shared;
+        registration.is_sticky = worker->path == JOB_PATH_STICKY;
+    }
+    sim_clients_register_as(workers->jobs->clients, world, worker->client, kind, worker->path,
+                            &registration);
+}
+
+void sim_workers_register(struct sim_workers *workers, struct world *world, struct worker *worker,
+                          uint16_t concurrency)
+{
+    const struct sim_client *record = &workers->jobs->clients->all[worker->client];
+    if (record->state != CLIENT_OPEN || record->asked != 0 || record->held != 0)
+        return;
+    world_note(world, "worker %u at %s has concurrency %u", worker->client,
+               world->nodes[record->node].name, concurrency);
+    worker->concurrency = concurrency;
+    worker->registration++;
+    send_registration(workers, world, worker, KIND_REGISTER);
+}
+
+void sim_workers_unregister(struct sim_workers *workers, struct world *world, struct worker *worker)
+{
+    if (workers->jobs->clients->all[worker->client].held != 0)
+        send_registration(workers, world, worker, KIND_UNREGISTER);
+}
+
+/* A session that is new or has changed nodes has neither a registration nor requests. */
+static void on_open(void *state, struct world *world, uint32_t client)
+{
+    struct sim_workers *workers = state;
+    struct worker *worker = sim_workers_find(workers, client);
+    struct sim_client *record = &workers->jobs->clients->all[client];
+    (void)world;
+    if (worker == NULL || (worker->visit == record->visit && worker->epoch == record->epoch &&
+                           worker->node == record->node))
+        return;
+    worker->was_unhealthy &= worker->visit == record->visit;
+    worker->visit = record->visit;
+    worker->epoch = record->epoch;
+    worker->node = record->node;
+    worker->count = 0;
+    record->held = 0;
+    record->asked = 0;
+}
+
+static void on_over(void *state, struct world *world, uint32_t client)
+{
+    struct worker *worker = sim_workers_find(state, client);
+    (void)world;
+    if (worker != NULL)
+        worker->count = 0;
+}
+
+/* ---- serving ---------------------------------------------------------------------------------*/
+
+static void remove_task(struct worker *worker, uint32_t index)
+{
+    worker->count--;
+    memmove(&worker->tasks[index], &worker->tasks[index + 1],
+            (worker->count - index) * sizeof *worker->tasks);
+}
+
+static uint64_t draw_done_ns(const struct sim_workers *workers, struct world *world,
+                             const struct worker *worker)
+{
+    if (worker->mode == WORKER_HANGING)
+        return UINT64_MAX;
+    if (worker->mode == WORKER_FAILING)
+        return world->now_ns;
+    uint32_t most_ms = worker->mode == WORKER_SLOW ? SLOW_MS : 2 * workers->service_ms;
+    return world->now_ns + movers_draw(world, most_ms + 1) * MS;
+}
+
+static enum error draw_answer(struct world *world, const struct worker *worker)
+{
+    if (worker->mode == WORKER_FAILING)
+        return ERROR_HANDLER_ERROR;
+    return movers_draw(world, 100) < REJECTED_PERCENT ? ERROR_REJECTED : ERROR_OK;
+}
+
+static void run_tasks(struct sim_workers *workers, struct world *world, struct worker *worker)
+{
+    if (worker->count >= worker->concurrency)
+        worker->full_ns = world->now_ns;
+    for (uint32_t i = 0; i < worker->count;) {
+        struct task *task = &worker->tasks[i];
+        bool has_ended = task->ended_ns <= world->now_ns;
+        bool has_slot = worker->concurrency == 0 || i < worker->concurrency;
+        if (task->done_ns == 0 && has_slot && !has_ended)
+            task->done_ns = draw_done_ns(workers, world, worker);
+        bool is_skipped = task->done_ns == 0 && has_ended;
+        bool is_done =
+            task->done_ns != 0 && task->done_ns <= world->now_ns && worker->mode != WORKER_BLOCKED;
+        uint64_t grace_ms = task->needs_answer ? REGISTRATION_SLOT_GRACE_MS : 0;
+        bool is_abandoned = has_ended && world->now_ns >= task->ended_ns + grace_ms * MS;
+        if (!is_abandoned && (is_done || is_skipped))
+            check_jobs_answer(workers->jobs, world, worker->client, task->correlation, task->number,
+                              is_done ? draw_answer(world, worker) : ERROR_HANDLER_ERROR);
+        if (is_abandoned || is_done || is_skipped)
+            remove_task(worker, i);
+        else
+            i++;
+    }
+}
+
+void sim_workers_tick(struct sim_workers *workers, struct world *world)
+{
+    for (struct worker *worker = workers->all; worker < workers->all + WORKERS; worker++) {
+        worker->was_unhealthy |= worker->mode != WORKER_HEALTHY;
+        speech_gather(workers->jobs->clients, worker->client);
+        run_tasks(workers, world, worker);
+        speech_end(workers->jobs->clients, world);
+    }
+}
+
+/* I141. The limit applies to one registration and connection, and not to what passes through an
+ * older node. */
+static void check_concurrency(const struct sim_workers *workers, struct world *world,
+                              const struct worker *worker)
+{
+    const struct task *last = &worker->tasks[worker->count - 1];
+    uint32_t held = 0;
+    for (const struct task *task = worker->tasks; task <= last; task++)
+        held += task->line == last->line && task->registration == last->registration &&
+                world->now_ns - task->received_ns < SLOT_KEPT_MS * MS &&
+                !workers->jobs->jobs[task->number - 1].has_older_node;
+    if (worker->concurrency != 0 && held > worker->concurrency)
+        fail_unless_forged(workers->jobs->faults, world, "concurrency",
+                           "with job %u, client %u holds %u requests, but its concurrency is %u",
+                           last->number, worker->client, held, worker->concurrency);
+}
+
+static void add_task(struct sim_workers *workers, struct world *world, struct worker *worker,
+                     const struct message *message)
+{
+    struct request request;
+    uint32_t number = check_jobs_number(workers->jobs, message);
+    if (number == 0 || schema_decode(&request_schema, message->fields, &request) != ERROR_OK)
+        return; /* check_jobs reports it */
+    if (worker->count == worker->capacity) {
+        worker->capacity = worker->capacity == 0 ? 16 : 2 * worker->capacity;
+        worker->tasks = realloc(worker->tasks, worker->capacity * sizeof *worker->tasks);
+        require(worker->tasks != NULL);
+    }
+    worker->tasks[worker->count++] =
+        (struct task){.correlation = message->correlation,
+                      .number = number,
+                      .line = workers->jobs->clients->all[worker->client].line,
+                      .registration = worker->registration,
+                      .received_ns = world->now_ns,
+                      .ended_ns = world->now_ns + request.timeout_ms * MS,
+                      .needs_answer = worker->concurrency != 0};
+    check_concurrency(workers, world, worker);
+}
+
+static void on_heard(void *state, struct world *world, uint32_t client,
+                     const struct message *message)
+{
+    struct worker *worker = sim_workers_find(state, client);
+    if (worker == NULL || (message->kind != KIND_REQUEST && message->kind != KIND_CANCEL))
+        return;
+    if (message->kind == KIND_REQUEST)
+        add_task(state, world, worker, message);
+    for (uint32_t i = 0; i < worker->count && message->kind == KIND_CANCEL; i++) {
+        struct task *task = &worker->tasks[i];
+        if (task->correlation == message->correlation && task->ended_ns > world->now_ns)
+            task->ended_ns = world->now_ns;
+    }
+    run_tasks(state, world, worker);
+}
+
+void sim_workers_init(struct sim_workers *workers, struct check_jobs *jobs)
+{
+    *workers = (struct sim_workers){.jobs = jobs};
+    for (uint32_t i = 0; i < WORKERS; i++) {
+        workers->all[i].client = jobs->clients->observers + i;
+        workers->all[i].path = i < WORKERS_OF_POOL ? JOB_PATH_POOL
+                               : i < WORKERS - 1   ? JOB_PATH_STICKY
+                                                   : JOB_PATH_PARENT;
+    }
+    sim_clients_watch(jobs->clients, (struct sim_clients_watcher){.state = workers,
+                                                                  .on_open = on_open,
+                                                                  .on_over = on_over,
+                                                                  .on_heard = on_heard});
+}
+
+void sim_workers_clear(struct sim_workers *workers)
+{
+    for (uint32_t i = 0; i < WORKERS; i++)
+        free(workers->all[i].tasks);
+}
