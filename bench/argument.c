@@ -1,3 +1,4 @@
+/* argument.c - parses the values of command-line options. */
 #include "bench/argument.h"
 
 #include <errno.h>

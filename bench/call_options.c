@@ -1,3 +1,4 @@
+/* call_options.c - sends requests with the key and headers of --affinity and --header. */
 #include "bench/call_options.h"
 
 #include <inttypes.h>

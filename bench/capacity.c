@@ -1,3 +1,4 @@
+/* capacity.c - searches for the highest rate that keeps p99 below a limit. */
 #include "bench/capacity.h"
 
 /* Each step is a whole open-loop run with new sessions, so that the queues of an overloaded step do

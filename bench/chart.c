@@ -1,3 +1,4 @@
+/* chart.c - draws capacity against cluster size as SVG. */
 #include "bench/chart.h"
 
 #include <math.h>

@@ -1,3 +1,4 @@
+/* cpu_limit.c - limits processes to a share of a core by pausing them. */
 #include "bench/cpu_limit.h"
 
 #include <errno.h>

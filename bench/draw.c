@@ -1,3 +1,4 @@
+/* draw.c - derives the random properties of each request from the seed. */
 #include "bench/draw.h"
 
 #include <math.h>

@@ -1,3 +1,4 @@
+/* follow.c - keeps the load of `req --follow` on the nodes as they join and depart. */
 #include "bench/follow.h"
 
 #include <stdio.h>

@@ -1,3 +1,4 @@
+/* members.c - polls a cluster's members and their CPU time during a run. */
 #include "bench/members.h"
 
 #include <stdio.h>

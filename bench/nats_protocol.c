@@ -1,3 +1,4 @@
+/* nats_protocol.c - implements the part of the NATS client protocol that the workloads need. */
 #include "bench/nats_protocol.h"
 
 #include <cjson/cJSON.h>

@@ -1,3 +1,4 @@
+/* op_auth.c - runs the workload `auth`: logins through an authentication handler. */
 #include "bench/op_auth.h"
 
 /* The credentials contain the secret of this run. The handler derives the principal from them, so

@@ -1,3 +1,4 @@
+/* op_command.c - runs the workload `session`: commands to a session by its ID. */
 #include "bench/op_command.h"
 
 /* Each requester is the only one to change its target, so it knows the state that the target must

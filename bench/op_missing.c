@@ -1,3 +1,4 @@
+/* op_missing.c - runs the workload `missing`: subscriptions to topics that a handler creates. */
 #include "bench/op_missing.h"
 
 /* A topic's value is its path, so the subscriber can verify it. */

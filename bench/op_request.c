@@ -1,3 +1,4 @@
+/* op_request.c - runs the workloads `req`, `direct` and `broadcast`. */
 #include "bench/op_request.h"
 
 #include <stdio.h>

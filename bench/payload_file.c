@@ -1,3 +1,4 @@
+/* payload_file.c - loads the payload of `req --file`. */
 #include "bench/payload_file.h"
 
 #include <errno.h>

@@ -1,3 +1,4 @@
+/* pool.c - runs callers against a pool of workers, on weft or on NATS. */
 #include "bench/pool.h"
 
 #include <inttypes.h>

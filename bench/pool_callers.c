@@ -1,3 +1,4 @@
+/* pool_callers.c - sends a pool's requests in an open or a closed loop. */
 #include "bench/pool_callers.h"
 
 #include <stdio.h>

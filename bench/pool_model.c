@@ -1,3 +1,4 @@
+/* pool_model.c - computes a pool's arrivals and service times, and models an ideal queue. */
 #include "bench/pool_model.h"
 
 #include "bench/draw.h"

@@ -1,3 +1,4 @@
+/* pool_nats.c - connects a pool's callers and workers through a NATS queue group. */
 #include "bench/pool_nats.h"
 
 /* Each caller subscribes to a reply subject of its own, and matches responses by their payload.

@@ -1,3 +1,4 @@
+/* pool_report.c - adds a pool's figures to the text and JSON reports. */
 #include "bench/pool_report.h"
 
 #include <inttypes.h>

@@ -1,3 +1,4 @@
+/* pool_settings.c - parses the options that describe a pool and its load. */
 #include "bench/pool_settings.h"
 
 #include "bench/argument.h"

@@ -1,3 +1,4 @@
+/* pool_stats.c - collects the statistics of a run with a pool. */
 #include "bench/pool_stats.h"
 
 #include <sys/mman.h>

@@ -1,3 +1,4 @@
+/* pool_weft.c - connects a pool's callers and workers through libweft. */
 #include "bench/pool_weft.h"
 
 #include <stdio.h>

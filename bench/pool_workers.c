@@ -1,3 +1,4 @@
+/* pool_workers.c - runs a pool's workers, whose jobs are timers. */
 #include "bench/pool_workers.h"
 
 #include <stdio.h>

@@ -1,3 +1,4 @@
+/* result.c - reads values from the JSON result of a run. */
 #include "bench/result.h"
 
 #include <math.h>

@@ -1,3 +1,4 @@
+/* run.c - runs a workload once, and spawns nodes for it if the settings ask for them. */
 #include "bench/run.h"
 
 #include <errno.h>

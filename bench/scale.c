@@ -1,3 +1,4 @@
+/* scale.c - runs a workload on clusters of several sizes. */
 #include "bench/scale.h"
 
 #include <inttypes.h>

@@ -1,3 +1,4 @@
+/* scale_report.c - writes the table, JSON and chart of `weftbench scale`. */
 #include "bench/scale_report.h"
 
 #include <inttypes.h>

@@ -1,3 +1,4 @@
+/* settings.c - completes and validates the settings of one run. */
 #include "bench/settings.h"
 
 #include <stdio.h>

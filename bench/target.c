@@ -1,3 +1,4 @@
+/* target.c - chooses the servers of a run. */
 #include "bench/target.h"
 
 #include <stdio.h>

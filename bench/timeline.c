@@ -1,3 +1,4 @@
+/* timeline.c - records and prints a run's figures second by second. */
 #include "bench/timeline.h"
 
 #include <inttypes.h>

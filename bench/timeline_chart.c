@@ -1,3 +1,4 @@
+/* timeline_chart.c - draws the timeline of a JSON result as SVG. */
 #include "bench/timeline_chart.h"
 
 /* One panel for each figure, above a common axis of time. Every axis is linear and begins at zero.

@@ -1,3 +1,4 @@
+/* timers.c - keeps timers in a binary min-heap. */
 #include "bench/timers.h"
 
 #include <stdlib.h>

@@ -1,3 +1,4 @@
+/* workload.c - lists weftbench's workloads by subcommand. */
 #include "bench/workload.h"
 
 static const struct workload workloads[] = {

@@ -1,3 +1,4 @@
+/* safety_settings.c - lists the settings whose defaults do not suit a cluster in production. */
 #include "common/safety_settings.h"
 
 #include <cjson/cJSON.h>

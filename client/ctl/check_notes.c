@@ -1,5 +1,6 @@
-/* check_notes.c - most conditions hold on all nodes at once, so each gets one note, with the
- * details of the first node. Nodes with other details add a short note each. */
+/* check_notes.c - prints the notes beside the verdict of `weftctl check cluster`. Most conditions
+ * hold on all nodes at once, so each gets one note, with the details of the first node. Nodes with
+ * other details add a short note each. */
 #include "client/ctl/check_notes.h"
 
 #include <stdio.h>

@@ -1,5 +1,5 @@
-/* cmd_expect.c - a push is in force even on a node that ignores its `expect`, so the command reads
- * the members' settings afterwards. */
+/* cmd_expect.c - implements `weftctl cluster expect`. A push is in force even on a node that
+ * ignores its `expect`, so the command reads the members' settings afterwards. */
 #include "client/ctl/cmd_expect.h"
 
 #include <stdio.h>

@@ -1,5 +1,6 @@
-/* cmd_load.c - sorts the rows of all nodes by path, and sums up each run. A node before 0.8.0
- * returns only its registrations, whose concurrency it does not limit. */
+/* cmd_load.c - implements `weftctl handler load`. It sorts the rows of all nodes by path, and sums
+ * up those of each path. A node before 0.8.0 returns only its registrations, whose concurrency it
+ * does not limit. */
 #include "client/ctl/cmd_load.h"
 
 #include <stdlib.h>

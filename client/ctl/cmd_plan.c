@@ -1,5 +1,6 @@
-/* cmd_plan.c - reads the members and their settings, and puts the steps into words. There is no
- * plan unless every member has answered, because a silent one may have the lowest quorum. */
+/* cmd_plan.c - implements `weftctl cluster plan`. It reads the members and their settings, and
+ * prints the steps. There is no plan unless every member has answered, because a silent one may
+ * have the lowest quorum. */
 #include "client/ctl/cmd_plan.h"
 
 #include <stdarg.h>

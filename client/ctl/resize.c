@@ -1,4 +1,5 @@
-/* resize.c - a plan alternates between correcting the settings and changing the membership.
+/* resize.c - computes the steps that take a cluster to another size. A plan alternates between
+ * correcting the settings and changing the membership.
  *
  * 1. With majority writes, every node's writes.min_members exceeds half of the nodes at all times.
  *    It therefore rises before a node joins, and falls after one has left.

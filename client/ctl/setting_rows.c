@@ -1,3 +1,4 @@
+/* setting_rows.c - looks up settings in a node's answer to weft_settings. */
 #include "client/ctl/setting_rows.h"
 
 #include <stdlib.h>

@@ -1,3 +1,4 @@
+/* envelope_body.c - parses a server's response that has headers beside its value. */
 #include "client/hooks/envelope_body.h"
 
 #include <stdlib.h>

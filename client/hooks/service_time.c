@@ -1,3 +1,4 @@
+/* service_time.c - estimates a server's response time, and which queued posts can still finish. */
 #include "client/hooks/service_time.h"
 
 void service_time_record(struct service_time *time, uint64_t took_ms)

@@ -1,3 +1,4 @@
+/* trace_context.c - validates W3C trace headers, and turns them into HTTP headers. */
 #include "client/hooks/trace_context.h"
 
 #include <string.h>

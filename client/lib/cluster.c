@@ -1,3 +1,4 @@
+/* cluster.c - reports what a client has learned about the cluster from its nodes. */
 #include "client/lib/cluster.h"
 
 #include "client/lib/client.h"

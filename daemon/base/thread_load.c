@@ -1,4 +1,5 @@
-/* thread_load.c - reads /proc/self/task, which is the only way to find libzmq's threads. */
+/* thread_load.c - measures the CPU time of the node's threads. It reads /proc/self/task, which is
+ * the only way to find libzmq's threads. */
 #include "daemon/base/thread_load.h"
 
 #include <dirent.h>

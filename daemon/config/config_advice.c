@@ -1,5 +1,6 @@
-/* config_advice.c - the lines have dotted keys, because the file may already have their section,
- * and a second section of the same name is an error. */
+/* config_advice.c - prints the settings that --check-config recommends. The lines have dotted keys,
+ * because the file may already have their section, and a second section of the same name is an
+ * error. */
 #include "daemon/config/config_advice.h"
 
 #include <limits.h>

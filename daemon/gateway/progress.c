@@ -1,3 +1,4 @@
+/* progress.c - reports the progress of large transfers to a WebSocket client. */
 #include "daemon/gateway/progress.h"
 
 #include "proto/client.h"

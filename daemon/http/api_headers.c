@@ -1,3 +1,4 @@
+/* api_headers.c - converts the headers of messages, requests and responses to and from JSON. */
 #include "daemon/http/api_headers.h"
 
 #include <sodium.h>

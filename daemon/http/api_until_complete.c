@@ -1,3 +1,4 @@
+/* api_until_complete.c - repeats a change by filter until it has reached every matching session. */
 #include "daemon/http/api_until_complete.h"
 
 #include <inttypes.h>

@@ -1,3 +1,4 @@
+/* mqtt_calls.c - turns a device's PUBLISH into a request, and the response into a PUBLISH. */
 #include "daemon/mqtt/mqtt_calls.h"
 
 #include "common/list.h"

@@ -1,5 +1,6 @@
-/* mqtt_requests.c - the Correlation Data is text, so that a shell script can copy it: a random
- * token of the connection and the number of the request, as 16 hexadecimal digits each.
+/* mqtt_requests.c - passes requests to an MQTT device, and its responses back. The Correlation Data
+ * is text, so that a shell script can copy it: a random token of the connection and the number of
+ * the request, as 16 hexadecimal digits each.
  *
  * A device resends an unacknowledged answer after it has reconnected, perhaps to a node where the
  * same number stands for another request. The token prevents that mix-up. It also keeps a publisher

@@ -1,6 +1,7 @@
-/* handler_pace.c - saturation is judged against the latency at a quarter of the load, and not
- * against the lowest latency. A handler that answers some logins from a cache, or whose backend has
- * become slower, would otherwise look saturated at any load. */
+/* handler_pace.c - adapts an authentication handler's concurrency limit to its latency. Saturation
+ * is judged against the latency at a quarter of the load, and not against the lowest latency. A
+ * handler that answers some logins from a cache, or whose backend has become slower, would
+ * otherwise look saturated at any load. */
 #include "mesh/auth/handler_pace.h"
 
 enum {

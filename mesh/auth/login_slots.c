@@ -1,4 +1,4 @@
-/* login_slots.c - the requests of each local registration, and its pace.
+/* login_slots.c - limits the concurrent logins of each local authentication handler.
  *
  * (LS1) a request is in `held` of its record if it is HELD, and otherwise in `running`
  * (LS2) a record outlasts its registration until its last request has ended */

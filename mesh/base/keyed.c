@@ -1,4 +1,5 @@
-/* keyed.c - the hash map leads to a record's number, and the slots to its address. */
+/* keyed.c - stores heap records under 128-bit keys. The hash map leads to a record's number, and
+ * the slots to its address. */
 #include "mesh/base/keyed.h"
 
 void keyed_init(struct keyed *table, struct memory *memory, uint64_t salt)

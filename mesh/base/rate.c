@@ -1,4 +1,5 @@
-/* rate.c - a period begins with a sample, so a rate needs no timer. */
+/* rate.c - measures a rate in bytes per second. A period begins with a sample, so a rate needs no
+ * timer. */
 #include "mesh/base/rate.h"
 
 #define NS_PER_MS UINT64_C(1000000)

@@ -1,4 +1,6 @@
-/* push_pacing.c - handlers, rooms and new sessions keep their pace, and take the rest along. */
+/* push_pacing.c - paces the directory updates of a large cluster. Entries of handlers, rooms and
+ * new sessions are pushed at the usual interval, and those pushes also carry the delayed
+ * entries. */
 #include "mesh/directory/push_pacing.h"
 
 enum { PAUSE_MS_MAX = 800 }; /* a failover waits a second for a claim */

@@ -1,4 +1,5 @@
-/* copy_window.c - the window grows on a fast link, so that its latency does not limit the rate. */
+/* copy_window.c - paces the session records that are sent to a member in bulk. The window grows on
+ * a fast link, so that its latency does not limit the rate. */
 #include "mesh/failover/copy_window.h"
 
 #include "mesh/node/features.h"

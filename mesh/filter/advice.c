@@ -1,7 +1,7 @@
-/* advice.c - a key is a near miss of a fixed key if it differs by at most one edit, or by two from
- * a long one. Case, `_` and `-` are ignored. Keys without a $ are never near misses, because
- * `name` or `country` may well be an application's own. They get a warning only if they are spelled
- * exactly like a fixed key. */
+/* advice.c - finds likely mistakes in a valid filter. A key is a near miss of a fixed key if it
+ * differs by at most one edit, or by two from a long one. Case, `_` and `-` are ignored. Keys
+ * without a $ are never near misses, because `name` or `country` may well be an application's own.
+ * They get a warning only if they are spelled exactly like a fixed key. */
 #include "mesh/filter/advice.h"
 
 #include "mesh/filter/terms.h"

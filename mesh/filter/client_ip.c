@@ -1,5 +1,5 @@
-/* client_ip.c - reads what inet_pton reads and writes what inet_ntop writes (RFC 5952). The core
- * cannot call them, because it uses only ISO C. */
+/* client_ip.c - parses and formats IP addresses. It reads what inet_pton reads and writes what
+ * inet_ntop writes (RFC 5952). The core cannot call them, because it uses only ISO C. */
 #include "mesh/filter/client_ip.h"
 
 #include "mesh/base/strbuf.h"

@@ -1,4 +1,4 @@
-/* filter_pacer.c - the accounting of the time that scans take. */
+/* filter_pacer.c - limits the share of time that a node spends on scans. */
 #include "mesh/filter/filter_pacer.h"
 
 enum {

@@ -1,7 +1,8 @@
-/* filter_pins.c - a cover is a cut of the filter's program: every path to MET takes the true exit
- * of one of its terms. A test that no exit jumps over begins an operand of the outermost `and`, and
- * covering one operand is enough. Exits lead only forward, so a backward pass finds the cost of
- * covering the paths from each test to the end of its operand.
+/* filter_pins.c - finds the terms of a filter whose matches an index can look up. A cover is a cut
+ * of the filter's program: every path to MET takes the true exit of one of its terms. A test that
+ * no exit jumps over begins an operand of the outermost `and`, and covering one operand is enough.
+ * Exits lead only forward, so a backward pass finds the cost of covering the paths from each test
+ * to the end of its operand.
  *
  * Within an operand, that pass counts a term once for each path to it, so a deeply nested filter
  * does not always get its cheapest cover. */

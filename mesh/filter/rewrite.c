@@ -1,5 +1,6 @@
-/* rewrite.c - a list of addresses becomes a trie, such as 10.1.4.(?:1(?:7|8)|2), which is shorter
- * than the list and takes few steps to match. Adjacent terms are merged into one list first.
+/* rewrite.c - translates a filter's comparisons with $ClientIP for older nodes. A list of addresses
+ * becomes a trie, such as 10.1.4.(?:1(?:7|8)|2), which is shorter than the list and takes few steps
+ * to match. Adjacent terms are merged into one list first.
  *
  * The dots of IPv4 addresses stay unescaped to save space. That is exact: any other IPv4 address
  * would need a fourth dot, and an IPv6 address either `::` or more than four colons. */

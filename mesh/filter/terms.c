@@ -1,3 +1,4 @@
+/* terms.c - iterates over the terms in the text of a valid filter. */
 #include "mesh/filter/terms.h"
 
 #include "mesh/base/require.h"

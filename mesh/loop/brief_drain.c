@@ -1,4 +1,5 @@
-/* brief_drain.c - only decides. drain.c takes the steps, which are those of any drain. */
+/* brief_drain.c - decides which clients a drain waits for if drain.limit is `auto`. drain.c takes
+ * the steps, which are those of any drain. */
 #include "mesh/loop/brief_drain.h"
 
 #include "mesh/emit/emitter.h"

@@ -1,5 +1,6 @@
-/* client_moves.c - no client moves twice in a round: one that reconnects here was chosen or has
- * logged in since the round began, and one that comes from another node is newer than the round. */
+/* client_moves.c - chooses and moves the clients that a rebalancing round evicts. No client moves
+ * twice in a round: one that reconnects here was chosen or has logged in since the round began, and
+ * one that comes from another node is newer than the round. */
 #include "mesh/loop/client_moves.h"
 
 #include "mesh/emit/emitter.h"

@@ -1,3 +1,4 @@
+/* client_spread.c - reports how the clients are distributed over the members. */
 #include "mesh/loop/client_spread.h"
 
 #include "mesh/directory/directory_shard.h"

@@ -1,5 +1,6 @@
-/* default_round.c - a round always ends, because it asks only the clients that were connected when
- * it began, and each of them once. */
+/* default_round.c - moves clients to new members while rebalance.auto is not set. A round always
+ * ends, because it asks only the clients that were connected when it began, and each of them
+ * once. */
 #include "mesh/loop/default_round.h"
 
 #include "mesh/durable/durable_state.h"

@@ -1,3 +1,4 @@
+/* drain_progress.c - records the progress of a drain. */
 #include "mesh/loop/drain_progress.h"
 
 #include "mesh/failover/failover.h"

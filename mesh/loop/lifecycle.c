@@ -1,5 +1,5 @@
-/* lifecycle.c - the stages of a node. Readiness needs no timer: it is checked after each input, and
- * membership's redial timer expires every second. */
+/* lifecycle.c - advances a node through its stages, and decides when it is ready. Readiness needs
+ * no timer: it is checked after each input, and membership's redial timer expires every second. */
 #include "mesh/loop/lifecycle.h"
 
 #include "mesh/durable/named.h"

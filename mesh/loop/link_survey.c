@@ -1,4 +1,5 @@
-/* link_survey.c - the reports form a graph, in which the deputy looks for a majority clique.
+/* link_survey.c - polls the members about their links, for a node whose own are broken. The reports
+ * form a graph, in which the deputy looks for a majority clique.
  *
  * Each member of such a clique reaches at least half of the others, so it cannot be told to step
  * out itself, however many nodes ask at once. */

@@ -1,5 +1,6 @@
-/* step_out.c - leaving and staying out both need fresh evidence that others serve. Without it, the
- * node behaves as in any partition. */
+/* step_out.c - takes a node with broken links out of the cluster (self-fencing). Leaving and
+ * staying out both need fresh evidence that others serve. Without it, the node behaves as in any
+ * partition. */
 #include "mesh/loop/step_out.h"
 
 #include "mesh/durable/host/will.h"

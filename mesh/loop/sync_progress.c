@@ -1,3 +1,4 @@
+/* sync_progress.c - reports the progress of a node that joins or catches up. */
 #include "mesh/loop/sync_progress.h"
 
 #include "mesh/loop/core.h"

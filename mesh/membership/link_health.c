@@ -1,4 +1,5 @@
-/* link_health.c - the states of a link in the log:
+/* link_health.c - detects, replaces and reports broken links to live members. The states of a link
+ * in the log:
  *   ok --3 consecutive sweeps find a fault--> failed --a sweep finds none--> ok
  * Each transition is logged once. Sweeps are counted instead of time, because a stalled node has
  * not checked meanwhile. Suspects are skipped: if one is dead, its death is logged. */

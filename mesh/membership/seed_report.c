@@ -1,3 +1,4 @@
+/* seed_report.c - reports the seeds that fail while a node starts. */
 #include "mesh/membership/seed_report.h"
 
 #include "mesh/membership/internal.h"

@@ -1,3 +1,4 @@
+/* fixed_limits.c - reports that a node has reached a limit that no setting raises. */
 #include "mesh/node/fixed_limits.h"
 
 #include "mesh/node/context.h"

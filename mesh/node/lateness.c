@@ -1,5 +1,6 @@
-/* lateness.c - the level decays exponentially, so it is proportional to the share of time in which
- * something was overdue. A tenth of the time doubles the timers, and a third gives the factor 9. */
+/* lateness.c - measures overload, and stretches retries and timeouts accordingly. The level decays
+ * exponentially, so it is proportional to the share of time in which something was overdue. A tenth
+ * of the time doubles the timers, and a third gives the factor 9. */
 #include "mesh/node/lateness.h"
 
 #define NS_PER_MS UINT64_C(1000000)

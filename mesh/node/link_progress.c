@@ -1,5 +1,5 @@
-/* link_progress.c - frame numbers wrap around, so they are compared by their distance from
- * `sent`. */
+/* link_progress.c - tracks which frames of a forward link the peer has confirmed. Frame numbers
+ * wrap around, so they are compared by their distance from `sent`. */
 #include "mesh/node/link_progress.h"
 
 #include "mesh/base/timer_wheel.h"

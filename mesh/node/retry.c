@@ -1,5 +1,5 @@
-/* retry.c - exponential backoff. It needs no jitter, because each node measures its own
- * lateness. */
+/* retry.c - paces repeated requests to peers with exponential backoff. It needs no jitter, because
+ * each node measures its own lateness. */
 #include "mesh/node/retry.h"
 
 enum {

@@ -1,7 +1,8 @@
-/* followers.c - the link idles for one round trip per chunk, and other messages may have to wait
- * for a whole chunk. The size therefore adapts until a pull takes 4 to 10 round trips. In addition,
- * an answer carries as much as was written since the last one. Otherwise a peer with a fast link
- * would fall behind just because it is distant, or because either node is busy. */
+/* followers.c - tracks how each peer follows a log, and sizes the answers to its pulls. The link
+ * idles for one round trip per chunk, and other messages may have to wait for a whole chunk. The
+ * size therefore adapts until a pull takes 4 to 10 round trips. In addition, an answer carries as
+ * much as was written since the last one. Otherwise a peer with a fast link would fall behind just
+ * because it is distant, or because either node is busy. */
 #include "mesh/replication/followers.h"
 
 enum {

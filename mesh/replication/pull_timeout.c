@@ -1,3 +1,4 @@
+/* pull_timeout.c - decides when the answer to a pull is overdue. */
 #include "mesh/replication/pull_timeout.h"
 
 #include "mesh/node/retry.h"

@@ -1,4 +1,4 @@
-/* affinity.c - the hashes of keys and workers, and the search for the highest score. */
+/* affinity.c - maps affinity keys to workers by rendezvous hashing. */
 #include "mesh/requests/affinity.h"
 
 #include "mesh/directory/directory_search.h"

@@ -1,3 +1,4 @@
+/* direct_target.c - decides whether a local session can receive a request addressed to it. */
 #include "mesh/requests/direct_target.h"
 
 #include "mesh/service_base/request_access.h"

@@ -1,4 +1,4 @@
-/* flow_queue.c - a list of flows, each with a list of requests. */
+/* flow_queue.c - queues requests in one flow per caller, and serves the flows round robin. */
 #include "mesh/requests/flow_queue.h"
 
 /* After so long without waiting requests, the workers may be others. */

@@ -1,7 +1,8 @@
-/* handler_failures.c - each record has a window of its handler's last outcomes. A handler with many
- * failures is a suspect, and is avoided while the others of its path do far better, or are unknown.
- * It is logged only on the evidence of requests that the others have answered since then, because
- * their older outcomes say nothing about an outage that all of them share. */
+/* handler_failures.c - detects the handlers that fail far more often than others of their path.
+ * Each record has a window of its handler's last outcomes. A handler with many failures is a
+ * suspect, and is avoided while the others of its path do far better, or are unknown. It is logged
+ * only on the evidence of requests that the others have answered since then, because their older
+ * outcomes say nothing about an outage that all of them share. */
 #include "mesh/requests/handler_failures.h"
 
 #include "mesh/sessions/client_events.h"

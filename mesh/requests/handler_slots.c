@@ -1,4 +1,4 @@
-/* handler_slots.c - reservations, and the turns of the nodes that wait for a handler.
+/* handler_slots.c - reserves the slots of local handlers, and gives waiting nodes their turns.
  *
  * (S1) a handler's `reserved` is the number of its reservations; those of a removed handler remain
  *      until they expire, and count for nothing

@@ -1,4 +1,5 @@
-/* handler_value.c - the options are prefixes in a fixed order. */
+/* handler_value.c - encodes and decodes a request handler's value in the directory. The options are
+ * prefixes in a fixed order. */
 #include "mesh/requests/handler_value.h"
 
 #include "proto/request.h"

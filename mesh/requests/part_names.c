@@ -1,3 +1,4 @@
+/* part_names.c - remembers the names of sessions that end or move during a request to a filter. */
 #include "mesh/requests/part_names.h"
 
 #include "mesh/filter/subject.h"

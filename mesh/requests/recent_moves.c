@@ -1,6 +1,7 @@
-/* recent_moves.c - a report gives the age of each move, because only the caller's node knows when
- * the request began. A move that had ended by then is irrelevant: the session's new node counts it,
- * and its old node does not. A move in progress has the age 0. */
+/* recent_moves.c - lists the moving sessions that a request to a filter could miss or count twice.
+ * A report gives the age of each move, because only the caller's node knows when the request began.
+ * A move that had ended by then is irrelevant: the session's new node counts it, and its old node
+ * does not. A move in progress has the age 0. */
 #include "mesh/requests/recent_moves.h"
 
 #include "mesh/filter/filter.h"

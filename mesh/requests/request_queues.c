@@ -1,4 +1,4 @@
-/* request_queues.c - the records of paths and lanes, and admission control.
+/* request_queues.c - queues requests by path and lane, with admission control.
  *
  * Under lasting overload, a queue that drops only expired requests starts each request just before
  * its deadline, and finishes none in time. So a request must start while a reserve of time is left

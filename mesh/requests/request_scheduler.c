@@ -1,5 +1,6 @@
-/* request_scheduler.c - a waiting request goes through the usual selection when it is first in its
- * lane, so it follows every change of the path's workers and of their health. */
+/* request_scheduler.c - assigns free handler slots to waiting requests, and sheds expired ones. A
+ * waiting request goes through the usual selection when it is first in its lane, so it follows
+ * every change of the path's workers and of their health. */
 #include "mesh/requests/request_scheduler.h"
 
 #include "mesh/requests/handler_select.h"

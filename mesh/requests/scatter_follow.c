@@ -1,7 +1,8 @@
-/* scatter_follow.c - a session must receive a request at most once, so it is followed only if no
- * member has it among its matches. That holds for the collected sessions, which all members remove.
- * A session that a member returns was not moving when that member counted. Any other member that
- * has counted it has thus reported its arrival, provided that all reports were complete. */
+/* scatter_follow.c - delivers a request to a filter to the sessions that change nodes. A session
+ * must receive a request at most once, so it is followed only if no member has it among its
+ * matches. That holds for the collected sessions, which all members remove. A session that a member
+ * returns was not moving when that member counted. Any other member that has counted it has thus
+ * reported its arrival, provided that all reports were complete. */
 #include "mesh/requests/scatter_follow.h"
 
 #include "mesh/base/strbuf.h"

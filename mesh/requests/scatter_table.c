@@ -1,6 +1,7 @@
-/* scatter_table.c - a request lasts as long as its slowest recipient, so one silent client keeps
- * all of a caller's requests open until their deadlines. Such a request holds little more than its
- * waiting parts, and the limits therefore follow requests.in_flight.
+/* scatter_table.c - stores this node's requests to filters, and enforces their limits. A request
+ * lasts as long as its slowest recipient, so one silent client keeps all of a caller's requests
+ * open until their deadlines. Such a request holds little more than its waiting parts, and the
+ * limits therefore follow requests.in_flight.
  *
  * (P1) for each node: sent = answered + failed + returned + those without an outcome */
 #include "mesh/requests/scatter_table.h"

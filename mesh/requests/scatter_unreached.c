@@ -1,4 +1,5 @@
-/* scatter_unreached.c - keeps both lists of names in one block of their size. */
+/* scatter_unreached.c - records the nodes and sessions that a request to a filter cannot reach. It
+ * keeps both lists of names in one block of their size. */
 #include "mesh/requests/scatter_unreached.h"
 
 #include <string.h>

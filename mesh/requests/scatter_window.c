@@ -1,7 +1,8 @@
-/* scatter_window.c - `window` limits the outstanding sessions to what the caller's queue can hold,
- * and does not advance while the queue is half full. It starts small, and doubles with responses
- * and with time, up to a quarter of the queue's messages, and of its bytes by the largest response
- * so far. The windows of one caller's requests together stay within three quarters of its queue.
+/* scatter_window.c - applies flow control to requests to filters. `window` limits the outstanding
+ * sessions to what the caller's queue can hold, and does not advance while the queue is half full.
+ * It starts small, and doubles with responses and with time, up to a quarter of the queue's
+ * messages, and of its bytes by the largest response so far. The windows of one caller's requests
+ * together stay within three quarters of its queue.
  *
  * Silent sessions would fill the window, and keep the request from the others. Their parts
  * therefore become overdue and leave it, although they keep their deadline. They may all time out

@@ -1,3 +1,4 @@
+/* caller_filter.c - validates a caller's filter, and adapts it for all members. */
 #include "mesh/service_base/caller_filter.h"
 
 #include <string.h>

@@ -1,4 +1,5 @@
-/* lost_names.c - reads the table of lost_nodes.h, which is empty while the cluster is whole. */
+/* lost_names.c - lists the lost nodes that a result has not reached. It reads the table of
+ * lost_nodes.h, which is empty while the cluster is whole. */
 #include "mesh/service_base/lost_names.h"
 
 #include <string.h>

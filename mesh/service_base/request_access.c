@@ -1,3 +1,4 @@
+/* request_access.c - decides who may receive a request to a session or a filter. */
 #include "mesh/service_base/request_access.h"
 
 #include "mesh/filter/filter.h"

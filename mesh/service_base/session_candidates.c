@@ -1,6 +1,7 @@
-/* session_candidates.c - the cost of a term is the number of sessions that its index lists.
- * Candidates are sorted by their position among the open sessions, which removes the duplicates of
- * an `or`, and gives the same order as a scan. */
+/* session_candidates.c - looks up the sessions that can match a filter in the indexes. The cost of
+ * a term is the number of sessions that its index lists. Candidates are sorted by their position
+ * among the open sessions, which removes the duplicates of an `or`, and gives the same order as a
+ * scan. */
 #include "mesh/service_base/session_candidates.h"
 
 #include "mesh/base/heapsort.h"

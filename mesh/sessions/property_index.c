@@ -1,6 +1,7 @@
-/* property_index.c - sessions are chained by the salted hash of their value, in doubly linked
- * rings. Moving one is therefore O(1), however many others share its value. Each entry keeps its
- * hash, so an update needs only the new properties.
+/* property_index.c - indexes open sessions by the values of their properties. Sessions are chained
+ * by the salted hash of their value, in doubly linked rings. Moving one is therefore O(1), however
+ * many others share its value. Each entry keeps its hash, so an update needs only the new
+ * properties.
  *
  * (X1) an index holds only open sessions, each under the hash of its current value
  * (X2) it holds all that have its key, among the slots that building has passed */

@@ -1,5 +1,6 @@
-/* session_extras.c - the pool hands out the records that were used before first, so its resident
- * size follows the highest number of sessions that had extras at the same time. */
+/* session_extras.c - allocates a session's rarely used state on demand. The pool hands out the
+ * records that were used before first, so its resident size follows the highest number of sessions
+ * that had extras at the same time. */
 #include "mesh/sessions/session_extras.h"
 
 #include "mesh/sessions/session_table.h"

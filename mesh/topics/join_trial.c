@@ -1,4 +1,6 @@
-/* join_trial.c - a member's answer waits on its link behind all that it has pushed. */
+/* join_trial.c - keeps a joiner from sequencing while its link is slower than the writes. The time
+ * to reach a member's head shows that, because the member's answer waits on the link behind all
+ * that it has pushed. */
 #include "mesh/topics/join_trial.h"
 
 #include "mesh/topics/full_snapshot.h"

@@ -1,5 +1,6 @@
-/* sent_prefixes.c - a record's key includes the version from which the value has only grown, so a
- * value that is replaced has no record. */
+/* sent_prefixes.c - records how much of each value a snapshot has sent to a peer. A record's key
+ * includes the version from which the value has only grown, so a value that is replaced has no
+ * record. */
 #include "mesh/topics/sent_prefixes.h"
 
 #include "mesh/topics/delivery/topic_append.h"

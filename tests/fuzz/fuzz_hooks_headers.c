@@ -1,5 +1,6 @@
-/* fuzz_hooks_headers.c - whatever a server returns as an envelope has a valid value, and no header
- * in it, if it came from a caller, would put more than printable ASCII into an HTTP request. */
+/* fuzz_hooks_headers.c - fuzzes the parser of a server's response envelope. Whatever a server
+ * returns as an envelope has a valid value, and no header in it, if it came from a caller, would
+ * put more than printable ASCII into an HTTP request. */
 #include <stdlib.h>
 
 #include "client/hooks/envelope_body.h"

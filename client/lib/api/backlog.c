@@ -1,5 +1,6 @@
-/* backlog.c - a leaky bucket of the time in watchers decides when delivery pauses. The Python and
- * JavaScript clients use the same constants. */
+/* backlog.c - conflates the updates that wait for a slow watcher. A leaky bucket of the time in
+ * watchers decides when delivery pauses. The Python and JavaScript clients use the same
+ * constants. */
 #include "client/lib/api/backlog.h"
 
 #include <stdlib.h>

@@ -1,5 +1,6 @@
-/* concurrency.c - limiters and their jobs. A waiting job never starts inside the call that frees a
- * place, because callbacks run only during progress: its limiter joins the client's ready list. */
+/* concurrency.c - enforces a handler's `concurrency` in the client. A waiting job never starts
+ * inside the call that frees a place, because callbacks run only during progress: its limiter joins
+ * the client's ready list. */
 #include "client/lib/api/concurrency.h"
 
 #include <stdlib.h>

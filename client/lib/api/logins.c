@@ -1,4 +1,4 @@
-/* logins.c - incoming logins, their decisions, and the client's own reauthentication. */
+/* logins.c - handles incoming logins, their decisions, and the client's own reauthentication. */
 #include "client/lib/api/logins.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* receipts.c - manual acknowledgement, retries and dead letters.
+/* receipts.c - implements manual acknowledgement, retries and dead letters.
  *
  * A receipt is one subscription's claim on a message. It exists only once a callback has called
  * weft_manual_ack, so other programs pay nothing for it.

@@ -1,5 +1,5 @@
-/* until_complete.c - the attempts of a command, and its verdict. The Python and JavaScript clients
- * follow the same rules. */
+/* until_complete.c - repeats a command by filter until it has reached every matching session. The
+ * Python and JavaScript clients follow the same rules. */
 #include "client/lib/api/until_complete.h"
 
 #include <stdio.h>

@@ -1,3 +1,4 @@
+/* failure_rank.c - keeps the most informative failure among a client's connection attempts. */
 #include "client/lib/core/failure_rank.h"
 
 #include <string.h>

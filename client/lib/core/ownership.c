@@ -1,5 +1,6 @@
-/* ownership.c - fork handlers count the forks, so the check before each call is one comparison. A
- * claim is a compare-and-swap in shared memory, which succeeds in exactly one process. */
+/* ownership.c - decides which process keeps a context's connections after fork(). Fork handlers
+ * count the forks, so the check before each call is one comparison. A claim is a compare-and-swap
+ * in shared memory, which succeeds in exactly one process. */
 #include "client/lib/core/ownership.h"
 
 #include <pthread.h>

@@ -1,4 +1,5 @@
-/* result_coverage.c - allocates only while nodes are lost. */
+/* result_coverage.c - stores the fields of results for which the released structs have no room. It
+ * allocates only while nodes are lost. */
 #include "client/lib/core/result_coverage.h"
 
 #include <stdlib.h>

@@ -1,5 +1,6 @@
-/* read_ahead.c - a FIFO of frames, and one of their CANCELs. Requests mostly expire in order, so a
- * linear search finds a CANCEL near the front. */
+/* read_ahead.c - buffers the frames that were read before their turn. It keeps a FIFO of frames,
+ * and one of their CANCELs. Requests mostly expire in order, so a linear search finds a CANCEL near
+ * the front. */
 #include "client/lib/net/read_ahead.h"
 
 #include <stdlib.h>

@@ -1,3 +1,4 @@
+/* advertised.c - adds the addresses that nodes advertise to a client's list of servers. */
 #include "client/lib/session/advertised.h"
 
 #include "client/lib/client.h"

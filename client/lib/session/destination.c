@@ -1,3 +1,4 @@
+/* destination.c - directs a client's reconnection to the nodes that a MOVE names. */
 #include "client/lib/session/destination.h"
 
 #include <stdlib.h>

@@ -1,5 +1,6 @@
-/* shutdown.c - the reply to UNREGISTER follows all requests that the node has sent, so none waits
- * in the socket or among the frames read ahead once it has been dispatched. */
+/* shutdown.c - shuts a worker down gracefully. The reply to UNREGISTER follows all requests that
+ * the node has sent, so none waits in the socket or among the frames read ahead once it has been
+ * dispatched. */
 #include "client/lib/session/shutdown.h"
 
 #include "client/lib/api/concurrency.h"

@@ -1,4 +1,5 @@
-/* references.c - a reference has the TTL, because the later of two copies' deadlines holds. */
+/* references.c - encodes and resolves the references that stand for adopted entries in a log. A
+ * reference has the TTL, because the later of two copies' deadlines holds. */
 #include "mesh/topics/store/references.h"
 
 #include "mesh/topics/index/expiry_index.h"

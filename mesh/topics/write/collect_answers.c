@@ -1,5 +1,5 @@
-/* collect_answers.c - an answer has the heads of the time at which it is sent, so it is never
- * stale. */
+/* collect_answers.c - answers LOG_COLLECT with this node's log heads. An answer has the heads of
+ * the time at which it is sent, so it is never stale. */
 #include "mesh/topics/write/collect_answers.h"
 
 #include "mesh/topics/index/log_writers.h"

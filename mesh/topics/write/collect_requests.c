@@ -1,4 +1,5 @@
-/* collect_requests.c - the correlation of a request is the number of its round. */
+/* collect_requests.c - decides which members a collection polls, and when. The correlation of a
+ * request is the number of its round. */
 #include "mesh/topics/write/collect_requests.h"
 
 #include "mesh/topics/index/log_writers.h"

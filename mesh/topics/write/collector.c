@@ -1,4 +1,5 @@
-/* collector.c - rounds run one at a time, and each member has one poll outstanding.
+/* collector.c - gathers the members' log heads for all nodes that collect at the same time. Rounds
+ * run one at a time, and each member has one poll outstanding.
  *
  * (R1) A request is served by a round that begins after its arrival. Every answer in its result is
  *      thus later than the start of the requester's collection, as a direct one would be.

@@ -1,3 +1,4 @@
+/* check_jobs.c - sends requests to pools of workers, and checks the outcome of each. */
 #include "tests/sim/checkers/check_jobs.h"
 
 /* The value of a request is its correlation, which thus identifies it at the worker. Everything

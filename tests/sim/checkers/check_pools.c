@@ -1,3 +1,4 @@
+/* check_pools.c - checks a pool of workers after faults have ended. */
 #include "tests/sim/checkers/check_pools.h"
 
 #include "tests/sim/workloads/movers.h"

@@ -1,3 +1,4 @@
+/* check_step_outs.c - checks how nodes react to the broken links that were injected. */
 #include "tests/sim/checkers/check_step_outs.h"
 
 #include <stdio.h>

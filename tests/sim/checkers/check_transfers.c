@@ -1,3 +1,4 @@
+/* check_transfers.c - checks that a node catches up in time, and with the right contents. */
 #include "tests/sim/checkers/check_transfers.h"
 
 #include <inttypes.h>

@@ -1,5 +1,6 @@
-/* processors.c - only a node's next input is in the world's queue. The time that it takes is
- * determined when it begins, so a backlog drains faster once the other nodes are idle. */
+/* processors.c - simulates a few processors that the nodes share. Only a node's next input is in
+ * the world's queue. The time that it takes is determined when it begins, so a backlog drains
+ * faster once the other nodes are idle. */
 #include "tests/sim/simulator/processors.h"
 
 #include <stdlib.h>

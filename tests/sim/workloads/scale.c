@@ -1,5 +1,6 @@
-/* scale.c - the events follow each other on the survivors. Node 0 is the seed, and the nodes with
- * the highest numbers are lost first. */
+/* scale.c - takes a large cluster through a start, departures and starvation. The events follow
+ * each other on the survivors. Node 0 is the seed, and the nodes with the highest numbers are lost
+ * first. */
 #include "tests/sim/workloads/scale.h"
 
 #include <inttypes.h>

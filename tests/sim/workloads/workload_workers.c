@@ -1,3 +1,4 @@
+/* workload_workers.c - runs the callers and the worker faults of --workers. */
 #include "tests/sim/workloads/concern.h"
 
 /* With --workers, callers on all nodes send requests to pools of workers, steadily and in bursts,

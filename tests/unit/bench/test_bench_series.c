@@ -1,4 +1,4 @@
-/* test_bench_series.c - the decisions of `scale` and `capacity`. */
+/* test_bench_series.c - tests the decisions of `scale` and `capacity`. */
 #include <criterion/criterion.h>
 
 #include "bench/capacity.h"

@@ -1,4 +1,4 @@
-/* test_cpu_limit.c - the token bucket of --cpu-limit, in virtual time. */
+/* test_cpu_limit.c - tests the token bucket of --cpu-limit, in virtual time. */
 #include <criterion/criterion.h>
 
 #include "bench/cpu_limit.h"

@@ -1,3 +1,4 @@
+/* test_pool_model.c - tests a pool's arrivals, timers and ideal queue. */
 #include "bench/pool_model.h"
 
 #include <criterion/criterion.h>

@@ -1,3 +1,4 @@
+/* test_pool_stats.c - tests the statistics of a run with a pool. */
 #include "bench/pool_stats.h"
 
 #include <criterion/criterion.h>

@@ -1,4 +1,4 @@
-/* test_timeline.c - a run's figures second by second, and their chart. */
+/* test_timeline.c - tests a run's figures second by second, and their chart. */
 #include "bench/timeline.h"
 
 #include <criterion/criterion.h>

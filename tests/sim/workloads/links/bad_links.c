@@ -1,3 +1,4 @@
+/* bad_links.c - runs rounds of broken, lossy and slow links under writes. */
 #include "tests/sim/workloads/links/bad_links.h"
 
 #include <stdlib.h>

@@ -1,3 +1,4 @@
+/* node_writers.c - simulates a client at each node that keeps creating topics. */
 #include "tests/sim/workloads/links/node_writers.h"
 
 #include <stdio.h>

@@ -1,3 +1,4 @@
+/* slow_links.c - lets nodes join and return over a limited link, under writes. */
 #include "tests/sim/workloads/transfers/slow_links.h"
 
 #include <inttypes.h>

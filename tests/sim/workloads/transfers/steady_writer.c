@@ -1,3 +1,4 @@
+/* steady_writer.c - simulates a client that changes topics at a steady rate. */
 #include "tests/sim/workloads/transfers/steady_writer.h"
 
 #include <stdio.h>

@@ -1,3 +1,4 @@
+/* sim_workers.c - simulates workers as the client libraries implement them. */
 #include "tests/sim/workloads/workers/sim_workers.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* test_ctl.c - a stream that never became ready fails, also if --for ends it. */
+/* test_ctl.c - tests that a stream that never became ready fails, also if --for ends it. */
 #include <criterion/criterion.h>
 
 #include <stdio.h>

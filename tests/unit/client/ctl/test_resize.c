@@ -1,4 +1,4 @@
-/* test_resize.c - no state that a plan passes through has two disjoint quorums.
+/* test_resize.c - tests that no state that a plan passes through has two disjoint quorums.
  *
  * A step depends only on the cluster's state. The proof is therefore by induction: from every safe
  * state, the next step passes only through safe states, and at most two steps get closer to the

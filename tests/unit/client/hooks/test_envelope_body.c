@@ -1,4 +1,4 @@
-/* test_envelope_body.c - a server's response with headers. */
+/* test_envelope_body.c - tests a server's response with headers. */
 #include "client/hooks/envelope_body.h"
 
 #include <criterion/criterion.h>

@@ -1,4 +1,4 @@
-/* test_service_time.c - which queued posts are dropped. */
+/* test_service_time.c - tests which queued posts are dropped. */
 #include "client/hooks/service_time.h"
 
 #include <criterion/criterion.h>

@@ -1,4 +1,4 @@
-/* test_trace_context.c - only valid trace headers reach an HTTP request. */
+/* test_trace_context.c - tests that only valid trace headers reach an HTTP request. */
 #include "client/hooks/trace_context.h"
 
 #include <criterion/criterion.h>

@@ -1,4 +1,4 @@
-/* test_client_null_callbacks.c - every call accepts NULL as its result callback. */
+/* test_client_null_callbacks.c - tests that every call accepts NULL as its result callback. */
 #include <criterion/criterion.h>
 
 #include "client/lib/client.h"

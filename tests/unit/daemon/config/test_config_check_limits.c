@@ -1,4 +1,4 @@
-/* test_config_check_limits.c - warnings about limits that cannot be met. */
+/* test_config_check_limits.c - tests warnings about limits that cannot be met. */
 #include <criterion/criterion.h>
 
 #include "daemon/config/config_check.h"

@@ -1,4 +1,5 @@
-/* test_mqtt_calls.c - the headers of calls, requests and their responses are user properties. */
+/* test_mqtt_calls.c - tests that the headers of calls, requests and their responses are user
+ * properties. */
 #include "daemon/mqtt/mqtt_requests.h"
 #include "tests/unit/daemon/mqtt/peers.h"
 

@@ -1,4 +1,5 @@
-/* test_handler_queue.c - logins wait for limited and slow handlers, and are shed in time. */
+/* test_handler_queue.c - tests that logins wait for limited and slow handlers, and are shed in
+ * time. */
 #include <criterion/criterion.h>
 
 #include "mesh/loop/core.h"

@@ -1,5 +1,5 @@
-/* test_command_coverage_lost.c - what results report once a node is lost for sessions.reconnect.
- * The client's session is on LOST, and both other nodes have a replica. */
+/* test_command_coverage_lost.c - tests what results report once a node is lost for
+ * sessions.reconnect. The client's session is on LOST, and both other nodes have a replica. */
 #include <criterion/criterion.h>
 
 #include "tests/unit/mesh/returners.h"

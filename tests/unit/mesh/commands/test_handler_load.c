@@ -1,4 +1,4 @@
-/* test_handler_load.c - the load of each path, in the metrics and in HANDLER_STATS. */
+/* test_handler_load.c - tests the load of each path, in the metrics and in HANDLER_STATS. */
 #include <criterion/criterion.h>
 #include <stdio.h>
 

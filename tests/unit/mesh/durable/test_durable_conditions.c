@@ -1,4 +1,4 @@
-/* test_durable_conditions.c - when the conditions of mesh/loop/conditions.c begin and end. */
+/* test_durable_conditions.c - tests when the conditions of mesh/loop/conditions.c begin and end. */
 #include <stdio.h>
 
 #include "mesh/emit/delivery/inbox_limits.h"

@@ -1,4 +1,5 @@
-/* test_durable_role_inboxes.c - inbox limits per role, lowered limits, and the warning at 80%. */
+/* test_durable_role_inboxes.c - tests inbox limits per role, lowered limits, and the warning at
+ * 80%. */
 #include <stdio.h>
 
 #include "mesh/emit/delivery/inbox_watch.h"

@@ -1,4 +1,5 @@
-/* test_copy_window.c - a joiner behind a slow link gets the replicas of many sessions in slices. */
+/* test_copy_window.c - tests that a joiner behind a slow link gets the replicas of many sessions in
+ * slices. */
 #include <criterion/criterion.h>
 
 #include "mesh/loop/core.h"

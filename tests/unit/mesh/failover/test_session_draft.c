@@ -1,5 +1,5 @@
-/* test_session_draft.c - commands by filter change the replicas of a lost node's sessions. Node 0
- * hosts the session at first. */
+/* test_session_draft.c - tests that commands by filter change the replicas of a lost node's
+ * sessions. Node 0 hosts the session at first. */
 #include <criterion/criterion.h>
 
 #include "mesh/failover/session_replicas.h"

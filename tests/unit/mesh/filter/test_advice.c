@@ -1,4 +1,4 @@
-/* test_advice.c - negated typos, and warnings. */
+/* test_advice.c - tests negated typos, and warnings. */
 #include "mesh/filter/advice.h"
 
 #include <criterion/criterion.h>

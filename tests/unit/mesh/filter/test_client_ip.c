@@ -1,5 +1,5 @@
-/* test_client_ip.c - the spellings of addresses, how filters compare them, and their rewriting for
- * older nodes. */
+/* test_client_ip.c - tests the spellings of addresses, how filters compare them, and their
+ * rewriting for older nodes. */
 #include "mesh/filter/client_ip.h"
 
 #include <arpa/inet.h>

@@ -1,4 +1,5 @@
-/* test_filter_pacer.c - scans get a third of the time, by what they take and not by estimate. */
+/* test_filter_pacer.c - tests that scans get a third of the time, by what they take and not by
+ * estimate. */
 #include "mesh/filter/filter_pacer.h"
 
 #include <criterion/criterion.h>

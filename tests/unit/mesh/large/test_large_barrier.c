@@ -1,4 +1,5 @@
-/* test_large_barrier.c - the frames that subscriptions and moving sessions cost a large cluster. */
+/* test_large_barrier.c - tests the frames that subscriptions and moving sessions cost a large
+ * cluster. */
 #include <stdio.h>
 
 #include "mesh/loop/core.h"

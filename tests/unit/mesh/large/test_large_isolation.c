@@ -1,4 +1,4 @@
-/* test_large_isolation.c - hosts do not all probe each other after a death. */
+/* test_large_isolation.c - tests that hosts do not all probe each other after a death. */
 #include "mesh/durable/recovery/isolation.h"
 #include "mesh/loop/core.h"
 #include "tests/unit/mesh/durable/devices.h"

@@ -1,5 +1,5 @@
-/* test_large_link_health.c - stalled forward connections are replaced, and others are left
- * alone. */
+/* test_large_link_health.c - tests that stalled forward connections are replaced, and others are
+ * left alone. */
 #include "mesh/loop/core.h"
 #include "tests/unit/mesh/durable/devices.h"
 

@@ -1,4 +1,5 @@
-/* test_large_login_frames.c - the frames between nodes that a durable login and its close cost. */
+/* test_large_login_frames.c - tests the frames between nodes that a durable login and its close
+ * cost. */
 #include <stdio.h>
 
 #include "tests/unit/mesh/durable/devices.h"

@@ -1,4 +1,4 @@
-/* test_large_lost_nodes.c - a joiner judges a loss as its witnesses do. */
+/* test_large_lost_nodes.c - tests that a joiner judges a loss as its witnesses do. */
 #include <time.h>
 
 #include "mesh/directory/directory.c"

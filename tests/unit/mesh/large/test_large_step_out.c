@@ -1,4 +1,5 @@
-/* test_large_step_out.c - a node with broken links steps out, but only if others can serve. */
+/* test_large_step_out.c - tests that a node with broken links steps out, but only if others can
+ * serve. */
 #include "mesh/loop/core.h"
 #include "tests/unit/mesh/durable/devices.h"
 

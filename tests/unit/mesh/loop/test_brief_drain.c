@@ -1,4 +1,5 @@
-/* test_brief_drain.c - node 0 receives SIGTERM with the default drain.limit. */
+/* test_brief_drain.c - tests the brief drain. Node 0 receives SIGTERM with the default
+ * drain.limit. */
 #include <criterion/criterion.h>
 
 #include "mesh/loop/core.h"

@@ -1,4 +1,4 @@
-/* test_drain_targets.c - the addresses that the clients of node 0 receive when it drains. */
+/* test_drain_targets.c - tests the addresses that the clients of node 0 receive when it drains. */
 #include <criterion/criterion.h>
 
 #include "tests/unit/mesh/returners.h"

@@ -1,5 +1,5 @@
-/* test_scan_queue.c - scans wait while the node is in debt, in turns and in each caller's order,
- * and one that does not get its turn changes nothing. The caller is on node 0. */
+/* test_scan_queue.c - tests that scans wait while the node is in debt, in turns and in each
+ * caller's order, and one that does not get its turn changes nothing. The caller is on node 0. */
 #include <criterion/criterion.h>
 #include <stdio.h>
 

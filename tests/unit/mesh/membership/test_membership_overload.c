@@ -1,4 +1,5 @@
-/* test_membership_overload.c - slow nodes are neither declared dead nor given up as seeds. */
+/* test_membership_overload.c - tests that slow nodes are neither declared dead nor given up as
+ * seeds. */
 #include <criterion/criterion.h>
 
 #include "mesh/session_timeouts.h"

@@ -1,4 +1,4 @@
-/* test_seed_report.c - what a starting node logs about its seeds. */
+/* test_seed_report.c - tests what a starting node logs about its seeds. */
 #include <criterion/criterion.h>
 
 #include "tests/unit/mesh/membership/world.h"

@@ -1,5 +1,5 @@
-/* test_retry.c - a request is repeated less often the longer it waits, the larger the cluster is,
- * and the later things happen. */
+/* test_retry.c - tests that a request is repeated less often the longer it waits, the larger the
+ * cluster is, and the later things happen. */
 #include "mesh/node/retry.h"
 
 #include <criterion/criterion.h>

@@ -1,4 +1,5 @@
-/* test_affinity.c - requests with the same key reach the same worker, with their headers. */
+/* test_affinity.c - tests that requests with the same key reach the same worker, with their
+ * headers. */
 #include <stdio.h>
 
 #include "mesh/loop/core.h"

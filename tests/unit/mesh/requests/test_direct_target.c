@@ -1,6 +1,6 @@
-/* test_direct_target.c - on a protected path, a session without read_topic receives no request,
- * and a caller without view_session cannot tell it from one that does not exist. Callers are on
- * node 2. */
+/* test_direct_target.c - tests that, on a protected path, a session without read_topic receives no
+ * request, and a caller without view_session cannot tell it from one that does not exist. Callers
+ * are on node 2. */
 #include <criterion/criterion.h>
 #include <stdio.h>
 

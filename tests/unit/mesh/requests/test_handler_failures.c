@@ -1,4 +1,5 @@
-/* test_handler_failures.c - a worker that fails far more often than the others is avoided. */
+/* test_handler_failures.c - tests that a worker that fails far more often than the others is
+ * avoided. */
 #include "tests/unit/mesh/requests/workers.h"
 
 static uint32_t caller, workers[CLUSTER_NODES]; /* the first worker is on the caller's node */

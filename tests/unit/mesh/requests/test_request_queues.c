@@ -1,4 +1,5 @@
-/* test_request_queues.c - requests for workers with a concurrency wait, take turns, or are shed. */
+/* test_request_queues.c - tests that requests for workers with a concurrency wait, take turns, or
+ * are shed. */
 #include "tests/unit/mesh/requests/workers.h"
 
 static uint32_t callers[CLUSTER_NODES];

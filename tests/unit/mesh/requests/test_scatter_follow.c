@@ -1,5 +1,5 @@
-/* test_scatter_follow.c - a request to a filter reaches a session once, whenever it moves from node
- * 0 to node 1. The caller is on node 2. */
+/* test_scatter_follow.c - tests that a request to a filter reaches a session once, whenever it
+ * moves from node 0 to node 1. The caller is on node 2. */
 #include <criterion/criterion.h>
 
 #include "mesh/loop/core.h"

@@ -1,5 +1,5 @@
-/* test_scatter_lost.c - a request to a filter, like a listing, is not complete without the sessions
- * of a crashed node, whichever member learns of the crash first. */
+/* test_scatter_lost.c - tests that a request to a filter, like a listing, is not complete without
+ * the sessions of a crashed node, whichever member learns of the crash first. */
 #include <criterion/criterion.h>
 #include <stdio.h>
 

@@ -1,5 +1,5 @@
-/* test_session_candidates.c - a filter finds the same sessions, in the same order, with and without
- * indexes; and when a node builds and drops them. */
+/* test_session_candidates.c - tests that a filter finds the same sessions, in the same order, with
+ * and without indexes; and when a node builds and drops them. */
 #include "mesh/service_base/session_candidates.h"
 
 #include <criterion/criterion.h>

@@ -1,4 +1,5 @@
-/* test_session_extras.c - rarely used state is taken on demand, and even without free memory. */
+/* test_session_extras.c - tests that rarely used state is taken on demand, and even without free
+ * memory. */
 #include "mesh/sessions/session_extras.h"
 
 #include <criterion/criterion.h>

@@ -1,5 +1,5 @@
-/* test_topic_log_transfers.c - a joiner whose frames pass step by step receives each value about
- * once, whatever the members write meanwhile. */
+/* test_topic_log_transfers.c - tests that a joiner whose frames pass step by step receives each
+ * value about once, whatever the members write meanwhile. */
 #include <criterion/criterion.h>
 #include <stdio.h>
 

@@ -1,5 +1,5 @@
-/* test_backlog.c - conflation for slow watchers. Each test sends one frame, whose first callback is
- * slow, so the outcome does not depend on the machine's speed. */
+/* test_backlog.c - tests conflation for slow watchers. Each test sends one frame, whose first
+ * callback is slow, so the outcome does not depend on the machine's speed. */
 #include <criterion/criterion.h>
 #include <unistd.h>
 

@@ -1,5 +1,5 @@
-/* test_concurrency.c - a handler never holds more than its limit, and the node gets exactly one
- * answer for each request. The fake node ignores the limit, as older nodes do. */
+/* test_concurrency.c - tests that a handler never holds more than its limit, and the node gets
+ * exactly one answer for each request. The fake node ignores the limit, as older nodes do. */
 #include <criterion/criterion.h>
 
 #include <unistd.h>

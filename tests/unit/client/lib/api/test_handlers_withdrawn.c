@@ -1,4 +1,5 @@
-/* test_handlers_withdrawn.c - a handler that the node has withdrawn is registered again. */
+/* test_handlers_withdrawn.c - tests that a handler that the node has withdrawn is registered
+ * again. */
 #include <criterion/criterion.h>
 
 #include "tests/unit/client/scene.h"

@@ -1,5 +1,5 @@
-/* test_receipts.c - manual acknowledgements and dead letters. tests/conformance/acks.py covers
- * them on real nodes. */
+/* test_receipts.c - tests manual acknowledgements and dead letters. tests/conformance/acks.py
+ * covers them on real nodes. */
 #include <criterion/criterion.h>
 
 #include "tests/unit/client/scene.h"

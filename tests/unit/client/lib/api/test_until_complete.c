@@ -1,4 +1,5 @@
-/* test_until_complete.c - weft_set_until_complete: which results are repeated, and the verdict. */
+/* test_until_complete.c - tests weft_set_until_complete: which results are repeated, and the
+ * verdict. */
 #include <criterion/criterion.h>
 
 #include <stdio.h>

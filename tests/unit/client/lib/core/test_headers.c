@@ -1,4 +1,4 @@
-/* test_headers.c - headers and affinity keys of requests, responses and parts. */
+/* test_headers.c - tests headers and affinity keys of requests, responses and parts. */
 #include <criterion/criterion.h>
 
 #include "client/weft_requests.h"

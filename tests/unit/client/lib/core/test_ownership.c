@@ -1,5 +1,5 @@
-/* test_ownership.c - after fork(), one process keeps a connection and the others leave it alone.
- * A child waits for its turn on a pipe, so each test fixes which process is first. */
+/* test_ownership.c - tests that, after fork(), one process keeps a connection and the others leave
+ * it alone. A child waits for its turn on a pipe, so each test fixes which process is first. */
 #include <criterion/criterion.h>
 
 #include <string.h>

@@ -1,4 +1,4 @@
-/* test_read_ahead.c - requests and logins that wait behind a blocking handler. */
+/* test_read_ahead.c - tests requests and logins that wait behind a blocking handler. */
 #include <criterion/criterion.h>
 
 #include <sys/socket.h>

@@ -1,4 +1,4 @@
-/* test_shutdown.c - one call stops a worker, and fails none of its requests. */
+/* test_shutdown.c - tests that one call stops a worker, and fails none of its requests. */
 #include <criterion/criterion.h>
 
 #include <unistd.h>

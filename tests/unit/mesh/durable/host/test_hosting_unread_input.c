@@ -1,4 +1,5 @@
-/* test_hosting_unread_input.c - a takeover that overtakes packets in an MQTT client's socket. */
+/* test_hosting_unread_input.c - tests a takeover that overtakes packets in an MQTT client's
+ * socket. */
 #include "mesh/session_timeouts.h"
 #include "tests/unit/mesh/durable/devices.h"
 

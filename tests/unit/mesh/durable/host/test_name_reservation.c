@@ -1,4 +1,5 @@
-/* test_name_reservation.c - logins on a node that knows a new session only by its reservation. */
+/* test_name_reservation.c - tests logins on a node that knows a new session only by its
+ * reservation. */
 #include "mesh/loop/core.h"
 #include "mesh/session_timeouts.h"
 #include "tests/unit/mesh/durable/devices.h"

@@ -1,4 +1,5 @@
-/* test_will_after_close.c - the result of a close follows the will, but never fails for it. */
+/* test_will_after_close.c - tests that the result of a close follows the will, but never fails for
+ * it. */
 #include "mesh/loop/core.h"
 #include "tests/unit/mesh/durable/devices.h"
 

@@ -1,6 +1,6 @@
-/* test_departure.c - what a drain leaves behind. In the first tests, it reaches its limit while a
- * client is moving its session to the node that had the replica. The draining node then has no
- * replica, but has lost nothing. */
+/* test_departure.c - tests what a drain leaves behind. In the first tests, it reaches its limit
+ * while a client is moving its session to the node that had the replica. The draining node then has
+ * no replica, but has lost nothing. */
 #include "tests/unit/mesh/durable/devices.h"
 
 enum { DRAIN_LIMIT_MS = 1000 };

@@ -1,4 +1,4 @@
-/* test_rebalance_default.c - what a new node receives while rebalance.auto is not set. */
+/* test_rebalance_default.c - tests what a new node receives while rebalance.auto is not set. */
 #include <string.h>
 
 #include "mesh/loop/core.h"

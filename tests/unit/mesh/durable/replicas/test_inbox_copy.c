@@ -1,4 +1,5 @@
-/* test_inbox_copy.c - large inboxes cross a slow link in slices, once, while messages arrive. */
+/* test_inbox_copy.c - tests that large inboxes cross a slow link in slices, once, while messages
+ * arrive. */
 #include <stdio.h>
 #include <stdlib.h>
 

@@ -1,5 +1,6 @@
-/* test_state_draft.c - a large inbox is saved in slices, while it changes. The tests fill and read
- * the inbox directly, because the checks after each step of a node take time in proportion. */
+/* test_state_draft.c - tests that a large inbox is saved in slices, while it changes. The tests
+ * fill and read the inbox directly, because the checks after each step of a node take time in
+ * proportion. */
 #include "mesh/durable/named.h"
 #include "mesh/emit/delivery/recipient.h"
 #include "mesh/loop/core.h"

@@ -1,4 +1,4 @@
-/* test_inbox.c - the ring keeps its entries and holes when it grows in place. */
+/* test_inbox.c - tests that the ring keeps its entries and holes when it grows in place. */
 #include <criterion/criterion.h>
 
 #include "mesh/emit/delivery/inbox.h"

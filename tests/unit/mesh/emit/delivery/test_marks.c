@@ -1,4 +1,4 @@
-/* test_marks.c - the gaps of marks, through which a merge admits another copy's messages. */
+/* test_marks.c - tests the gaps of marks, through which a merge admits another copy's messages. */
 #include <criterion/criterion.h>
 
 #include "mesh/emit/delivery/marks.h"

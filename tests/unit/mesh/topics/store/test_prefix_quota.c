@@ -1,4 +1,4 @@
-/* test_prefix_quota.c - appended bytes count toward a prefix's quota like any others. */
+/* test_prefix_quota.c - tests that appended bytes count toward a prefix's quota like any others. */
 #include <criterion/criterion.h>
 
 #include "tests/unit/mesh/topics/writers.h"

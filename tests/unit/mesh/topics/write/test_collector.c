@@ -1,5 +1,5 @@
-/* test_collector.c - what a takeover sends: through a collector, after a graceful leave, and to a
- * slow member. */
+/* test_collector.c - tests what a takeover sends: through a collector, after a graceful leave, and
+ * to a slow member. */
 #include <criterion/criterion.h>
 
 #include "mesh/loop/core.h"

@@ -1,4 +1,4 @@
-/* test_network.c - the simulator's model of TCP. */
+/* test_network.c - tests the simulator's model of TCP. */
 #include <criterion/criterion.h>
 
 #include "mesh/loop/core.h"
