@@ -467,7 +467,7 @@ static bool select_local(struct auth *auth, struct authenticate *decoded)
     };
     const struct session *session = sessions_find(auth->env.sessions, decoded->handler);
     struct choice choice;
-    bool is_there = session != NULL && !session->is_connection_lost &&
+    bool is_there = session != NULL && sessions_is_attached(session) &&
                     directory_session_serves(auth->env.directory, HANDLER_AUTHENTICATION,
                                              decoded->name, decoded->handler);
     if (is_there)

@@ -145,7 +145,7 @@ static bool send_request(struct auth *auth, struct auth_request *request,
     struct login_slots *slots = request->slots;
     struct session *session = sessions_at(auth->env.sessions, request->handler);
     struct local_handler *registration = registration_of(auth, slots);
-    if (registration == NULL || session->is_connection_lost ||
+    if (registration == NULL || !sessions_is_attached(session) ||
         request->ends_ns < context->now_ns + MS_NS ||
         !dispatch_has_space(auth->requests, session, login->credentials.bytes + properties.bytes))
         return false;

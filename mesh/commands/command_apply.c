@@ -138,7 +138,8 @@ static enum error subscribe_session(struct commands *commands, struct session *s
     if (!permissions_allow_subscription(sessions_permissions_of(sessions, session),
                                         &session->permissions, selector))
         return ERROR_ACCESS_DENIED;
-    session_table_set_parked(sessions, session, false); /* a reload must recheck this at once */
+    if (sessions_is_parked(session)) /* a reload must recheck this at once */
+        session_table_set_attachment(sessions, session, SESSION_DETACHED);
     return topics_subscribe(commands->env.topics, session, selector);
 }
 

@@ -24,10 +24,10 @@ static const char *check_inbox(const struct commands *commands, const struct rec
     const struct inbox *inbox = &recipient->inbox;
     const char *limit = inbox_limits_reached(commands->emitter, recipient);
     uint32_t window = recipient_window(recipient);
-    bool is_stuck = !session->is_connection_lost && inbox->in_flight > 0 &&
+    bool is_stuck = sessions_is_attached(session) && inbox->in_flight > 0 &&
                     (inbox->in_flight >= window ||
                      session_details_oldest_ms(commands, session) >= UNACKNOWLEDGED_MS);
-    if (limit == NULL && !is_stuck && !session->is_connection_lost)
+    if (limit == NULL && !is_stuck && sessions_is_attached(session))
         return NULL;
     strbuf_add_number(detail, inbox->count);
     strbuf_add(detail, " in the inbox");
@@ -36,7 +36,7 @@ static const char *check_inbox(const struct commands *commands, const struct rec
         strbuf_add_number(detail, inbox->in_flight);
         strbuf_add(detail, ", and its window is ");
         strbuf_add_number(detail, window);
-    } else if (session->is_connection_lost) {
+    } else if (!sessions_is_attached(session)) {
         strbuf_add(detail, " until the client reconnects");
     }
     if (limit == NULL)
@@ -79,7 +79,7 @@ static const char *find_verdict(const struct subscriber_search *search,
         verdict = check_inbox(search->commands, subscription->recipient, detail);
     if (verdict != NULL)
         return verdict;
-    if (session->is_connection_lost)
+    if (!sessions_is_attached(session))
         return conclude(detail, "offline",
                         session->terms != NULL ? "nothing is queued for a subscription with QoS 0"
                                                : "messages are queued while the client may resume");

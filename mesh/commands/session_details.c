@@ -50,7 +50,7 @@ uint64_t session_details_metric(const struct commands *commands, const struct se
     const struct recipient *recipient = recipient_find(commands->emitter, session);
     switch (key) {
     case BY_LAG: /* the delay of a disconnected session does not reflect its client's speed */
-        return session->is_connection_lost ? 0 : send_queue_lag_ms(&session->outbound);
+        return sessions_is_attached(session) ? send_queue_lag_ms(&session->outbound) : 0;
     case BY_CALLS:
         return rate_limits_peak(&session->rate).calls;
     case BY_INBOX:

@@ -314,7 +314,7 @@ void durable_session_changed(struct durable *durable, struct session *session, u
     if ((changes & (SESSION_CHANGED_PROPERTIES | SESSION_CHANGED_ROLES)) != 0 ||
         ((changes & SESSION_CHANGED_RECORD) != 0 && sessions_extras(session)->pushed.bytes > 0))
         named_changed(durable, named, RECIPIENT_CHANGED_RECORD);
-    else if ((changes & SESSION_CHANGED_RECORD) != 0 && !session->is_connection_lost &&
+    else if ((changes & SESSION_CHANGED_RECORD) != 0 && sessions_is_attached(session) &&
              restoration_applies(session))
         named_changed(durable, named, RECIPIENT_CHANGED_RECORD | RECIPIENT_CHANGED_LAZILY);
 }

@@ -537,7 +537,7 @@ static void log_opened(struct failover *failover, struct session *session)
 {
     struct sessions *sessions = failover->env.sessions;
     sessions_log(sessions, NOTICE_SESSION_OPENED, session, session_table_principal(session));
-    if (!session->is_connection_lost)
+    if (sessions_is_attached(session))
         client_events_connected(sessions, session, "moved");
 }
 

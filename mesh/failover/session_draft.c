@@ -15,9 +15,9 @@ bool session_draft_init(struct session_draft *draft, const struct service_env *e
     struct session *session = &draft->session;
     struct memory *memory = &env->context->memory;
     struct property_set set;
-    *draft = (struct session_draft){.env = env, .record = *record};
+    *draft = (struct session_draft){
+        .env = env, .record = *record, .session = {.attachment = SESSION_DETACHED}};
     session->extras = &draft->extras;
-    session->is_connection_lost = true;
     session->outbound.outbox = env->context->outbox; /* the queue stays empty, but has the switch */
     (void)sessions_set_conflated(env->sessions, session, record->is_conflated);
     if (record->pushed.bytes > 0) {

@@ -238,7 +238,7 @@ static void merge_pushed(struct topics *topics, struct session *session,
     /* That merge leaves a disconnected session's new subscriptions to a login, but an unnamed
      * session resumes without one. */
     struct span rest = sessions_extras(session)->pushed, selector;
-    while (session->is_connection_lost && pushed_subscriptions_next(&rest, &selector)) {
+    while (!sessions_is_attached(session) && pushed_subscriptions_next(&rest, &selector)) {
         if (!topics_is_subscribed(topics, session, selector))
             (void)topics_restore_subscription(topics, session, selector);
     }

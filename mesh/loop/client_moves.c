@@ -72,7 +72,7 @@ bool client_moves_would_lose(const struct mesh *mesh, const struct session *sess
 
 static bool can_move(const struct mesh *mesh, const struct session *session)
 {
-    return session->phase == SESSION_PHASE_OPEN && !session->is_connection_lost &&
+    return session->phase == SESSION_PHASE_OPEN && sessions_is_attached(session) &&
            session->leaving.state == SESSION_STAYS && !session->leaving.is_invited &&
            session->transport != MESH_TRANSPORT_HTTP &&
            sessions_extras(session)->arrived <= mesh->moves.arrivals &&
@@ -241,7 +241,7 @@ static uint32_t evict_clients(void *self, uint32_t wanted)
 static bool await_invited(struct mesh *mesh, const struct begun_move *move, struct session *session)
 {
     session->leaving.is_invited =
-        !session->is_connection_lost && mesh->context.now_ns - move->began_ns < AWAY_MS * MS_NS;
+        sessions_is_attached(session) && mesh->context.now_ns - move->began_ns < AWAY_MS * MS_NS;
     if (session->leaving.is_invited && client_moves_is_expected(mesh, move))
         mesh->moves.moving[LOAD_CLIENTS]++;
     return session->leaving.is_invited;
@@ -257,7 +257,7 @@ static bool advance_move(struct mesh *mesh, const struct begun_move *move)
     if (session->leaving.is_invited && session->leaving.state == SESSION_STAYS)
         return await_invited(mesh, move, session);
     session->leaving.is_invited = false;
-    if (session->is_connection_lost) {
+    if (!sessions_is_attached(session)) {
         bool is_away = session->terms != NULL && passed_ms < AWAY_MS;
         session->leaving.state = SESSION_STAYS;
         mesh->moves.moving[LOAD_OFFLINE] += is_away;

@@ -184,7 +184,7 @@ static enum stay_reason find_stay_reason(const struct mesh *mesh, const struct s
 
 static bool is_unasked(const struct round_state *state, const struct session *session)
 {
-    return session->phase == SESSION_PHASE_OPEN && !session->is_connection_lost &&
+    return session->phase == SESSION_PHASE_OPEN && sessions_is_attached(session) &&
            session->leaving.state == SESSION_STAYS && !session->leaving.is_invited &&
            session->transport != MESH_TRANSPORT_HTTP && session->stats.since_s <= state->began_s &&
            sessions_extras(session)->arrived_ns < state->began_ns &&

@@ -333,7 +333,7 @@ static void request_due_moves(struct mesh *mesh)
     while (drain->notified < due && drain->next < end &&
            drain->next < sessions_used(mesh->sessions)) {
         struct session *session = sessions_at(mesh->sessions, drain->next++);
-        if (session->phase != SESSION_PHASE_OPEN || session->is_connection_lost ||
+        if (session->phase != SESSION_PHASE_OPEN || !sessions_is_attached(session) ||
             session->leaving.state != SESSION_STAYS)
             continue;
         drain->notified++;
@@ -388,7 +388,7 @@ static void poll_moves(struct mesh *mesh)
         drain->unpolled--;
         if (session == NULL || session->phase != SESSION_PHASE_OPEN)
             continue;
-        if (session->is_connection_lost) {
+        if (!sessions_is_attached(session)) {
             session_offers_disconnected(&mesh->services->failover, &drain->offers, session);
             continue;
         }
@@ -396,7 +396,7 @@ static void poll_moves(struct mesh *mesh)
             poll_session_briefly(mesh, session);
         else
             poll_session(mesh, session);
-        closed += session->phase != SESSION_PHASE_OPEN || session->is_connection_lost;
+        closed += session->phase != SESSION_PHASE_OPEN || !sessions_is_attached(session);
     }
     event_pump_dispatch(mesh);
 }

@@ -18,7 +18,7 @@ bool drain_progress_retain(struct mesh *mesh, struct session *session)
         return true;
     if ((mesh->drain.stage != DRAIN_ON && session->leaving.state == SESSION_STAYS &&
          !session->leaving.is_invited) ||
-        session->is_connection_lost)
+        !sessions_is_attached(session))
         return false;
     drain_progress_set(mesh, session, SESSION_MOVED);
     mesh->drain.moved++;
@@ -39,7 +39,7 @@ void drain_progress_end(struct mesh *mesh)
     if (!is_on)
         return;
     while ((session = sessions_next_unparked(mesh->sessions, session)) != NULL) {
-        if (session->phase == SESSION_PHASE_OPEN && !session->is_connection_lost)
+        if (session->phase == SESSION_PHASE_OPEN && sessions_is_attached(session))
             aborted += services_in_flight(mesh->services, session);
     }
     mesh->context.counters[COUNTER_drain_cut] += aborted;

@@ -44,7 +44,7 @@ static void sweep_sessions(struct deadline *due)
         return; /* the setting was lowered */
     for (uint32_t i = 0; i < SWEPT_AT_ONCE && minority->slot < used; i++) {
         struct session *session = sessions_at(mesh->sessions, minority->slot++);
-        if (session->phase == SESSION_PHASE_OPEN && !session->is_connection_lost &&
+        if (session->phase == SESSION_PHASE_OPEN && sessions_is_attached(session) &&
             session_grants_refusal(mesh->sessions, session) != NULL)
             disconnect_client(mesh, session);
     }

@@ -54,7 +54,7 @@ static void end_if_revoked(struct mesh *mesh, struct session *session)
                        span_text("the shared configuration denies this principal"));
     else if (mesh_config_is_revoked(config, session->credential))
         reauth_revoke(mesh->sessions, session, shared_push_wait_ms(mesh->shared, session));
-    else if (status == USER_BARRED || (status == USER_MISSING && !session->is_connection_lost))
+    else if (status == USER_BARRED || (status == USER_MISSING && sessions_is_attached(session)))
         sessions_close(mesh->sessions, session, CLOSE_REASON_ACCESS_DENIED,
                        span_text("the user was deleted"));
 }
@@ -103,7 +103,7 @@ static void switch_sessions(struct mesh *mesh, uint32_t visits)
     while (visits > 0 && reload->switched < sessions_used(mesh->sessions)) {
         struct session *session = sessions_at(mesh->sessions, reload->switched++);
         bool is_open = session->phase == SESSION_PHASE_OPEN;
-        if (session->is_parked || (!is_open && session->phase != SESSION_PHASE_OPENING)) {
+        if (sessions_is_parked(session) || (!is_open && session->phase != SESSION_PHASE_OPENING)) {
             visits -= reload->switched % SKIPS_PER_VISIT == 0;
             continue;
         }
@@ -143,7 +143,7 @@ static void sweep_sessions(struct mesh *mesh)
         if (session->is_durable && user_changes_status(&mesh->context, session) == USER_MISSING)
             tally_add(&reload->suspended, session);
         /* It may have been unparked since the reload without getting a client. */
-        if (session->terms != NULL && session->is_connection_lost)
+        if (session->terms != NULL && !sessions_is_attached(session))
             update_session(mesh, session);
     }
     if (reload->left > 0)

@@ -30,9 +30,9 @@ static void close_sessions(struct mesh *mesh, uint32_t visits, bool has_backlog)
 {
     struct session *session;
     for (; visits > 0 && (session = sessions_rotate_unparked(mesh->sessions)) != NULL; visits--) {
-        if (session->terms != NULL && session->is_connection_lost)
+        if (session->terms != NULL && !sessions_is_attached(session))
             continue; /* its replicas adopt it */
-        if (!has_backlog || session->is_connection_lost ||
+        if (!has_backlog || !sessions_is_attached(session) ||
             !backlog_has(&mesh->backlog, CHANNEL_CLIENT, session->connection))
             sessions_close(mesh->sessions, session,
                            sessions_drain_has_moved(session) ? CLOSE_REASON_MOVED

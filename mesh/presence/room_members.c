@@ -130,7 +130,7 @@ static uint64_t quiet_ns(const struct presence *presence, const struct session *
 {
     uint64_t ping_ns = keepalive_next_ping_ns(session);
     uint64_t now_ns = presence->env.context->now_ns;
-    return session->is_connection_lost || now_ns >= ping_ns ? 0 : ping_ns - now_ns;
+    return !sessions_is_attached(session) || now_ns >= ping_ns ? 0 : ping_ns - now_ns;
 }
 
 /* Updates the away state of the session, and schedules the next poll. */
@@ -143,7 +143,7 @@ static void poll_client(struct presence *presence, struct session *session, uint
         wait_ns == 0 && attendance->away_ms >= presence->env.context->config->rooms_grace_ms;
     if (is_away != attendance->is_away)
         set_away(presence, session, is_away);
-    if (!is_away || !session->is_connection_lost) /* else SESSION_CHANGED_STATE signals it */
+    if (!is_away || sessions_is_attached(session)) /* else SESSION_CHANGED_STATE signals it */
         schedule_poll(presence, session, wait_ns + STEP_MS * MS_NS);
 }
 
@@ -195,7 +195,7 @@ static bool auto_joins(const struct presence *presence, const struct session *se
 {
     return room.bytes > 0 && session->phase == SESSION_PHASE_OPEN &&
            !sessions_drain_has_moved(session) &&
-           !(session->terms != NULL && session->is_connection_lost) &&
+           !(session->terms != NULL && !sessions_is_attached(session)) &&
            session->unseen_epochs == 0 && /* its client has never been here */
            transport_traits_of(session->transport)->joins_everyone &&
            !attendance_of(presence, session)->has_left_all &&

@@ -62,7 +62,7 @@ static enum error check_device(const struct requests *requests, const struct ses
     if (!direct_target_is_for_devices(requests, path))
         return explain_unhandled(text, "mqtt.requests on the device's node does not include ",
                                  path);
-    if (session->is_connection_lost) {
+    if (!sessions_is_attached(session)) {
         strbuf_start(text, error_description(ERROR_OFFLINE));
         return ERROR_OFFLINE;
     }

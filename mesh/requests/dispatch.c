@@ -239,7 +239,7 @@ void dispatch_cancel(struct requests *requests, struct inflight *inflight, uint6
     struct send_queue *queue = NULL;
     if (session != NULL && session->phase == SESSION_PHASE_OPEN) {
         queue = &session->outbound;
-        session->has_missed |= inflight->is_to_session && session->is_connection_lost;
+        session->has_missed |= inflight->is_to_session && !sessions_is_attached(session);
     } else if (handler->end_type == INFLIGHT_AT_NODE) {
         queue = peers_queue(requests->env.peers, &requests->env.peers->slots[handler->slot]);
     }
@@ -251,7 +251,7 @@ void dispatch_cancel(struct requests *requests, struct inflight *inflight, uint6
         requests->env.context->counters[COUNTER_requests_withdrawn] += inflight->left;
         return;
     }
-    if (session != NULL && !session->is_connection_lost)
+    if (session != NULL && sessions_is_attached(session))
         handler_slots_keep(requests, inflight);
     for (; which != 0 && (session == NULL || dispatch_has_space(requests, session, 0));
          which &= which - 1)

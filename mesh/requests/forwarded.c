@@ -105,7 +105,7 @@ static struct local_handler *find_substitute(struct requests *requests, struct i
     /* Only the caller's node may give a key to another worker, which it does as soon as its
      * directory agrees. Until then, it treats the chosen one as busy. */
     if (payload->affinity.bytes > 0 &&
-        !sessions_find(requests->env.sessions, choice.session)->is_connection_lost) {
+        sessions_is_attached(sessions_find(requests->env.sessions, choice.session))) {
         hand_back(requests, inflight, payload, HAND_BACK_BUSY);
         return NULL;
     }
@@ -121,7 +121,7 @@ static bool send_to_chosen(struct requests *requests, struct inflight *inflight,
     bool is_random = false;
     const struct session *session = sessions_find(requests->env.sessions, request->handler);
     struct local_handler *local_handler =
-        session == NULL || session->is_connection_lost
+        session == NULL || !sessions_is_attached(session)
             ? NULL
             : local_handlers_find_above(requests->local_handlers, session->slot, HANDLER_REQUEST,
                                         payload->path);

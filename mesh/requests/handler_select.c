@@ -276,7 +276,7 @@ bool handler_select_local(struct requests *requests, struct span path, struct ch
         .kind = HANDLER_REQUEST, .path = path, .scope = CHOICE_LOCAL};
     if (handler_select_find(requests, &search, choice) != ERROR_OK)
         return false;
-    return !sessions_find(requests->env.sessions, choice->session)->is_connection_lost ||
+    return sessions_is_attached(sessions_find(requests->env.sessions, choice->session)) ||
            !handler_select_has_connected(requests, HANDLER_REQUEST, path);
 }
 

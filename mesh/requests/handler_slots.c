@@ -146,7 +146,7 @@ enum slot_verdict handler_slots_admit(struct requests *requests, struct local_ha
         keyed_find(&requests->reservations, key_of_offer(handler, node, offer));
     /* A disconnected handler frees no slots, and its requests wait as any other handler's do. */
     bool is_granted = reservation != NULL || handler_slots_is_open(handler) ||
-                      sessions_at(requests->env.sessions, handler->session)->is_connection_lost;
+                      !sessions_is_attached(sessions_at(requests->env.sessions, handler->session));
     if (reservation != NULL)
         release_slot(requests, reservation);
     /* A node that has taken an offer expects the next one, even if this one had expired. */

@@ -342,7 +342,7 @@ static bool awaits_idle_session(const struct moving_handlers *moving, const stru
 void moving_handlers_disconnected(struct moving_handlers *moving, struct session *session)
 {
     bool is_sent_away = session->leaving.cause != GOODBYE_CAUSE_NONE &&
-                        (session->phase == SESSION_PHASE_OPEN || !session->is_connection_lost);
+                        (session->phase == SESSION_PHASE_OPEN || sessions_is_attached(session));
     bool is_expected = is_sent_away || session->reason == CLOSE_REASON_NODE_STOPPING ||
                        session->reason == CLOSE_REASON_MOVED;
     if (!session->has_served)

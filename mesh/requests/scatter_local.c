@@ -386,7 +386,7 @@ static void send_to_session(struct requests *requests, struct scatter_share *sha
     struct local_handler *local_handler;
     enum error outcome =
         direct_target_find(requests, session, payload->path, &local_handler, &text);
-    bool can_queue = outcome == ERROR_OK && session->is_connection_lost;
+    bool can_queue = outcome == ERROR_OK && !sessions_is_attached(session);
     /* If it has moved since it was counted, its new node may have counted it too. */
     if (sessions_drain_has_moved(session) ||
         (!can_queue && moving_handlers_awaits_direct(&requests->moving, id, payload->path))) {

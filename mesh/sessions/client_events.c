@@ -197,7 +197,7 @@ void client_events_disconnected(struct sessions *sessions, struct session *sessi
 
 void client_events_closed(struct sessions *sessions, struct session *session)
 {
-    bool was_waiting = session->reconnect_ms > 0 && session->is_connection_lost;
+    bool was_waiting = session->reconnect_ms > 0 && !sessions_is_attached(session);
     if (session->reason == CLOSE_REASON_MOVED || (!session->is_durable && !was_waiting))
         return;
     struct trace_row row = {

@@ -194,7 +194,7 @@ void reauth_begin(struct sessions *sessions, struct session *session, struct ren
 /* Drops the session's connection without GOODBYE. */
 static void drop_connection(struct sessions *sessions, struct session *session)
 {
-    if (session->is_connection_lost)
+    if (!sessions_is_attached(session))
         return;
     session_table_detach(sessions, session);
     session_table_close_connection(sessions, session->connection);
@@ -208,7 +208,7 @@ static void request_renewal(struct sessions *sessions, struct session *session)
     renewal->not_before_ns = sessions->context->now_ns + RETRY_NS;
     renewal->may_answer = true;
     schedule_renewal(sessions, renewal);
-    if (session->is_connection_lost)
+    if (!sessions_is_attached(session))
         return;
     count(sessions->context, COUNTER_renewals_asked);
     if (session->has_cookie && session->reconnect_ms > 0) {

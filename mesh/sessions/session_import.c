@@ -136,7 +136,7 @@ enum error session_import_prepare(struct sessions *sessions, struct session *ses
         return ERROR_LIMIT_REACHED;
     session->id = record->session;
     session->epoch = epoch;
-    session->unseen_epochs = session->is_connection_lost ? record->unseen_epochs + 1 : 0;
+    session->unseen_epochs = sessions_is_attached(session) ? 0 : record->unseen_epochs + 1;
     session->change = record->change;
     session->owner = record->key_owner;
     session->credential = record->credential;
@@ -151,7 +151,7 @@ void session_import_open(struct sessions *sessions, struct session *session)
     require(session->phase == SESSION_PHASE_ARRIVING && !session_id_is_none(session->id));
     user_changes_apply_roles(sessions, session);
     sessions->arriving--;
-    sessions->disconnected += session->is_connection_lost;
+    sessions->disconnected += !sessions_is_attached(session);
     sessions_note_arrival(sessions, session);
     session_lifecycle_open(sessions, session);
     rate_limits_on_import(sessions, session);
@@ -202,7 +202,7 @@ void session_import_drop(struct sessions *sessions, struct session *session)
 {
     require(session->phase == SESSION_PHASE_ARRIVING);
     uint32_t connection = session->connection;
-    bool is_connected = !session->is_connection_lost;
+    bool is_connected = sessions_is_attached(session);
     session_table_release(sessions, session, false);
     if (is_connected)
         session_table_close_connection(sessions, connection);

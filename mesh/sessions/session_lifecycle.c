@@ -104,7 +104,7 @@ void session_lifecycle_due(struct deadline *due)
 {
     struct sessions *sessions = due->owner;
     struct session *session = CONTAINER_OF(due, struct session, deadline);
-    if (session->is_connection_lost) {
+    if (!sessions_is_attached(session)) {
         session_resume_due(sessions, session);
     } else if (sessions->context->now_ns - session->last_seen_ns < SESSION_IDLE_TIMEOUT_NS) {
         keepalive_heartbeat(sessions, session);

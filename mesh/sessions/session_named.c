@@ -13,10 +13,9 @@
 static void open_offline(struct sessions *sessions, struct session *session)
 {
     session->phase = SESSION_PHASE_OPEN;
-    session->is_connection_lost = true;
     sessions->disconnected++;
     session_table_link(sessions, session);
-    session_table_set_parked(sessions, session, true);
+    session_table_set_attachment(sessions, session, SESSION_PARKED);
     send_queue_block(&session->outbound);
 }
 
@@ -24,7 +23,7 @@ void session_named_park(struct sessions *sessions, struct session *session)
 {
     require(session->phase == SESSION_PHASE_ENDED && session->terms != NULL);
     uint64_t deliveries = session->outbound.deliveries;
-    if (!session->is_connection_lost) {
+    if (sessions_is_attached(session)) {
         sessions_send_goodbye(session);
         session_table_mark_closing(sessions, session->connection);
     }
@@ -101,7 +100,7 @@ static void take_login(struct sessions *sessions, struct session *session, struc
 bool session_named_resume(struct sessions *sessions, struct session *session, struct session *login,
                           bool is_present)
 {
-    require(session->phase == SESSION_PHASE_OPEN && session->is_connection_lost);
+    require(session->phase == SESSION_PHASE_OPEN && !sessions_is_attached(session));
     require(login->phase == SESSION_PHASE_OPENING && login->terms != NULL);
     if (!keep_identity(sessions, session, login) ||
         !session_overrides_carry(sessions, session, &login->properties))
@@ -178,7 +177,7 @@ bool session_named_update(struct sessions *sessions, struct session *session,
     struct memory *memory = &sessions->context->memory;
     struct session_terms *former = session->terms;
     struct properties restored = {0};
-    require(session->phase == SESSION_PHASE_OPEN && session->is_connection_lost);
+    require(session->phase == SESSION_PHASE_OPEN && !sessions_is_attached(session));
     if (!restore_properties(sessions, &restored, record->properties) ||
         !session_overrides_load(sessions, session, record->overrides) ||
         !session_terms_set(sessions, session, terms)) {
@@ -211,7 +210,7 @@ void session_named_merge(struct sessions *sessions, struct session *session,
 
 void session_named_discard(struct sessions *sessions, struct session *session)
 {
-    require(session->is_connection_lost && !session->is_announced);
+    require(!sessions_is_attached(session) && !session->is_announced);
     session_table_unlink(sessions, session);
     session_table_release(sessions, session, false);
 }

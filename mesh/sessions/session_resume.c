@@ -92,7 +92,7 @@ static bool is_outdated(const struct sessions *sessions, const struct session *s
 {
     int32_t ahead = (int32_t)(connection - session->connection); /* see struct mesh_input */
     bool descends = transport_traits_of(sessions->transport)->has_descending_connections;
-    return !session->is_connection_lost &&
+    return sessions_is_attached(session) &&
            transport_traits_of(session->transport)->has_descending_connections == descends &&
            (descends ? ahead > 0 : ahead < 0);
 }
@@ -146,7 +146,7 @@ enum error session_resume_hello(struct sessions *sessions, uint32_t connection,
         return ERROR_NOT_READY;
     }
     /* A load balancer has routed the client's search for another node back to this one. */
-    if (session->leaving.state != SESSION_STAYS && !session->is_connection_lost) {
+    if (session->leaving.state != SESSION_STAYS && sessions_is_attached(session)) {
         *errmsg = "this node has asked the session to move; try another node";
         return ERROR_LEAVING;
     }
@@ -154,7 +154,7 @@ enum error session_resume_hello(struct sessions *sessions, uint32_t connection,
         *errmsg = "received_seq is beyond what this node has sent in the session";
         return ERROR_INVALID_MESSAGE;
     }
-    bool is_taken_over = !session->is_connection_lost;
+    bool is_taken_over = sessions_is_attached(session);
     uint32_t before = session->connection;
     if (!session_table_attach(sessions, session, connection)) {
         *errmsg = "this node has no memory for one more connection; try again";
@@ -188,7 +188,7 @@ void session_resume_wait(struct sessions *sessions, struct session *session, uin
 {
     struct context *context = sessions->context;
     require(session->phase == SESSION_PHASE_OPEN && session->reconnect_ms > 0);
-    require(session->is_connection_lost);
+    require(!sessions_is_attached(session));
     count(context, COUNTER_sessions_disconnected);
     send_queue_block(&session->outbound);
     session_extras_edit(sessions, session)->reconnect_deadline_ns =
@@ -199,7 +199,7 @@ void session_resume_wait(struct sessions *sessions, struct session *session, uin
 
 void session_resume_extend(struct sessions *sessions, struct session *session)
 {
-    if (!session->is_connection_lost)
+    if (sessions_is_attached(session))
         return;
     session_extras_edit(sessions, session)->reconnect_deadline_ns =
         sessions->context->now_ns + session->reconnect_ms * MS_NS;

@@ -63,29 +63,29 @@ struct session *session_table_allocate_offline(struct sessions *sessions)
     if (slot == SESSION_NONE)
         return NULL;
     struct session *session = take_slot(sessions, slot, 0);
-    session->is_connection_lost = true;
+    session_table_set_attachment(sessions, session, SESSION_DETACHED);
     session->transport = MESH_TRANSPORT_ZMQ;
     return session;
 }
 
-void session_table_set_parked(struct sessions *sessions, struct session *session, bool is_parked)
+void session_table_set_attachment(struct sessions *sessions, struct session *session,
+                                  enum session_attachment attachment)
 {
-    if (is_parked)
+    if (attachment == SESSION_PARKED)
         list_remove(&sessions->unparked, &session->unparked);
-    else if (session->is_parked)
+    else if (sessions_is_parked(session))
         list_append(&sessions->unparked, &session->unparked);
-    session->is_parked = is_parked;
+    session->attachment = attachment;
 }
 
 void session_table_move_connection(struct sessions *sessions, struct session *from,
                                    struct session *to)
 {
-    require(!from->is_connection_lost && to->is_connection_lost);
+    require(sessions_is_attached(from) && !sessions_is_attached(to));
     *hashmap_slot(&sessions->by_connection, hashmap_key_of_number(from->connection)) = to->slot;
     to->connection = from->connection;
-    to->is_connection_lost = false;
-    session_table_set_parked(sessions, to, false);
-    from->is_connection_lost = true;
+    session_table_set_attachment(sessions, to, SESSION_ATTACHED);
+    session_table_set_attachment(sessions, from, SESSION_DETACHED);
     sessions->disconnected--;
 }
 
@@ -146,7 +146,7 @@ void session_table_release(struct sessions *sessions, struct session *session, b
         session_table_free_overrides(sessions, &session->extras->overrides);
     session_table_free_pushed(sessions, session);
     session_extras_release(sessions, session);
-    if (!session->is_connection_lost)
+    if (sessions_is_attached(session))
         hashmap_remove(&sessions->by_connection, hashmap_key_of_number(connection));
     if (!session_id_is_none(session->id))
         hashmap_remove(&sessions->by_id, hashmap_key_of_id(session->id));
@@ -164,9 +164,9 @@ void session_table_release(struct sessions *sessions, struct session *session, b
 
 void session_table_detach(struct sessions *sessions, struct session *session)
 {
-    require(!session->is_connection_lost);
+    require(sessions_is_attached(session));
     hashmap_remove(&sessions->by_connection, hashmap_key_of_number(session->connection));
-    session->is_connection_lost = true;
+    session_table_set_attachment(sessions, session, SESSION_DETACHED);
     sessions->disconnected++;
 }
 
@@ -175,11 +175,11 @@ bool session_table_attach(struct sessions *sessions, struct session *session, ui
     session_table_forget(sessions, connection);
     if (!hashmap_put(&sessions->by_connection, hashmap_key_of_number(connection), session->slot))
         return false;
-    if (session->is_connection_lost)
+    if (!sessions_is_attached(session))
         sessions->disconnected--;
     else
         hashmap_remove(&sessions->by_connection, hashmap_key_of_number(session->connection));
-    session->is_connection_lost = false;
+    session_table_set_attachment(sessions, session, SESSION_ATTACHED);
     session->connection = connection;
     session->transport = sessions->transport;
     return true;
@@ -343,7 +343,7 @@ void session_table_unlink(struct sessions *sessions, struct session *session)
     list_remove(&sessions->open, &session->link);
     session_table_principals_remove(sessions, session);
     property_index_remove(sessions, session);
-    if (session->is_connection_lost)
+    if (!sessions_is_attached(session))
         sessions->disconnected--;
 }
 

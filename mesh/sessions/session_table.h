@@ -149,8 +149,10 @@ struct value_set *session_table_share_grants(struct sessions *sessions, struct s
 struct permission_set session_table_resolve(struct sessions *sessions, struct span principal,
                                             struct span roles, struct span claims);
 
-/* Parks or unparks a session; see sessions_next_unparked. */
-void session_table_set_parked(struct sessions *sessions, struct session *session, bool is_parked);
+/* Sets the attachment, and keeps exactly the sessions that are not parked in `unparked`. The caller
+ * updates by_connection and `disconnected`, which also depend on the phase. */
+void session_table_set_attachment(struct sessions *sessions, struct session *session,
+                                  enum session_attachment attachment);
 
 /* Recomputes the session's permissions from its properties. */
 void session_table_resolve_permissions(struct sessions *sessions, struct session *session);

@@ -38,6 +38,24 @@ enum MEMORY_COMPACT session_phase {
     SESSION_PHASE_ENDED, /* closed; the other modules have not been notified yet */
 };
 
+/* Whether a session has a connection. session_table_set_attachment is the only setter.
+ *
+ *                    its connection is lost
+ *     ATTACHED  ------------------------------>  DETACHED
+ *       |  ^    <------------------------------    |  ^
+ *       |  |           its client resumes          |  | a controller subscribes it
+ *       |  |                               (park)  v  |
+ *       |  +----------  a login with its name  --  PARKED
+ *       +-------------  (park)  ---------------->
+ *
+ * A session that comes from another node or from the file, without its client, begins DETACHED.
+ * A named session is parked when it is closed but kept, or is restored; see session_named.h. */
+enum MEMORY_COMPACT session_attachment {
+    SESSION_ATTACHED,
+    SESSION_DETACHED, /* nothing can be sent now; if OPEN, it is disconnected */
+    SESSION_PARKED,   /* likewise, and sweeps skip it; see sessions_next_unparked */
+};
+
 /* What changed about an open session; bits. */
 enum session_change {
     SESSION_CHANGED_PROPERTIES = 1,
@@ -160,26 +178,26 @@ struct session {
     struct session_id id;
     uint32_t slot;
     uint32_t connection;
-    enum close_reason reason;    /* ENDED */
-    bool is_connection_lost : 1; /* nothing can be sent now; if OPEN, it is disconnected */
-    bool is_parked : 1;          /* see sessions_next_unparked */
-    bool is_announced : 1;       /* it is in the event queue */
-    bool supports_packs : 1;     /* its client understands REQUESTS */
-    bool supports_pieces : 1;    /* its client understands appended pieces */
-    bool supports_deltas : 1;    /* its client retains large values, and applies deltas to them */
-    bool can_move : 1;           /* its client supports failover to other nodes */
-    bool takes_any_node : 1;     /* as in HELLO */
-    bool takes_rechecks : 1;     /* its client wants PERMISSIONS_CHANGED */
-    bool takes_addresses : 1;    /* its client wants those of members that join */
-    bool returns_at_once : 1;    /* its client reconnects as soon as its connection is lost */
-    bool resends_calls : 1;      /* as in HELLO */
-    bool closes_at_limit : 1;    /* as in HELLO */
-    bool has_cookie : 1;         /* it logged in with a cookie, which each connection resends */
-    bool has_served : 1;         /* it has registered a handler of any kind */
-    bool is_as_arrived : 1;      /* its properties and roles are as they came from another node */
-    bool has_missed : 1;         /* a request to it ended while it was disconnected */
-    bool has_operator_slot : 1;  /* it opened beyond sessions.max; see session_capacity.h */
-    bool is_over_rate : 1;       /* exceeding its rate limit has been logged */
+    enum close_reason reason; /* ENDED */
+    enum session_attachment attachment : 2;
+    /* Independent facts; the life cycles are `phase`, `attachment` and `leaving.state`. */
+    bool is_announced : 1;      /* it is in the event queue */
+    bool supports_packs : 1;    /* its client understands REQUESTS */
+    bool supports_pieces : 1;   /* its client understands appended pieces */
+    bool supports_deltas : 1;   /* its client retains large values, and applies deltas to them */
+    bool can_move : 1;          /* its client supports failover to other nodes */
+    bool takes_any_node : 1;    /* as in HELLO */
+    bool takes_rechecks : 1;    /* its client wants PERMISSIONS_CHANGED */
+    bool takes_addresses : 1;   /* its client wants those of members that join */
+    bool returns_at_once : 1;   /* its client reconnects as soon as its connection is lost */
+    bool resends_calls : 1;     /* as in HELLO */
+    bool closes_at_limit : 1;   /* as in HELLO */
+    bool has_cookie : 1;        /* it logged in with a cookie, which each connection resends */
+    bool has_served : 1;        /* it has registered a handler of any kind */
+    bool is_as_arrived : 1;     /* its properties and roles are as they came from another node */
+    bool has_missed : 1;        /* a request to it ended while it was disconnected */
+    bool has_operator_slot : 1; /* it opened beyond sessions.max; see session_capacity.h */
+    bool is_over_rate : 1;      /* exceeding its rate limit has been logged */
     bool is_durable : 1; /* it has a name and an expiry, so its inbox outlives its connection */
     bool is_retired : 1; /* a named session that a controller closed, or another node took */
     bool is_overdue : 1; /* expired but still kept, so it counts toward no tenant's quota */
@@ -277,6 +295,16 @@ struct sessions;
 /* Creates the table. on_timer is session_lifecycle_due, which is in a higher layer. */
 struct sessions *sessions_new(struct context *context, deadline_fn *on_timer);
 void sessions_destroy(struct sessions **sessions);
+
+static inline bool sessions_is_attached(const struct session *session)
+{
+    return session->attachment == SESSION_ATTACHED;
+}
+
+static inline bool sessions_is_parked(const struct session *session)
+{
+    return session->attachment == SESSION_PARKED;
+}
 
 /* Returns the session's extras for reading. They are all zero if it has none. */
 static inline const struct session_extras *sessions_extras(const struct session *session)

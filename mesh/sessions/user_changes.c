@@ -70,7 +70,7 @@ void user_changes_apply_roles(struct sessions *sessions, struct session *session
     if (!read_changed_roles(sessions->context->config, session, MESH_ROLES_PUSHED, &roles) ||
         session_overrides_replace_roles(sessions, session, &roles) == ERROR_OK)
         return;
-    if (session->terms == NULL || !session->is_connection_lost) /* else a login comes first */
+    if (session->terms == NULL || sessions_is_attached(session)) /* else a login comes first */
         reauth_revoke(sessions, session, 0);
 }
 

@@ -42,7 +42,7 @@ void host_state_check(const struct durable *durable, const struct named *named)
     const struct hosted_part *host = &named->host;
     bool is_connected = host->life == HOST_CONNECTED;
     require(host->life != HOST_OVER && named->session->phase == SESSION_PHASE_OPEN);
-    require(is_connected == !named->session->is_connection_lost);
+    require(is_connected == sessions_is_attached(named->session));
     require(!is_connected || (!host_state_is_frozen(durable, named) && host->adopted_from == 0));
     require(!is_connected || will_state_of(named->session) != WILL_EMITTING); /* (W2) */
     require(is_connected || !durable->emitter->recipients[named->session->slot]->holds_welcome);

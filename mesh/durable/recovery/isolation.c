@@ -17,7 +17,7 @@ static struct session *client_at(const struct durable *durable, uint32_t slot)
 {
     const struct recipient *recipient = durable->emitter->recipients[slot];
     bool is_connected = recipient != NULL && recipient->session->phase == SESSION_PHASE_OPEN &&
-                        !recipient->session->is_connection_lost;
+                        sessions_is_attached(recipient->session);
     return is_connected ? recipient->session : NULL;
 }
 

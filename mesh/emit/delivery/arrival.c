@@ -229,7 +229,7 @@ static enum error deliver(struct arrival *arrival, struct recipient *recipient, 
         drop_denied(arrival, recipient, level, member != NULL))
         return ERROR_UNHANDLED;
     if (member != NULL) {
-        if (level > 0 && !recipient->session->is_connection_lost &&
+        if (level > 0 && sessions_is_attached(recipient->session) &&
             !large_messages_fits(recipient->session, arrival->value.bytes)) {
             large_messages_report(emitter->env.sessions, recipient->session);
             return ERROR_LIMIT_REACHED; /* another member may take it */
@@ -260,7 +260,8 @@ static enum error deliver(struct arrival *arrival, struct recipient *recipient, 
     if (member == NULL && arrival->fields->is_retained && recipient->replay != NULL)
         replay_supersede(emitter, recipient, arrival->fields->path, false);
     recipient_append(emitter, recipient, &entry);
-    if (member != NULL && recipient->session->is_connection_lost) /* the sender didn't know yet */
+    if (member != NULL &&
+        !sessions_is_attached(recipient->session)) /* the sender didn't know yet */
         recipient_reassign_last(emitter, recipient);
     return ERROR_OK;
 }

@@ -66,7 +66,7 @@ static void set_unlisted(struct recipient *recipient, bool is_unlisted)
 
 void following_update(struct emitter *emitter, struct recipient *recipient)
 {
-    bool is_offline = recipient->session->is_durable && recipient->session->is_connection_lost;
+    bool is_offline = recipient->session->is_durable && !sessions_is_attached(recipient->session);
     broadcasts_catch_up(emitter, recipient);
     if (is_offline)
         following_stop(emitter, recipient);

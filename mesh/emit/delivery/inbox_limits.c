@@ -134,7 +134,7 @@ static void report_message(struct emitter *emitter, struct recipient *recipient,
 {
     if (message == NULL)
         return;
-    if (!recipient->session->is_durable || !recipient->session->is_connection_lost)
+    if (!recipient->session->is_durable || sessions_is_attached(recipient->session))
         recipient_report_missed(emitter, recipient, emit_message_path(message), false);
     client_events_dropped(emitter->env.sessions, recipient->session,
                           (struct drop){.reason = DROP_INBOX_FULL,
@@ -152,7 +152,7 @@ static bool is_removable(const struct recipient *recipient, const struct inbox_e
     if (entry == NULL || entry->is_reassigned)
         return false;
     return !entry->was_sent || (entry->level == EMIT_AT_LEAST_ONCE && session->is_durable &&
-                                session->is_connection_lost);
+                                !sessions_is_attached(session));
 }
 
 /* Returns the position of the oldest entry that was never sent, or `next`. Amortized O(1). */
@@ -338,7 +338,7 @@ uint64_t inbox_limits_memory_permille(const struct emitter *emitter)
 
 static bool keeps_up(const struct emitter *emitter, const struct recipient *recipient)
 {
-    return !recipient->session->is_connection_lost &&
+    return sessions_is_attached(recipient->session) &&
            (recipient->inbox.first > recipient->timed_position || recipient->inbox.count == 0 ||
             emit_now_ns(emitter) - recipient->timed_ns < LAG_MS * MS_NS);
 }

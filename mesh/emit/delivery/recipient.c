@@ -298,7 +298,7 @@ static void trace_entry(const struct emitter *emitter, const struct recipient *r
                             .position = position};
     if (!entry->was_sent)
         row.reason =
-            span_text(recipient->session->is_connection_lost ? "offline" : "unacknowledged");
+            span_text(sessions_is_attached(recipient->session) ? "unacknowledged" : "offline");
     client_events_trace(emitter->env.sessions, recipient->session, row);
 }
 
@@ -319,7 +319,7 @@ void recipient_append(struct emitter *emitter, struct recipient *recipient,
     if (entry->message != NULL && entry->message->queued_s == 0)
         entry->message->queued_s = context_now_s(emitter->env.context);
     if (client_events_are_traced(emitter->env.sessions) &&
-        (recipient->session->is_connection_lost || inbox->count > recipient_window(recipient)))
+        (!sessions_is_attached(recipient->session) || inbox->count > recipient_window(recipient)))
         trace_entry(emitter, recipient, "queued", inbox->next - 1);
     outbox_charge(emitter->env.context->outbox, OUTBOX_MESSAGE_WORK);
     if (recipient->wait == RECIPIENT_IDLE)
@@ -628,7 +628,7 @@ static enum recipient_wait serve_recipient(struct emitter *emitter, struct recip
     const struct inbox *inbox = &recipient->inbox;
     recipient_charge(emitter, recipient); /* window.c may have settled a reassigned entry */
     if (!recipient_can_send(emitter, recipient)) {
-        if (recipient->session->is_connection_lost && recipient->session->is_durable)
+        if (!sessions_is_attached(recipient->session) && recipient->session->is_durable)
             holdback_clear(emitter, recipient);
         return RECIPIENT_IDLE;
     }

@@ -32,7 +32,7 @@ static inline bool recipient_is_listening(const struct recipient *recipient)
 {
     const struct session *session = recipient->session;
     return session->phase == SESSION_PHASE_OPEN && !recipient_is_frozen(recipient) &&
-           !(session->is_connection_lost && session->is_durable);
+           (sessions_is_attached(session) || !session->is_durable);
 }
 
 static inline uint32_t recipient_window(const struct recipient *recipient)
@@ -44,7 +44,8 @@ static inline uint32_t recipient_window(const struct recipient *recipient)
  * there. The next transport of an offline session is unknown, so its inbox is checked again. */
 static inline bool recipient_takes_system(const struct session *session, bool is_event)
 {
-    return session->is_connection_lost || is_event == (session->transport == MESH_TRANSPORT_MQTT);
+    return !sessions_is_attached(session) ||
+           is_event == (session->transport == MESH_TRANSPORT_MQTT);
 }
 
 static inline bool recipient_may_read_events(const struct emitter *emitter,

@@ -38,7 +38,7 @@ static void review_members(struct deadline *due)
         } else if (is_busy) { /* by now, the others have announced whether they are busy too */
             recipient_share_backlog(emitter, member);
         }
-        if (member->has_stranded && member->session->is_connection_lost &&
+        if (member->has_stranded && !sessions_is_attached(member->session) &&
             !member->session->is_durable)
             recipient_reassign_stranded(emitter, member); /* mesh/durable does it for the others */
         else if (!is_served || (!is_busy && member->load.position == member->inbox.next &&

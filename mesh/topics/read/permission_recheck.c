@@ -36,7 +36,7 @@ static void notify_client(struct topics *topics, struct session *session)
 {
     const struct outgoing message = {.kind = KIND_PERMISSIONS_CHANGED};
     if (session->takes_rechecks && session->phase == SESSION_PHASE_OPEN &&
-        !session->is_connection_lost && subscriber_state_has_space(session))
+        sessions_is_attached(session) && subscriber_state_has_space(session))
         sessions_send(topics->sessions, session, &message);
 }
 

@@ -139,15 +139,15 @@ static void apply_row(struct topics *topics, struct session *session, const stru
 {
     if (row->state == PUSHED_ENDED || row->state == PUSHED_ENDING) {
         /* A named session's queue ends with its connection, so its next login sends this. */
-        bool asks =
-            row->state == PUSHED_ENDING && (session->terms == NULL || !session->is_connection_lost);
+        bool asks = row->state == PUSHED_ENDING &&
+                    (session->terms == NULL || sessions_is_attached(session));
         if (subscribers_remove(topics, session, row->selector) || asks)
             subscribers_send_ended(topics, session, row->selector);
         if (asks)
             sessions_send(topics->sessions, session, &(struct outgoing){.kind = KIND_PING});
         return;
     }
-    if (row->state != PUSHED_ACTIVE || session->is_connection_lost ||
+    if (row->state != PUSHED_ACTIVE || !sessions_is_attached(session) ||
         subscribers_find(topics, session, row->selector) != NULL)
         return;
     if (subscribers_add(topics, session, row->selector, 0) == ERROR_OK)
@@ -181,7 +181,7 @@ static void merge_rows(struct topics *topics, struct session *session, struct sp
     }
     size_t bytes = capacity - writer.left;
     struct span merged = span_of(list, trim_removals(list, bytes, is_away ? AWAY_BYTES_MAX : 0));
-    if (merged.bytes < bytes && session->is_connection_lost)
+    if (merged.bytes < bytes && !sessions_is_attached(session))
         quotas_report_refusal(&topics->sessions->quotas, session,
                               span_text("controllers have ended more than 64 KiB of selectors "
                                         "while the client is away; it may restore the earliest"));
@@ -214,7 +214,7 @@ static void put_row(struct topics *topics, struct session *session, struct row r
     writer_init(&writer, bytes, sizeof bytes);
     write_row(&writer, &row);
     merge_rows(topics, session, span_of(bytes, sizeof bytes - writer.left), applies,
-               session->is_connection_lost);
+               !sessions_is_attached(session));
 }
 
 void pushed_subscriptions_note(struct topics *topics, struct session *session, struct span selector,
