@@ -7,6 +7,7 @@
 #include "mesh/loop/core.h"
 #include "mesh/requests/scatter_table.h"
 #include "mesh/sessions/session_extras.h"
+#include "mesh/sessions/session_leaving.h"
 #include "mesh/sessions/session_overrides.h"
 #include "mesh/sessions/session_terms.h"
 
@@ -180,11 +181,13 @@ static struct begun_move *begin_move(struct mesh *mesh, struct session *session,
                                .body = chosen.addresses};
     moves->all[moves->count++] = (struct begun_move){session->id, mesh->context.now_ns, 0};
     moves->moving[LOAD_CLIENTS]++;
-    if (is_optional)
+    if (is_optional) {
         session->leaving.is_invited = true;
-    else
-        session->leaving.state = session->terms != NULL ? SESSION_UNLISTED : SESSION_MOVE_SENT;
-    session_extras_edit(mesh->sessions, session)->leaving_since_ns = mesh->context.now_ns;
+        session_extras_edit(mesh->sessions, session)->leaving_since_ns = mesh->context.now_ns;
+    } else {
+        session_leaving_set(mesh->sessions, session,
+                            session->terms != NULL ? SESSION_UNLISTED : SESSION_MOVE_SENT);
+    }
     /* A named client does not act on MOVE, but tries its nodes first after GOODBYE. */
     if (session->can_move)
         sessions_send(mesh->sessions, session, &message);
@@ -259,14 +262,14 @@ static bool advance_move(struct mesh *mesh, const struct begun_move *move)
     session->leaving.is_invited = false;
     if (!sessions_is_attached(session)) {
         bool is_away = session->terms != NULL && passed_ms < AWAY_MS;
-        session->leaving.state = SESSION_STAYS;
+        session_leaving_set(mesh->sessions, session, SESSION_STAYS);
         mesh->moves.moving[LOAD_OFFLINE] += is_away;
         return is_away;
     }
     /* A named client is still connected, and may have gained something since it was chosen. */
     if (session->leaving.state == SESSION_UNLISTED &&
         (passed_ms >= FINISH_MS || client_moves_would_lose(mesh, session))) {
-        session->leaving.state = SESSION_STAYS;
+        session_leaving_set(mesh->sessions, session, SESSION_STAYS);
         moving_handlers_resumed(&mesh->services->requests.moving, session);
     }
     if (session->leaving.state == SESSION_STAYS)

@@ -14,6 +14,7 @@
 #include "mesh/session_timeouts.h"
 #include "mesh/sessions/session_extras.h"
 #include "mesh/sessions/session_import.h"
+#include "mesh/sessions/session_leaving.h"
 #include "mesh/sessions/session_lifecycle.h"
 #include "mesh/sessions/session_resume.h"
 #include "mesh/sessions/sessions.h"
@@ -137,9 +138,9 @@ static void unlist_handlers(struct mesh *mesh, struct session *session)
     struct handler_cursor cursor = {0};
     enum handler_kind kind;
     struct span path;
-    drain_progress_set(mesh, session,
-                       sessions_drain_has_moved(session) ? SESSION_MOVED_UNLISTED
-                                                         : SESSION_UNLISTED);
+    session_leaving_set(mesh->sessions, session,
+                        sessions_drain_has_moved(session) ? SESSION_MOVED_UNLISTED
+                                                          : SESSION_UNLISTED);
     lost_handlers_session_leaving(&mesh->services->auth.lost, session);
     if (!sessions_drain_has_moved(session))
         moving_handlers_announce(&mesh->services->requests.moving, session);
@@ -193,7 +194,7 @@ static void widen_search(struct mesh *mesh, struct session *session)
 
 static void request_move(struct mesh *mesh, struct session *session)
 {
-    drain_progress_set(mesh, session, SESSION_MOVE_SENT);
+    session_leaving_set(mesh->sessions, session, SESSION_MOVE_SENT);
     bool can_move = session->can_move && session->reconnect_ms > 0;
     if (can_move || transport_traits_of(session->transport)->always_receives_move)
         send_move(mesh, session);

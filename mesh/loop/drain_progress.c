@@ -4,13 +4,7 @@
 #include "mesh/failover/failover.h"
 #include "mesh/loop/core.h"
 #include "mesh/loop/services.h"
-#include "mesh/sessions/session_extras.h"
-
-void drain_progress_set(struct mesh *mesh, struct session *session, enum session_leaving state)
-{
-    session->leaving.state = state;
-    session_extras_edit(mesh->sessions, session)->leaving_since_ns = mesh->context.now_ns;
-}
+#include "mesh/sessions/session_leaving.h"
 
 bool drain_progress_retain(struct mesh *mesh, struct session *session)
 {
@@ -20,7 +14,7 @@ bool drain_progress_retain(struct mesh *mesh, struct session *session)
          !session->leaving.is_invited) ||
         !sessions_is_attached(session))
         return false;
-    drain_progress_set(mesh, session, SESSION_MOVED);
+    session_leaving_set(mesh->sessions, session, SESSION_MOVED);
     mesh->drain.moved++;
     mesh->drain.brief.progress_ns = mesh->context.now_ns;
     services_session_moved(mesh->services, session);

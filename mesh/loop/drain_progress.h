@@ -7,9 +7,6 @@
 
 struct mesh;
 
-/* Sets the state of a leaving session, and starts the clock of that state. */
-void drain_progress_set(struct mesh *mesh, struct session *session, enum session_leaving state);
-
 /* Retains a session that another node has claimed while its client still uses this node. Returns
  * false if it must be closed. */
 bool drain_progress_retain(struct mesh *mesh, struct session *session);

@@ -22,6 +22,7 @@
 #include "mesh/sessions/keepalive.h"
 #include "mesh/sessions/restoration.h"
 #include "mesh/sessions/session_grants.h"
+#include "mesh/sessions/session_leaving.h"
 #include "mesh/sessions/session_table.h"
 
 /* Stream number of the generator whose seed is a token; the number spells "resume". */
@@ -165,7 +166,7 @@ enum error session_resume_hello(struct sessions *sessions, uint32_t connection,
     else
         sessions_changed(sessions, session, SESSION_CHANGED_STATE);
     sessions_changed(sessions, session, SESSION_CHANGED_BACK);
-    session->leaving.state = SESSION_STAYS;
+    session_leaving_set(sessions, session, SESSION_STAYS);
     session->leaving.cause = GOODBYE_CAUSE_NONE;
     session->hello_correlation = correlation;
     session->last_seen_ns = context->now_ns;

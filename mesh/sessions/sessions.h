@@ -69,9 +69,11 @@ enum session_change {
 };
 
 /* Progress of an open session's migration in a drain or a rebalancing round
- * (mesh/loop/drain.h).
+ * (mesh/loop/drain.h). session_leaving_set is the only setter; parking clears all of `leaving`.
  *
- *     STAYS -> MOVE_SENT                     the drain reaches it
+ *     STAYS -> MOVE_SENT                     the drain or a round reaches it
+ *     STAYS -> UNLISTED                      a round chooses a named session
+ *     MOVE_SENT, UNLISTED -> STAYS           its client resumes here, or the round gives up
  *     MOVE_SENT -> UNLISTED                  its client cannot move, or has not moved in time
  *     STAYS, MOVE_SENT, UNLISTED -> MOVED    another node claims it
  *     MOVED -> MOVED_UNLISTED                all nodes know its handlers at the other node
