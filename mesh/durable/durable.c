@@ -612,7 +612,7 @@ static void commit(struct durable *durable)
     if (!named_commit_is_blocked(durable))
         emitter_committed(emitter, peer_stream_committed(durable));
     while ((settlement = chain_front(&durable->committing)) != NULL &&
-           settlement->ticket <= emitter->committed) {
+           settlement->ticket <= emitter->gate.committed) {
         struct named *named = named_find_handle(durable, settlement->handle);
         if (settlement->barrier != 0)
             named_await(durable, &durable->passing, settlement);
@@ -772,7 +772,7 @@ void durable_flush(struct durable *durable)
     peer_stream_flush(durable);
     durable->has_output = false;
     /* No acknowledgment will come for a ticket that needed no holder. */
-    if (is_taken && peer_stream_committed(durable) > durable->emitter->committed &&
+    if (is_taken && peer_stream_committed(durable) > durable->emitter->gate.committed &&
         !named_commit_is_blocked(durable))
         durable_tick_in(durable, 0);
 }

@@ -74,7 +74,7 @@ static inline bool named_is_stale(const struct replica_part *replica)
 static inline bool named_has_copy(const struct durable *durable, const struct holder *holder)
 {
     return holder->ticket != 0 && holder->ticket >= holder->peer->out.first_ticket &&
-           holder->ticket <= durable->emitter->committed;
+           holder->ticket <= durable->emitter->gate.committed;
 }
 
 /* Visits the next slice of a running scan, and requests a tick if more remains. The visitor may

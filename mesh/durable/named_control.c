@@ -149,7 +149,7 @@ uint64_t named_control_ticket(struct durable *durable)
 
 bool named_control_has_committed(const struct durable *durable, uint64_t ticket)
 {
-    return ticket <= durable->emitter->committed;
+    return ticket <= durable->emitter->gate.committed;
 }
 
 bool named_control_was_absent(const struct durable *durable, uint64_t since_ns)

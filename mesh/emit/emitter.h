@@ -39,7 +39,7 @@ void emitter_update(struct emitter *emitter);
 /* Sends this iteration's acknowledgements to other nodes. Call it before a pull. */
 void emitter_flush(struct emitter *emitter);
 
-/* Opens the commit gate (state.h) up to this ticket. */
+/* Opens the commit gate (commit_gate.h) up to this ticket. */
 void emitter_committed(struct emitter *emitter, uint64_t ticket);
 
 /* Returns whether all members have answered a barrier, which it starts if necessary. From then on

@@ -114,7 +114,7 @@ struct recipient {
     uint32_t subscribes;  /* counts its SUBSCRIBEs */
     uint32_t kept_bytes;  /* this much of its encoded subscriptions is as its replicas have it */
     struct inbox inbox;
-    uint64_t ticket;        /* of its newest operation that must commit; see struct emitter */
+    uint64_t ticket;        /* of its newest operation that must commit; see commit_gate.h */
     uint8_t handover;       /* enum recipient_handover */
     bool holds_welcome;     /* its queue is blocked until its login has settled */
     bool skips_level_0;     /* .. and it has not subscribed since, so it counts as offline */

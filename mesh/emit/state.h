@@ -8,6 +8,7 @@
 #ifndef WEFT_MESH_EMIT_STATE_H
 #define WEFT_MESH_EMIT_STATE_H
 
+#include "mesh/emit/commit_gate.h"
 #include "mesh/emit/records.h"
 #include "mesh/session_timeouts.h"
 #include "mesh/sessions/subscription_limits.h"
@@ -52,6 +53,7 @@ struct emitter {
     struct interest_index index;
     struct inbox_store store;
     struct chain_pool chains;
+    struct commit_gate gate;
     struct deadline timers[EMIT_TIMERS];
     struct recipient **recipients; /* by session slot */
     struct emit_peer *peers;       /* by the slot in env.peers; the first is this node */
@@ -65,11 +67,6 @@ struct emitter {
     uint64_t superseded_bytes; /* of the orphans whose sessions another node has adopted */
     struct marks marks;        /* of the messages for ordinary subscriptions */
 
-    /* The commit gate. Whoever replicates a session gives its recipient ascending tickets.
-     * Deliveries, acknowledgements and replies wait until emitter_committed has passed them. */
-    uint64_t committed;
-    uint64_t held_seq; /* entries up to it that have an intent are not routed yet */
-    uint64_t lease_ns; /* no entry is routed from then on; 0: this node needs no lease */
     uint64_t heard_ns; /* when a client was last known to be reachable */
 
     /* Reports the outcome of publish_internal. It must not call into mesh/emit. */

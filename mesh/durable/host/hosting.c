@@ -141,7 +141,7 @@ static bool withdraw_welcome(struct durable *durable, struct named *named)
         .code = ERROR_NOT_READY,
         .text = span_text("too few nodes have stored the session; try another node")};
     if (durable->quorum.replicas == 0 || !recipient->holds_welcome ||
-        recipient->ticket <= durable->emitter->committed ||
+        recipient->ticket <= durable->emitter->gate.committed ||
         (session->reason != CLOSE_REASON_NODE_STOPPING &&
          session->reason != CLOSE_REASON_CONNECTION_LOST))
         return false;

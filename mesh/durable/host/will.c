@@ -200,7 +200,7 @@ static bool may_be_isolated(const struct durable *durable, const struct named *n
     if (named->host.taker.instance != 0 && named->host.adopted_from == 0)
         return durable->sync.lacks_answers;
     return durable->sync.lacks_answers || isolation_holds_wills(durable) ||
-           named_recipient(durable, named)->ticket > durable->emitter->committed;
+           named_recipient(durable, named)->ticket > durable->emitter->gate.committed;
 }
 
 /* A node that is cut off silently needs seconds to notice. If it emitted a will meanwhile, the

@@ -19,7 +19,7 @@ void quorum_configure(struct durable *durable)
     durable->quorum.is_majority = is_majority;
     durable->quorum.is_repairing = required > 0;
     durable->lease = (struct routing_lease){0};
-    durable->emitter->lease_ns = is_majority ? 1 : 0;
+    commit_gate_reset_lease(&durable->emitter->gate, is_majority);
     replicator_choose_targets(durable);
 }
 

@@ -38,15 +38,15 @@ void routing_lease_update(struct durable *durable)
     if (durable->sync.lacks_members) {
         lease->barrier = 0;
         lease->requested_ns = durable_now_ns(durable);
-        emitter->lease_ns = 1;
+        commit_gate_reset_lease(&emitter->gate, true);
     }
     if (routing_lease_is_due(durable))
         request_lease(durable);
     if (lease->barrier != 0 && barrier_has_passed(emitter, lease->barrier))
-        emitter->lease_ns = lease->requested_ns + ROUTING_LEASE_MS * MS_NS;
+        commit_gate_extend_lease(&emitter->gate, lease->requested_ns + ROUTING_LEASE_MS * MS_NS);
     else if (lease->barrier != 0)
         durable_tick_in(durable, POLL_MS);
-    if (emitter->window.unrouted.first != NULL || emitter->lease_ns < lease->renew_ns) {
+    if (emitter->window.unrouted.first != NULL || emitter->gate.lease_ns < lease->renew_ns) {
         if (lease->renew_ns > durable_now_ns(durable))
             durable_arm(durable, &durable->tick, lease->renew_ns);
     }

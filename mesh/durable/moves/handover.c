@@ -200,7 +200,7 @@ bool handover_refuse(struct durable *durable, struct durable_peer *peer,
 static bool awaits_oust(struct durable *durable, struct named *named)
 {
     const struct durable_peer *peer;
-    if (durable->emitter->held_seq == 0 || named_recipient(durable, named)->emitting == 0)
+    if (durable->emitter->gate.held_seq == 0 || named_recipient(durable, named)->emitting == 0)
         return false;
     durable_arm(durable, &named->timer, durable_now_ns(durable) + 100 * MS_NS);
     for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
@@ -239,7 +239,7 @@ static bool may_have_routed_retries(const struct durable *durable, const struct 
     bool expects_retries =
         (winner->retry_origins & durable_origin_bit(durable->env.context->instance)) != 0;
     bool has_all_keys = host_state_is_frozen(durable, named) &&
-                        named_recipient(durable, named)->ticket <= durable->emitter->committed;
+                        named_recipient(durable, named)->ticket <= durable->emitter->gate.committed;
     return !expects_retries && !has_all_keys;
 }
 
@@ -483,7 +483,7 @@ void handover_settle(struct durable *durable, struct named *named, struct settle
     settlement.ticket = named_recipient(durable, named)->ticket;
     if (settlement.barrier == 0)
         settlement.barrier = barrier_request(durable->emitter);
-    bool is_committed = settlement.ticket <= durable->emitter->committed;
+    bool is_committed = settlement.ticket <= durable->emitter->gate.committed;
     named_await(durable, is_committed ? &durable->passing : &durable->committing, &settlement);
     durable->has_work = true;
 }

@@ -96,7 +96,7 @@ static void suspect_isolation(struct durable *durable)
                            .death_ns = isolation->death_ns,
                            .silent_ns = durable_now_ns(durable) + ISOLATION_ANSWER_MS * MS_NS,
                            .lacks_contact = true};
-    durable->emitter->held_seq = durable->emitter->seq;
+    commit_gate_hold(&durable->emitter->gate, durable->emitter->seq);
     durable->has_work = true;
     if (!has_recent_input(durable))
         peer_sync_probe_members(durable);
@@ -195,6 +195,12 @@ static bool awaits_member(const struct durable *durable)
     return false;
 }
 
+static void end_isolation(struct durable *durable)
+{
+    durable->isolation.since_ns = durable->isolation.rejoin_ns = 0;
+    commit_gate_release(&durable->emitter->gate);
+}
+
 void isolation_update(struct durable *durable)
 {
     struct isolation *isolation = &durable->isolation;
@@ -207,7 +213,7 @@ void isolation_update(struct durable *durable)
     else if (awaits_member(durable))
         durable_arm(durable, &durable->tick, durable_poll_ns(durable, isolation->since_ns));
     else
-        isolation->since_ns = isolation->rejoin_ns = durable->emitter->held_seq = 0;
+        end_isolation(durable);
 }
 
 bool isolation_holds_wills(const struct durable *durable)

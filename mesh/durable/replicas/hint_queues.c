@@ -237,7 +237,7 @@ static void release_holders(struct durable *durable, struct hint_queue *queue,
     bool is_empty = queue->named->replica.inbox.count == 0;
     bool is_safe = choice->count > 0 && choice->count >= durable->quorum.replicas &&
                    is_placed(durable, queue, choice) &&
-                   queue->placed <= durable->emitter->committed;
+                   queue->placed <= durable->emitter->gate.committed;
     uint32_t kept = 0;
     for (uint32_t i = 0; i < queue->holder_count; i++) {
         struct durable_peer *peer = peer_of(durable, &queue->holders[i]);
@@ -296,7 +296,7 @@ void hint_queues_resend(struct durable *durable)
 {
     for (struct hint_queue *queue = queue_at(durable->hints.queues.first); queue != NULL;
          queue = queue_at(queue->link.next)) {
-        if (queue->ticket > durable->emitter->committed)
+        if (queue->ticket > durable->emitter->gate.committed)
             mark_dirty(durable, queue);
     }
 }
@@ -404,7 +404,7 @@ static bool review_replicas(struct durable *durable)
             replica->queue_bytes = measure_replica(&replica->inbox);
         durable->emitter->hints.replica_bytes += replica->queue_bytes;
         if (replica->adopted_ticket != 0) {
-            if (replica->adopted_ticket <= durable->emitter->committed)
+            if (replica->adopted_ticket <= durable->emitter->gate.committed)
                 named_destroy(durable, named);
         } else if (is_orphaned(named) && may_adopt && !has_adopted) {
             adopt_queue(durable, named);

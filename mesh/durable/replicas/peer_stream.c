@@ -462,5 +462,5 @@ uint64_t peer_stream_committed(const struct durable *durable)
             open = chunk->ticket;
     }
     bool awaits_repair = open <= durable->quorum.ticket || durable->slices.blocking.count > 0;
-    return awaits_repair ? durable->emitter->committed : open - 1;
+    return awaits_repair ? durable->emitter->gate.committed : open - 1;
 }

@@ -235,7 +235,7 @@ static bool lacks_quorum(const struct durable *durable, const struct named *name
 {
     return durable->quorum.replicas > 0 && named->host.is_stored &&
            named->host.holder_count < durable->targets[named_bucket(named)].count &&
-           named_recipient(durable, named)->ticket > durable->emitter->committed;
+           named_recipient(durable, named)->ticket > durable->emitter->gate.committed;
 }
 
 static void review_holders(struct durable *durable, struct named *named)

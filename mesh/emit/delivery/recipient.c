@@ -362,7 +362,7 @@ static void send_entry(struct emitter *emitter, struct recipient *recipient, uin
 static enum recipient_wait wait_of(const struct emitter *emitter, const struct recipient *recipient,
                                    const struct inbox_entry *entry)
 {
-    if (entry->ticket > emitter->committed)
+    if (entry->ticket > emitter->gate.committed)
         return RECIPIENT_COMMITTING;
     return send_queue_share_left(&recipient->session->outbound, QUEUE_FOR_DEFERRABLE) == 0
                ? RECIPIENT_CONGESTED

@@ -126,7 +126,8 @@ static inline struct window_entry *window_next_routable(const struct emitter *em
         return NULL;
     if (entry->ticket == 0)
         return entry;
-    return entry->ticket <= emitter->committed && entry->seq > emitter->held_seq ? entry : NULL;
+    return entry->ticket <= emitter->gate.committed && entry->seq > emitter->gate.held_seq ? entry
+                                                                                           : NULL;
 }
 
 /* Records that no member of the entry's group has space for its message. */

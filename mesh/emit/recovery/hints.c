@@ -165,7 +165,7 @@ void hints_committed(struct emitter *emitter)
 {
     const struct commit *commit;
     while ((commit = chain_front(&emitter->hints.committing)) != NULL &&
-           commit->ticket <= emitter->committed) {
+           commit->ticket <= emitter->gate.committed) {
         window_release(emitter, commit->entry);
         chain_pop(&emitter->chains, &emitter->hints.committing);
     }

@@ -28,7 +28,7 @@ static inline bool routing_pause_is_active(const struct emitter *emitter)
 static inline bool routing_pause_holds_messages(const struct emitter *emitter)
 {
     return routing_pause_is_active(emitter) ||
-           (emitter->lease_ns != 0 && emit_now_ns(emitter) >= emitter->lease_ns);
+           (emitter->gate.lease_ns != 0 && emit_now_ns(emitter) >= emitter->gate.lease_ns);
 }
 
 /* Begins or extends the pause after a partition or a stall. Nodes that were lost at about `lost_ns`

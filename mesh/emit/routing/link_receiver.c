@@ -96,7 +96,7 @@ static bool admit_once(struct emitter *emitter, struct emit_peer *peer, uint64_t
 
 static void await_commit(struct emitter *emitter, struct emit_peer *peer, uint64_t ticket)
 {
-    if (ticket <= emitter->committed && chain_is_empty(&peer->in.commits)) {
+    if (ticket <= emitter->gate.committed && chain_is_empty(&peer->in.commits)) {
         peer->in.committed = peer->in.received;
         schedule_ack(emitter, peer);
         return;
@@ -179,7 +179,7 @@ void link_receiver_committed(struct emitter *emitter)
         struct emit_peer *peer = &emitter->peers[slot];
         const struct commit *commit;
         while ((commit = chain_front(&peer->in.commits)) != NULL &&
-               commit->ticket <= emitter->committed) {
+               commit->ticket <= emitter->gate.committed) {
             peer->in.committed = higher(peer->in.committed, commit->link_seq);
             chain_pop(&emitter->chains, &peer->in.commits);
             schedule_ack(emitter, peer);

@@ -491,7 +491,8 @@ void routing_update(struct emitter *emitter)
     if (emitter->window.routing != NULL || emitter->routes.touched.first != NULL)
         route_slice(emitter, &budget);
     for (;;) {
-        while (transfers_first(self) != NULL && transfers_first(self)->ticket <= emitter->committed)
+        while (transfers_first(self) != NULL &&
+               transfers_first(self)->ticket <= emitter->gate.committed)
             finish_transfer(emitter, self);
         struct window_entry *entry = budget == 0 ? NULL : next_entry(emitter);
         if (entry == NULL)

@@ -36,7 +36,7 @@ static inline bool routing_has_work(const struct emitter *emitter)
 {
     const struct transfer *transfer = transfers_first(emitter->peers);
     return (window_next_routable(emitter) != NULL ||
-            (transfer != NULL && transfer->ticket <= emitter->committed) ||
+            (transfer != NULL && transfer->ticket <= emitter->gate.committed) ||
             emitter->routes.touched.first != NULL) &&
            !timer_wheel_is_set(&emitter->timers[EMIT_TIMER_ROUTING]);
 }

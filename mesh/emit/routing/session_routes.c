@@ -540,7 +540,7 @@ static void follow_fate(struct emitter *emitter, struct route *route,
                      addressee.name.is_durable);
     /* With a majority, the old session had ended before the new one began. A file has only brought
      * its listing back, and the new one gets the message for its own subscriptions. */
-    bool is_outdated = emitter->lease_ns != 0 && route->hints == 0 && !heir.name.is_heir;
+    bool is_outdated = emitter->gate.lease_ns != 0 && route->hints == 0 && !heir.name.is_heir;
     /* The fresh session that discarded it may have ended too, and left only a tombstone. */
     if (has_heir && !is_outdated && !durable_name_discards(&heir.name, addressee.name.number) &&
         fate != FATE_DISCARDED &&

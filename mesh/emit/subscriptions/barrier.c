@@ -260,7 +260,7 @@ void barrier_peer_lost(struct emitter *emitter, struct emit_peer *peer)
     const struct lost_node *lost = lost_nodes_find(&emitter->env, peer->instance);
     /* Refused connections lead to a verdict before a lease ends, and a firewall can cause them. The
      * member that has granted the lease may have answered this node's barrier already. */
-    uint64_t until_ns = lost_node_is_presumed_crashed(lost) && emitter->lease_ns != 0
+    uint64_t until_ns = lost_node_is_presumed_crashed(lost) && emitter->gate.lease_ns != 0
                             ? emit_now_ns(emitter) + ROUTING_LEASE_MS * MS_NS
                             : peer->barrier.leased_until_ns;
     if (lost != NULL && lost->state != LOST_ENDED && until_ns > emitter->barrier.held_until_ns)

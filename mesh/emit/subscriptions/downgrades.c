@@ -14,7 +14,8 @@ struct downgrade {
 void downgrades_add(struct emitter *emitter, struct recipient *recipient, struct span selector,
                     uint8_t level)
 {
-    if (level == 0 || !recipient->session->is_durable || recipient->ticket <= emitter->committed)
+    if (level == 0 || !recipient->session->is_durable ||
+        recipient->ticket <= emitter->gate.committed)
         return;
     struct downgrade *added =
         emit_message_pool_take(&emitter->store.pool, sizeof *added + selector.bytes);
@@ -32,7 +33,7 @@ uint8_t downgrades_level(const struct emitter *emitter, const struct recipient *
     for (struct list_node *at = recipient->downgrades.first; at != NULL; at = at->next) {
         const struct downgrade *downgrade = CONTAINER_OF(at, struct downgrade, link);
         struct span selector = span_of(downgrade->selector, downgrade->bytes);
-        if (downgrade->ticket > emitter->committed && downgrade->level > level &&
+        if (downgrade->ticket > emitter->gate.committed && downgrade->level > level &&
             selector_matches(selector, path) && !interest_index_is_hidden(selector, path))
             level = downgrade->level;
     }

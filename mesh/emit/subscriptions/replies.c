@@ -22,7 +22,7 @@ static void send_reply(struct emitter *emitter, const struct reply *reply)
     struct recipient *recipient = emit_deref(emitter, reply->recipient);
     if (recipient == NULL)
         return;
-    downgrades_forget(emitter, recipient, emitter->committed);
+    downgrades_forget(emitter, recipient, emitter->gate.committed);
     bool is_awaited = !reply->is_silent && recipient->connection == reply->recipient.connection;
     if (is_awaited) {
         recipient->unanswered--;
@@ -147,7 +147,7 @@ void replies_update(struct emitter *emitter, replies_undo_fn *undo)
     }
     await_members(emitter, undo);
     while ((reply = chain_front(&emitter->replies[AWAITS_COMMIT])) != NULL &&
-           reply->ticket <= emitter->committed) {
+           reply->ticket <= emitter->gate.committed) {
         send_reply(emitter, reply);
         chain_pop(&emitter->chains, &emitter->replies[AWAITS_COMMIT]);
     }

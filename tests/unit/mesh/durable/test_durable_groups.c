@@ -538,7 +538,7 @@ Test(durable_groups, a_job_that_no_other_member_can_have_yet_moves_with_its_sess
     devices_emit(publisher, 2, "1");
     uint32_t other = emitters_open(2);
     JOIN_ONCE(other, "workers");
-    cluster_nodes[1].mesh->services->emitter->lease_ns = 1; /* it routes nothing from now on */
+    cluster_nodes[1].mesh->services->emitter->gate.lease_ns = 1; /* it routes nothing from now on */
     cluster_disconnect(worker);
     cr_assert_eq(cluster_count(1, COUNTER_emit_reassigned), 1);
     worker = devices_resume(0, DURABLE());
