@@ -10,6 +10,7 @@
 
 #include "mesh/emit/commit_gate.h"
 #include "mesh/emit/records.h"
+#include "mesh/emit/recovery/hints.h"
 #include "mesh/session_timeouts.h"
 #include "mesh/sessions/subscription_limits.h"
 #include "proto/path.h"
@@ -84,10 +85,6 @@ struct emitter {
     void (*on_barrier)(void *owner);
     /* Reports a directory entry of OWNERSHIP_KIND_NAME; may be NULL. */
     void (*on_name_registered)(void *owner, const struct handler *handler);
-    /* Adds a target to a hint queue, and returns the ticket that covers it; 0 without memory. */
-    uint64_t (*on_hint_added)(void *owner, struct target *target, struct emit_message *address,
-                              uint64_t serial);
-    void (*on_hint_removed)(void *owner, const struct target *target); /* may be NULL */
     void *owner;
 
     /* See mesh_observe_messages; may be NULL. */
@@ -146,15 +143,6 @@ struct emitter {
         uint64_t directory_hash, scanned_ns; /* when the last poll began */
         uint32_t poll_left, sweep_cursor;
     } routes;
-
-    struct {
-        uint64_t bytes;          /* of MEMORY_INBOXES, for this node's hints .. */
-        uint64_t replica_bytes;  /* .. and about this much for those of others */
-        struct chain committing; /* window entries */
-        struct hashmap logged;   /* the sessions whose losses were logged, until log_ns */
-        struct slots tallies;    /* their losses since */
-        uint64_t log_ns;
-    } hints;
 
     struct {
         struct list hosts;
@@ -226,6 +214,9 @@ struct emitter {
         uint64_t recipients; /* recipients_made at this node's return, until that is reported */
         uint32_t silent;     /* lost nodes that may only be cut off */
     } absence;
+
+    /* recovery/ */
+    struct hints hints;
 };
 
 static inline void emit_note_refusal(const struct emitter *emitter, const struct session *session,

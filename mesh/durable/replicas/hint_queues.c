@@ -116,7 +116,7 @@ static struct hint_queue *open_queue(struct durable *durable)
 
 static void free_queue(struct durable *durable, struct hint_queue *queue)
 {
-    durable->emitter->hints.bytes -= queue->ring_bytes;
+    hints_charge_ring(&durable->emitter->hints, queue->ring_bytes, 0);
     list_remove(&durable->hints.queues, &queue->link);
     list_remove(&durable->hints.dirty, &queue->in_dirty);
     named_destroy(durable, queue->named);
@@ -150,7 +150,7 @@ static uint64_t add_hint(void *self, struct target *target, struct emit_message 
     queue->bytes += target->message->hints == 0 ? target->message->bytes : 0;
     for (int i = 0; i < 2; i++)
         hints_charge(emitter, inbox_put(&emitter->store, inbox, inbox->next, &entries[i])->message);
-    emitter->hints.bytes += inbox->capacity * sizeof *inbox->ring - queue->ring_bytes;
+    hints_charge_ring(&emitter->hints, queue->ring_bytes, inbox->capacity * sizeof *inbox->ring);
     queue->ring_bytes = inbox->capacity * sizeof *inbox->ring;
     named_mark_unsaved(durable, queue->named);
     mark_dirty(durable, queue);
@@ -395,14 +395,14 @@ static bool review_replicas(struct durable *durable)
     bool may_adopt = durable->restored_ns != 0 && !named_commit_is_blocked(durable);
     bool has_adopted = false;
     struct named *next;
-    durable->emitter->hints.replica_bytes = 0;
+    hints_recount_replicas(&durable->emitter->hints);
     for (struct named *named = replica_at(durable->hints.replicas.first); named != NULL;
          named = next) {
         struct replica_part *replica = &named->replica;
         next = replica_at(replica->in_queues.next);
         if (replica->queue_bytes == 0)
             replica->queue_bytes = measure_replica(&replica->inbox);
-        durable->emitter->hints.replica_bytes += replica->queue_bytes;
+        hints_count_replica(&durable->emitter->hints, replica->queue_bytes);
         if (replica->adopted_ticket != 0) {
             if (replica->adopted_ticket <= durable->emitter->gate.committed)
                 named_destroy(durable, named);
@@ -418,7 +418,7 @@ void hint_queues_update(struct durable *durable)
 {
     uint64_t now_ns = durable_now_ns(durable);
     if (durable->hints.queues.count + durable->hints.replicas.count == 0) {
-        durable->emitter->hints.replica_bytes = 0;
+        hints_recount_replicas(&durable->emitter->hints);
         return;
     }
     if (now_ns >= durable->hints.review_ns) {
@@ -473,13 +473,12 @@ void hint_queues_init(struct durable *durable)
 {
     hashmap_init_trusted(&durable->hints.adopted, &durable->env.context->memory, MEMORY_TABLES,
                          durable->by_handle.salt);
-    durable->emitter->on_hint_added = add_hint;
-    durable->emitter->on_hint_removed = remove_hint;
+    hints_attach_queues(durable->emitter, add_hint, remove_hint);
 }
 
 void hint_queues_clear(struct durable *durable)
 {
-    durable->emitter->on_hint_removed = NULL;
+    hints_detach_queues(durable->emitter);
     while (durable->hints.queues.first != NULL)
         free_queue(durable, queue_at(durable->hints.queues.first));
     hashmap_clear(&durable->hints.adopted);

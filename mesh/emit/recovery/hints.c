@@ -3,6 +3,7 @@
 #include "mesh/emit/recovery/hints.h"
 
 #include "mesh/emit/publish/window.h"
+#include "mesh/emit/state.h"
 #include "mesh/queue/outbox.h"
 #include "mesh/sessions/client_events.h"
 
@@ -135,7 +136,7 @@ bool hints_store(struct emitter *emitter, struct target *target, struct emit_mes
     uint64_t limit = emitter->env.context->config->hint_memory_max * share / 100;
     uint64_t ticket = emitter->hints.bytes >= limit
                           ? 0
-                          : emitter->on_hint_added(emitter->owner, target, address, serial);
+                          : emitter->hints.on_hint_added(emitter->owner, target, address, serial);
     if (ticket == 0)
         return false;
     emitter->hints.bytes += RECORD_BYTES;
@@ -157,8 +158,8 @@ void hints_remove(struct emitter *emitter, const struct target *target)
     emitter->hints.bytes -= RECORD_BYTES;
     emitter->env.context->counters[COUNTER_hints]--;
     target->route->hints--;
-    if (emitter->on_hint_removed != NULL)
-        emitter->on_hint_removed(emitter->owner, target);
+    if (emitter->hints.on_hint_removed != NULL)
+        emitter->hints.on_hint_removed(emitter->owner, target);
 }
 
 void hints_committed(struct emitter *emitter)
@@ -291,4 +292,15 @@ void hints_note_loss(struct emitter *emitter, struct session_id session, enum hi
         tally->messages += messages;
         emit_wake_in(emitter, EMIT_TIMER_LOSSES, flush_losses, FLUSH_MS);
     }
+}
+
+void hints_attach_queues(struct emitter *emitter, hints_add_fn *add, hints_remove_fn *remove)
+{
+    emitter->hints.on_hint_added = add;
+    emitter->hints.on_hint_removed = remove;
+}
+
+void hints_detach_queues(struct emitter *emitter)
+{
+    emitter->hints.on_hint_removed = NULL;
 }

@@ -8,8 +8,25 @@
 #ifndef WEFT_MESH_EMIT_RECOVERY_HINTS_H
 #define WEFT_MESH_EMIT_RECOVERY_HINTS_H
 
+#include "mesh/emit/records.h"
 #include "mesh/emit/recovery/session_names.h"
-#include "mesh/emit/state.h"
+
+/* Adds a target to a hint queue, and returns the ticket that covers it; 0 without memory. */
+typedef uint64_t hints_add_fn(void *owner, struct target *target, struct emit_message *address,
+                              uint64_t serial);
+typedef void hints_remove_fn(void *owner, const struct target *target);
+
+/* This module's part of struct emitter. */
+struct hints {
+    uint64_t bytes;          /* of MEMORY_INBOXES, for this node's hints .. */
+    uint64_t replica_bytes;  /* .. and about this much for those of others */
+    struct chain committing; /* window entries */
+    struct hashmap logged;   /* the sessions whose losses were logged, until log_ns */
+    struct slots tallies;    /* their losses since */
+    uint64_t log_ns;
+    hints_add_fn *on_hint_added;
+    hints_remove_fn *on_hint_removed; /* may be NULL */
+};
 
 enum hints_loss {
     HINTS_EXPIRED,
@@ -68,5 +85,28 @@ void hints_flush_losses(struct emitter *emitter);
  * logged at once, and later ones as sums, so that the session's lines add up to its total. */
 void hints_note_loss(struct emitter *emitter, struct session_id session, enum hints_loss loss,
                      uint32_t messages);
+
+/* Connects the queues that store hints. Both functions receive the owner of emit_hooks.h. */
+void hints_attach_queues(struct emitter *emitter, hints_add_fn *add, hints_remove_fn *remove);
+
+/* Stops reporting removals, because the queues are about to be freed. */
+void hints_detach_queues(struct emitter *emitter);
+
+/* Charges memory.hints with the new size of a queue's ring instead of the old one. */
+static inline void hints_charge_ring(struct hints *hints, uint64_t old_bytes, uint64_t new_bytes)
+{
+    hints->bytes += new_bytes - old_bytes;
+}
+
+/* Restarts the sum of other nodes' queues, to which hints_count_replica adds each one. */
+static inline void hints_recount_replicas(struct hints *hints)
+{
+    hints->replica_bytes = 0;
+}
+
+static inline void hints_count_replica(struct hints *hints, uint64_t bytes)
+{
+    hints->replica_bytes += bytes;
+}
 
 #endif
