@@ -214,15 +214,17 @@ struct durable *durable_new(const struct service_env *env, struct emitter *emitt
     }
     mark_expiry_init(durable);
     hint_queues_init(durable);
-    emitter->owner = durable;
-    emitter->on_changed = on_changed;
-    emitter->on_finished = on_finished;
-    emitter->on_missed = on_missed;
-    emitter->on_refusing = on_refusing;
-    emitter->on_barrier = name_tombstones_join_barrier;
-    emitter->may_lack_logins = may_lack_logins;
-    emitter->offline_ms = expiry_offline_ms;
-    emitter->on_name_registered = on_name_registered;
+    emit_hooks_attach(&emitter->hooks, (struct emit_hooks){
+                                           .owner = durable,
+                                           .on_changed = on_changed,
+                                           .on_finished = on_finished,
+                                           .on_missed = on_missed,
+                                           .on_refusing = on_refusing,
+                                           .on_barrier = name_tombstones_join_barrier,
+                                           .may_lack_logins = may_lack_logins,
+                                           .offline_ms = expiry_offline_ms,
+                                           .on_name_registered = on_name_registered,
+                                       });
     durable->by_slot = memory_new(memory, MEMORY_TABLES, by_slot_bytes(durable));
     if (durable->by_slot == NULL)
         durable_destroy(&durable);
@@ -238,9 +240,7 @@ void durable_destroy(struct durable **durable)
     if (self == NULL)
         return;
     struct context *context = self->env.context;
-    self->emitter->may_lack_logins = NULL;
-    self->emitter->offline_ms = NULL;
-    self->emitter->on_name_registered = NULL;
+    emit_hooks_detach(&self->emitter->hooks);
     hint_queues_clear(self);
     for (uint32_t slot = 0; (item = slots_next(&self->logins, &slot)) != NULL;)
         named_login_destroy(self, item);

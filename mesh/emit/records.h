@@ -123,7 +123,7 @@ struct recipient {
     bool has_refused;       /* one was, for either reason */
     bool has_stranded;      /* entries stayed because their group had no connected member */
     bool has_returned;      /* other members have refused some of those */
-    bool is_tracked;        /* its changes are reported to emitter->on_changed */
+    bool is_tracked;        /* its changes are reported to emitter->hooks.on_changed */
     uint64_t version;       /* set there; it counts them */
     uint64_t admitted;      /* its replicas count the entries below this position as in flight */
     uint32_t reassigning;   /* entries that stay until another member has acknowledged them */
@@ -220,7 +220,7 @@ struct window_entry {
     struct session_id sender;
     struct recipient_ref owner; /* the publisher, or with `position` the previous group member */
     uint64_t correlation, key;
-    uint64_t token;    /* for emitter->on_finished; 0: none */
+    uint64_t token;    /* for emitter->hooks.on_finished; 0: none */
     uint64_t group;    /* it is only for another member of this group than `sender` */
     uint64_t position; /* of the entry in the owner's inbox that it replaces */
     uint32_t pending;  /* what it still waits for */

@@ -9,6 +9,7 @@
 #define WEFT_MESH_EMIT_STATE_H
 
 #include "mesh/emit/commit_gate.h"
+#include "mesh/emit/emit_hooks.h"
 #include "mesh/emit/records.h"
 #include "mesh/emit/recovery/hints.h"
 #include "mesh/session_timeouts.h"
@@ -55,6 +56,8 @@ struct emitter {
     struct inbox_store store;
     struct chain_pool chains;
     struct commit_gate gate;
+    struct emit_hooks hooks;
+    struct emit_observer observer;
     struct deadline timers[EMIT_TIMERS];
     struct recipient **recipients; /* by session slot */
     struct emit_peer *peers;       /* by the slot in env.peers; the first is this node */
@@ -69,29 +72,6 @@ struct emitter {
     struct marks marks;        /* of the messages for ordinary subscriptions */
 
     uint64_t heard_ns; /* when a client was last known to be reachable */
-
-    /* Reports the outcome of publish_internal. It must not call into mesh/emit. */
-    void (*on_finished)(void *owner, uint64_t token, enum error code);
-    /* Reports bits of enum recipient_change, and may raise the recipient's ticket. */
-    void (*on_changed)(void *owner, struct recipient *recipient, unsigned change);
-    bool (*may_lack_logins)(const void *owner); /* after a stall, until peers have answered */
-    /* See emit_offline_ms; may be NULL. */
-    uint64_t (*offline_ms)(const void *owner, const struct session *session);
-    /* Reports a session whose awaits_logs was just set. The owner must end its refusal later. */
-    void (*on_refusing)(void *owner, struct session *session);
-    /* Reports a session that may have missed acknowledged messages, and cannot receive MISSED. */
-    void (*on_missed)(void *owner, struct session *session);
-    /* Reports that a barrier begins, whose frames can take other messages along; may be NULL. */
-    void (*on_barrier)(void *owner);
-    /* Reports a directory entry of OWNERSHIP_KIND_NAME; may be NULL. */
-    void (*on_name_registered)(void *owner, const struct handler *handler);
-    void *owner;
-
-    /* See mesh_observe_messages; may be NULL. */
-    void (*on_refused)(void *observer, struct span principal, struct span value);
-    void (*on_assigned)(void *observer, struct session_id member, uint64_t group, struct span value,
-                        bool is_reassigned);
-    void *observer;
 
     struct list waiting[RECIPIENT_WAITS]; /* recipients; the list RECIPIENT_IDLE is unused */
     struct list shrinking, loaded;
@@ -222,10 +202,11 @@ struct emitter {
 static inline void emit_note_refusal(const struct emitter *emitter, const struct session *session,
                                      const struct emit_message *message)
 {
-    if (emitter->on_refused != NULL)
-        emitter->on_refused(emitter->observer,
-                            session == NULL ? span_text("") : session_table_principal(session),
-                            emit_message_value(message));
+    if (emitter->observer.on_refused != NULL)
+        emitter->observer.on_refused(emitter->observer.observer,
+                                     session == NULL ? span_text("")
+                                                     : session_table_principal(session),
+                                     emit_message_value(message));
 }
 
 static inline uint64_t emit_now_ns(const struct emitter *emitter)
@@ -237,7 +218,7 @@ static inline void emit_note_change(struct emitter *emitter, struct recipient *r
                                     unsigned change)
 {
     if (recipient->is_tracked)
-        emitter->on_changed(emitter->owner, recipient, change);
+        emitter->hooks.on_changed(emitter->hooks.owner, recipient, change);
 }
 
 /* Records that a subscription changes or ends, so replicas need it and all later ones again. */
@@ -257,7 +238,9 @@ static inline void emit_note_stamp(struct recipient *recipient, uint64_t stamp)
 /* Returns how long a durable session has been offline, on any node; 0 for all other sessions. */
 static inline uint64_t emit_offline_ms(const struct emitter *emitter, const struct session *session)
 {
-    return emitter->offline_ms == NULL ? 0 : emitter->offline_ms(emitter->owner, session);
+    return emitter->hooks.offline_ms == NULL
+               ? 0
+               : emitter->hooks.offline_ms(emitter->hooks.owner, session);
 }
 
 /* Makes a timer expire at that time or earlier. */

@@ -510,11 +510,12 @@ enum error arrival_deliver_target(struct arrival *arrival, const struct emit_tar
      * has passed it to another member. No merge could undo that, so it must confirm it first.
      * A member's other targets are refused too, or they would raise its mark past the message. */
     if ((target->group != 0 || recipient->has_had_group) && session->is_durable &&
-        emitter->may_lack_logins != NULL && emitter->may_lack_logins(emitter->owner))
+        emitter->hooks.may_lack_logins != NULL &&
+        emitter->hooks.may_lack_logins(emitter->hooks.owner))
         recipient->is_refusing = true;
     if (!recipient->awaits_logs && may_be_for_other_copy(arrival, recipient, target)) {
         recipient->is_refusing = recipient->awaits_logs = true;
-        emitter->on_refusing(emitter->owner, session);
+        emitter->hooks.on_refusing(emitter->hooks.owner, session);
     }
     if (recipient_is_frozen(recipient) || recipient->is_refusing) {
         recipient->has_refused = true;

@@ -761,7 +761,8 @@ static bool may_have_other_copy(const struct emitter *emitter, const struct reci
 {
     return recipient->session->is_durable &&
            (recipient->is_refusing || routing_pause_is_active(emitter) ||
-            (emitter->may_lack_logins != NULL && emitter->may_lack_logins(emitter->owner)));
+            (emitter->hooks.may_lack_logins != NULL &&
+             emitter->hooks.may_lack_logins(emitter->hooks.owner)));
 }
 
 static void reassign_from(struct emitter *emitter, struct recipient *recipient, uint64_t from,

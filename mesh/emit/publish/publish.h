@@ -21,7 +21,7 @@ const char *publish_validate(struct emit *emit, struct span value, enum error *c
 
 /* Emits on behalf of a session, which may have ended but still has its permissions. The message
  * passes through the window at any level, even if that is full. After ERROR_OK,
- * emitter->on_finished reports the outcome with the token, which is not 0; otherwise nothing was
+ * hooks.on_finished reports the outcome with the token, which is not 0; otherwise nothing was
  * delivered. */
 enum error publish_internal(struct emitter *emitter, const struct session *session,
                             const struct emit *emit, struct span value, uint64_t token);

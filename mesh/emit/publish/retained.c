@@ -213,7 +213,8 @@ static void start_write(struct emitter *emitter, struct retained_path *path)
     if (entry->is_withdrawn || is_overdue) {
         path->code = ERROR_OUTCOME_UNKNOWN;
         list_append(&emitter->retained.due, &path->link);
-    } else if (emitter->may_lack_logins != NULL && emitter->may_lack_logins(emitter->owner)) {
+    } else if (emitter->hooks.may_lack_logins != NULL &&
+               emitter->hooks.may_lack_logins(emitter->hooks.owner)) {
         /* The sender may have logged in elsewhere, and have written a newer value there. */
         retained_written(emitter, path->number, ERROR_CLUSTER_REPARTITION);
     } else if (entry == emitter->window.routing && node == path->entries.first) {

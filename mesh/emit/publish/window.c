@@ -233,7 +233,7 @@ static void answer_entry(struct emitter *emitter, struct window_entry *entry, en
         return;
     entry->is_answered = true;
     if (entry->token != 0)
-        emitter->on_finished(emitter->owner, entry->token, code);
+        emitter->hooks.on_finished(emitter->hooks.owner, entry->token, code);
     if (recipient == NULL || recipient->connection != entry->owner.connection)
         return;
     recipient->unanswered -= entry->is_awaited;

@@ -33,7 +33,7 @@ static void notify_slice(struct deadline *due)
                                 true);
         if (recipient->session->transport == MESH_TRANSPORT_MQTT &&
             recipient->number <= emitter->absence.recipients)
-            emitter->on_missed(emitter->owner, recipient->session);
+            emitter->hooks.on_missed(emitter->hooks.owner, recipient->session);
     }
     emit_wake_in(emitter, EMIT_TIMER_ABSENCE, notify_slice, 1);
 }

@@ -134,9 +134,10 @@ bool hints_store(struct emitter *emitter, struct target *target, struct emit_mes
                  uint64_t serial, enum hints_share share)
 {
     uint64_t limit = emitter->env.context->config->hint_memory_max * share / 100;
-    uint64_t ticket = emitter->hints.bytes >= limit
-                          ? 0
-                          : emitter->hints.on_hint_added(emitter->owner, target, address, serial);
+    uint64_t ticket =
+        emitter->hints.bytes >= limit
+            ? 0
+            : emitter->hints.on_hint_added(emitter->hooks.owner, target, address, serial);
     if (ticket == 0)
         return false;
     emitter->hints.bytes += RECORD_BYTES;
@@ -159,7 +160,7 @@ void hints_remove(struct emitter *emitter, const struct target *target)
     emitter->env.context->counters[COUNTER_hints]--;
     target->route->hints--;
     if (emitter->hints.on_hint_removed != NULL)
-        emitter->hints.on_hint_removed(emitter->owner, target);
+        emitter->hints.on_hint_removed(emitter->hooks.owner, target);
 }
 
 void hints_committed(struct emitter *emitter)

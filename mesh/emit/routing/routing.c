@@ -293,9 +293,9 @@ static void address_member(struct emitter *emitter, struct window_entry *entry,
     const struct window_choice choice =
         earlier != NULL ? *earlier : choose_member(emitter, entry, group);
     if (!session_id_is_none(choice.member)) {
-        if (emitter->on_assigned != NULL)
-            emitter->on_assigned(emitter->observer, choice.member, choice.group,
-                                 emit_message_value(entry->message), entry->group != 0);
+        if (emitter->observer.on_assigned != NULL)
+            emitter->observer.on_assigned(emitter->observer.observer, choice.member, choice.group,
+                                          emit_message_value(entry->message), entry->group != 0);
         session_routes_add(emitter, entry, choice.member, choice.group, choice.level,
                            earlier != NULL && !is_first_attempt(emitter, entry));
     } else if (entry->position != 0) {

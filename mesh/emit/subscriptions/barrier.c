@@ -13,8 +13,8 @@
 
 static void start_barrier(struct emitter *emitter)
 {
-    if (emitter->on_barrier != NULL)
-        emitter->on_barrier(emitter->owner);
+    if (emitter->hooks.on_barrier != NULL)
+        emitter->hooks.on_barrier(emitter->hooks.owner);
     emitter->barrier.started++;
     emitter->barrier.is_partial = false;
     emitter->barrier.wants_logs = routing_pause_is_active(emitter);
