@@ -289,7 +289,7 @@ void durable_set_hooks(struct durable *durable, struct durable_hooks hooks)
 
 void durable_login(struct durable *durable, struct session *session)
 {
-    durable->emitter->heard_ns = durable_now_ns(durable);
+    emitter_client_reached(durable->emitter);
     named_login_begin(durable, session);
 }
 
@@ -531,7 +531,7 @@ void durable_link_up(struct durable *durable, uint64_t instance)
 
 void durable_link_refused(struct durable *durable)
 {
-    durable->emitter->heard_ns = durable_now_ns(durable);
+    emitter_client_reached(durable->emitter);
 }
 
 void durable_held_dead(struct durable *durable)

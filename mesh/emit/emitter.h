@@ -10,6 +10,13 @@
 
 struct emitter;
 
+/* The part of struct emitter (state.h) that emitter.c keeps for itself. */
+struct emitter_status {
+    uint64_t sync_barrier; /* that emitter_is_synced awaits .. */
+    uint64_t synced_ns;    /* .. and when it last returned true; 0: not yet */
+    uint64_t heard_ns;     /* when a client was last known to be reachable */
+};
+
 struct emitter *emitter_new(const struct service_env *env);
 void emitter_destroy(struct emitter **emitter);
 
@@ -50,6 +57,9 @@ void emitter_node_joined(struct emitter *emitter, const struct node *node);
 void emitter_node_gone(struct emitter *emitter, const struct node *node);
 void emitter_link_up(struct emitter *emitter, uint64_t instance);
 void emitter_link_lost(struct emitter *emitter);
+
+/* Records that a client has just reached this node. */
+void emitter_client_reached(struct emitter *emitter);
 
 /* Handles bits of enum session_change, and new permissions. */
 void emitter_session_changed(struct emitter *emitter, struct session *session, unsigned changes);

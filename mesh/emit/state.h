@@ -10,6 +10,7 @@
 
 #include "mesh/emit/commit_gate.h"
 #include "mesh/emit/emit_hooks.h"
+#include "mesh/emit/emitter.h"
 #include "mesh/emit/records.h"
 #include "mesh/emit/recovery/hints.h"
 #include "mesh/session_timeouts.h"
@@ -58,20 +59,17 @@ struct emitter {
     struct commit_gate gate;
     struct emit_hooks hooks;
     struct emit_observer observer;
+    struct emitter_status status;
     struct deadline timers[EMIT_TIMERS];
     struct recipient **recipients; /* by session slot */
     struct emit_peer *peers;       /* by the slot in env.peers; the first is this node */
     uint8_t *scratch;              /* EMIT_SCRATCH_BYTES, for encoding one message's fields */
     uint64_t recipients_made;
-    uint32_t link_breaks;  /* how often a member has skipped messages on its link to this node */
-    uint64_t seq;          /* of the last message that was accepted here */
-    uint64_t sync_barrier; /* that emitter_is_synced awaits .. */
-    uint64_t synced_ns;    /* .. and when it last returned true; 0: not yet */
-    uint64_t stamp;        /* counts walks over matches */
+    uint32_t link_breaks; /* how often a member has skipped messages on its link to this node */
+    uint64_t seq;         /* of the last message that was accepted here */
+    uint64_t stamp;       /* counts walks over matches */
     uint64_t superseded_bytes; /* of the orphans whose sessions another node has adopted */
     struct marks marks;        /* of the messages for ordinary subscriptions */
-
-    uint64_t heard_ns; /* when a client was last known to be reachable */
 
     struct list waiting[RECIPIENT_WAITS]; /* recipients; the list RECIPIENT_IDLE is unused */
     struct list shrinking, loaded;

@@ -1,5 +1,5 @@
 /* isolation.c - front ends answer the core's pings themselves, so only native sessions can be
- * probed. MQTT clients show themselves by their own packets, which set emitter.heard_ns. */
+ * probed. MQTT clients show themselves by their own packets, which set emitter.status.heard_ns. */
 #include "mesh/durable/recovery/isolation.h"
 
 #include "mesh/durable/recovery/peer_sync.h"
@@ -44,7 +44,7 @@ static bool has_recent_input(const struct durable *durable)
         if (link->forward_up && is_recent(durable, link->received_ns))
             return true;
     }
-    return is_recent(durable, durable->emitter->heard_ns);
+    return is_recent(durable, durable->emitter->status.heard_ns);
 }
 
 static bool has_contact(const struct durable *durable)

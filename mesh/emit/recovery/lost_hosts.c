@@ -267,8 +267,8 @@ static void note_offer(struct emitter *emitter, const struct handler *offer)
     const struct span path = handler_index_path(offer);
     struct reader reader;
     reader_init(&reader, path);
-    bool is_joining = emitter->synced_ns == 0 ||
-                      emit_now_ns(emitter) - emitter->synced_ns < LOST_JOINING_MS * MS_NS;
+    bool is_joining = emitter->status.synced_ns == 0 ||
+                      emit_now_ns(emitter) - emitter->status.synced_ns < LOST_JOINING_MS * MS_NS;
     if (path.bytes != SESSION_NAMES_NODE_BYTES || reader_u8(&reader) != LETTER_LOST)
         return;
     uint64_t instance = reader_u64(&reader);
@@ -560,7 +560,7 @@ void lost_hosts_add(struct emitter *emitter, uint64_t instance)
 {
     /* A joiner may never have reached that member. It then needs the shard from the others. */
     bool lacks_shard =
-        emitter->synced_ns == 0 && !directory_has_log(emitter->env.directory, instance, 1);
+        emitter->status.synced_ns == 0 && !directory_has_log(emitter->env.directory, instance, 1);
     if (emitter->index.count == 0 && !emitter->lost.has_names && !lacks_shard)
         return; /* no session is durable, and none has a subscription */
     struct lost_host *host = lost_hosts_track(emitter, instance);

@@ -234,7 +234,7 @@ static bool awaits_several(const struct emitter *emitter)
 void routing_pause_node_joined(struct emitter *emitter, uint64_t instance)
 {
     const struct lost_host *host = lost_hosts_find(emitter, instance);
-    if (host == NULL && emitter->synced_ns != 0 && awaits_several(emitter))
+    if (host == NULL && emitter->status.synced_ns != 0 && awaits_several(emitter))
         routing_pause_begin(emitter, UINT64_MAX);
     if (host != NULL && !host->is_settled) {
         routing_pause_begin(emitter, host->lost_ns);
