@@ -11,6 +11,7 @@
 #include "mesh/emit/commit_gate.h"
 #include "mesh/emit/emit_hooks.h"
 #include "mesh/emit/emitter.h"
+#include "mesh/emit/publish/window_state.h"
 #include "mesh/emit/records.h"
 #include "mesh/emit/recovery/hints.h"
 #include "mesh/session_timeouts.h"
@@ -66,7 +67,6 @@ struct emitter {
     uint8_t *scratch;              /* EMIT_SCRATCH_BYTES, for encoding one message's fields */
     uint64_t recipients_made;
     uint32_t link_breaks; /* how often a member has skipped messages on its link to this node */
-    uint64_t seq;         /* of the last message that was accepted here */
     uint64_t stamp;       /* counts walks over matches */
     uint64_t superseded_bytes; /* of the orphans whose sessions another node has adopted */
     struct marks marks;        /* of the messages for ordinary subscriptions */
@@ -102,16 +102,6 @@ struct emitter {
     } subscriptions;
 
     struct chain replies[3]; /* DONEs that wait for a barrier, for all members, and for a ticket */
-
-    struct {
-        struct list entries, unrouted;
-        struct window_entry *routing; /* a broadcast between two slices; NULL: none */
-        struct window_entry *timed;   /* the oldest whose deadline has not passed */
-        uint64_t bytes;
-        uint32_t left_behind; /* entries */
-        struct slots keys;
-        struct hashmap by_key;
-    } window;
 
     struct {
         struct slots slots;
@@ -195,6 +185,9 @@ struct emitter {
 
     /* recovery/ */
     struct hints hints;
+
+    /* publish/ */
+    struct window window;
 };
 
 static inline void emit_note_refusal(const struct emitter *emitter, const struct session *session,

@@ -19,7 +19,7 @@ static void request_lease(struct durable *durable)
                                        .number = census_members(durable),
                                        .is_fresh = lease->barrier == 0};
     const struct durable_peer *peer;
-    lease->seq = durable->emitter->seq;
+    lease->seq = durable->emitter->window.seq;
     uint64_t pause_ns = retry_pause_ns(durable->env.context, RETRY_MS, 0);
     uint64_t longest_ns = ROUTING_LEASE_MS / 4 * MS_NS; /* a lease must be renewed in time */
     lease->renew_ns = durable_now_ns(durable) + (pause_ns < longest_ns ? pause_ns : longest_ns);

@@ -20,7 +20,7 @@ static inline bool routing_lease_is_due(const struct durable *durable)
 {
     const struct emitter *emitter = durable->emitter;
     return durable->quorum.is_majority && durable_now_ns(durable) >= durable->lease.renew_ns &&
-           (emitter->seq != durable->lease.seq || emitter->window.unrouted.first != NULL);
+           (emitter->window.seq != durable->lease.seq || emitter->window.unrouted.first != NULL);
 }
 
 /* Requests the lease if that is due, and applies the grants. O(members) in that case. */

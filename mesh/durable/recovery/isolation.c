@@ -96,7 +96,7 @@ static void suspect_isolation(struct durable *durable)
                            .death_ns = isolation->death_ns,
                            .silent_ns = durable_now_ns(durable) + ISOLATION_ANSWER_MS * MS_NS,
                            .lacks_contact = true};
-    commit_gate_hold(&durable->emitter->gate, durable->emitter->seq);
+    commit_gate_hold(&durable->emitter->gate, durable->emitter->window.seq);
     durable->has_work = true;
     if (!has_recent_input(durable))
         peer_sync_probe_members(durable);

@@ -166,7 +166,7 @@ static struct emit_delivery accept_message(struct emitter *emitter, const struct
                                   .headers = emit->headers,
                                   .principal = sender,
                                   .origin = emitter->env.context->instance,
-                                  .seq = ++emitter->seq,
+                                  .seq = window_next_seq(emitter),
                                   .ttl_ms = emit->ttl_ms,
                                   .is_retained = emit->retain,
                                   .clears = emit->clears};
@@ -210,7 +210,7 @@ static struct window_entry *add_entry(struct emitter *emitter, const struct sess
 {
     struct emit_message *message =
         emit_message_new(&emitter->store.pool, fields, value, emit->delivery, expires_ns);
-    struct window_entry *entry = window_add(emitter, message, emitter->seq);
+    struct window_entry *entry = window_add(emitter, message, emitter->window.seq);
     emit_message_release(&emitter->store.pool, message);
     entry->sender = session->id;
     entry->may_be_unstored =

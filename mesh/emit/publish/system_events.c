@@ -134,7 +134,7 @@ static void emit_event(struct emitter *emitter, const struct session *session, s
     const struct emit_delivery fields = {.path = path,
                                          .type = VALUE_JSON,
                                          .origin = context->instance,
-                                         .seq = ++emitter->seq,
+                                         .seq = window_next_seq(emitter),
                                          .is_event = true};
     struct emit_message *message =
         emit_message_new(&emitter->store.pool, &fields, span_of(value, sizeof value - writer.left),

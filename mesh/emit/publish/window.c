@@ -83,7 +83,7 @@ struct window_entry *window_reassign(struct emitter *emitter, struct emit_messag
                                      uint64_t group, uint8_t level, struct session_id member)
 {
     /* The other member's mark may be above the message's own seq. */
-    struct window_entry *entry = window_add(emitter, message, ++emitter->seq);
+    struct window_entry *entry = window_add(emitter, message, window_next_seq(emitter));
     entry->group = group;
     entry->level = level;
     entry->sender = member;

@@ -133,4 +133,33 @@ static inline struct window_entry *window_next_routable(const struct emitter *em
 /* Records that no member of the entry's group has space for its message. */
 void window_drop_for_group(struct emitter *emitter, struct window_entry *entry);
 
+/* Numbers a message that this node accepts, whether or not it enters the window. */
+static inline uint64_t window_next_seq(struct emitter *emitter)
+{
+    return ++emitter->window.seq;
+}
+
+/* Takes the entry from window_next_routable. It is `routing` until window_end_routing. */
+static inline void window_begin_routing(struct emitter *emitter, struct window_entry *entry)
+{
+    list_remove(&emitter->window.unrouted, &entry->queued);
+    emitter->window.routing = entry;
+}
+
+static inline void window_end_routing(struct emitter *emitter)
+{
+    emitter->window.routing = NULL;
+}
+
+/* Counts a target toward the window's bytes, until it ends or becomes a hint. */
+static inline void window_charge_target(struct emitter *emitter)
+{
+    emitter->window.bytes += sizeof(struct target);
+}
+
+static inline void window_discharge_target(struct emitter *emitter)
+{
+    emitter->window.bytes -= sizeof(struct target);
+}
+
 #endif

@@ -84,7 +84,7 @@ struct emit_message *hints_encode_address(struct emitter *emitter,
     const struct emit_delivery fields = {.path = span_text("$hint"),
                                          .type = VALUE_BINARY,
                                          .origin = emitter->env.context->instance,
-                                         .seq = ++emitter->seq,
+                                         .seq = window_next_seq(emitter),
                                          .ttl_ms = (expires_ns - emit_now_ns(emitter)) / MS_NS + 1};
     return emit_message_new(&emitter->store.pool, &fields,
                             span_of(value, sizeof value - writer.left), EMIT_AT_LEAST_ONCE,
@@ -142,7 +142,7 @@ bool hints_store(struct emitter *emitter, struct target *target, struct emit_mes
         return false;
     emitter->hints.bytes += RECORD_BYTES;
     emitter->env.context->counters[COUNTER_hints]++;
-    emitter->window.bytes -= sizeof *target;
+    window_discharge_target(emitter);
     target->route->hints++;
     if (target->entry == NULL)
         return true;

@@ -413,8 +413,7 @@ static void send_selected(struct emitter *emitter, struct window_entry *entry)
 
 static void begin_entry(struct emitter *emitter, struct window_entry *entry)
 {
-    list_remove(&emitter->window.unrouted, &entry->queued);
-    emitter->window.routing = entry;
+    window_begin_routing(emitter, entry);
     if (entry->group != 0) {
         address_member(emitter, entry, interest_index_group(&emitter->index, entry->group));
     } else {
@@ -439,7 +438,7 @@ static void route_slice(struct emitter *emitter, uint32_t *budget)
         send_selected(emitter, NULL);
         return;
     }
-    emitter->window.routing = NULL;
+    window_end_routing(emitter);
     send_selected(emitter, entry);
     window_release(emitter, entry);
 }

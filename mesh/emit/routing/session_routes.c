@@ -110,7 +110,7 @@ static void free_target(struct emitter *emitter, struct target *target)
     if (target->queue != NULL)
         hints_remove(emitter, target);
     else
-        emitter->window.bytes -= sizeof *target;
+        window_discharge_target(emitter);
     emit_message_pool_release(&emitter->store.pool, target);
 }
 
@@ -187,7 +187,7 @@ void session_routes_add(struct emitter *emitter, struct window_entry *entry,
                               .is_repeat = is_repeat};
     append_target(route, target);
     entry->pending++;
-    emitter->window.bytes += sizeof *target;
+    window_charge_target(emitter);
     touch_route(emitter, route);
 }
 
@@ -389,7 +389,7 @@ void session_routes_adopt(struct emitter *emitter, const struct inbox_entry *add
     struct target *target = emit_message_pool_take(&emitter->store.pool, sizeof *target);
     *target = (struct target){.message = hint->message, .group = hint->tag, .level = hint->level};
     append_target(route, target);
-    emitter->window.bytes += sizeof *target;
+    window_charge_target(emitter);
     route->has_group_hints = route->has_group_hints || target->group != 0;
     touch_route(emitter, route);
     if (hints_store(emitter, target, address->message, address->tag, HINTS_SHARE_ADOPTED))
