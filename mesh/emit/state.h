@@ -14,6 +14,7 @@
 #include "mesh/emit/publish/window_state.h"
 #include "mesh/emit/records.h"
 #include "mesh/emit/recovery/hints.h"
+#include "mesh/emit/subscriptions/barrier_state.h"
 #include "mesh/session_timeouts.h"
 #include "mesh/sessions/subscription_limits.h"
 #include "proto/path.h"
@@ -130,31 +131,16 @@ struct emitter {
     } pause;                  /* see routing_pause.h */
 
     struct {
-        uint64_t started, passed, wanted; /* numbers of barriers */
-        uint64_t head, write_number;      /* of this node when the current one started */
-        uint64_t started_ns;
-        bool is_partial;        /* the current one has skipped a member */
-        bool wants_logs;        /* it began during a pause of routing */
-        uint64_t incomplete;    /* the last one that did, or timed out */
-        uint64_t complete;      /* the last one that did neither */
-        uint64_t held_until_ns; /* when the leases of lost nodes end */
-        uint64_t whole;         /* the last complete one, while no node was absent or catching up */
-        struct list awaited, lagging, requesting; /* peers */
-        struct retry repeated;                    /* paces barrier_repeat */
-    } barrier;
-
-    struct {
         struct slots paths;
         struct hashmap by_path;
         struct list pending;     /* window entries, by write_number */
         struct list due, failed; /* paths */
         uint64_t write_number;
         uint64_t recent_until_ns;    /* other nodes may still lack a write until then */
-        uint64_t returned_ns;        /* the latest of all peers */
         uint64_t recipients_at_loss; /* recipients_made when a member was last lost */
         uint64_t barrier_at_loss;    /* barrier.started at that time */
         uint64_t retry_until_ns;     /* a retry may store an abandoned write until then */
-        uint64_t barrier_at_retry;   /* the latest barrier in which some node expected that */
+        uint64_t returned_ns;        /* the latest of all peers */
     } retained;
 
     struct {
@@ -188,6 +174,9 @@ struct emitter {
 
     /* publish/ */
     struct window window;
+
+    /* subscriptions/ */
+    struct barrier barrier; /* written by barrier.c, barrier_requests.c */
 };
 
 static inline void emit_note_refusal(const struct emitter *emitter, const struct session *session,

@@ -86,7 +86,7 @@ static bool advance_barrier(struct emitter *emitter)
         emitter->barrier.complete == emitter->barrier.started)
         emitter->barrier.whole = emitter->barrier.started;
     if (emit_now_ns(emitter) < emitter->retained.retry_until_ns)
-        emitter->retained.barrier_at_retry = emitter->barrier.started;
+        emitter->barrier.at_retry = emitter->barrier.started;
     return true;
 }
 
@@ -238,7 +238,7 @@ enum error barrier_receive(struct emitter *emitter, struct emit_peer *peer,
     if (message->kind == KIND_BARRIER_DONE) {
         routing_pause_note_answer(emitter, peer, message->correlation, &fields);
         if (fields.expects_retry)
-            emitter->retained.barrier_at_retry = emitter->barrier.started;
+            emitter->barrier.at_retry = emitter->barrier.started;
         return receive_answer(emitter, peer, message, fields.head);
     }
     if (message->correlation < peer->barrier.correlation)
@@ -279,4 +279,9 @@ static void retry_barrier(struct deadline *due)
         if (!peer->barrier.has_answered)
             barrier_ask(emitter, peer);
     }
+}
+
+void barrier_forget_whole(struct emitter *emitter)
+{
+    emitter->barrier.whole = 0;
 }

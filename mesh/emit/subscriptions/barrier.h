@@ -28,4 +28,7 @@ void barrier_update(struct emitter *emitter);
 
 void barrier_peer_lost(struct emitter *emitter, struct emit_peer *peer);
 
+/* Records that no barrier so far proves that a subscription has had all retained messages. */
+void barrier_forget_whole(struct emitter *emitter);
+
 #endif

@@ -143,7 +143,7 @@ void replay_start(struct emitter *emitter, struct recipient *recipient,
         list_append(&replay->due, &subscription->of_replay);
         /* Later barriers may have started or passed since its own. */
         subscription->may_be_stale = emitter->barrier.incomplete >= replay->barrier ||
-                                     emitter->retained.barrier_at_retry >= replay->barrier;
+                                     emitter->barrier.at_retry >= replay->barrier;
         if (subscription->may_be_stale)
             emitter->replays.late_until_ns = replay->late_until_ns =
                 emit_now_ns(emitter) + RETAINED_LATE_MS * MS_NS;
