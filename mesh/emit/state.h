@@ -13,6 +13,7 @@
 #include "mesh/emit/emitter.h"
 #include "mesh/emit/publish/window_state.h"
 #include "mesh/emit/records.h"
+#include "mesh/emit/recovery/absence.h"
 #include "mesh/emit/recovery/hints.h"
 #include "mesh/emit/subscriptions/barrier_state.h"
 #include "mesh/session_timeouts.h"
@@ -140,7 +141,6 @@ struct emitter {
         uint64_t recipients_at_loss; /* recipients_made when a member was last lost */
         uint64_t barrier_at_loss;    /* barrier.started at that time */
         uint64_t retry_until_ns;     /* a retry may store an abandoned write until then */
-        uint64_t returned_ns;        /* the latest of all peers */
     } retained;
 
     struct {
@@ -163,14 +163,9 @@ struct emitter {
         uint32_t left;     /* .. and its subscriptions to visit; 0: it has not begun */
     } broadcasts;
 
-    struct {
-        uint32_t cursor;     /* the next subscription for EMIT_TIMER_ABSENCE */
-        uint64_t recipients; /* recipients_made at this node's return, until that is reported */
-        uint32_t silent;     /* lost nodes that may only be cut off */
-    } absence;
-
     /* recovery/ */
     struct hints hints;
+    struct absences absence;
 
     /* publish/ */
     struct window window;

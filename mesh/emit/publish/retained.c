@@ -142,7 +142,7 @@ static void resend_to_returned(struct emitter *emitter, const struct window_entr
 {
     uint64_t span_ns = (emitter->env.context->config->emit_timeout_ms + RETAINED_RESYNC_MS) * MS_NS;
     uint64_t since_ns = entry->deadline_ns > span_ns ? entry->deadline_ns - span_ns : 0;
-    if (emitter->retained.returned_ns > since_ns)
+    if (emitter->absence.returned_ns > since_ns)
         routing_send_to_returned(emitter, entry->message, since_ns);
 }
 

@@ -4,6 +4,7 @@
 
 #include "mesh/emit/delivery/recipient.h"
 #include "mesh/emit/recovery/routing_pause.h"
+#include "mesh/emit/state.h"
 #include "mesh/service_base/lost_nodes.h"
 #include "mesh/topics/retained_values.h"
 #include "mesh/topics/topics.h"
@@ -125,7 +126,7 @@ void absence_node_joined(struct emitter *emitter, struct emit_peer *peer)
     fields->was_dead = confirms && (lost_nodes_may_return(env, peer->instance) ||
                                     lost_nodes_is_removed(env, peer->instance));
     if (fields->was_absent)
-        emitter->retained.returned_ns = peer->returned_ns = emit_now_ns(emitter);
+        emitter->absence.returned_ns = peer->returned_ns = emit_now_ns(emitter);
     peer->report.id = confirms ? emit_now_ns(emitter) : 0;
     peer->report.is_due = fields->was_absent || fields->was_dead;
     absence_report(emitter, peer);

@@ -4,7 +4,15 @@
 #ifndef WEFT_MESH_EMIT_RECOVERY_ABSENCE_H
 #define WEFT_MESH_EMIT_RECOVERY_ABSENCE_H
 
-#include "mesh/emit/state.h"
+#include "mesh/emit/records.h"
+
+/* This module's part of struct emitter. */
+struct absences {
+    uint32_t cursor;      /* the next subscription for EMIT_TIMER_ABSENCE */
+    uint64_t recipients;  /* recipients_made at this node's return, until that is reported */
+    uint32_t silent;      /* lost nodes that may only be cut off */
+    uint64_t returned_ns; /* the latest of all peers */
+};
 
 /* Record changes of membership, while lost_nodes.h has the node's record. */
 void absence_node_joined(struct emitter *emitter, struct emit_peer *peer);
