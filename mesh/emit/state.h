@@ -11,6 +11,7 @@
 #include "mesh/emit/commit_gate.h"
 #include "mesh/emit/emit_hooks.h"
 #include "mesh/emit/emitter.h"
+#include "mesh/emit/publish/retained.h"
 #include "mesh/emit/publish/window_state.h"
 #include "mesh/emit/records.h"
 #include "mesh/emit/recovery/absence.h"
@@ -132,18 +133,6 @@ struct emitter {
     } pause;                  /* see routing_pause.h */
 
     struct {
-        struct slots paths;
-        struct hashmap by_path;
-        struct list pending;     /* window entries, by write_number */
-        struct list due, failed; /* paths */
-        uint64_t write_number;
-        uint64_t recent_until_ns;    /* other nodes may still lack a write until then */
-        uint64_t recipients_at_loss; /* recipients_made when a member was last lost */
-        uint64_t barrier_at_loss;    /* barrier.started at that time */
-        uint64_t retry_until_ns;     /* a retry may store an abandoned write until then */
-    } retained;
-
-    struct {
         struct last_retained *ring; /* NULL: none has arrived yet */
         struct hashmap by_path;
         uint32_t next;
@@ -169,6 +158,7 @@ struct emitter {
 
     /* publish/ */
     struct window window;
+    struct retained retained;
 
     /* subscriptions/ */
     struct barrier barrier; /* written by barrier.c, barrier_requests.c */

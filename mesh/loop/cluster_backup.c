@@ -9,6 +9,7 @@
 #include "mesh/commands/command_coverage.h"
 #include "mesh/durable/named_control.h"
 #include "mesh/durable/storage/session_backup.h"
+#include "mesh/emit/publish/retained.h"
 #include "mesh/emit/subscriptions/barrier.h"
 #include "mesh/loop/core.h"
 #include "mesh/loop/services.h"
@@ -74,7 +75,7 @@ static void renew_heads(struct deadline *due)
 {
     struct mesh *mesh = due->owner;
     uint64_t now_ns = mesh->context.now_ns;
-    mesh->services->emitter->retained.recent_until_ns = now_ns + BACKUP_IDLE_MS * MS_NS;
+    retained_stay_recent(mesh->services->emitter, now_ns + BACKUP_IDLE_MS * MS_NS);
     timer_wheel_set(mesh->context.deadlines, due, now_ns + RENEWAL_MS * MS_NS);
 }
 

@@ -5,6 +5,7 @@
 #include "mesh/emit/publish/window.h"
 #include "mesh/emit/recovery/session_names.h"
 #include "mesh/emit/routing/routing.h"
+#include "mesh/emit/state.h"
 #include "mesh/service_base/lost_nodes.h"
 #include "mesh/sessions/client_events.h"
 #include "mesh/sessions/session_table.h"
@@ -256,4 +257,15 @@ static void allow_retries(struct deadline *due)
         list_remove(&emitter->retained.failed, node);
         list_append(&emitter->retained.due, node);
     }
+}
+
+void retained_node_gone(struct emitter *emitter)
+{
+    emitter->retained.recipients_at_loss = emitter->recipients_made;
+    emitter->retained.barrier_at_loss = emitter->barrier.started;
+}
+
+void retained_stay_recent(struct emitter *emitter, uint64_t until_ns)
+{
+    emitter->retained.recent_until_ns = until_ns;
 }

@@ -4,7 +4,20 @@
 #ifndef WEFT_MESH_EMIT_PUBLISH_RETAINED_H
 #define WEFT_MESH_EMIT_PUBLISH_RETAINED_H
 
-#include "mesh/emit/state.h"
+#include "mesh/emit/records.h"
+
+/* This module's part of struct emitter. */
+struct retained {
+    struct slots paths;
+    struct hashmap by_path;
+    struct list pending;     /* window entries, by write_number */
+    struct list due, failed; /* paths */
+    uint64_t write_number;
+    uint64_t recent_until_ns;    /* other nodes may still lack a write until then */
+    uint64_t recipients_at_loss; /* recipients_made when a member was last lost */
+    uint64_t barrier_at_loss;    /* barrier.started at that time */
+    uint64_t retry_until_ns;     /* a retry may store an abandoned write until then */
+};
 
 void retained_init(struct emitter *emitter);
 void retained_clear(struct emitter *emitter);
@@ -20,5 +33,11 @@ bool retained_is_settled(const struct emitter *emitter, uint64_t write_number);
 
 /* Starts writes, and ends the entries of finished ones. */
 void retained_update(struct emitter *emitter);
+
+/* Records which recipients and barriers precede the loss of a member. */
+void retained_node_gone(struct emitter *emitter);
+
+/* Makes the answers to barriers carry the head of the topics until then, as after a write. */
+void retained_stay_recent(struct emitter *emitter, uint64_t until_ns);
 
 #endif
