@@ -16,6 +16,7 @@
 #include "mesh/emit/records.h"
 #include "mesh/emit/recovery/absence.h"
 #include "mesh/emit/recovery/hints.h"
+#include "mesh/emit/recovery/last_retained.h"
 #include "mesh/emit/subscriptions/barrier_state.h"
 #include "mesh/session_timeouts.h"
 #include "mesh/sessions/subscription_limits.h"
@@ -133,12 +134,6 @@ struct emitter {
     } pause;                  /* see routing_pause.h */
 
     struct {
-        struct last_retained *ring; /* NULL: none has arrived yet */
-        struct hashmap by_path;
-        uint32_t next;
-    } last_retained;
-
-    struct {
         struct list ready, blocked, late;
         uint64_t round_ns, blocked_ns;
         uint64_t late_until_ns; /* until then, some subscription may be stale */
@@ -155,6 +150,7 @@ struct emitter {
     /* recovery/ */
     struct hints hints;
     struct absences absence;
+    struct last_retained_ring last_retained;
 
     /* publish/ */
     struct window window;

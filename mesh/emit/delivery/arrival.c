@@ -13,6 +13,7 @@
 #include "mesh/emit/recovery/routing_pause.h"
 #include "mesh/emit/routing/group_load.h"
 #include "mesh/emit/routing/groups.h"
+#include "mesh/emit/state.h"
 #include "mesh/emit/subscriptions/cancellations.h"
 #include "mesh/emit/subscriptions/downgrades.h"
 #include "mesh/emit/subscriptions/emit_subscriptions.h"

@@ -9,6 +9,7 @@
 #define WEFT_MESH_EMIT_DELIVERY_BROADCASTS_H
 
 #include "mesh/emit/recovery/last_retained.h"
+#include "mesh/emit/state.h"
 
 struct broadcast {
     struct list_node link;

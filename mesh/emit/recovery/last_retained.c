@@ -1,6 +1,7 @@
 /* last_retained.c - a message is recognized by a digest of its value. */
 #include "mesh/emit/recovery/last_retained.h"
 
+#include "mesh/emit/state.h"
 #include "mesh/topics/retained_values.h"
 
 enum { RING_ENTRIES = 4096 }; /* as many as retained_values_note_absence passes on */

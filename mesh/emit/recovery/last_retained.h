@@ -8,7 +8,14 @@
 #ifndef WEFT_MESH_EMIT_RECOVERY_LAST_RETAINED_H
 #define WEFT_MESH_EMIT_RECOVERY_LAST_RETAINED_H
 
-#include "mesh/emit/state.h"
+#include "mesh/emit/records.h"
+
+/* This module's part of struct emitter. */
+struct last_retained_ring {
+    struct last_retained *ring; /* NULL: none has arrived yet */
+    struct hashmap by_path;
+    uint32_t next;
+};
 
 /* What is known about the message of a value. */
 struct retained_receipt {
