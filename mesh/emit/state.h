@@ -9,6 +9,7 @@
 #define WEFT_MESH_EMIT_STATE_H
 
 #include "mesh/emit/commit_gate.h"
+#include "mesh/emit/delivery/arrival.h"
 #include "mesh/emit/emit_hooks.h"
 #include "mesh/emit/emitter.h"
 #include "mesh/emit/publish/retained.h"
@@ -71,7 +72,6 @@ struct emitter {
     uint8_t *scratch;              /* EMIT_SCRATCH_BYTES, for encoding one message's fields */
     uint64_t recipients_made;
     uint32_t link_breaks; /* how often a member has skipped messages on its link to this node */
-    uint64_t stamp;       /* counts walks over matches */
     uint64_t superseded_bytes; /* of the orphans whose sessions another node has adopted */
     struct marks marks;        /* of the messages for ordinary subscriptions */
 
@@ -158,6 +158,9 @@ struct emitter {
 
     /* subscriptions/ */
     struct barrier barrier; /* written by barrier.c, barrier_requests.c */
+
+    /* delivery/ */
+    struct arrival_walks walks;
 };
 
 static inline void emit_note_refusal(const struct emitter *emitter, const struct session *session,

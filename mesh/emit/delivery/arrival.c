@@ -541,8 +541,8 @@ enum error arrival_deliver_target(struct arrival *arrival, const struct emit_tar
 static void add_match(const struct emitter *emitter, struct recipient **matches,
                       struct recipient *recipient, uint8_t level)
 {
-    if (recipient->stamp != emitter->stamp) {
-        recipient->stamp = emitter->stamp;
+    if (recipient->stamp != emitter->walks.stamp) {
+        recipient->stamp = emitter->walks.stamp;
         recipient->level = level;
         recipient->next = *matches;
         *matches = recipient;
@@ -662,7 +662,7 @@ static uint32_t deliver_to_newer(struct arrival *arrival)
         return 0;
     bool is_origin_lost = emit_peer_of(emitter, arrival->fields->origin) == NULL;
     bool is_outdated = is_path_outdated(arrival, &emitter->marks);
-    emitter->stamp++;
+    (void)arrival_next_stamp(&emitter->walks);
     for (const struct selector_node *node = arrival->matches; node != NULL;
          node = node->trie.next) {
         if (node->local != NULL) {
@@ -723,7 +723,7 @@ uint32_t arrival_deliver_node(struct arrival *arrival)
         return 0;
     if (arrival->fields->is_retained && !arrival->is_stored)
         last_retained_record(emitter, arrival->fields, arrival->value, true);
-    emitter->stamp++;
+    (void)arrival_next_stamp(&emitter->walks);
     for (const struct selector_node *node = arrival->matches; node != NULL;
          node = node->trie.next) {
         if (node->local == NULL)
@@ -797,7 +797,7 @@ void arrival_deliver_change(struct emitter *emitter, const struct topic_change *
             deliver_late(emitter, change->retained);
         return;
     }
-    emitter->stamp++;
+    (void)arrival_next_stamp(&emitter->walks);
     const struct selector_node *node = interest_index_match(&emitter->index, change->path);
     for (; node != NULL; node = node->trie.next) {
         if (node->local != NULL) {

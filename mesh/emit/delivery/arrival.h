@@ -6,6 +6,11 @@
 #include "mesh/emit/recovery/last_retained.h"
 #include "mesh/topics/retained_values.h"
 
+/* This module's part of struct emitter. */
+struct arrival_walks {
+    uint64_t stamp; /* counts walks over matches */
+};
+
 struct arrival {
     struct emitter *emitter;
     const struct emit_delivery *fields; /* without per-receiver ones; the path is parsed */
@@ -60,5 +65,11 @@ void arrival_clear(struct arrival *arrival);
 
 /* Delivers a value or a published message to the sessions that lack an ordinary subscription. */
 void arrival_deliver_change(struct emitter *emitter, const struct topic_change *change);
+
+/* Begins a walk over matches. Returns the stamp that marks whom it has visited. */
+static inline uint64_t arrival_next_stamp(struct arrival_walks *walks)
+{
+    return ++walks->stamp;
+}
 
 #endif

@@ -140,7 +140,7 @@ static void send_to_shard(struct emitter *emitter, struct arrival *arrival,
 
 void routing_send_once(struct emitter *emitter, struct arrival *arrival)
 {
-    uint64_t stamp = emitter->peers->stamp = ++emitter->stamp;
+    uint64_t stamp = emitter->peers->stamp = arrival_next_stamp(&emitter->walks);
     bool is_local = false;
     for (const struct selector_node *node = arrival->matches; node != NULL;
          node = node->trie.next) {
