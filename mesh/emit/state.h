@@ -10,6 +10,7 @@
 
 #include "mesh/emit/commit_gate.h"
 #include "mesh/emit/delivery/arrival.h"
+#include "mesh/emit/delivery/broadcasts_state.h"
 #include "mesh/emit/emit_hooks.h"
 #include "mesh/emit/emitter.h"
 #include "mesh/emit/publish/retained.h"
@@ -140,13 +141,6 @@ struct emitter {
         uint32_t budget;        /* left in the round */
     } replays;
 
-    struct {
-        struct list pending;
-        uint64_t bytes, made;
-        uint32_t selector; /* the index of the one that the oldest has reached .. */
-        uint32_t left;     /* .. and its subscriptions to visit; 0: it has not begun */
-    } broadcasts;
-
     /* recovery/ */
     struct hints hints;
     struct absences absence;
@@ -161,6 +155,7 @@ struct emitter {
 
     /* delivery/ */
     struct arrival_walks walks;
+    struct broadcasts broadcasts;
 };
 
 static inline void emit_note_refusal(const struct emitter *emitter, const struct session *session,
