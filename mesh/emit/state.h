@@ -11,6 +11,7 @@
 #include "mesh/emit/commit_gate.h"
 #include "mesh/emit/delivery/arrival.h"
 #include "mesh/emit/delivery/broadcasts_state.h"
+#include "mesh/emit/delivery/holdback.h"
 #include "mesh/emit/emit_hooks.h"
 #include "mesh/emit/emitter.h"
 #include "mesh/emit/publish/retained.h"
@@ -78,7 +79,6 @@ struct emitter {
 
     struct list waiting[RECIPIENT_WAITS]; /* recipients; the list RECIPIENT_IDLE is unused */
     struct list shrinking, loaded;
-    uint64_t held_bytes;                /* see holdback.h */
     struct list sending, acknowledging; /* peers */
     struct emit_peer *selected;
     uint64_t transfers_made, forwards_made;
@@ -156,6 +156,7 @@ struct emitter {
     /* delivery/ */
     struct arrival_walks walks;
     struct broadcasts broadcasts;
+    struct holdback holdback;
 };
 
 static inline void emit_note_refusal(const struct emitter *emitter, const struct session *session,

@@ -1,5 +1,7 @@
 #include "mesh/emit/delivery/holdback.h"
 
+#include "mesh/emit/state.h"
+
 enum {
     RECORD_BYTES = 128, /* the pool's smallest block */
     /* So many pass the node's limit. They cover a commit, so stalled sessions harm no others. */
@@ -15,7 +17,7 @@ bool holdback_push(struct emitter *emitter, struct recipient *recipient,
     if (messages >= queue->messages_max / share ||
         recipient->held.bytes >= queue->bytes_max / share ||
         (messages >= GUARANTEED_MESSAGES &&
-         emitter->held_bytes >= emitter->env.context->config->inbox_memory_max / 8))
+         emitter->holdback.bytes >= emitter->env.context->config->inbox_memory_max / 8))
         return false;
     struct held_message *held = emit_message_pool_take(&emitter->store.pool, sizeof *held);
     *held = (struct held_message){.message = emit_message_hold(message),
@@ -26,7 +28,7 @@ bool holdback_push(struct emitter *emitter, struct recipient *recipient,
                                   .is_replay = tagged != NULL && tagged->group_bytes == 0};
     list_append(&recipient->held.messages, &held->link);
     recipient->held.bytes += message->bytes;
-    emitter->held_bytes += held->cost;
+    emitter->holdback.bytes += held->cost;
     return true;
 }
 
@@ -35,7 +37,7 @@ void holdback_remove(struct emitter *emitter, struct recipient *recipient,
 {
     list_remove(&recipient->held.messages, &held->link);
     recipient->held.bytes -= held->message->bytes;
-    emitter->held_bytes -= held->cost;
+    emitter->holdback.bytes -= held->cost;
     emit_message_release(&emitter->store.pool, held->message);
     emit_message_pool_release(&emitter->store.pool, held);
 }

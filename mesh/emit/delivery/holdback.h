@@ -5,14 +5,19 @@
 #ifndef WEFT_MESH_EMIT_DELIVERY_HOLDBACK_H
 #define WEFT_MESH_EMIT_DELIVERY_HOLDBACK_H
 
-#include "mesh/emit/state.h"
+#include "mesh/emit/records.h"
+
+/* This module's part of struct emitter. */
+struct holdback {
+    uint64_t bytes; /* of the held messages of all sessions */
+};
 
 struct held_message {
     struct list_node link;
     struct emit_message *message;
     uint64_t position; /* it is due once the inbox's cursor has reached this */
     uint64_t tag;      /* of the subscription, in a group or a replay */
-    uint32_t cost;     /* its part of emitter->held_bytes */
+    uint32_t cost;     /* its part of emitter->holdback.bytes */
     bool is_group, is_replay;
 };
 
