@@ -168,7 +168,7 @@ struct recipient {
     } held; /* see holdback.h */
 
     struct {
-        struct list_node link; /* in emitter->loaded */
+        struct list_node link; /* in emitter->group_load.loaded */
         uint64_t position;     /* the end of its inbox at the last review */
         bool is_busy;
     } load; /* see group_load.h */

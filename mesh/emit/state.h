@@ -20,6 +20,7 @@
 #include "mesh/emit/recovery/absence.h"
 #include "mesh/emit/recovery/hints.h"
 #include "mesh/emit/recovery/last_retained.h"
+#include "mesh/emit/routing/group_load.h"
 #include "mesh/emit/subscriptions/barrier_state.h"
 #include "mesh/session_timeouts.h"
 #include "mesh/sessions/subscription_limits.h"
@@ -78,7 +79,7 @@ struct emitter {
     struct marks marks;        /* of the messages for ordinary subscriptions */
 
     struct list waiting[RECIPIENT_WAITS]; /* recipients; the list RECIPIENT_IDLE is unused */
-    struct list shrinking, loaded;
+    struct list shrinking;
     struct list sending, acknowledging; /* peers */
     struct emit_peer *selected;
     uint64_t transfers_made, forwards_made;
@@ -157,6 +158,9 @@ struct emitter {
     struct arrival_walks walks;
     struct broadcasts broadcasts;
     struct holdback holdback;
+
+    /* routing/ */
+    struct group_load group_load;
 };
 
 static inline void emit_note_refusal(const struct emitter *emitter, const struct session *session,

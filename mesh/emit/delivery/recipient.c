@@ -17,6 +17,7 @@
 #include "mesh/emit/delivery/holdback.h"
 #include "mesh/emit/publish/window.h"
 #include "mesh/emit/recovery/routing_pause.h"
+#include "mesh/emit/routing/group_load.h"
 #include "mesh/emit/routing/groups.h"
 #include "mesh/emit/subscriptions/cancellations.h"
 #include "mesh/emit/subscriptions/downgrades.h"
@@ -103,7 +104,7 @@ void recipient_free(struct emitter *emitter, struct recipient *recipient)
     require(recipient->subscriptions.count == 0 && recipient->replay == NULL);
     set_wait(emitter, recipient, RECIPIENT_IDLE);
     list_remove(&emitter->shrinking, &recipient->shrinking);
-    list_remove(&emitter->loaded, &recipient->load.link);
+    group_load_forget(&emitter->group_load, recipient);
     holdback_clear(emitter, recipient);
     inbox_clear(&emitter->store, &recipient->inbox);
     forget_losses(emitter, recipient);

@@ -1,6 +1,7 @@
 #include "mesh/emit/routing/group_load.h"
 
 #include "mesh/emit/delivery/recipient.h"
+#include "mesh/emit/state.h"
 #include "mesh/emit/subscriptions/emit_subscriptions.h"
 
 enum {
@@ -26,7 +27,7 @@ static bool is_behind(const struct recipient *recipient)
 static void review_members(struct deadline *due)
 {
     struct emitter *emitter = due->owner;
-    for (struct list_node *at = emitter->loaded.first, *next; at != NULL; at = next) {
+    for (struct list_node *at = emitter->group_load.loaded.first, *next; at != NULL; at = next) {
         struct recipient *member = CONTAINER_OF(at, struct recipient, load.link);
         bool is_served = recipient_can_send(emitter, member);
         bool is_busy = is_served && is_behind(member);
@@ -43,17 +44,17 @@ static void review_members(struct deadline *due)
             recipient_reassign_stranded(emitter, member); /* mesh/durable does it for the others */
         else if (!is_served || (!is_busy && member->load.position == member->inbox.next &&
                                 member->session->outbound.messages == 0))
-            list_remove(&emitter->loaded, at);
+            list_remove(&emitter->group_load.loaded, at);
         member->load.position = member->inbox.next;
     }
-    if (emitter->loaded.first != NULL)
+    if (emitter->group_load.loaded.first != NULL)
         emit_wake_in(emitter, EMIT_TIMER_LOAD, review_members, REVIEW_MS);
 }
 
 void group_load_watch(struct emitter *emitter, struct recipient *recipient)
 {
-    if (list_has(&emitter->loaded, &recipient->load.link))
+    if (list_has(&emitter->group_load.loaded, &recipient->load.link))
         return;
-    list_append(&emitter->loaded, &recipient->load.link);
+    list_append(&emitter->group_load.loaded, &recipient->load.link);
     emit_wake_in(emitter, EMIT_TIMER_LOAD, review_members, REVIEW_MS);
 }
