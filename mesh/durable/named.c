@@ -157,7 +157,7 @@ bool named_promote(struct durable *durable, struct named *named, struct session 
 {
     if (!reserve_indexes(durable))
         return false;
-    struct inbox *inbox = &durable->emitter->recipients[session->slot]->inbox;
+    struct inbox *inbox = &durable->emitter->recipients.by_slot[session->slot]->inbox;
     inbox_clear(&durable->emitter->store, inbox);
     *inbox = named->replica.inbox;
     recipient_charge(durable->emitter, recipient_find(durable->emitter, session));

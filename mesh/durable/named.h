@@ -41,7 +41,7 @@ struct named *named_find_offered(const struct durable *durable, uint64_t handle)
 static inline struct recipient *named_recipient(const struct durable *durable,
                                                 const struct named *named)
 {
-    return durable->emitter->recipients[named->session->slot];
+    return durable->emitter->recipients.by_slot[named->session->slot];
 }
 
 static inline struct inbox *named_inbox(const struct durable *durable, struct named *named)

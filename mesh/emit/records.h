@@ -313,7 +313,7 @@ struct emit_peer {
         uint64_t id, received_id;
         bool is_due;          /* its own is not confirmed yet */
         uint64_t received_ns; /* 0: it has sent none */
-        uint64_t recipients;  /* recipients_made at that time */
+        uint64_t recipients;  /* recipients.made at that time */
     } report;                 /* that one node had declared the other dead */
 
     struct {

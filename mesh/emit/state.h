@@ -12,6 +12,7 @@
 #include "mesh/emit/delivery/arrival.h"
 #include "mesh/emit/delivery/broadcasts_state.h"
 #include "mesh/emit/delivery/holdback.h"
+#include "mesh/emit/delivery/recipient_state.h"
 #include "mesh/emit/emit_hooks.h"
 #include "mesh/emit/emitter.h"
 #include "mesh/emit/publish/retained.h"
@@ -70,16 +71,12 @@ struct emitter {
     struct emit_observer observer;
     struct emitter_status status;
     struct deadline timers[EMIT_TIMERS];
-    struct recipient **recipients; /* by session slot */
-    struct emit_peer *peers;       /* by the slot in env.peers; the first is this node */
-    uint8_t *scratch;              /* EMIT_SCRATCH_BYTES, for encoding one message's fields */
-    uint64_t recipients_made;
-    uint32_t link_breaks; /* how often a member has skipped messages on its link to this node */
+    struct emit_peer *peers; /* by the slot in env.peers; the first is this node */
+    uint8_t *scratch;        /* EMIT_SCRATCH_BYTES, for encoding one message's fields */
+    uint32_t link_breaks;    /* how often a member has skipped messages on its link to this node */
     uint64_t superseded_bytes; /* of the orphans whose sessions another node has adopted */
     struct marks marks;        /* of the messages for ordinary subscriptions */
 
-    struct list waiting[RECIPIENT_WAITS]; /* recipients; the list RECIPIENT_IDLE is unused */
-    struct list shrinking;
     struct list sending, acknowledging; /* peers */
     struct emit_peer *selected;
     uint64_t transfers_made, forwards_made;
@@ -158,6 +155,7 @@ struct emitter {
     struct arrival_walks walks;
     struct broadcasts broadcasts;
     struct holdback holdback;
+    struct recipients recipients;
 
     /* routing/ */
     struct group_load group_load;
@@ -248,7 +246,7 @@ static inline struct recipient_ref emit_ref_of(const struct recipient *recipient
 
 static inline struct recipient *emit_deref(const struct emitter *emitter, struct recipient_ref ref)
 {
-    struct recipient *recipient = ref.number == 0 ? NULL : emitter->recipients[ref.slot];
+    struct recipient *recipient = ref.number == 0 ? NULL : emitter->recipients.by_slot[ref.slot];
     return recipient != NULL && recipient->number == ref.number ? recipient : NULL;
 }
 

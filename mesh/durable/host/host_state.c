@@ -34,7 +34,7 @@ void host_state_set_handover(struct durable *durable, struct named *named,
     };
     require((sources[handover] & BIT(host_state_handover(durable, named))) != 0);
     require(handover != HANDOVER_SENT || named->host.life == HOST_OFFLINE); /* (S1), (S2) */
-    durable->emitter->recipients[named->session->slot]->handover = (uint8_t)handover;
+    durable->emitter->recipients.by_slot[named->session->slot]->handover = (uint8_t)handover;
 }
 
 void host_state_check(const struct durable *durable, const struct named *named)
@@ -45,7 +45,8 @@ void host_state_check(const struct durable *durable, const struct named *named)
     require(is_connected == sessions_is_attached(named->session));
     require(!is_connected || (!host_state_is_frozen(durable, named) && host->adopted_from == 0));
     require(!is_connected || will_state_of(named->session) != WILL_EMITTING); /* (W2) */
-    require(is_connected || !durable->emitter->recipients[named->session->slot]->holds_welcome);
+    require(is_connected ||
+            !durable->emitter->recipients.by_slot[named->session->slot]->holds_welcome);
     require(!host_state_is_released(durable, named) || /* (S3) */
             (!host->is_stored && host->holder_count == 0 && named->session->is_retired));
 }

@@ -49,7 +49,8 @@ void host_state_check(const struct durable *durable, const struct named *named);
 static inline enum recipient_handover host_state_handover(const struct durable *durable,
                                                           const struct named *named)
 {
-    return (enum recipient_handover)durable->emitter->recipients[named->session->slot]->handover;
+    return (enum recipient_handover)durable->emitter->recipients.by_slot[named->session->slot]
+        ->handover;
 }
 
 static inline bool host_state_is_frozen(const struct durable *durable, const struct named *named)
@@ -74,7 +75,7 @@ static inline bool host_state_awaits_answers(const struct durable *durable,
                                              const struct named *named)
 {
     return will_state_of(named->session) == WILL_EMITTING || named->host.settling > 0 ||
-           durable->emitter->recipients[named->session->slot]->reassigning > 0;
+           durable->emitter->recipients.by_slot[named->session->slot]->reassigning > 0;
 }
 
 /* Returns the member to which a frozen session was sent, or 0 if it is not frozen. */

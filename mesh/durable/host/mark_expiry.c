@@ -238,7 +238,7 @@ static bool sweep_next(struct durable *durable)
     struct mark_expiry *expiry = &durable->mark_expiry;
     expiry->work++;
     if (expiry->session_slot < sessions_used(durable->env.sessions)) {
-        struct recipient *recipient = durable->emitter->recipients[expiry->session_slot++];
+        struct recipient *recipient = durable->emitter->recipients.by_slot[expiry->session_slot++];
         if (recipient != NULL &&
             !keep_queued_origins(durable, &recipient->inbox, recipient->number))
             expiry->session_slot--;

@@ -15,7 +15,7 @@ static bool is_native(const struct session *session)
 /* Returns the slot's session if it is connected and uses emitted messages, or NULL. */
 static struct session *client_at(const struct durable *durable, uint32_t slot)
 {
-    const struct recipient *recipient = durable->emitter->recipients[slot];
+    const struct recipient *recipient = durable->emitter->recipients.by_slot[slot];
     bool is_connected = recipient != NULL && recipient->session->phase == SESSION_PHASE_OPEN &&
                         sessions_is_attached(recipient->session);
     return is_connected ? recipient->session : NULL;

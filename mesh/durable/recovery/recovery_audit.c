@@ -40,7 +40,7 @@ uint64_t recovery_audit_begin_adoption(const struct durable *durable, const stru
     if (!is_enabled(durable))
         return 0;
     struct durable_record record = state_codec_record(durable, replica);
-    const struct recipient *recipient = durable->emitter->recipients[session->slot];
+    const struct recipient *recipient = durable->emitter->recipients.by_slot[session->slot];
     struct subscription fields;
     uint64_t stamp;
     require(session_id_equal(session->id, replica->id) && session->epoch > record.epoch); /* (A1) */

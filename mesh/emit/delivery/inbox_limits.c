@@ -372,7 +372,7 @@ static void survey_inboxes(struct emitter *emitter)
     uint32_t slots = sessions_used(emitter->env.sessions);
     uint64_t visited = 0, prompt_bytes = 0;
     for (uint32_t slot = 0; slot < slots; slot++) {
-        struct recipient *recipient = emitter->recipients[slot];
+        struct recipient *recipient = emitter->recipients.by_slot[slot];
         if (recipient == NULL || recipient->inbox.count == 0 || recipient_is_frozen(recipient))
             continue;
         if (visited < SURVEY_ENTRIES_MAX)
@@ -386,8 +386,8 @@ static void survey_inboxes(struct emitter *emitter)
     emitter->survey.largest_bytes = 0;
     emitter->survey.next_ns = emit_now_ns(emitter) + (uint64_t)slots * SCAN_PAUSE_NS;
     for (uint32_t slot = 0; slot < slots; slot++) {
-        if (is_ranked(emitter, emitter->recipients[slot]))
-            survey_inbox(emitter, emitter->recipients[slot]);
+        if (is_ranked(emitter, emitter->recipients.by_slot[slot]))
+            survey_inbox(emitter, emitter->recipients.by_slot[slot]);
     }
     outbox_charge(emitter->env.context->outbox, slots / SLOTS_PER_WORK);
 }
@@ -451,9 +451,9 @@ static void evict_largest(struct emitter *emitter, uint64_t bytes)
         survey_inboxes(emitter);
         for (uint32_t slot = 0;
              slot < sessions_used(emitter->env.sessions) && has_reached(emitter, target); slot++) {
-            if (!is_among_largest(emitter, emitter->recipients[slot]))
+            if (!is_among_largest(emitter, emitter->recipients.by_slot[slot]))
                 continue;
-            evict_from(emitter, emitter->recipients[slot], target);
+            evict_from(emitter, emitter->recipients.by_slot[slot], target);
             has_found = true;
         }
         if (!has_found)

@@ -144,7 +144,7 @@ static void sweep_slice(struct emitter *emitter)
     bool has_quotas = emitter->env.context->config->quotas_count > 0;
     bool needs_memory = is_memory_nearly_full(emitter);
     for (sweep->work = 0; sweep->work < SLICE_SLOTS && sweep->slot < slots; sweep->work++) {
-        struct recipient *recipient = emitter->recipients[sweep->slot++];
+        struct recipient *recipient = emitter->recipients.by_slot[sweep->slot++];
         if (recipient == NULL)
             continue;
         if (needs_memory)

@@ -56,9 +56,9 @@ struct recipient *recipient_get(struct emitter *emitter, struct session *session
     if (recipient == NULL)
         return NULL;
     recipient->session = session;
-    recipient->number = ++emitter->recipients_made;
+    recipient->number = ++emitter->recipients.made;
     inbox_init(&recipient->inbox, ((uint64_t)(uint16_t)session->epoch << EPOCH_POSITION_BITS) + 1);
-    return emitter->recipients[session->slot] = recipient;
+    return emitter->recipients.by_slot[session->slot] = recipient;
 }
 
 static void wake_congested(struct deadline *due)
@@ -77,9 +77,9 @@ static inline void set_wait(struct emitter *emitter, struct recipient *recipient
     if (recipient->wait == wait)
         return;
     if (recipient->wait != RECIPIENT_IDLE)
-        list_remove(&emitter->waiting[recipient->wait], &recipient->waiting);
+        list_remove(&emitter->recipients.waiting[recipient->wait], &recipient->waiting);
     if (wait != RECIPIENT_IDLE)
-        list_append(&emitter->waiting[wait], &recipient->waiting);
+        list_append(&emitter->recipients.waiting[wait], &recipient->waiting);
     recipient->wait = wait;
     if (wait == RECIPIENT_CONGESTED)
         emit_wake_in(emitter, EMIT_TIMER_CONGESTED, wake_congested, CONGESTED_MS);
@@ -103,7 +103,7 @@ void recipient_free(struct emitter *emitter, struct recipient *recipient)
 {
     require(recipient->subscriptions.count == 0 && recipient->replay == NULL);
     set_wait(emitter, recipient, RECIPIENT_IDLE);
-    list_remove(&emitter->shrinking, &recipient->shrinking);
+    list_remove(&emitter->recipients.shrinking, &recipient->shrinking);
     group_load_forget(&emitter->group_load, recipient);
     holdback_clear(emitter, recipient);
     inbox_clear(&emitter->store, &recipient->inbox);
@@ -113,7 +113,7 @@ void recipient_free(struct emitter *emitter, struct recipient *recipient)
     while (recipient->keys.first != NULL)
         window_remove_key(emitter, recipient,
                           EMIT_ITEM(recipient->keys.first, window_key, of_recipient));
-    emitter->recipients[recipient->session->slot] = NULL;
+    emitter->recipients.by_slot[recipient->session->slot] = NULL;
     memory_free(&emitter->env.context->memory, MEMORY_TABLES, recipient, sizeof *recipient);
 }
 
@@ -131,7 +131,8 @@ void recipient_wake(struct emitter *emitter, struct recipient *recipient)
 void recipient_wake_all(struct emitter *emitter, enum recipient_wait wait)
 {
     struct recipient *recipient;
-    while ((recipient = EMIT_ITEM(emitter->waiting[wait].first, recipient, waiting)) != NULL)
+    while ((recipient = EMIT_ITEM(emitter->recipients.waiting[wait].first, recipient, waiting)) !=
+           NULL)
         recipient_wake(emitter, recipient);
 }
 
@@ -233,9 +234,10 @@ void recipient_settle(struct emitter *emitter, struct recipient *recipient, uint
     inbox_settle(&emitter->store, &recipient->inbox, position);
     recipient_charge(emitter, recipient);
     emit_note_change(emitter, recipient, RECIPIENT_CHANGED_INBOX | RECIPIENT_CHANGED_LAZILY);
-    if (recipient->inbox.count > 0 || list_has(&emitter->shrinking, &recipient->shrinking))
+    if (recipient->inbox.count > 0 ||
+        list_has(&emitter->recipients.shrinking, &recipient->shrinking))
         return;
-    list_append(&emitter->shrinking, &recipient->shrinking);
+    list_append(&emitter->recipients.shrinking, &recipient->shrinking);
     emit_wake_in(emitter, EMIT_TIMER_SHRINK, shrink_inboxes, SHRINK_MS);
 }
 
@@ -245,12 +247,13 @@ static void shrink_inboxes(struct deadline *due)
     struct emitter *emitter = due->owner;
     struct recipient *recipient;
     uint32_t left = context_slice(emitter->env.context, 8); /* about two milliseconds */
-    while ((recipient = EMIT_ITEM(emitter->shrinking.first, recipient, shrinking)) != NULL) {
+    while ((recipient = EMIT_ITEM(emitter->recipients.shrinking.first, recipient, shrinking)) !=
+           NULL) {
         if (left-- == 0) {
             emit_wake_in(emitter, EMIT_TIMER_SHRINK, shrink_inboxes, 0);
             return;
         }
-        list_remove(&emitter->shrinking, &recipient->shrinking);
+        list_remove(&emitter->recipients.shrinking, &recipient->shrinking);
         inbox_shrink(&emitter->store, &recipient->inbox);
     }
 }
@@ -647,7 +650,7 @@ static enum recipient_wait serve_recipient(struct emitter *emitter, struct recip
 
 void recipient_update(struct emitter *emitter)
 {
-    const struct list *ready = &emitter->waiting[RECIPIENT_READY];
+    const struct list *ready = &emitter->recipients.waiting[RECIPIENT_READY];
     struct recipient *recipient;
     while ((recipient = EMIT_ITEM(ready->first, recipient, waiting)) != NULL)
         set_wait(emitter, recipient, serve_recipient(emitter, recipient));
@@ -876,4 +879,21 @@ void recipient_restart(struct emitter *emitter, struct recipient *recipient)
     recipient->slow_start = (struct slow_start){0};
     inbox_rewind(&recipient->inbox);
     recipient_wake(emitter, recipient);
+}
+
+static size_t table_bytes(const struct emitter *emitter)
+{
+    return sessions_capacity(emitter->env.sessions) * sizeof(struct recipient *);
+}
+
+void recipient_init_table(struct emitter *emitter)
+{
+    emitter->recipients.by_slot =
+        memory_new(&emitter->env.context->memory, MEMORY_TABLES, table_bytes(emitter));
+}
+
+void recipient_clear_table(struct emitter *emitter)
+{
+    memory_free(&emitter->env.context->memory, MEMORY_TABLES, emitter->recipients.by_slot,
+                table_bytes(emitter));
 }

@@ -10,7 +10,7 @@
 static inline struct recipient *recipient_find(const struct emitter *emitter,
                                                const struct session *session)
 {
-    return emitter->recipients[session->slot];
+    return emitter->recipients.by_slot[session->slot];
 }
 
 /* Returns the session's recipient, which it creates if necessary; NULL without memory. */
@@ -173,5 +173,11 @@ void recipient_wake_all(struct emitter *emitter, enum recipient_wait wait);
 
 /* Serves the recipients that were woken. */
 void recipient_update(struct emitter *emitter);
+
+/* Allocates recipients.by_slot, which stays NULL without memory. */
+void recipient_init_table(struct emitter *emitter);
+
+/* Frees it, after all recipients. */
+void recipient_clear_table(struct emitter *emitter);
 
 #endif

@@ -261,7 +261,7 @@ static void allow_retries(struct deadline *due)
 
 void retained_node_gone(struct emitter *emitter)
 {
-    emitter->retained.recipients_at_loss = emitter->recipients_made;
+    emitter->retained.recipients_at_loss = emitter->recipients.made;
     emitter->retained.barrier_at_loss = emitter->barrier.started;
 }
 

@@ -14,7 +14,7 @@ struct retained {
     struct list due, failed; /* paths */
     uint64_t write_number;
     uint64_t recent_until_ns;    /* other nodes may still lack a write until then */
-    uint64_t recipients_at_loss; /* recipients_made when a member was last lost */
+    uint64_t recipients_at_loss; /* recipients.made when a member was last lost */
     uint64_t barrier_at_loss;    /* barrier.started at that time */
     uint64_t retry_until_ns;     /* a retry may store an abandoned write until then */
 };

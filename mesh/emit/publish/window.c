@@ -265,10 +265,7 @@ static void finish_reassignment(struct emitter *emitter, struct recipient *recip
         (void)inbox_put(&emitter->store, inbox, inbox->next, &returned);
     }
     inbox_settle(&emitter->store, inbox, entry->position);
-    if (recipient->wait == RECIPIENT_IDLE) {
-        recipient->wait = RECIPIENT_READY;
-        list_append(&emitter->waiting[RECIPIENT_READY], &recipient->waiting);
-    }
+    recipient_state_wake_idle(&emitter->recipients, recipient);
 }
 
 static void finish_entry(struct emitter *emitter, struct window_entry *entry)
@@ -414,7 +411,8 @@ void window_leave_behind(struct emitter *emitter, struct recipient *recipient)
 static bool may_have_entries(const struct emitter *emitter, struct session_id sender)
 {
     const struct session *session = sessions_find(emitter->env.sessions, sender);
-    const struct recipient *recipient = session == NULL ? NULL : emitter->recipients[session->slot];
+    const struct recipient *recipient =
+        session == NULL ? NULL : emitter->recipients.by_slot[session->slot];
     return recipient == NULL || recipient->emitting > 0 || will_state_of(session) != WILL_NONE;
 }
 

@@ -51,7 +51,7 @@ static void notify_subscribers(struct emitter *emitter)
 static void note_report(struct emitter *emitter, struct emit_peer *reporter)
 {
     uint32_t reports = 0;
-    uint64_t recipients = reporter->report.recipients = emitter->recipients_made;
+    uint64_t recipients = reporter->report.recipients = emitter->recipients.made;
     reporter->report.received_ns = emit_now_ns(emitter);
     for (uint32_t slot = 1; slot < emitter->env.peers->used; slot++) {
         const struct emit_peer *peer = &emitter->peers[slot];

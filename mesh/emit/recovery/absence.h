@@ -9,7 +9,7 @@
 /* This module's part of struct emitter. */
 struct absences {
     uint32_t cursor;      /* the next subscription for EMIT_TIMER_ABSENCE */
-    uint64_t recipients;  /* recipients_made at this node's return, until that is reported */
+    uint64_t recipients;  /* recipients.made at this node's return, until that is reported */
     uint32_t silent;      /* lost nodes that may only be cut off */
     uint64_t returned_ns; /* the latest of all peers */
 };

@@ -204,7 +204,7 @@ bool devices_have_mark(uint32_t node, uint64_t origin)
 {
     const struct emitter *emitter = cluster_nodes[node].mesh->services->emitter;
     for (uint32_t slot = 0; slot < sessions_used(emitter->env.sessions); slot++) {
-        struct recipient *recipient = emitter->recipients[slot];
+        struct recipient *recipient = emitter->recipients.by_slot[slot];
         if (recipient != NULL && marks_find(&recipient->inbox.marks, origin) != NULL)
             return true;
     }

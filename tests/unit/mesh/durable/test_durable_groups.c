@@ -73,7 +73,7 @@ Test(durable_groups, an_offline_member_passes_nothing_back_to_one_whose_route_is
     struct mesh *host = cluster_nodes[1].mesh;
     const struct session *session =
         sessions_find(host->sessions, cluster_clients[refusing].session);
-    host->services->emitter->recipients[session->slot]->is_refusing = true;
+    host->services->emitter->recipients.by_slot[session->slot]->is_refusing = true;
     EMIT(publisher, "own", "1", .delivery = 1);
     devices_await(publisher, KIND_EMITTED);
     EXPECT(publisher, "ok");

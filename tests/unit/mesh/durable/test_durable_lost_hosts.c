@@ -276,7 +276,7 @@ Test(lost_hosts, so_does_one_that_an_adopted_session_refuses)
     devices_await_adoption(1);
     const struct mesh *mesh = cluster_nodes[NEAR].mesh;
     const struct session *session = sessions_find(mesh->sessions, cluster_clients[loser].session);
-    mesh->services->emitter->recipients[session->slot]->is_refusing = true;
+    mesh->services->emitter->recipients.by_slot[session->slot]->is_refusing = true;
     EMIT(publisher, "jobs/a", "1", .delivery = 1);
     cluster_release_all();
     devices_await(publisher, KIND_EMITTED);
