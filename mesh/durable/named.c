@@ -6,6 +6,7 @@
 #include "mesh/durable/replicas/inbox_stage.h"
 #include "mesh/durable/replicas/replica_state.h"
 #include "mesh/durable/storage/unhosted.h"
+#include "mesh/emit/delivery/inbox_limits.h"
 #include "mesh/emit/delivery/recipient.h"
 #include "mesh/emit/publish/window.h"
 #include "mesh/service_base/lost_nodes.h"
@@ -484,9 +485,9 @@ void named_set_replica_state(struct durable *durable, struct named *named, enum 
     else if (state != REPLICA_SUPERSEDED && replica->state == REPLICA_SUPERSEDED)
         named_mark_unsaved(durable, named);
     /* Its successor's replica may be here too, and holding both must not cost any messages. */
-    durable->emitter->superseded_bytes -= replica->superseded_bytes;
+    inbox_limits_end_exemption(durable->emitter, replica->superseded_bytes);
     replica->superseded_bytes = state == REPLICA_SUPERSEDED ? inbox_cost(&replica->inbox) : 0;
-    durable->emitter->superseded_bytes += replica->superseded_bytes;
+    inbox_limits_exempt(durable->emitter, replica->superseded_bytes);
     replica->seen_at = seen_at;
     replica->state = (uint8_t)state;
     durable->unhosted += state == REPLICA_ORPHANED;

@@ -12,6 +12,7 @@
 #include "mesh/emit/delivery/arrival.h"
 #include "mesh/emit/delivery/broadcasts_state.h"
 #include "mesh/emit/delivery/holdback.h"
+#include "mesh/emit/delivery/inbox_limits_state.h"
 #include "mesh/emit/delivery/recipient_state.h"
 #include "mesh/emit/emit_hooks.h"
 #include "mesh/emit/emitter.h"
@@ -74,8 +75,7 @@ struct emitter {
     struct emit_peer *peers; /* by the slot in env.peers; the first is this node */
     uint8_t *scratch;        /* EMIT_SCRATCH_BYTES, for encoding one message's fields */
     uint32_t link_breaks;    /* how often a member has skipped messages on its link to this node */
-    uint64_t superseded_bytes; /* of the orphans whose sessions another node has adopted */
-    struct marks marks;        /* of the messages for ordinary subscriptions */
+    struct marks marks;      /* of the messages for ordinary subscriptions */
 
     struct list sending, acknowledging; /* peers */
     struct emit_peer *selected;
@@ -83,13 +83,6 @@ struct emitter {
     bool is_congested;     /* some link may be down or congested; see routing_find_obstacle */
     uint64_t inspected_ns; /* when that was last verified */
     uint64_t link_log_ns;  /* when a loss may be logged again */
-
-    /* The last survey of inbox_limits.c. */
-    struct {
-        uint64_t number, next_ns;
-        uint64_t largest_bytes; /* of one tenant's inboxes */
-        bool spares_prompt;     /* subscribers that keep up were left out */
-    } survey;
 
     struct {
         struct inbox_sweep sweep;
@@ -156,6 +149,8 @@ struct emitter {
     struct broadcasts broadcasts;
     struct holdback holdback;
     struct recipients recipients;
+    struct inbox_survey survey;
+    struct superseded_inboxes superseded;
 
     /* routing/ */
     struct group_load group_load;

@@ -1,6 +1,8 @@
 /* inbox_stage.c - a discarded inbox is a stage without a peer, in a list of its own. */
 #include "mesh/durable/replicas/inbox_stage.h"
 
+#include "mesh/emit/delivery/inbox_limits.h"
+
 static struct inbox_stage *stage_at(struct list_node *node)
 {
     return EMIT_ITEM(node, inbox_stage, link);
@@ -18,7 +20,7 @@ static struct inbox_stage *add_stage(struct durable *durable, struct list *list)
 static void free_stage(struct durable *durable, struct list *list, struct inbox_stage *stage)
 {
     inbox_clear(&durable->emitter->store, &stage->inbox);
-    durable->emitter->superseded_bytes -= stage->charged_bytes;
+    inbox_limits_end_exemption(durable->emitter, stage->charged_bytes);
     list_remove(list, &stage->link);
     memory_free(&durable->env.context->memory, MEMORY_INBOXES, stage, sizeof *stage);
 }
@@ -57,10 +59,10 @@ void inbox_stage_share(struct durable *durable, struct inbox_stage *stage, const
 
 void inbox_stage_charge(struct durable *durable, struct inbox_stage *stage)
 {
-    durable->emitter->superseded_bytes -= stage->charged_bytes;
+    inbox_limits_end_exemption(durable->emitter, stage->charged_bytes);
     stage->charged_bytes =
         inbox_cost(&stage->inbox) + stage->inbox.capacity * sizeof *stage->inbox.ring;
-    durable->emitter->superseded_bytes += stage->charged_bytes;
+    inbox_limits_exempt(durable->emitter, stage->charged_bytes);
 }
 
 bool inbox_stage_take(struct durable *durable, uint64_t peer, uint64_t id, struct inbox *into)

@@ -13,7 +13,7 @@ struct inbox_stage {
     struct list_node link;
     uint64_t peer, id;
     uint64_t stream;        /* of the peer, with which it ends; 0: this node fills and drops it */
-    uint64_t charged_bytes; /* its part of emitter->superseded_bytes */
+    uint64_t charged_bytes; /* its part of emitter->superseded.bytes */
     struct inbox inbox;
 };
 

@@ -304,7 +304,7 @@ static uint64_t used_bytes(const struct emitter *emitter)
     uint64_t used = emitter->env.context->memory.used[MEMORY_INBOXES];
     uint64_t others = emitter->store.pool.spare_bytes + emitter->window.bytes +
                       emitter->hints.bytes + emitter->hints.replica_bytes +
-                      emitter->superseded_bytes +
+                      emitter->superseded.bytes +
                       emitter->window.entries.count * sizeof(struct window_entry);
     return used > others ? used - others : 0;
 }

@@ -62,4 +62,15 @@ const char *inbox_limits_reached(const struct emitter *emitter, const struct rec
  * permit them. An offline session could otherwise receive them under a later grant. */
 void inbox_limits_discard_denied(struct emitter *emitter, struct recipient *recipient);
 
+/* Exempts the memory of a superseded or staged inbox from the limits, and ends that. */
+static inline void inbox_limits_exempt(struct emitter *emitter, uint64_t bytes)
+{
+    emitter->superseded.bytes += bytes;
+}
+
+static inline void inbox_limits_end_exemption(struct emitter *emitter, uint64_t bytes)
+{
+    emitter->superseded.bytes -= bytes;
+}
+
 #endif
