@@ -182,24 +182,6 @@ struct recipient {
     struct replay *replay; /* NULL: no subscription has one pending */
 };
 
-enum { INBOX_WARNINGS_MAX = 8 }; /* per sweep, so that a fleet's outage cannot flood the log */
-
-/* What the running sweep of inbox_watch.c has found so far. */
-struct inbox_sweep {
-    uint32_t slot; /* the next one; 0: no sweep is running */
-    uint64_t work; /* slots and entries that the current slice has visited */
-    uint32_t nearly_full, dormant;
-    uint32_t warned; /* inboxes that were logged, and have not been below 60% since */
-    uint64_t fullest_permille, tenant_permille;
-    struct session_id fullest;
-    struct session_id tenant; /* a session of the fullest tenant that is near its quota */
-    uint32_t warnings_count;
-    struct inbox_warning {
-        struct session_id session;
-        uint64_t offline_ms;
-    } warnings[INBOX_WARNINGS_MAX];
-};
-
 /* Refers to a recipient that may have ended since. */
 struct recipient_ref {
     uint64_t number; /* 0: none */

@@ -13,6 +13,7 @@
 #include "mesh/emit/delivery/broadcasts_state.h"
 #include "mesh/emit/delivery/holdback.h"
 #include "mesh/emit/delivery/inbox_limits_state.h"
+#include "mesh/emit/delivery/inbox_watch.h"
 #include "mesh/emit/delivery/recipient_state.h"
 #include "mesh/emit/emit_hooks.h"
 #include "mesh/emit/emitter.h"
@@ -85,12 +86,6 @@ struct emitter {
     uint64_t link_log_ns;  /* when a loss may be logged again */
 
     struct {
-        struct inbox_sweep sweep;
-        struct session_id fullest, tenant; /* in the last complete one, as the following */
-        bool is_inbox_nearly_full, is_memory_nearly_full;
-    } watch;
-
-    struct {
         struct slots slots;
         struct hashmap by_id; /* from recipient and id */
         struct subscription_limits limits;
@@ -151,6 +146,7 @@ struct emitter {
     struct recipients recipients;
     struct inbox_survey survey;
     struct superseded_inboxes superseded;
+    struct inbox_watch watch;
 
     /* routing/ */
     struct group_load group_load;

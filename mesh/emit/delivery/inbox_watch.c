@@ -4,6 +4,7 @@
 
 #include "mesh/emit/delivery/inbox_limits.h"
 #include "mesh/emit/delivery/recipient.h"
+#include "mesh/emit/state.h"
 #include "mesh/sessions/session_table.h"
 
 enum {
