@@ -81,7 +81,7 @@ static void index_hosted(struct durable *durable, struct named *named, struct se
     durable->env.context->counters[COUNTER_sessions_offline]++;
     named_recipient(durable, named)->is_tracked = true;
     named_inbox(durable, named)->marks.drops_gaps = durable->quorum.is_majority;
-    named_recipient(durable, named)->link_breaks = durable->emitter->link_breaks;
+    named_recipient(durable, named)->link_breaks = durable->emitter->receiver.link_breaks;
     durable_tick_in(durable, 0);
 }
 

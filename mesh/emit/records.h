@@ -316,9 +316,9 @@ struct emit_peer {
         uint64_t correlation;                       /* the highest of its messages, which ascend */
         struct chain commits;                       /* of received ones that wait for a ticket */
         struct chain exceptions;                    /* that the sender may not have yet */
-        struct list_node due;                       /* in emitter->acknowledging */
+        struct list_node due;                       /* in emitter->receiver.acknowledging */
         uint64_t gap_ns;                            /* when a gap was last reported */
-        uint32_t last_break;                        /* emitter->link_breaks at the link's last */
+        uint32_t last_break; /* emitter->receiver.link_breaks at the link's last */
         bool has_gap;
     } in;
 

@@ -24,6 +24,7 @@
 #include "mesh/emit/recovery/hints.h"
 #include "mesh/emit/recovery/last_retained.h"
 #include "mesh/emit/routing/group_load.h"
+#include "mesh/emit/routing/link_receiver.h"
 #include "mesh/emit/subscriptions/barrier_state.h"
 #include "mesh/session_timeouts.h"
 #include "mesh/sessions/subscription_limits.h"
@@ -75,10 +76,9 @@ struct emitter {
     struct deadline timers[EMIT_TIMERS];
     struct emit_peer *peers; /* by the slot in env.peers; the first is this node */
     uint8_t *scratch;        /* EMIT_SCRATCH_BYTES, for encoding one message's fields */
-    uint32_t link_breaks;    /* how often a member has skipped messages on its link to this node */
     struct marks marks;      /* of the messages for ordinary subscriptions */
 
-    struct list sending, acknowledging; /* peers */
+    struct list sending; /* peers */
     struct emit_peer *selected;
     uint64_t transfers_made, forwards_made;
     bool is_congested;     /* some link may be down or congested; see routing_find_obstacle */
@@ -150,6 +150,7 @@ struct emitter {
 
     /* routing/ */
     struct group_load group_load;
+    struct link_receiver receiver;
 };
 
 static inline void emit_note_refusal(const struct emitter *emitter, const struct session *session,

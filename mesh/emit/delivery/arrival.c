@@ -357,7 +357,7 @@ static void note_link_breaks(struct emitter *emitter, struct recipient *recipien
             (peer->returned_ns != 0 || marks_find(marks, peer->instance) != NULL))
             marks_list_gap(marks, emitter->env.context, peer->instance);
     }
-    recipient->link_breaks = emitter->link_breaks;
+    recipient->link_breaks = emitter->receiver.link_breaks;
 }
 
 /* Replays a duplicate to the matching subscription with the highest level that wants replays.
@@ -447,7 +447,7 @@ static enum error deliver_once(struct arrival *arrival, struct recipient *recipi
     struct emitter *emitter = arrival->emitter;
     struct marks *marks = &recipient->inbox.marks;
     uint64_t group = target->group;
-    if (recipient->link_breaks != emitter->link_breaks)
+    if (recipient->link_breaks != emitter->receiver.link_breaks)
         note_link_breaks(emitter, recipient);
     if (arrival->seq == 0 && group == 0 && is_repeated_hint(arrival, marks, target))
         return ERROR_OK;

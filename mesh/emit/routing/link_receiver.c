@@ -5,6 +5,7 @@
 #include "mesh/emit/routing/link_receiver.h"
 
 #include "mesh/emit/delivery/arrival.h"
+#include "mesh/emit/state.h"
 #include "mesh/queue/outbox.h"
 
 enum { TARGET_WORK = 10 }; /* in units of outbox_charge, with its replication */
@@ -19,7 +20,7 @@ void link_receiver_clear(struct emitter *emitter, struct emit_peer *peer)
 {
     chain_clear(&emitter->chains, &peer->in.commits);
     chain_clear(&emitter->chains, &peer->in.exceptions);
-    list_remove(&emitter->acknowledging, &peer->in.due);
+    list_remove(&emitter->receiver.acknowledging, &peer->in.due);
 }
 
 static void *push_record(struct emitter *emitter, struct chain *chain, size_t bytes)
@@ -39,8 +40,8 @@ static void add_exception(struct emitter *emitter, struct emit_peer *peer,
 
 static void schedule_ack(struct emitter *emitter, struct emit_peer *peer)
 {
-    if (!list_has(&emitter->acknowledging, &peer->in.due))
-        list_append(&emitter->acknowledging, &peer->in.due);
+    if (!list_has(&emitter->receiver.acknowledging, &peer->in.due))
+        list_append(&emitter->receiver.acknowledging, &peer->in.due);
 }
 
 static uint64_t higher(uint64_t a, uint64_t b)
@@ -53,7 +54,7 @@ static void apply_floor(struct emitter *emitter, struct emit_peer *peer, uint64_
 {
     if (floor - 1 > peer->in.received) { /* their retries are no duplicates */
         marks_open_gap(&emitter->marks, peer->instance);
-        peer->in.last_break = ++emitter->link_breaks;
+        peer->in.last_break = ++emitter->receiver.link_breaks;
     }
     peer->in.received = higher(peer->in.received, floor - 1);
     peer->in.committed = higher(peer->in.committed, floor - 1);
@@ -242,8 +243,8 @@ static void send_ack(struct emitter *emitter, struct emit_peer *peer)
 void link_receiver_flush(struct emitter *emitter)
 {
     struct emit_peer *peer;
-    while ((peer = EMIT_ITEM(emitter->acknowledging.first, emit_peer, in.due)) != NULL) {
-        list_remove(&emitter->acknowledging, &peer->in.due);
+    while ((peer = EMIT_ITEM(emitter->receiver.acknowledging.first, emit_peer, in.due)) != NULL) {
+        list_remove(&emitter->receiver.acknowledging, &peer->in.due);
         do
             send_ack(emitter, peer);
         while (peer->in.acknowledged < peer->in.committed);

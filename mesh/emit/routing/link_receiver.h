@@ -4,7 +4,13 @@
 #ifndef WEFT_MESH_EMIT_ROUTING_LINK_RECEIVER_H
 #define WEFT_MESH_EMIT_ROUTING_LINK_RECEIVER_H
 
-#include "mesh/emit/state.h"
+#include "mesh/emit/records.h"
+
+/* This module's part of struct emitter. */
+struct link_receiver {
+    struct list acknowledging; /* peers */
+    uint32_t link_breaks; /* how often a member has skipped messages on its link to this node */
+};
 
 /* Handles EMIT_FORWARD from a member. An error is a protocol violation, and changes nothing. */
 enum error link_receiver_receive(struct emitter *emitter, struct emit_peer *peer,
