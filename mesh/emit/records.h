@@ -301,7 +301,7 @@ struct emit_peer {
     struct {
         struct list transfers;
         struct transfer *unsent; /* the next to send */
-        struct list_node active; /* in emitter->sending */
+        struct list_node active; /* in emitter->transfers.sending */
         uint64_t link_seq;       /* the last one given */
         uint64_t acknowledged;
         uint64_t bytes;

@@ -25,6 +25,7 @@
 #include "mesh/emit/recovery/last_retained.h"
 #include "mesh/emit/routing/group_load.h"
 #include "mesh/emit/routing/link_receiver.h"
+#include "mesh/emit/routing/transfers.h"
 #include "mesh/emit/subscriptions/barrier_state.h"
 #include "mesh/session_timeouts.h"
 #include "mesh/sessions/subscription_limits.h"
@@ -78,9 +79,7 @@ struct emitter {
     uint8_t *scratch;        /* EMIT_SCRATCH_BYTES, for encoding one message's fields */
     struct marks marks;      /* of the messages for ordinary subscriptions */
 
-    struct list sending; /* peers */
     struct emit_peer *selected;
-    uint64_t transfers_made, forwards_made;
     bool is_congested;     /* some link may be down or congested; see routing_find_obstacle */
     uint64_t inspected_ns; /* when that was last verified */
     uint64_t link_log_ns;  /* when a loss may be logged again */
@@ -151,6 +150,7 @@ struct emitter {
     /* routing/ */
     struct group_load group_load;
     struct link_receiver receiver;
+    struct transfers transfers;
 };
 
 static inline void emit_note_refusal(const struct emitter *emitter, const struct session *session,

@@ -504,7 +504,7 @@ static bool has_unsent(const struct emitter *emitter, uint64_t seq)
         emitter->window.routing != NULL ? emitter->window.routing : unrouted;
     if (oldest != NULL && oldest->seq <= seq)
         return true;
-    for (struct list_node *at = emitter->sending.first; at != NULL; at = at->next) {
+    for (struct list_node *at = emitter->transfers.sending.first; at != NULL; at = at->next) {
         const struct emit_peer *peer = CONTAINER_OF(at, struct emit_peer, out.active);
         if (peer->out.unsent != NULL && peer->out.unsent->seq <= seq &&
             emit_now_ns(emitter) - peer->out.acknowledged_ns < STALLED_LINK_MS * MS_NS &&

@@ -86,7 +86,7 @@ static void forward_once(struct emitter *emitter, struct emit_peer *peer, struct
     if (link->forward.bytes < EMIT_LINK_BYTES_MAX / 2)
         peer->congested_ns = 0;
     const struct outgoing message = {.kind = KIND_EMIT_FORWARD,
-                                     .correlation = ++emitter->forwards_made,
+                                     .correlation = transfers_next_correlation(&emitter->transfers),
                                      .schema = forward == NULL ? NULL : &emit_forward_schema,
                                      .fields = forward,
                                      .body = span_of(shared->content, shared->bytes),

@@ -4,6 +4,8 @@
  * (T1) A peer's transfers have the contiguous link_seqs above `acknowledged`. */
 #include "mesh/emit/routing/transfers.h"
 
+#include "mesh/emit/state.h"
+
 enum {
     TARGETS_MAX = 1024, /* of at most 52 bytes each, in fields of at most 64 KiB */
     PROBE_MS = 250,
@@ -17,7 +19,7 @@ _Static_assert(EMIT_WINDOW_BYTES_MAX / 2 > SETTING_MESSAGE_BYTES_MAX,
 
 void transfers_init_peer(const struct emitter *emitter, struct emit_peer *peer)
 {
-    peer->out.link_seq = peer->out.acknowledged = emitter->transfers_made;
+    peer->out.link_seq = peer->out.acknowledged = emitter->transfers.made;
 }
 
 bool transfers_is_full(const struct emitter *emitter, const struct emit_peer *peer)
@@ -43,7 +45,7 @@ static struct transfer *open_transfer(struct emitter *emitter, struct emit_peer 
         return transfer;
     if (transfer == NULL && peer != emitter->peers) {
         peer->out.progress_ns = peer->out.acknowledged_ns = emit_now_ns(emitter);
-        list_append(&emitter->sending, &peer->out.active);
+        list_append(&emitter->transfers.sending, &peer->out.active);
         emit_wake_in(emitter, EMIT_TIMER_TRANSFERS, retry_transfers, PROBE_MS);
     }
     transfer = emit_message_pool_take(&emitter->store.pool, sizeof *transfer);
@@ -52,7 +54,7 @@ static struct transfer *open_transfer(struct emitter *emitter, struct emit_peer 
     transfer->opened_ns = emit_now_ns(emitter);
     transfer->level = level;
     transfer->link_seq = ++peer->out.link_seq;
-    emitter->transfers_made++;
+    emitter->transfers.made++;
     list_append(&peer->out.transfers, &transfer->of_peer);
     peer->out.bytes += message->bytes;
     if (peer->out.unsent == NULL)
@@ -92,7 +94,7 @@ void transfers_pop(struct emitter *emitter, struct emit_peer *peer)
     peer->out.hint_bytes -= transfer->has_hint ? transfer->message->bytes : 0;
     peer->out.progress_ns = peer->out.acknowledged_ns = emit_now_ns(emitter);
     if (peer->out.transfers.count == 0)
-        list_remove(&emitter->sending, &peer->out.active);
+        list_remove(&emitter->transfers.sending, &peer->out.active);
     emit_message_release(&emitter->store.pool, transfer->message);
     emit_message_pool_release(&emitter->store.pool, transfer);
 }
@@ -143,7 +145,7 @@ static bool send_transfer(struct emitter *emitter, const struct emit_peer *peer,
         .targets = span_of(emitter->scratch, EMIT_SCRATCH_BYTES - writer.left),
     };
     struct outgoing message = {.kind = KIND_EMIT_FORWARD,
-                               .correlation = ++emitter->forwards_made,
+                               .correlation = transfers_next_correlation(&emitter->transfers),
                                .schema = &emit_forward_schema,
                                .fields = &forward,
                                .body = emit_message_encoded(transfer->message),
@@ -196,12 +198,12 @@ void transfers_probe(struct emitter *emitter, struct emit_peer *peer)
 static void retry_transfers(struct deadline *due)
 {
     struct emitter *emitter = due->owner;
-    for (struct list_node *at = emitter->sending.first; at != NULL; at = at->next) {
+    for (struct list_node *at = emitter->transfers.sending.first; at != NULL; at = at->next) {
         struct emit_peer *peer = CONTAINER_OF(at, struct emit_peer, out.active);
         transfers_send(emitter, peer);
         if (emit_now_ns(emitter) - peer->out.progress_ns >= PROBE_MS * MS_NS)
             transfers_probe(emitter, peer);
     }
-    if (emitter->sending.count > 0)
+    if (emitter->transfers.sending.count > 0)
         emit_wake_in(emitter, EMIT_TIMER_TRANSFERS, retry_transfers, PROBE_MS);
 }

@@ -4,7 +4,13 @@
 #ifndef WEFT_MESH_EMIT_ROUTING_TRANSFERS_H
 #define WEFT_MESH_EMIT_ROUTING_TRANSFERS_H
 
-#include "mesh/emit/state.h"
+#include "mesh/emit/records.h"
+
+/* This module's part of struct emitter. */
+struct transfers {
+    struct list sending; /* peers */
+    uint64_t made, forwards_made;
+};
 
 /* Starts the numbering of a new member above all that it may have seen from this node. */
 void transfers_init_peer(const struct emitter *emitter, struct emit_peer *peer);
@@ -42,6 +48,12 @@ bool transfers_is_busy(const struct emitter *emitter, const struct emit_peer *pe
 static inline struct transfer *transfers_first(const struct emit_peer *peer)
 {
     return EMIT_ITEM(peer->out.transfers.first, transfer, of_peer);
+}
+
+/* Returns the correlation of a new EMIT_FORWARD, of any level. */
+static inline uint64_t transfers_next_correlation(struct transfers *transfers)
+{
+    return ++transfers->forwards_made;
 }
 
 #endif
