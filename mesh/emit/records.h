@@ -286,7 +286,7 @@ struct emit_peer {
     uint64_t stamp;         /* the last level 0 message for its ordinary subscriptions */
     bool wants_entry;       /* they match the entry being routed */
     bool is_selected;       /* it has transfers of the entry being routed .. */
-    struct emit_peer *next; /* .. as have these: see emitter->selected */
+    struct emit_peer *next; /* .. as have these: see emitter->routing.selected */
     uint64_t congested_ns;  /* since when its link is congested; 0: it is not */
     uint64_t returned_ns;   /* when it came back from being declared dead; 0: never */
 

@@ -25,6 +25,7 @@
 #include "mesh/emit/recovery/last_retained.h"
 #include "mesh/emit/routing/group_load.h"
 #include "mesh/emit/routing/link_receiver.h"
+#include "mesh/emit/routing/routing_state.h"
 #include "mesh/emit/routing/transfers.h"
 #include "mesh/emit/subscriptions/barrier_state.h"
 #include "mesh/session_timeouts.h"
@@ -78,11 +79,6 @@ struct emitter {
     struct emit_peer *peers; /* by the slot in env.peers; the first is this node */
     uint8_t *scratch;        /* EMIT_SCRATCH_BYTES, for encoding one message's fields */
     struct marks marks;      /* of the messages for ordinary subscriptions */
-
-    struct emit_peer *selected;
-    bool is_congested;     /* some link may be down or congested; see routing_find_obstacle */
-    uint64_t inspected_ns; /* when that was last verified */
-    uint64_t link_log_ns;  /* when a loss may be logged again */
 
     struct {
         struct slots slots;
@@ -151,6 +147,7 @@ struct emitter {
     struct group_load group_load;
     struct link_receiver receiver;
     struct transfers transfers;
+    struct routing routing;
 };
 
 static inline void emit_note_refusal(const struct emitter *emitter, const struct session *session,

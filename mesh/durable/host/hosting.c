@@ -384,7 +384,7 @@ static void advance_connected(struct durable *durable, struct named *named)
         durable_now_ns(durable) - named->host.taker.since_ns >= TAKEOVER_INPUT_MS / 2 * MS_NS;
     /* Input that waits for the link to a failed node continues when that is declared dead. */
     bool may_hold_goodbye =
-        will_state_of(named->session) != WILL_NONE && durable->emitter->is_congested;
+        will_state_of(named->session) != WILL_NONE && durable->emitter->routing.is_congested;
     if (named->host.taker.instance == 0 || named_recipient(durable, named)->holds_welcome ||
         (durable->hooks.has_input(durable->hooks.owner, named->session) &&
          !has_waited(durable, named, may_hold_goodbye ? DETECTION_TYPICAL_MS : TAKEOVER_INPUT_MS)))

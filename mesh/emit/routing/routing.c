@@ -63,9 +63,9 @@ static void note_link_loss(struct emitter *emitter, const struct link *link, str
         (struct trace_row){.path = path,
                            .reason = span_text("link_congested"),
                            .detail = span_text(link == NULL ? "" : link->name)});
-    if (link == NULL || context->now_ns < emitter->link_log_ns)
+    if (link == NULL || context->now_ns < emitter->routing.link_log_ns)
         return;
-    emitter->link_log_ns = context->now_ns + LOG_INTERVAL_MS * MS_NS;
+    emitter->routing.link_log_ns = context->now_ns + LOG_INTERVAL_MS * MS_NS;
     const uint64_t values[4] = {context->counters[COUNTER_emit_dropped_link]};
     const struct span texts[3] = {span_text(link->name)};
     outbox_notice(context->outbox, NOTICE_LINK_CONGESTED, values, texts);
@@ -97,7 +97,7 @@ static void forward_once(struct emitter *emitter, struct emit_peer *peer, struct
     else
         note_link_loss(emitter, link, arrival->fields->path);
     if (link->forward.bytes >= EMIT_LINK_BYTES_MAX) {
-        emitter->is_congested = true;
+        emitter->routing.is_congested = true;
         peer->congested_ns = peer->congested_ns != 0 ? peer->congested_ns : context->now_ns;
     }
 }
@@ -206,8 +206,8 @@ static void select_peer(struct emitter *emitter, struct emit_peer *peer)
     if (peer->is_selected)
         return;
     peer->is_selected = true;
-    peer->next = emitter->selected;
-    emitter->selected = peer;
+    peer->next = emitter->routing.selected;
+    emitter->routing.selected = peer;
 }
 
 /* Returns the next member of a group, if any, that can take the entry; otherwise no session. */
@@ -395,8 +395,8 @@ static void deliver_locally(struct emitter *emitter, struct transfer *transfer)
 static void send_selected(struct emitter *emitter, struct window_entry *entry)
 {
     struct emit_peer *peer, *self = emitter->peers;
-    while ((peer = emitter->selected) != NULL) {
-        emitter->selected = peer->next;
+    while ((peer = emitter->routing.selected) != NULL) {
+        emitter->routing.selected = peer->next;
         peer->is_selected = false;
         if (entry != NULL && peer->wants_entry) {
             peer->wants_entry = false;
@@ -503,7 +503,8 @@ void routing_update(struct emitter *emitter)
     outbox_charge(emitter->env.context->outbox, (slice - budget) * TARGET_WORK);
     if (budget > 0)
         return;
-    emitter->is_congested = emitter->is_congested || emitter->window.routing != NULL;
+    emitter->routing.is_congested =
+        emitter->routing.is_congested || emitter->window.routing != NULL;
     emit_wake_in(emitter, EMIT_TIMER_ROUTING, resume_routing, 0);
 }
 
@@ -586,16 +587,17 @@ static enum routing_obstacle obstacle_at(const struct emitter *emitter,
 
 bool routing_has_obstacles(struct emitter *emitter)
 {
-    if (!emitter->is_congested || emit_now_ns(emitter) - emitter->inspected_ns < INSPECT_MS * MS_NS)
-        return emitter->is_congested;
-    emitter->inspected_ns = emit_now_ns(emitter);
+    if (!emitter->routing.is_congested ||
+        emit_now_ns(emitter) - emitter->routing.inspected_ns < INSPECT_MS * MS_NS)
+        return emitter->routing.is_congested;
+    emitter->routing.inspected_ns = emit_now_ns(emitter);
     for (uint32_t slot = 0; slot < emitter->env.peers->used; slot++) {
         const struct emit_peer *peer = &emitter->peers[slot];
         if (peer->instance != 0 && (obstacle_at(emitter, peer, 0) != OBSTACLE_NONE ||
                                     obstacle_at(emitter, peer, 1) != OBSTACLE_NONE))
             return true;
     }
-    return emitter->is_congested = emitter->window.routing != NULL;
+    return emitter->routing.is_congested = emitter->window.routing != NULL;
 }
 
 /* Returns the obstacle of the first shard that has one. With is_group, returns none unless every

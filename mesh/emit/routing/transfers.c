@@ -60,7 +60,7 @@ static struct transfer *open_transfer(struct emitter *emitter, struct emit_peer 
     if (peer->out.unsent == NULL)
         peer->out.unsent = transfer;
     if (transfers_is_full(emitter, peer))
-        emitter->is_congested = true;
+        routing_state_suspect_links(&emitter->routing);
     return transfer;
 }
 
