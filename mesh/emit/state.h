@@ -26,6 +26,7 @@
 #include "mesh/emit/routing/group_load.h"
 #include "mesh/emit/routing/link_receiver.h"
 #include "mesh/emit/routing/routing_state.h"
+#include "mesh/emit/routing/session_routes.h"
 #include "mesh/emit/routing/transfers.h"
 #include "mesh/emit/subscriptions/barrier_state.h"
 #include "mesh/session_timeouts.h"
@@ -90,15 +91,6 @@ struct emitter {
     struct chain replies[3]; /* DONEs that wait for a barrier, for all members, and for a ticket */
 
     struct {
-        struct slots slots;
-        struct hashmap by_session;
-        struct list touched;
-        struct list polled; /* parked ones without hints, and those with a backlog */
-        uint64_t directory_hash, scanned_ns; /* when the last poll began */
-        uint32_t poll_left, sweep_cursor;
-    } routes;
-
-    struct {
         struct list hosts;
         deadline_fn *review;
         struct continued_sessions continued[2]; /* the newer one first */
@@ -148,6 +140,7 @@ struct emitter {
     struct link_receiver receiver;
     struct transfers transfers;
     struct routing routing;
+    struct session_routes routes;
 };
 
 static inline void emit_note_refusal(const struct emitter *emitter, const struct session *session,

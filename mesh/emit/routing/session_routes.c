@@ -12,6 +12,7 @@
 #include "mesh/emit/recovery/routing_pause.h"
 #include "mesh/emit/routing/groups.h"
 #include "mesh/emit/routing/transfers.h"
+#include "mesh/emit/state.h"
 #include "mesh/service_base/lost_nodes.h"
 
 #define RESCAN_NS (250 * MS_NS)

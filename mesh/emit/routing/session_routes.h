@@ -10,7 +10,17 @@
 #ifndef WEFT_MESH_EMIT_ROUTING_SESSION_ROUTES_H
 #define WEFT_MESH_EMIT_ROUTING_SESSION_ROUTES_H
 
-#include "mesh/emit/state.h"
+#include "mesh/emit/records.h"
+
+/* This module's part of struct emitter. */
+struct session_routes {
+    struct slots slots;
+    struct hashmap by_session;
+    struct list touched;
+    struct list polled;                  /* parked ones without hints, and those with a backlog */
+    uint64_t directory_hash, scanned_ns; /* when the last poll began */
+    uint32_t poll_left, sweep_cursor;
+};
 
 void session_routes_init(struct emitter *emitter);
 void session_routes_clear(struct emitter *emitter);
