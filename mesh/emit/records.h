@@ -275,11 +275,6 @@ struct route {
     bool is_swept;    /* it was touched by a sweep */
 };
 
-/* Sessions that another node has continued: from which epoch, and when this node learned that. */
-struct continued_sessions {
-    struct hashmap epochs, ticks;
-};
-
 /* What this node knows of a member, or of itself. */
 struct emit_peer {
     uint64_t instance;      /* 0: the slot is free */

@@ -23,6 +23,7 @@
 #include "mesh/emit/recovery/absence.h"
 #include "mesh/emit/recovery/hints.h"
 #include "mesh/emit/recovery/last_retained.h"
+#include "mesh/emit/recovery/lost_hosts.h"
 #include "mesh/emit/routing/group_load.h"
 #include "mesh/emit/routing/link_receiver.h"
 #include "mesh/emit/routing/routing_state.h"
@@ -91,15 +92,6 @@ struct emitter {
     struct chain replies[3]; /* DONEs that wait for a barrier, for all members, and for a ticket */
 
     struct {
-        struct list hosts;
-        deadline_fn *review;
-        struct continued_sessions continued[2]; /* the newer one first */
-        uint64_t continued_ns;                  /* when the older is dropped */
-        bool has_accepted; /* a message of level 1 or 2, since this node started */
-        bool has_names;    /* some node has listed a durable session since then */
-    } lost;
-
-    struct {
         uint64_t survey_ns;   /* when the members are surveyed again; 0: routing is not paused */
         uint64_t barrier;     /* the first of the current survey */
         uint64_t divided_ns;  /* the nodes that were lost since then are expected back .. */
@@ -118,6 +110,7 @@ struct emitter {
     struct hints hints;
     struct absences absence;
     struct last_retained_ring last_retained;
+    struct lost_hosts lost;
 
     /* publish/ */
     struct window window;

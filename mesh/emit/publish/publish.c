@@ -5,6 +5,7 @@
 #include "mesh/emit/publish/foreign_prefix.h"
 #include "mesh/emit/publish/retained.h"
 #include "mesh/emit/publish/window.h"
+#include "mesh/emit/recovery/lost_hosts.h"
 #include "mesh/emit/routing/routing.h"
 #include "mesh/queue/outbox.h"
 #include "mesh/sessions/session_table.h"
@@ -353,7 +354,7 @@ static enum error publish_in_window(struct emitter *emitter, struct session *ses
                       "the session has 65,536 unreleased keys, or the node has no memory for it");
 
     struct emit_delivery fields = accept_message(emitter, session, emit);
-    emitter->lost.has_accepted |= emit->delivery > 0;
+    lost_hosts_note_accepted(&emitter->lost, emit->delivery);
     recipient->has_published = true;
     if (emit->delivery == EMIT_AT_LEAST_ONCE && !emit->retain &&
         publish_directly(emitter, session, message, &fields))

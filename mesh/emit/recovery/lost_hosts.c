@@ -6,6 +6,7 @@
 #include "mesh/directory/presence_entries.h"
 #include "mesh/emit/recovery/hints.h"
 #include "mesh/emit/recovery/session_names.h"
+#include "mesh/emit/state.h"
 #include "mesh/service_base/lost_nodes.h"
 #include "mesh/service_base/tombstones.h"
 #include "proto/entry_letters.h"

@@ -8,7 +8,22 @@
 #ifndef WEFT_MESH_EMIT_RECOVERY_LOST_HOSTS_H
 #define WEFT_MESH_EMIT_RECOVERY_LOST_HOSTS_H
 
-#include "mesh/emit/state.h"
+#include "mesh/emit/records.h"
+
+/* Sessions that another node has continued: from which epoch, and when this node learned that. */
+struct continued_sessions {
+    struct hashmap epochs, ticks;
+};
+
+/* This module's part of struct emitter. */
+struct lost_hosts {
+    struct list hosts;
+    deadline_fn *review;
+    struct continued_sessions continued[2]; /* the newer one first */
+    uint64_t continued_ns;                  /* when the older is dropped */
+    bool has_accepted;                      /* a message of level 1 or 2, since this node started */
+    bool has_names;                         /* some node has listed a durable session since then */
+};
 
 /* A session's fate only advances in this order, until its host returns. */
 enum session_fate {
@@ -104,5 +119,11 @@ bool lost_hosts_is_awaited(const struct emitter *emitter, const struct interest 
 
 /* Returns whether this node has pulled the shards that members keep, or has given that up. */
 bool lost_hosts_are_pulled(const struct emitter *emitter);
+
+/* Records that this node has accepted a message of that level. */
+static inline void lost_hosts_note_accepted(struct lost_hosts *lost, uint8_t level)
+{
+    lost->has_accepted |= level > 0;
+}
 
 #endif
