@@ -3,6 +3,7 @@
 #include "mesh/emit/recovery/session_listing.h"
 
 #include "mesh/emit/recovery/hints.h"
+#include "mesh/emit/state.h"
 #include "proto/hash.h"
 
 struct session_listing *session_listing_new(struct emitter *emitter, uint64_t host,
@@ -14,21 +15,21 @@ struct session_listing *session_listing_new(struct emitter *emitter, uint64_t ho
     listing->host = host;
     listing->writer = hash_mix(hash_mix(context->instance + context->now_ns) ^ host);
     listing->until_ms = until_ms;
-    list_prepend(&emitter->pause.listings, &listing->link);
+    list_prepend(&emitter->listings.all, &listing->link);
     return listing;
 }
 
 void session_listing_free(struct emitter *emitter, struct session_listing *listing)
 {
     struct memory *memory = &emitter->env.context->memory;
-    list_remove(&emitter->pause.listings, &listing->link);
+    list_remove(&emitter->listings.all, &listing->link);
     memory_free(memory, MEMORY_TABLES, listing->entries, listing->capacity);
     memory_free(memory, MEMORY_TABLES, listing, sizeof *listing);
 }
 
 struct session_listing *session_listing_first(const struct emitter *emitter)
 {
-    return EMIT_ITEM(emitter->pause.listings.first, session_listing, link);
+    return EMIT_ITEM(emitter->listings.all.first, session_listing, link);
 }
 
 static void append_entry(struct emitter *emitter, struct session_listing *listing,

@@ -4,7 +4,12 @@
 #ifndef WEFT_MESH_EMIT_RECOVERY_SESSION_LISTING_H
 #define WEFT_MESH_EMIT_RECOVERY_SESSION_LISTING_H
 
-#include "mesh/emit/state.h"
+#include "mesh/emit/records.h"
+
+/* This module's part of struct emitter. */
+struct session_listings {
+    struct list all; /* the newest first */
+};
 
 struct session_listing {
     struct list_node link;
