@@ -24,6 +24,7 @@
 #include "mesh/emit/recovery/hints.h"
 #include "mesh/emit/recovery/last_retained.h"
 #include "mesh/emit/recovery/lost_hosts.h"
+#include "mesh/emit/recovery/routing_pause_state.h"
 #include "mesh/emit/recovery/session_listing.h"
 #include "mesh/emit/routing/group_load.h"
 #include "mesh/emit/routing/link_receiver.h"
@@ -93,13 +94,6 @@ struct emitter {
     struct chain replies[3]; /* DONEs that wait for a barrier, for all members, and for a ticket */
 
     struct {
-        uint64_t survey_ns;  /* when the members are surveyed again; 0: routing is not paused */
-        uint64_t barrier;    /* the first of the current survey */
-        uint64_t divided_ns; /* the nodes that were lost since then are expected back .. */
-        bool is_overdue;     /* .. unless they have had their time */
-    } pause;                 /* see routing_pause.h */
-
-    struct {
         struct list ready, blocked, late;
         uint64_t round_ns, blocked_ns;
         uint64_t late_until_ns; /* until then, some subscription may be stale */
@@ -112,6 +106,7 @@ struct emitter {
     struct last_retained_ring last_retained;
     struct lost_hosts lost;
     struct session_listings listings;
+    struct routing_pause pause;
 
     /* publish/ */
     struct window window;
