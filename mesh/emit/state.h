@@ -32,8 +32,8 @@
 #include "mesh/emit/routing/session_routes.h"
 #include "mesh/emit/routing/transfers.h"
 #include "mesh/emit/subscriptions/barrier_state.h"
+#include "mesh/emit/subscriptions/emit_subscriptions_state.h"
 #include "mesh/session_timeouts.h"
-#include "mesh/sessions/subscription_limits.h"
 #include "proto/path.h"
 #include "proto/selector.h"
 
@@ -84,13 +84,6 @@ struct emitter {
     uint8_t *scratch;        /* EMIT_SCRATCH_BYTES, for encoding one message's fields */
     struct marks marks;      /* of the messages for ordinary subscriptions */
 
-    struct {
-        struct slots slots;
-        struct hashmap by_id; /* from recipient and id */
-        struct subscription_limits limits;
-        struct list lingering;
-    } subscriptions;
-
     struct chain replies[3]; /* DONEs that wait for a barrier, for all members, and for a ticket */
 
     struct {
@@ -114,6 +107,7 @@ struct emitter {
 
     /* subscriptions/ */
     struct barrier barrier; /* written by barrier.c, barrier_requests.c */
+    struct emit_subscriptions subscriptions;
 
     /* delivery/ */
     struct arrival_walks walks;
