@@ -33,6 +33,7 @@
 #include "mesh/emit/routing/transfers.h"
 #include "mesh/emit/subscriptions/barrier_state.h"
 #include "mesh/emit/subscriptions/emit_subscriptions_state.h"
+#include "mesh/emit/subscriptions/replay.h"
 #include "mesh/session_timeouts.h"
 #include "proto/path.h"
 #include "proto/selector.h"
@@ -86,13 +87,6 @@ struct emitter {
 
     struct chain replies[3]; /* DONEs that wait for a barrier, for all members, and for a ticket */
 
-    struct {
-        struct list ready, blocked, late;
-        uint64_t round_ns, blocked_ns;
-        uint64_t late_until_ns; /* until then, some subscription may be stale */
-        uint32_t budget;        /* left in the round */
-    } replays;
-
     /* recovery/ */
     struct hints hints;
     struct absences absence;
@@ -108,6 +102,7 @@ struct emitter {
     /* subscriptions/ */
     struct barrier barrier; /* written by barrier.c, barrier_requests.c */
     struct emit_subscriptions subscriptions;
+    struct replays replays;
 
     /* delivery/ */
     struct arrival_walks walks;

@@ -9,6 +9,7 @@
 #include "mesh/emit/delivery/holdback.h"
 #include "mesh/emit/delivery/inbox_limits.h"
 #include "mesh/emit/delivery/recipient.h"
+#include "mesh/emit/state.h"
 #include "mesh/sessions/large_messages.h"
 #include "mesh/topics/retained_values.h"
 #include "proto/path.h"

@@ -5,7 +5,15 @@
 #ifndef WEFT_MESH_EMIT_SUBSCRIPTIONS_REPLAY_H
 #define WEFT_MESH_EMIT_SUBSCRIPTIONS_REPLAY_H
 
-#include "mesh/emit/state.h"
+#include "mesh/emit/records.h"
+
+/* This module's part of struct emitter. */
+struct replays {
+    struct list ready, blocked, late;
+    uint64_t round_ns, blocked_ns;
+    uint64_t late_until_ns; /* until then, some subscription may be stale */
+    uint32_t budget;        /* left in the round */
+};
 
 /* Prepares a session for replay_expect. Returns false without memory. */
 bool replay_reserve(struct emitter *emitter, struct recipient *recipient);
