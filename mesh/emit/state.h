@@ -34,6 +34,7 @@
 #include "mesh/emit/subscriptions/barrier_state.h"
 #include "mesh/emit/subscriptions/emit_subscriptions_state.h"
 #include "mesh/emit/subscriptions/replay.h"
+#include "mesh/emit/subscriptions/replies.h"
 #include "mesh/session_timeouts.h"
 #include "proto/path.h"
 #include "proto/selector.h"
@@ -85,8 +86,6 @@ struct emitter {
     uint8_t *scratch;        /* EMIT_SCRATCH_BYTES, for encoding one message's fields */
     struct marks marks;      /* of the messages for ordinary subscriptions */
 
-    struct chain replies[3]; /* DONEs that wait for a barrier, for all members, and for a ticket */
-
     /* recovery/ */
     struct hints hints;
     struct absences absence;
@@ -103,6 +102,7 @@ struct emitter {
     struct barrier barrier; /* written by barrier.c, barrier_requests.c */
     struct emit_subscriptions subscriptions;
     struct replays replays;
+    struct replies replies;
 
     /* delivery/ */
     struct arrival_walks walks;

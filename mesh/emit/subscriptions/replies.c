@@ -2,6 +2,7 @@
 #include "mesh/emit/subscriptions/replies.h"
 
 #include "mesh/emit/delivery/recipient.h"
+#include "mesh/emit/state.h"
 #include "mesh/emit/subscriptions/barrier.h"
 #include "mesh/emit/subscriptions/downgrades.h"
 #include "mesh/emit/subscriptions/replay.h"
@@ -40,7 +41,7 @@ static void send_reply(struct emitter *emitter, const struct reply *reply)
 /* Sends a reply that needs no barrier any more, or lets it wait for its ticket. */
 static void pass_reply(struct emitter *emitter, const struct reply *reply)
 {
-    struct chain *committing = &emitter->replies[AWAITS_COMMIT];
+    struct chain *committing = &emitter->replies.queues[AWAITS_COMMIT];
     const struct recipient *recipient = emit_deref(emitter, reply->recipient);
     /* A session that was never replicated has no earlier reply there to overtake. */
     if (recipient == NULL || recipient->ticket == 0)
@@ -58,7 +59,7 @@ void replies_add(struct emitter *emitter, struct recipient *recipient, struct re
         emit_now_ns(emitter) + emitter->env.context->config->emit_timeout_ms * MS_NS;
     recipient->unanswered += !reply.is_silent;
     if (reply.barrier != 0)
-        push_reply(emitter, &emitter->replies[AWAITS_BARRIER], &reply);
+        push_reply(emitter, &emitter->replies.queues[AWAITS_BARRIER], &reply);
     else
         pass_reply(emitter, &reply);
 }
@@ -102,7 +103,7 @@ static void fail_reply(struct emitter *emitter, struct recipient *recipient, str
 static void repeat_barrier(struct deadline *due)
 {
     struct emitter *emitter = due->owner;
-    const struct reply *reply = chain_front(&emitter->replies[AWAITS_MEMBERS]);
+    const struct reply *reply = chain_front(&emitter->replies.queues[AWAITS_MEMBERS]);
     if (reply == NULL)
         return;
     if (!barrier_is_confirmed(emitter, reply->barrier))
@@ -114,7 +115,7 @@ static void repeat_barrier(struct deadline *due)
 static void await_members(struct emitter *emitter, replies_undo_fn *undo)
 {
     const struct reply *reply;
-    while ((reply = chain_front(&emitter->replies[AWAITS_MEMBERS])) != NULL) {
+    while ((reply = chain_front(&emitter->replies.queues[AWAITS_MEMBERS])) != NULL) {
         struct recipient *recipient = emit_deref(emitter, reply->recipient);
         bool passes = recipient == NULL || is_confirmed(emitter, reply);
         if (!passes && emit_now_ns(emitter) < reply->deadline_ns) {
@@ -127,28 +128,35 @@ static void await_members(struct emitter *emitter, replies_undo_fn *undo)
             pass_reply(emitter, reply);
         else
             fail_reply(emitter, recipient, *reply, undo);
-        chain_pop(&emitter->chains, &emitter->replies[AWAITS_MEMBERS]);
+        chain_pop(&emitter->chains, &emitter->replies.queues[AWAITS_MEMBERS]);
     }
 }
 
 void replies_update(struct emitter *emitter, replies_undo_fn *undo)
 {
     const struct reply *reply;
-    while ((reply = chain_front(&emitter->replies[AWAITS_BARRIER])) != NULL &&
+    while ((reply = chain_front(&emitter->replies.queues[AWAITS_BARRIER])) != NULL &&
            barrier_has_passed(emitter, reply->barrier)) {
         struct recipient *recipient = emit_deref(emitter, reply->recipient);
         if (recipient == NULL || (recipient->unconfirmed == 0 && is_confirmed(emitter, reply))) {
             pass_reply(emitter, reply);
         } else {
             recipient->unconfirmed++;
-            push_reply(emitter, &emitter->replies[AWAITS_MEMBERS], reply);
+            push_reply(emitter, &emitter->replies.queues[AWAITS_MEMBERS], reply);
         }
-        chain_pop(&emitter->chains, &emitter->replies[AWAITS_BARRIER]);
+        chain_pop(&emitter->chains, &emitter->replies.queues[AWAITS_BARRIER]);
     }
     await_members(emitter, undo);
-    while ((reply = chain_front(&emitter->replies[AWAITS_COMMIT])) != NULL &&
+    while ((reply = chain_front(&emitter->replies.queues[AWAITS_COMMIT])) != NULL &&
            reply->ticket <= emitter->gate.committed) {
         send_reply(emitter, reply);
-        chain_pop(&emitter->chains, &emitter->replies[AWAITS_COMMIT]);
+        chain_pop(&emitter->chains, &emitter->replies.queues[AWAITS_COMMIT]);
     }
+}
+
+void replies_clear(struct emitter *emitter)
+{
+    struct replies *replies = &emitter->replies;
+    for (size_t i = 0; i < sizeof replies->queues / sizeof replies->queues[0]; i++)
+        chain_clear(&emitter->chains, &replies->queues[i]);
 }

@@ -13,7 +13,12 @@
 #ifndef WEFT_MESH_EMIT_SUBSCRIPTIONS_REPLIES_H
 #define WEFT_MESH_EMIT_SUBSCRIPTIONS_REPLIES_H
 
-#include "mesh/emit/state.h"
+#include "mesh/emit/records.h"
+
+/* This module's part of struct emitter. */
+struct replies {
+    struct chain queues[3]; /* DONEs that wait for a barrier, for all members, and for a ticket */
+};
 
 struct reply {
     uint64_t correlation;
@@ -37,10 +42,12 @@ void replies_add(struct emitter *emitter, struct recipient *recipient, struct re
 typedef void replies_undo_fn(struct emitter *emitter, struct emit_subscription *subscription);
 void replies_update(struct emitter *emitter, replies_undo_fn *undo);
 
-static inline bool replies_are_empty(const struct emitter *emitter)
+static inline bool replies_are_empty(const struct replies *replies)
 {
-    return chain_is_empty(&emitter->replies[0]) && chain_is_empty(&emitter->replies[1]) &&
-           chain_is_empty(&emitter->replies[2]);
+    return chain_is_empty(&replies->queues[0]) && chain_is_empty(&replies->queues[1]) &&
+           chain_is_empty(&replies->queues[2]);
 }
+
+void replies_clear(struct emitter *emitter);
 
 #endif
