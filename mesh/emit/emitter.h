@@ -10,7 +10,12 @@
 
 struct emitter;
 
-/* The part of struct emitter (state.h) that emitter.c keeps for itself. */
+/* The parts of struct emitter (state.h) that emitter.c keeps for itself. */
+struct emitter_tables {
+    struct emit_peer *peers; /* by the slot in env.peers; the first is this node */
+    uint8_t *scratch;        /* EMIT_SCRATCH_BYTES, for encoding one message's fields */
+};
+
 struct emitter_status {
     uint64_t sync_barrier; /* that emitter_is_synced awaits .. */
     uint64_t synced_ns;    /* .. and when it last returned true; 0: not yet */

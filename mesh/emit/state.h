@@ -81,10 +81,9 @@ struct emitter {
     struct emit_hooks hooks;
     struct emit_observer observer;
     struct emitter_status status;
+    struct emitter_tables tables;
     struct deadline timers[EMIT_TIMERS];
-    struct emit_peer *peers; /* by the slot in env.peers; the first is this node */
-    uint8_t *scratch;        /* EMIT_SCRATCH_BYTES, for encoding one message's fields */
-    struct marks marks;      /* of the messages for ordinary subscriptions */
+    struct marks marks; /* of the messages for ordinary subscriptions */
 
     /* recovery/ */
     struct hints hints;
@@ -187,7 +186,7 @@ static inline void emit_wake_in(struct emitter *emitter, enum emit_timer timer, 
 static inline struct emit_peer *emit_peer_of(const struct emitter *emitter, uint64_t instance)
 {
     const struct node *node = peers_sender(emitter->env.peers, instance);
-    return node == NULL ? NULL : &emitter->peers[node->slot];
+    return node == NULL ? NULL : &emitter->tables.peers[node->slot];
 }
 
 /* Returns the link to a member if it is up. */

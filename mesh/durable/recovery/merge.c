@@ -105,7 +105,7 @@ static void announce(struct durable *durable, struct session *session,
                      const struct subscription *fields)
 {
     struct writer writer;
-    uint8_t *group = durable->emitter->scratch;
+    uint8_t *group = durable->emitter->tables.scratch;
     writer_init(&writer, group, EMIT_SCRATCH_BYTES);
     schema_group_encode(&subscription_schema, fields, &writer);
     sessions_send(durable->env.sessions, session,

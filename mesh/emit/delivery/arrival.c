@@ -352,7 +352,7 @@ static void note_link_breaks(struct emitter *emitter, struct recipient *recipien
 {
     struct marks *marks = &recipient->inbox.marks;
     for (uint32_t slot = 1; slot < emitter->env.peers->used; slot++) {
-        const struct emit_peer *peer = &emitter->peers[slot];
+        const struct emit_peer *peer = &emitter->tables.peers[slot];
         if (recipient->session->is_durable && peer->in.last_break > recipient->link_breaks &&
             (peer->returned_ns != 0 || marks_find(marks, peer->instance) != NULL))
             marks_list_gap(marks, emitter->env.context, peer->instance);

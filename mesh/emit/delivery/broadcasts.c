@@ -82,10 +82,10 @@ static void acknowledge_broadcast(struct emitter *emitter, const struct broadcas
     struct emit_peer *peer = emit_peer_of(emitter, broadcast->origin);
     if (peer == NULL)
         return;
-    if (peer != emitter->peers)
+    if (peer != emitter->tables.peers)
         link_receiver_release(emitter, peer, ticket_of(broadcast), broadcast->ticket,
                               broadcast->dropped);
-    struct list_node *at = peer == emitter->peers ? peer->out.transfers.first : NULL;
+    struct list_node *at = peer == emitter->tables.peers ? peer->out.transfers.first : NULL;
     for (; at != NULL; at = at->next) {
         struct transfer *transfer = CONTAINER_OF(at, struct transfer, of_peer);
         if (transfer->ticket == ticket_of(broadcast)) {

@@ -151,12 +151,12 @@ void recipient_send(struct emitter *emitter, struct recipient *recipient, struct
                     const struct emit_delivery *own, struct span value)
 {
     struct writer writer;
-    writer_init(&writer, emitter->scratch, EMIT_SCRATCH_BYTES);
+    writer_init(&writer, emitter->tables.scratch, EMIT_SCRATCH_BYTES);
     writer_span(&writer, fields);
     schema_encode(&emit_delivery_schema, own, &writer);
     const struct outgoing message = {
         .kind = KIND_DELIVER,
-        .encoded_fields = span_of(emitter->scratch, EMIT_SCRATCH_BYTES - writer.left),
+        .encoded_fields = span_of(emitter->tables.scratch, EMIT_SCRATCH_BYTES - writer.left),
         .body = value,
         .is_copied = true,
     };

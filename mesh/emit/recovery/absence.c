@@ -54,7 +54,7 @@ static void note_report(struct emitter *emitter, struct emit_peer *reporter)
     uint64_t recipients = reporter->report.recipients = emitter->recipients.made;
     reporter->report.received_ns = emit_now_ns(emitter);
     for (uint32_t slot = 1; slot < emitter->env.peers->used; slot++) {
-        const struct emit_peer *peer = &emitter->peers[slot];
+        const struct emit_peer *peer = &emitter->tables.peers[slot];
         if (peer->instance == 0 || peer->report.received_ns == 0 ||
             emit_now_ns(emitter) - peer->report.received_ns >= REPORTS_MS * MS_NS)
             continue;
@@ -105,7 +105,7 @@ static void review_absences(struct deadline *due)
         notify_subscribers(emitter);
     bool is_pending = emitter->absence.silent > 0;
     for (uint32_t slot = 1; slot < emitter->env.peers->used; slot++) {
-        struct emit_peer *peer = &emitter->peers[slot];
+        struct emit_peer *peer = &emitter->tables.peers[slot];
         const struct link *link = peer->instance == 0 ? NULL : emit_link_of(emitter, peer);
         if (link != NULL && !link->forward.is_blocked) /* repeats must not fill its queue */
             absence_report(emitter, peer);

@@ -48,8 +48,8 @@ static void keep_vanished(struct emitter *emitter)
 static void begin_survey(struct emitter *emitter)
 {
     for (uint32_t slot = 1; slot < emitter->env.peers->used; slot++) {
-        emitter->peers[slot].survey.is_surveyed = false;
-        emitter->peers[slot].survey.head = 0;
+        emitter->tables.peers[slot].survey.is_surveyed = false;
+        emitter->tables.peers[slot].survey.head = 0;
     }
     for (struct list_node *at = emitter->lost.hosts.first; at != NULL; at = at->next)
         CONTAINER_OF(at, struct lost_host, link)->head = 0;
@@ -59,7 +59,7 @@ static void begin_survey(struct emitter *emitter)
 static bool is_survey_complete(const struct emitter *emitter)
 {
     for (uint32_t slot = 1; slot < emitter->env.peers->used; slot++) {
-        const struct emit_peer *peer = &emitter->peers[slot];
+        const struct emit_peer *peer = &emitter->tables.peers[slot];
         if (peer->instance != 0 && !peer->survey.is_surveyed &&
             features_of_peer(&emitter->env.context->features, peer->instance, FEATURE_EMIT))
             return false;
@@ -87,8 +87,8 @@ bool routing_pause_encode_logs(struct emitter *emitter, struct span *logs)
     if (buffer == NULL)
         return false;
     for (uint32_t slot = 1; slot < emitter->env.peers->used; slot++) {
-        if (emitter->peers[slot].instance != 0)
-            write_log(emitter, &writer, emitter->peers[slot].instance, false);
+        if (emitter->tables.peers[slot].instance != 0)
+            write_log(emitter, &writer, emitter->tables.peers[slot].instance, false);
     }
     for (const struct lost_host *host = lost_hosts_at(emitter->lost.hosts.last); host != NULL;
          host = lost_hosts_at(host->link.previous)) {
@@ -104,7 +104,7 @@ static bool await_log(struct emitter *emitter, uint64_t instance, uint64_t head,
 {
     struct directory *directory = emitter->env.directory;
     struct emit_peer *member = emit_peer_of(emitter, instance);
-    if (instance == 0 || head == 0 || member == emitter->peers ||
+    if (instance == 0 || head == 0 || member == emitter->tables.peers ||
         directory_has_log(directory, instance, head))
         return true;
     if (member != NULL) {
@@ -158,7 +158,7 @@ static bool pull_logs(struct emitter *emitter)
         has_all = has_all && host->witness == 0;
     }
     for (uint32_t slot = 1; slot < emitter->env.peers->used; slot++) {
-        const struct emit_peer *peer = &emitter->peers[slot];
+        const struct emit_peer *peer = &emitter->tables.peers[slot];
         /* Without memory for a member's entries, this node refuses messages anyway. */
         if (peer->instance != 0 && peer->survey.head != 0 &&
             !directory_has_log(directory, peer->instance, peer->survey.head) &&

@@ -43,12 +43,12 @@ static enum member_rank rank_member(const struct emitter *emitter,
         return MEMBER_UNUSABLE;
     if (ranked->avoided_until_ns > emit_now_ns(emitter))
         return MEMBER_REFUSING;
-    bool is_reachable = peer == emitter->peers || emit_link_of(emitter, peer) != NULL;
+    bool is_reachable = peer == emitter->tables.peers || emit_link_of(emitter, peer) != NULL;
     if (state != SESSION_ACTIVE || !is_reachable || is_parked(emitter, member->session))
         return MEMBER_OFFLINE;
     /* If its node has failed, a level 1 message would wait for the verdict, and one of level 2
      * might have arrived, so that no other member could get it. */
-    bool is_suspected = emitter->env.peers->slots[peer - emitter->peers].is_suspected;
+    bool is_suspected = emitter->env.peers->slots[peer - emitter->tables.peers].is_suspected;
     return member->is_busy || is_suspected ? MEMBER_CONNECTED : MEMBER_AVAILABLE;
 }
 

@@ -177,7 +177,7 @@ enum error link_receiver_receive(struct emitter *emitter, struct emit_peer *peer
 void link_receiver_committed(struct emitter *emitter)
 {
     for (uint32_t slot = 1; slot < emitter->env.peers->used; slot++) {
-        struct emit_peer *peer = &emitter->peers[slot];
+        struct emit_peer *peer = &emitter->tables.peers[slot];
         const struct commit *commit;
         while ((commit = chain_front(&peer->in.commits)) != NULL &&
                commit->ticket <= emitter->gate.committed) {
@@ -214,7 +214,7 @@ static void send_ack(struct emitter *emitter, struct emit_peer *peer)
     const struct emit_exception *exception;
     uint64_t last = 0;
     struct writer writer;
-    writer_init(&writer, emitter->scratch, EMIT_SCRATCH_BYTES);
+    writer_init(&writer, emitter->tables.scratch, EMIT_SCRATCH_BYTES);
     while ((exception = chain_next(&peer->in.exceptions, &cursor)) != NULL &&
            exception->link_seq <= ack.link_seq) {
         if (exception->link_seq <= ack.after)
@@ -231,7 +231,7 @@ static void send_ack(struct emitter *emitter, struct emit_peer *peer)
         .kind = KIND_EMIT_ACK,
         .schema = &emit_link_ack_schema,
         .fields = &ack,
-        .body = span_of(emitter->scratch, EMIT_SCRATCH_BYTES - writer.left),
+        .body = span_of(emitter->tables.scratch, EMIT_SCRATCH_BYTES - writer.left),
         .is_copied = true,
     };
     /* If it is not sent, the peer's probe asks for it again. */

@@ -28,7 +28,7 @@ enum {
 
 static bool is_self(const struct emitter *emitter, const struct emit_peer *peer)
 {
-    return peer == emitter->peers;
+    return peer == emitter->tables.peers;
 }
 
 static struct emit_peer *live_peer(const struct emitter *emitter,
@@ -140,7 +140,7 @@ static void send_to_shard(struct emitter *emitter, struct arrival *arrival,
 
 void routing_send_once(struct emitter *emitter, struct arrival *arrival)
 {
-    uint64_t stamp = emitter->peers->stamp = arrival_next_stamp(&emitter->walks);
+    uint64_t stamp = emitter->tables.peers->stamp = arrival_next_stamp(&emitter->walks);
     bool is_local = false;
     for (const struct selector_node *node = arrival->matches; node != NULL;
          node = node->trie.next) {
@@ -168,7 +168,7 @@ void routing_send_to_returned(struct emitter *emitter, const struct emit_message
                               .value = emit_message_decode(message, &fields),
                               .encoded = emit_message_encoded(message)};
     for (uint32_t slot = 1; slot < emitter->env.peers->used; slot++) {
-        struct emit_peer *peer = &emitter->peers[slot];
+        struct emit_peer *peer = &emitter->tables.peers[slot];
         if (peer->instance != 0 && peer->returned_ns > since_ns &&
             context_peer_takes(emitter->env.context, peer->instance, arrival.value.bytes))
             forward_once(emitter, peer, &arrival, NULL);
@@ -349,7 +349,7 @@ static void collect_node(struct emitter *emitter, struct window_entry *entry,
 {
     struct audience *audience = node->audience;
     if (has_local(node) && (node->local->node_references > 0 || entry->level == 0))
-        address_node(emitter, emitter->peers);
+        address_node(emitter, emitter->tables.peers);
     if (node->sole != NULL)
         collect_interest(emitter, entry, node->sole);
     if (audience == NULL)
@@ -394,7 +394,7 @@ static void deliver_locally(struct emitter *emitter, struct transfer *transfer)
  * is one, for their ordinary subscriptions. */
 static void send_selected(struct emitter *emitter, struct window_entry *entry)
 {
-    struct emit_peer *peer, *self = emitter->peers;
+    struct emit_peer *peer, *self = emitter->tables.peers;
     while ((peer = emitter->routing.selected) != NULL) {
         emitter->routing.selected = peer->next;
         peer->is_selected = false;
@@ -458,8 +458,8 @@ static void resume_routing(struct deadline *due)
 {
     struct emitter *emitter = due->owner;
     for (uint32_t slot = 0; slot < emitter->env.peers->used; slot++) {
-        if (emitter->peers[slot].instance != 0 && emitter->peers[slot].wants_entry)
-            select_peer(emitter, &emitter->peers[slot]);
+        if (emitter->tables.peers[slot].instance != 0 && emitter->tables.peers[slot].wants_entry)
+            select_peer(emitter, &emitter->tables.peers[slot]);
     }
     routing_update(emitter);
 }
@@ -472,7 +472,7 @@ static bool is_far_ahead(const struct emitter *emitter)
     enum { AHEAD_TRANSFERS = 8, SILENT_MS = 500 };
     const struct window_entry *entry = emitter->window.routing;
     for (uint32_t slot = 0; entry != NULL && slot < emitter->env.peers->used; slot++) {
-        const struct emit_peer *peer = &emitter->peers[slot];
+        const struct emit_peer *peer = &emitter->tables.peers[slot];
         const struct transfer *first = transfers_first(peer);
         if (first != NULL && first->seq == entry->seq &&
             peer->out.transfers.count >= AHEAD_TRANSFERS &&
@@ -484,7 +484,7 @@ static bool is_far_ahead(const struct emitter *emitter)
 
 void routing_update(struct emitter *emitter)
 {
-    struct emit_peer *self = emitter->peers;
+    struct emit_peer *self = emitter->tables.peers;
     uint32_t slice = is_far_ahead(emitter) ? 0 : emitter->env.context->config->emit_slice;
     uint32_t budget = slice;
     if (emitter->window.routing != NULL || emitter->routes.touched.first != NULL)
@@ -592,7 +592,7 @@ bool routing_has_obstacles(struct emitter *emitter)
         return emitter->routing.is_congested;
     emitter->routing.inspected_ns = emit_now_ns(emitter);
     for (uint32_t slot = 0; slot < emitter->env.peers->used; slot++) {
-        const struct emit_peer *peer = &emitter->peers[slot];
+        const struct emit_peer *peer = &emitter->tables.peers[slot];
         if (peer->instance != 0 && (obstacle_at(emitter, peer, 0) != OBSTACLE_NONE ||
                                     obstacle_at(emitter, peer, 1) != OBSTACLE_NONE))
             return true;

@@ -34,7 +34,7 @@ void routing_interest_added(struct emitter *emitter, const struct interest *inte
 
 static inline bool routing_has_work(const struct emitter *emitter)
 {
-    const struct transfer *transfer = transfers_first(emitter->peers);
+    const struct transfer *transfer = transfers_first(emitter->tables.peers);
     return (window_next_routable(emitter) != NULL ||
             (transfer != NULL && transfer->ticket <= emitter->gate.committed) ||
             emitter->routes.touched.first != NULL) &&

@@ -43,7 +43,7 @@ static struct transfer *open_transfer(struct emitter *emitter, struct emit_peer 
     if (transfer != NULL && transfer->seq == seq && transfer->message == message &&
         !transfer->was_sent && transfer->targets.count < TARGETS_MAX)
         return transfer;
-    if (transfer == NULL && peer != emitter->peers) {
+    if (transfer == NULL && peer != emitter->tables.peers) {
         peer->out.progress_ns = peer->out.acknowledged_ns = emit_now_ns(emitter);
         list_append(&emitter->transfers.sending, &peer->out.active);
         emit_wake_in(emitter, EMIT_TIMER_TRANSFERS, retry_transfers, PROBE_MS);
@@ -117,9 +117,9 @@ static void withhold_value(struct emitter *emitter, const struct emit_peer *peer
                            struct span *body)
 {
     struct writer writer;
-    writer_init(&writer, emitter->scratch, EMIT_SCRATCH_BYTES);
+    writer_init(&writer, emitter->tables.scratch, EMIT_SCRATCH_BYTES);
     message_forward(KIND_DELIVER, 0, 0, emit_message_fields(message), 0, &writer);
-    *body = span_of(emitter->scratch, EMIT_SCRATCH_BYTES - writer.left);
+    *body = span_of(emitter->tables.scratch, EMIT_SCRATCH_BYTES - writer.left);
     forward->is_addressed = true;
     forward->targets = (struct span){0};
     context_note_withheld(emitter->env.context, peer->instance, emit_message_path(message));
@@ -129,7 +129,7 @@ static bool send_transfer(struct emitter *emitter, const struct emit_peer *peer,
                           const struct transfer *transfer)
 {
     struct writer writer;
-    writer_init(&writer, emitter->scratch, EMIT_SCRATCH_BYTES);
+    writer_init(&writer, emitter->tables.scratch, EMIT_SCRATCH_BYTES);
     for (struct list_node *at = transfer->targets.first; at != NULL; at = at->next) {
         const struct emit_target target =
             transfers_describe(CONTAINER_OF(at, struct target, of_transfer));
@@ -142,7 +142,7 @@ static bool send_transfer(struct emitter *emitter, const struct emit_peer *peer,
         .age_ms = emit_message_age_ms(transfer->message, emit_now_ns(emitter)),
         .delivery = transfer->level,
         .is_addressed = transfer->entry == NULL,
-        .targets = span_of(emitter->scratch, EMIT_SCRATCH_BYTES - writer.left),
+        .targets = span_of(emitter->tables.scratch, EMIT_SCRATCH_BYTES - writer.left),
     };
     struct outgoing message = {.kind = KIND_EMIT_FORWARD,
                                .correlation = transfers_next_correlation(&emitter->transfers),

@@ -23,7 +23,7 @@ static void start_barrier(struct emitter *emitter)
     emitter->barrier.write_number = emitter->retained.write_number;
     count(emitter->env.context, COUNTER_emit_barriers);
     for (uint32_t slot = 1; slot < emitter->env.peers->used; slot++) {
-        struct emit_peer *peer = &emitter->peers[slot];
+        struct emit_peer *peer = &emitter->tables.peers[slot];
         if (peer->instance == 0 ||
             !features_of_peer(&emitter->env.context->features, peer->instance, FEATURE_EMIT))
             continue;
@@ -103,7 +103,7 @@ static void send_answer(struct emitter *emitter, const struct emit_peer *peer)
                                .is_copied = true};
     if (emit_now_ns(emitter) < emitter->retained.recent_until_ns)
         message.body =
-            retained_values_heads(emitter->env.topics, emitter->scratch, EMIT_SCRATCH_BYTES);
+            retained_values_heads(emitter->env.topics, emitter->tables.scratch, EMIT_SCRATCH_BYTES);
     if (context_is_large(emitter->env.context))
         directory_push_to(emitter->env.directory, peer->instance);
     (void)links_send(emitter->env.context->links, peer->instance, &message);
@@ -201,7 +201,7 @@ static enum error receive_answer(struct emitter *emitter, struct emit_peer *peer
     peer->barrier.directory_head = head;
     while (schema_group_next(&log_head_schema, &body, &log, &error)) {
         struct emit_peer *writer = emit_peer_of(emitter, log.writer);
-        if (writer == NULL || writer == emitter->peers)
+        if (writer == NULL || writer == emitter->tables.peers)
             continue;
         if (!list_has(&emitter->barrier.lagging, &writer->barrier.lagging)) {
             list_append(&emitter->barrier.lagging, &writer->barrier.lagging);

@@ -22,7 +22,7 @@ bool barrier_is_confirmed(const struct emitter *emitter, uint64_t number)
         emit_now_ns(emitter) < emitter->barrier.held_until_ns)
         return false;
     for (uint32_t slot = 1; slot < emitter->env.peers->used; slot++) {
-        if (owes_answer(emitter, &emitter->peers[slot], number))
+        if (owes_answer(emitter, &emitter->tables.peers[slot], number))
             return false;
     }
     return true;
@@ -50,8 +50,8 @@ void barrier_remind(struct emitter *emitter, uint64_t number)
 {
     for (uint32_t slot = 1; slot < emitter->env.peers->used && number <= emitter->barrier.started;
          slot++) {
-        if (owes_answer(emitter, &emitter->peers[slot], number))
-            barrier_ask(emitter, &emitter->peers[slot]);
+        if (owes_answer(emitter, &emitter->tables.peers[slot], number))
+            barrier_ask(emitter, &emitter->tables.peers[slot]);
     }
 }
 
