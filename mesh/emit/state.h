@@ -16,6 +16,7 @@
 #include "mesh/emit/delivery/inbox_watch.h"
 #include "mesh/emit/delivery/recipient_state.h"
 #include "mesh/emit/emit_hooks.h"
+#include "mesh/emit/emit_timers.h"
 #include "mesh/emit/emitter.h"
 #include "mesh/emit/publish/retained.h"
 #include "mesh/emit/publish/window_state.h"
@@ -39,33 +40,6 @@
 #include "proto/path.h"
 #include "proto/selector.h"
 
-/* Indexes of `emitter.timers`. */
-enum emit_timer {
-    EMIT_TIMER_PACING, /* of barriers */
-    EMIT_TIMER_BARRIER,
-    EMIT_TIMER_SYNC,      /* repeats the barrier of a starting node */
-    EMIT_TIMER_LINGER,    /* withdraws unused node interest */
-    EMIT_TIMER_TRANSFERS, /* sends what waited for a link, and retransmits */
-    EMIT_TIMER_ROUTES,    /* looks for the new hosts of sessions */
-    EMIT_TIMER_ROUTING,   /* ends the pause between two slices */
-    EMIT_TIMER_SWEEP,     /* reviews the routes that are stalled or have hints */
-    EMIT_TIMER_LOST_HOSTS,
-    EMIT_TIMER_LOSSES,    /* logs dropped hints */
-    EMIT_TIMER_MEMBERS,   /* repeats the barrier of subscriptions that a member may lack */
-    EMIT_TIMER_WINDOW,    /* emit.timeout */
-    EMIT_TIMER_RETAINED,  /* retries writes */
-    EMIT_TIMER_CONGESTED, /* retries recipients whose queue was full */
-    EMIT_TIMER_SLOW,      /* retries those that have reached their limit in slow_start.h */
-    EMIT_TIMER_SHRINK,    /* frees the rings of empty inboxes */
-    EMIT_TIMER_REPLAY,
-    EMIT_TIMER_BROADCASTS,
-    EMIT_TIMER_ABSENCE, /* reports possible losses after this node was considered dead */
-    EMIT_TIMER_REPORTS, /* see absence.h */
-    EMIT_TIMER_LOAD,    /* reviews the members of groups */
-    EMIT_TIMER_WATCH,   /* continues the sweep of inbox_watch.h */
-    EMIT_TIMERS
-};
-
 enum {
     EMIT_SCRATCH_BYTES = 128 * 1024,
     EMIT_WINDOW_BYTES_MAX = 64 * 1024 * 1024,
@@ -82,7 +56,7 @@ struct emitter {
     struct emit_observer observer;
     struct emitter_status status;
     struct emitter_tables tables;
-    struct deadline timers[EMIT_TIMERS];
+    struct emit_timers timers;
     struct marks marks; /* of the messages for ordinary subscriptions */
 
     /* recovery/ */
@@ -168,12 +142,8 @@ static inline uint64_t emit_offline_ms(const struct emitter *emitter, const stru
 static inline void emit_wake_at(struct emitter *emitter, enum emit_timer timer, deadline_fn *expire,
                                 uint64_t at_ns)
 {
-    struct deadline *deadline = &emitter->timers[timer];
-    if (!timer_wheel_is_set(deadline) || deadline->at_ns > at_ns) {
-        deadline->expire = expire;
-        deadline->owner = emitter;
-        timer_wheel_set(emitter->env.context->deadlines, deadline, at_ns);
-    }
+    emit_timers_advance(&emitter->timers, emitter->env.context->deadlines, timer, expire, emitter,
+                        at_ns);
 }
 
 static inline void emit_wake_in(struct emitter *emitter, enum emit_timer timer, deadline_fn *expire,

@@ -38,7 +38,7 @@ static inline bool routing_has_work(const struct emitter *emitter)
     return (window_next_routable(emitter) != NULL ||
             (transfer != NULL && transfer->ticket <= emitter->gate.committed) ||
             emitter->routes.touched.first != NULL) &&
-           !timer_wheel_is_set(&emitter->timers[EMIT_TIMER_ROUTING]);
+           !emit_timers_is_set(&emitter->timers, EMIT_TIMER_ROUTING);
 }
 
 /* Handles EMIT_ACK. An error is a protocol violation. */

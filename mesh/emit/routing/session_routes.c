@@ -76,7 +76,7 @@ static void touch_route(struct emitter *emitter, struct route *route)
 static void poll_route(struct emitter *emitter, struct route *route)
 {
     move_route(route, &emitter->routes.polled);
-    if (!timer_wheel_is_set(&emitter->timers[EMIT_TIMER_ROUTES]))
+    if (!emit_timers_is_set(&emitter->timers, EMIT_TIMER_ROUTES))
         emit_wake_in(emitter, EMIT_TIMER_ROUTES, poll_routes, POLL_MS);
 }
 
@@ -148,7 +148,7 @@ static struct route *get_route(struct emitter *emitter, struct session_id sessio
     if (slots_add(&emitter->routes.slots, route, &route->number)) {
         if (!hashmap_put(&emitter->routes.by_session, hashmap_key_of_id(session), route->number))
             require_memory_failed();
-        if (!timer_wheel_is_set(&emitter->timers[EMIT_TIMER_SWEEP]))
+        if (!emit_timers_is_set(&emitter->timers, EMIT_TIMER_SWEEP))
             emit_wake_in(emitter, EMIT_TIMER_SWEEP, sweep_routes, SWEEP_MS);
         return route;
     }

@@ -174,7 +174,7 @@ void barrier_update(struct emitter *emitter)
             return;
         }
         emitter->barrier.passed = emitter->barrier.started;
-        timer_wheel_cancel(emitter->env.context->deadlines, &emitter->timers[EMIT_TIMER_BARRIER]);
+        emit_timers_cancel(&emitter->timers, emitter->env.context->deadlines, EMIT_TIMER_BARRIER);
     }
 }
 
