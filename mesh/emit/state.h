@@ -1,4 +1,7 @@
-/* state.h - the data that the files of mesh/emit share. emitter.c owns it.
+/* state.h - struct emitter, the list of the parts that the modules of mesh/emit own.
+ *
+ * A module declares its part in its header, or in foo_state.h if foo.h has inline functions that
+ * need the whole struct. Any file may read a part, but only its module writes it.
  *
  *     EMIT -> publish -> routing ---- level 0 ----------------------> arrival -> recipient
  *                \-> window -> routing -> routes -> transfers -> link_receiver -/    | inbox
@@ -47,9 +50,8 @@ enum {
 };
 
 struct emitter {
-    struct service_env env;
+    struct service_env env; /* written by emitter.c */
     struct interest_index index;
-    struct inbox_store store;
     struct chain_pool chains;
     struct commit_gate gate;
     struct emit_hooks hooks;
@@ -57,25 +59,23 @@ struct emitter {
     struct emitter_status status;
     struct emitter_tables tables;
     struct emit_timers timers;
-    struct marks marks; /* of the messages for ordinary subscriptions */
 
-    /* recovery/ */
-    struct hints hints;
-    struct absences absence;
-    struct last_retained_ring last_retained;
-    struct lost_hosts lost;
-    struct session_listings listings;
-    struct routing_pause pause;
+    /* The allocator of all messages and records. Replicas use it for their inboxes too. */
+    struct inbox_store store; /* written by emit_message.c, op_stream.c, state_codec.c */
+
+    /* Of the messages for ordinary subscriptions. */
+    struct marks marks; /* written by arrival.c, mark_expiry.c */
 
     /* publish/ */
     struct window window;
     struct retained retained;
 
-    /* subscriptions/ */
-    struct barrier barrier; /* written by barrier.c, barrier_requests.c */
-    struct emit_subscriptions subscriptions;
-    struct replays replays;
-    struct replies replies;
+    /* routing/ */
+    struct group_load group_load;
+    struct link_receiver receiver;
+    struct transfers transfers;
+    struct routing routing;
+    struct session_routes routes;
 
     /* delivery/ */
     struct arrival_walks walks;
@@ -86,12 +86,19 @@ struct emitter {
     struct superseded_inboxes superseded;
     struct inbox_watch watch;
 
-    /* routing/ */
-    struct group_load group_load;
-    struct link_receiver receiver;
-    struct transfers transfers;
-    struct routing routing;
-    struct session_routes routes;
+    /* subscriptions/ */
+    struct barrier barrier; /* written by barrier.c, barrier_requests.c */
+    struct emit_subscriptions subscriptions;
+    struct replays replays;
+    struct replies replies;
+
+    /* recovery/ */
+    struct hints hints;
+    struct absences absence;
+    struct last_retained_ring last_retained;
+    struct lost_hosts lost;
+    struct session_listings listings;
+    struct routing_pause pause;
 };
 
 static inline void emit_note_refusal(const struct emitter *emitter, const struct session *session,

@@ -70,7 +70,9 @@ class Place(NamedTuple):
 
 
 def module_of(path: str) -> str:
-    return pathlib.PurePath(path).stem
+    """Returns foo for foo.c, foo.h and foo_state.h. Nobody owns the header of a big struct."""
+    stem = pathlib.PurePath(path).stem
+    return stem if stem == "durable_state" else stem.removesuffix("_state")
 
 
 class Source:

@@ -136,18 +136,17 @@ static bool send_reference(struct durable *durable, struct inbox_copy *copy,
 /* Adds entries to the stage on this node. */
 static void keep_entries(struct durable *durable, struct inbox_copy *copy, bool needs_all)
 {
-    struct inbox_store *store = &durable->emitter->store;
     const struct inbox *inbox = named_inbox(durable, copy->walk.named);
     struct inbox_stage *stage = inbox_stage_find(durable, copy->walk.peer, copy->stage);
     if (stage == NULL || copy->walk.position != stage->inbox.next)
         stage = inbox_stage_new(durable, copy->walk.peer, copy->stage);
     struct inbox *kept = &stage->inbox;
     while (kept->count > 0 && kept->first < inbox->first)
-        inbox_settle(store, kept, kept->first);
+        inbox_settle(&durable->emitter->store, kept, kept->first);
     uint64_t at = kept->next > inbox->first ? kept->next : inbox->first;
     for (; at < inbox->next && (needs_all || durable_admit_entry(durable)); at++)
         inbox_stage_share(durable, stage, inbox, at);
-    inbox_skip_to(store, kept, at);
+    inbox_skip_to(&durable->emitter->store, kept, at);
     copy->walk.position = at;
 }
 

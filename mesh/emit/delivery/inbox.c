@@ -208,3 +208,14 @@ void inbox_check(const struct inbox *inbox)
     require(sum.bytes == inbox->bytes && sum.stubs == inbox->stubs);
     require(sum.skipped == inbox->skipped);
 }
+
+void inbox_store_init(struct inbox_store *store, struct memory *memory)
+{
+    shared_message_pool_init(&store->pool, memory);
+    store->pool.kind = MEMORY_INBOXES;
+}
+
+void inbox_store_clear(struct inbox_store *store)
+{
+    shared_message_pool_trim(&store->pool);
+}

@@ -119,4 +119,10 @@ void inbox_rewind(struct inbox *inbox);
 
 void inbox_check(const struct inbox *inbox);
 
+/* Prepares an empty store, whose pool is charged to MEMORY_INBOXES. */
+void inbox_store_init(struct inbox_store *store, struct memory *memory);
+
+/* Frees the pool's spare memory, after all messages and records have been released. */
+void inbox_store_clear(struct inbox_store *store);
+
 #endif

@@ -127,4 +127,18 @@ static inline struct interest_group *interest_group_of(struct list_node *link)
     return link == NULL ? NULL : CONTAINER_OF(link, struct interest_group, of_node);
 }
 
+/* Returns the node for a local selector, which it creates if necessary; NULL without memory. */
+static inline struct selector_node *interest_index_get_node(struct interest_index *index,
+                                                            struct span selector)
+{
+    return selector_trie_get(&index->trie, selector);
+}
+
+/* Frees such a node, unless it is still in use. */
+static inline void interest_index_prune_node(struct interest_index *index,
+                                             struct selector_node *node)
+{
+    selector_trie_prune(&index->trie, node);
+}
+
 #endif

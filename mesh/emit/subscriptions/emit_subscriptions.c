@@ -143,13 +143,13 @@ static void release_node_interest(struct emitter *emitter, struct local_selector
 
 static struct local_selector *get_selector(struct emitter *emitter, struct span text)
 {
-    struct selector_node *node = selector_trie_get(&emitter->index.trie, text);
+    struct selector_node *node = interest_index_get_node(&emitter->index, text);
     if (node == NULL || node->local != NULL)
         return node == NULL ? NULL : node->local;
     struct local_selector *selector = memory_new(
         &emitter->env.context->memory, MEMORY_SUBSCRIPTIONS, sizeof *selector + text.bytes);
     if (selector == NULL) {
-        selector_trie_prune(&emitter->index.trie, node);
+        interest_index_prune_node(&emitter->index, node);
         return NULL;
     }
     selector->node = node;
@@ -164,7 +164,7 @@ static void free_if_unused(struct emitter *emitter, struct local_selector *selec
     if (selector == NULL || selector->references > 0 || selector->is_registered)
         return;
     selector->node->local = NULL;
-    selector_trie_prune(&emitter->index.trie, selector->node);
+    interest_index_prune_node(&emitter->index, selector->node);
     memory_free(&emitter->env.context->memory, MEMORY_SUBSCRIPTIONS, selector,
                 sizeof *selector + selector->bytes);
 }
