@@ -28,6 +28,9 @@ CONFIG_HEAD = """\
 // The configuration of the nodes in compose.yaml. Generated from packaging/helm by
 // tests/install/chart.py.
 """
+# The safety settings that the chart's defaults lack, because an upgrade must not change them.
+COMPOSE = {"config": {"expect_strict": True, "sessions": {"will_grace": "135s"},
+                      "rebalance": {"auto": True}}}
 LABELS = {"team": "live"}
 EVERYTHING = {
     "fullnameOverride": "live", "replicas": 5,
@@ -79,7 +82,7 @@ def rendered_files():
     text = render_text({"image": {"tag": "latest"}})  # the tag of `docker build -t weft`
     lines = [line for line in text.splitlines(True) if line.strip() and "# Source:" not in line]
     return (MANIFEST_HEAD + "".join(lines),
-            CONFIG_HEAD + parse(text)["ConfigMap", "weft"]["data"]["weft.json"])
+            CONFIG_HEAD + render(COMPOSE)["ConfigMap", "weft"]["data"]["weft.json"])
 
 
 def the_chart_passes_helm_lint(mesh):

@@ -27,6 +27,11 @@ def stop(nodes):
         check(node.wait_exit(PATIENCE_S) == 0, f"{node.name} stops cleanly")
 
 
+def check_safety_settings(process):
+    """Checks a run of `weftd --check-config` against the production checklist."""
+    check(process.wait_exit() == 0 and not process.log(), f"there is no advice: {process.log()}")
+
+
 def deploy(mesh, values=None, sources=None):
     folder = pathlib.Path(mesh.folder)
     make_keys(folder)
@@ -138,6 +143,10 @@ def the_files_of_weftctl_init_serve_any_number_of_pods(mesh):
         check(" warn config " not in node.log(), "the configuration causes no warning")
     listing = pods.execute("weft-0", "node ls", stdin=prod / "admin/password").out()
     check("weft-3" in listing, f"a pod that was not foreseen has joined: {listing}")
+    container = pods.pod["containers"][0]
+    *shell, script = container["command"]
+    command = [*shell, f"{script.rstrip()} --check-config"]
+    check_safety_settings(pods.run("weft-0", {**container, "command": command}))
     stop(nodes)
 
 
@@ -156,7 +165,7 @@ class Compose:
                                                             re.MULTILINE)
                                 for word in json.loads(line)]
 
-    def run(self, name, **variables):
+    def run(self, name, *options, **variables):
         def interpolate(text):
             return re.sub(r"\$(?:\$|\{(\w+):-\})",
                           lambda match: variables.get(match[1], "") if match[1] else "$", text)
@@ -166,8 +175,8 @@ class Compose:
                   for source, target, *mode in (entry.split(":") for entry in service["volumes"])]
         command = service.get("entrypoint", self.default_command) + service.get("command", [])
         environment = {key: interpolate(value) for key, value in service["environment"].items()}
-        return self.runtime.run(name, self.runtime.add_host(), map(interpolate, command),
-                                environment, mounts)
+        return self.runtime.run(name, self.runtime.add_host(),
+                                [*map(interpolate, command), *options], environment, mounts)
 
     def up(self, **variables):
         check(self.run("keys", **variables).wait_exit() == 0, "the keys are created")
@@ -190,6 +199,7 @@ def compose_refuses_anonymous_clients_and_keeps_data(mesh):
     admin.check_anonymous_is_refused(nodes[0])
     admin.write(nodes[0])
     stop(nodes)
+    check_safety_settings(compose.run("a", "--check-config"))
     nodes = compose.up()
     admin.check_data(nodes[1])
     stop(nodes)
