@@ -1,8 +1,8 @@
 # An image with the package `weft` alone. From the top folder of the sources:
 #
-#     docker build -t weft -f packaging/container/Dockerfile .
-#     docker run --rm weft                                     # a node by itself
-#     docker run -v ./weft.json:/etc/weft/weft.json weft       # with a configuration
+#     DOCKER_BUILDKIT=1 docker build -t weft -f packaging/container/Dockerfile .
+#     docker run --rm weft                                          # a node by itself
+#     docker run -v "$PWD/weft.json:/etc/weft/weft.json" weft       # with a configuration
 
 FROM debian:12-slim AS build
 WORKDIR /weft

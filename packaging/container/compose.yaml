@@ -21,7 +21,7 @@ x-node: &node
   <<: *container
   depends_on:
     keys: { condition: service_completed_successfully }
-  restart: on-failure
+  restart: unless-stopped
   stop_grace_period: 60s # exceeds stop.delay plus drain.limit
   mem_limit: 2g
 
@@ -48,17 +48,27 @@ services:
   a:
     <<: *node
     environment: { WEFT_NAME: a, WEFT_SEEDS: "b,c", WEFT_CURVE_KEY_FILE: /keys/secret/a.key_secret }
-    volumes: ["./weft.json:/etc/weft/weft.json:ro", "keys:/keys:ro", "a:/var/lib/weft"]
+    volumes:
+      - ./weft.json:/etc/weft/weft.json:ro
+      - keys:/keys:ro
+      - { type: volume, source: a, target: /var/lib/weft } # "a:/var" would be a Windows drive
   b:
     <<: *node
     environment: { WEFT_NAME: b, WEFT_SEEDS: "a,c", WEFT_CURVE_KEY_FILE: /keys/secret/b.key_secret }
-    volumes: ["./weft.json:/etc/weft/weft.json:ro", "keys:/keys:ro", "b:/var/lib/weft"]
+    volumes:
+      - ./weft.json:/etc/weft/weft.json:ro
+      - keys:/keys:ro
+      - { type: volume, source: b, target: /var/lib/weft }
   c:
     <<: *node
     environment: { WEFT_NAME: c, WEFT_SEEDS: "a,b", WEFT_CURVE_KEY_FILE: /keys/secret/c.key_secret }
-    volumes: ["./weft.json:/etc/weft/weft.json:ro", "keys:/keys:ro", "c:/var/lib/weft"]
+    volumes:
+      - ./weft.json:/etc/weft/weft.json:ro
+      - keys:/keys:ro
+      - { type: volume, source: c, target: /var/lib/weft }
   balancer:
     image: haproxy:2.8
+    restart: unless-stopped
     volumes: ["./haproxy.cfg:/usr/local/etc/haproxy/haproxy.cfg:ro"]
     ports: ["127.0.0.1:7310:7310"]
     depends_on:

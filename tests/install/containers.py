@@ -1,6 +1,6 @@
 """Runs the clusters that the Helm chart and compose.yaml describe, in network namespaces. Commands,
 environment, configuration, mounts and probes come from those files; the test takes the place of the
-kubelet and of Docker. No Kubernetes cluster and no image is involved."""
+kubelet and of Docker. No Kubernetes cluster and no image is involved; guest.py has Docker."""
 
 import json
 import pathlib
@@ -171,8 +171,10 @@ class Compose:
                           lambda match: variables.get(match[1], "") if match[1] else "$", text)
 
         service = self.services[name]
+        entries = [item.split(":") if isinstance(item, str) else (item["source"], item["target"])
+                   for item in service["volumes"]]
         mounts = [(self.volumes.get(source, CONTAINER / source), target, mode == ["ro"])
-                  for source, target, *mode in (entry.split(":") for entry in service["volumes"])]
+                  for source, target, *mode in entries]
         command = service.get("entrypoint", self.default_command) + service.get("command", [])
         environment = {key: interpolate(value) for key, value in service["environment"].items()}
         return self.runtime.run(name, self.runtime.add_host(),
