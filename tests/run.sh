@@ -56,6 +56,7 @@ if [ "$scope" != quick ]; then
     fi
 fi
 [[ $scope != @(long|soak) ]] || packages="$packages spin"
+[ "$scope" != soak ] || packages="$packages qemu-system-x86 e2fsprogs dpkg-dev"
 # shellcheck disable=SC2086 # a list of words on purpose
 install_packages $packages || exit $?
 if [ "$scope" != quick ]; then # only the quick suite may skip tests for these

@@ -28,5 +28,7 @@ if(WEFT_PROFILE STREQUAL "release")
       COMMAND bash "${CMAKE_CURRENT_SOURCE_DIR}/debian.sh")
     weft_long_test(install_machine SUITE long LABEL install live
       COMMAND bash "${CMAKE_CURRENT_SOURCE_DIR}/machine.sh")
+    weft_long_test(install_guest SUITE soak LABEL install
+      COMMAND "${WEFT_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/guest.py")
   endif()
 endif()

@@ -18,10 +18,8 @@ CHART = pathlib.Path(SOURCE, "packaging", "helm").resolve()
 CONTAINER = CHART.parent / "container"
 
 
-def need_program(name, package):
-    """Puts a program on PATH, installing it into the build directory if necessary, or exits."""
-    if shutil.which(name):
-        return
+def install_program(name, package):
+    """Returns the path of a program from conda-forge in the build directory, or exits."""
     prefix = BUILD / name
     with open(BUILD / f"{name}.lock", "w") as lock:  # tests run in parallel
         fcntl.flock(lock, fcntl.LOCK_EX)
@@ -34,7 +32,13 @@ def need_program(name, package):
                                    "conda-forge", package], check=False)
             if done.returncode != 0:
                 sys.exit(f"FAILED: micromamba could not install {package}; put `{name}` on PATH")
-    os.environ["PATH"] += os.pathsep + str(prefix / "bin")
+    return prefix / "bin" / name
+
+
+def need_program(name, package):
+    """Puts a program on PATH, installing it if necessary, or exits."""
+    if not shutil.which(name):
+        os.environ["PATH"] += os.pathsep + str(install_program(name, package).parent)
 
 
 def need_helm():
