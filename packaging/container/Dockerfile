@@ -21,9 +21,11 @@ USER 7310:7310
 # Clients, nodes (two ports), HTTP (health checks, metrics, the dashboard), and MQTT without and with
 # TLS if the configuration enables it.
 EXPOSE 7310 7311 7312 8310 1883 8883
-HEALTHCHECK --interval=10s --timeout=5s --start-period=30s CMD ["/bin/bash", "-c", "\
+# The node has 5 s to answer. Docker's own timeout includes starting the check, which can take
+# longer than that on a busy machine.
+HEALTHCHECK --interval=10s --timeout=30s --start-period=30s CMD ["/bin/bash", "-c", "\
     exec 3<>/dev/tcp/127.0.0.1/8310 && \
     printf 'GET /healthz HTTP/1.1\\r\\nHost: localhost\\r\\nConnection: close\\r\\n\\r\\n' >&3 && \
-    grep -q '^HTTP/1.1 200' <&3"]
+    timeout 5 grep -q '^HTTP/1.1 200' <&3"]
 ENTRYPOINT ["weftd"]
 CMD ["-c", "/etc/weft/weft.json"]

@@ -166,7 +166,8 @@ def check_compose(guest: Guest) -> None:
 
 
 def docker_runs_the_image_and_the_compose_file(mesh: Mesh) -> None:
-    with boot(mesh, f"docker ps -a; {COMPOSE} logs --tail 40") as guest:
+    health = "docker inspect -f '{{json .State.Health}}' $(docker ps -q)"
+    with boot(mesh, f"docker ps -a; {COMPOSE} logs --tail 40; {health}") as guest:
         prepare_docker(guest)
         check_image(guest)
         check_compose(guest)
