@@ -4,7 +4,8 @@
 #     export WEFT_ADMIN_PASSWORD=$(openssl rand -hex 16)
 #     docker compose -f packaging/container/compose.yaml up --build --detach
 #     docker compose -f packaging/container/compose.yaml cp a:/keys/peers peers
-#     echo $WEFT_ADMIN_PASSWORD | weftctl --server-key peers --user admin --password-file - node ls
+#     echo $WEFT_ADMIN_PASSWORD |
+#         weftctl -t 60s --server-key peers --user admin --password-file - check cluster --nodes 3
 #
 # The nodes listen on IPv4. On a network that has only IPv6, add WEFT_HOST: "::" and
 # WEFT_WEB_HOST: "::" to their environment, and change `bind` in haproxy.cfg to `:::7310 v4v6`.

@@ -124,10 +124,9 @@ def check_compose(guest: Guest) -> None:
         for node in nodes:
             check(guest(ctl(node, "req --wait 60s hello")) == "hi", f"a request through {node}")
 
-    listing = guest("\n".join(["cd sources", *opening_commands("compose.yaml"),
-                               "umask 077; echo $WEFT_ADMIN_PASSWORD >../password"]))
-    check(len(re.findall(r"^[abc] ", listing, re.MULTILINE)) == 3, f"three nodes: {listing}")
-    guest(f"{ADMIN} check cluster --nodes 3")
+    output = guest("\n".join(["cd sources", *opening_commands("compose.yaml"),
+                              "umask 077; echo $WEFT_ADMIN_PASSWORD >../password"]))
+    check("OK: 3 nodes ready" in output, output)
     _, refusal = guest.attempt("weftctl --server-key sources/peers -t 60s topic ls")
     check("ACCESS_DENIED" in refusal, f"an anonymous client is refused: {refusal}")
     guest(f"systemd-run --same-dir --unit=handler {ctl('a', 'reply hello hi')}")
