@@ -168,7 +168,7 @@ static size_t by_slot_bytes(const struct durable *durable)
 static void request_tick(struct deadline *due)
 {
     struct durable *durable = due->owner;
-    durable->is_tick_due = durable->has_work = durable->has_output = true;
+    durable->work.is_tick_due = durable->work.has_work = durable->work.has_output = true;
     if (durable->named.count > 0 || !chain_is_empty(&durable->repeating))
         durable_tick_in(durable, DURABLE_TICK_MS);
 }
@@ -195,9 +195,9 @@ struct durable *durable_new(const struct service_env *env, struct emitter *emitt
     uint64_t salt = random_u64(&random);
     durable->env = *env;
     durable->emitter = emitter;
-    durable->handles = random_u64(&random) >> 2;
-    durable->ticket = durable->round = 1;
-    durable->tick = deadline_make(request_tick, durable);
+    durable->serials.handles = random_u64(&random) >> 2;
+    durable->serials.ticket = durable->work.round = 1;
+    durable->work.tick = deadline_make(request_tick, durable);
     durable->status.timer = deadline_make(review_load, durable);
     slots_init(&durable->named, memory);
     slots_init(&durable->logins, memory);
@@ -274,7 +274,7 @@ void durable_destroy(struct durable **durable)
     hashmap_clear(&self->offered);
     hashmap_clear(&self->logins_by_key);
     hashmap_clear(&self->peers_by_instance);
-    timer_wheel_cancel(context->deadlines, &self->tick);
+    timer_wheel_cancel(context->deadlines, &self->work.tick);
     memory_free(&context->memory, MEMORY_TABLES, self->by_slot, by_slot_bytes(self));
     memory_free(&context->memory, MEMORY_TABLES, self, sizeof *self);
     *durable = NULL;
@@ -296,7 +296,7 @@ void durable_login(struct durable *durable, struct session *session)
 bool durable_session_ended(struct durable *durable, struct session *session)
 {
     struct named *named = durable->by_slot[session->slot];
-    durable->has_work = true;
+    durable->work.has_work = true;
     if (named != NULL && session->leaving.withholds_will) {
         uint32_t grace_ms = durable->env.context->config->will_grace_ms;
         named->host.grace_ns = durable_now_ns(durable) +
@@ -310,7 +310,7 @@ void durable_session_changed(struct durable *durable, struct session *session, u
     struct named *named = durable->by_slot[session->slot];
     if (named == NULL)
         return;
-    durable->has_work = true; /* mesh/emit may have something to send */
+    durable->work.has_work = true; /* mesh/emit may have something to send */
     if ((changes & (SESSION_CHANGED_PROPERTIES | SESSION_CHANGED_ROLES)) != 0 ||
         ((changes & SESSION_CHANGED_RECORD) != 0 && sessions_extras(session)->pushed.bytes > 0))
         named_changed(durable, named, RECIPIENT_CHANGED_RECORD);
@@ -449,7 +449,7 @@ enum error durable_from_node(struct durable *durable, uint64_t instance,
     struct durable_peer *peer = durable_peer_of(durable, instance);
     if (peer == NULL || !peer->is_member)
         return ERROR_OK;
-    durable->has_work = true;
+    durable->work.has_work = true;
     return message->kind == KIND_REPLICATE ? replica_store_receive(durable, peer, message)
                                            : receive_acknowledgment(durable, peer, message);
 }
@@ -472,7 +472,7 @@ void durable_node_joined(struct durable *durable, uint64_t instance)
         peer->has_streams = durable->has_new_peers = true;
         peer_stream_activate(durable, peer);
     }
-    durable->is_tick_due = durable->has_work = true;
+    durable->work.is_tick_due = durable->work.has_work = true;
     if (peer->lost_ns != 0 || durable->sync.has_sent_clock || durable->orphans.count > 0)
         peer_sync_probe(durable, peer);
     if (peer->lost_ns != 0 || lost_nodes_find(&durable->env, instance) != NULL)
@@ -523,7 +523,7 @@ void durable_link_up(struct durable *durable, uint64_t instance)
     if (peer == NULL)
         return;
     if (!peer->was_linked)
-        peer->was_linked = durable->has_new_peers = durable->has_work = true;
+        peer->was_linked = durable->has_new_peers = durable->work.has_work = true;
     peer->in.must_acknowledge = peer->in.stream != 0;
     retry_reset(&peer->out.ping);
     peer_stream_rewind(durable, peer);
@@ -595,13 +595,13 @@ static bool has_passed_settlement(const struct durable *durable)
 
 static bool is_settlement_due(const struct durable *durable)
 {
-    return !chain_is_empty(&durable->passing) && durable->iteration.settlements < STEPS_MIN &&
+    return !chain_is_empty(&durable->passing) && durable->work.iteration.settlements < STEPS_MIN &&
            has_passed_settlement(durable);
 }
 
 bool durable_has_work(const struct durable *durable)
 {
-    return durable->has_work || is_settlement_due(durable) ||
+    return durable->work.has_work || is_settlement_due(durable) ||
            durable->sync.lacks_members != lacks_members(durable) || routing_lease_is_due(durable);
 }
 
@@ -621,13 +621,15 @@ static void commit(struct durable *durable)
         chain_pop(&emitter->chains, &durable->committing);
     }
     emitter_update(emitter);
-    while (has_passed_settlement(durable) && may_step(durable, durable->iteration.settlements)) {
-        durable->iteration.settlements++;
+    while (has_passed_settlement(durable) &&
+           may_step(durable, durable->work.iteration.settlements)) {
+        durable->work.iteration.settlements++;
         outbox_charge(durable->env.context->outbox, MOVE_WORK);
         handover_settled(durable, chain_front(&durable->passing));
         chain_pop(&emitter->chains, &durable->passing);
     }
-    if (durable->iteration.settlements >= STEPS_MIN) /* durable_has_work no longer looks for more */
+    /* From this number on, durable_has_work no longer looks for more. */
+    if (durable->work.iteration.settlements >= STEPS_MIN)
         durable_tick_in(durable, 0);
 }
 
@@ -661,15 +663,15 @@ static void update_node(struct durable *durable)
         if (!durable->sync.lacks_members && durable->stage != DURABLE_STARTING)
             peer_sync_rejoin(durable);
     }
-    if (durable->is_tick_due || durable->awake_logins.count > 0)
+    if (durable->work.is_tick_due || durable->awake_logins.count > 0)
         review_peers(durable);
-    if (durable->is_tick_due && durable_now_ns(durable) >= durable->repeat_ns) {
+    if (durable->work.is_tick_due && durable_now_ns(durable) >= durable->repeat_ns) {
         durable->repeat_ns =
             durable_now_ns(durable) + retry_pause_ns(durable->env.context, REPEAT_MS, 0);
         if (!postpones_barriers(durable))
             handover_repeat_barriers(durable);
     }
-    if (durable->is_tick_due) {
+    if (durable->work.is_tick_due) {
         peer_sync_exchange_clocks(durable);
         limit_lost_peers(durable);
         named_continue_waking(durable);
@@ -679,7 +681,7 @@ static void update_node(struct durable *durable)
         if (durable->status.next_ns == 0)
             member_status_publish(durable);
     }
-    durable->is_tick_due = false;
+    durable->work.is_tick_due = false;
     adoption_accept_returning(durable);
     if (durable->sync.lacks_answers)
         isolation_count_members(durable);
@@ -705,7 +707,7 @@ static void update_node(struct durable *durable)
 
 static bool may_advance_login(struct durable *durable)
 {
-    return durable->awake_logins.count > 0 && may_step(durable, durable->iteration.logins);
+    return durable->awake_logins.count > 0 && may_step(durable, durable->work.iteration.logins);
 }
 
 /* Does one kind of work and returns, so that the caller handles session events in between. A
@@ -714,22 +716,22 @@ void durable_update(struct durable *durable)
 {
     struct named *named;
     struct named_login *login;
-    durable->has_work = false;
+    durable->work.has_work = false;
     update_node(durable);
     if (durable->awake.count > 0) {
         while ((named = EMIT_ITEM(durable->awake.first, named, host.in_awake)) != NULL) {
             list_remove(&durable->awake, &named->host.in_awake);
             hosting_advance(durable, named);
         }
-        durable->has_work = true;
+        durable->work.has_work = true;
     } else if (may_advance_login(durable)) {
         while (may_advance_login(durable)) {
             login = CONTAINER_OF(durable->awake_logins.first, struct named_login, in_awake);
-            durable->iteration.logins++;
+            durable->work.iteration.logins++;
             list_remove(&durable->awake_logins, &login->in_awake);
             named_login_advance(durable, login);
         }
-        durable->has_work = true;
+        durable->work.has_work = true;
     } else {
         commit(durable);
     }
@@ -738,14 +740,14 @@ void durable_update(struct durable *durable)
 static void track_saved_tickets(struct durable *durable)
 {
     (void)disk_sync_track(durable->env.context, MESH_FILE_SESSIONS, &durable->file.tickets,
-                          durable->ticket - 1);
+                          durable->serials.ticket - 1);
 }
 
 void durable_file_synced(struct durable *durable)
 {
     struct durable_peer *peer;
     track_saved_tickets(durable);
-    durable->has_work = true;
+    durable->work.has_work = true;
     for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
         uint64_t before = peer->in.saved.synced;
         if (disk_sync_track(durable->env.context, MESH_FILE_SESSIONS, &peer->in.saved,
@@ -758,19 +760,19 @@ void durable_file_synced(struct durable *durable)
 
 void durable_flush(struct durable *durable)
 {
-    if (!durable->has_output)
+    if (!durable->work.has_output)
         return;
-    if (durable->must_push)
+    if (durable->work.must_push)
         directory_advance_push(durable->env.directory);
-    durable->must_push = false;
+    durable->work.must_push = false;
     hint_queues_flush(durable);
     replicator_flush(durable);
     inbox_stage_update(durable);
-    bool is_taken = durable->taken == durable->ticket;
-    durable->ticket += is_taken;
+    bool is_taken = durable->serials.taken == durable->serials.ticket;
+    durable->serials.ticket += is_taken;
     track_saved_tickets(durable);
     peer_stream_flush(durable);
-    durable->has_output = false;
+    durable->work.has_output = false;
     /* No acknowledgment will come for a ticket that needed no holder. */
     if (is_taken && peer_stream_committed(durable) > durable->emitter->gate.committed &&
         !named_commit_is_blocked(durable))
@@ -779,8 +781,8 @@ void durable_flush(struct durable *durable)
 
 void durable_pull_ended(struct durable *durable)
 {
-    durable->round += !durable->iteration.has_refused;
-    durable->iteration = (struct durable_iteration){0};
+    durable->work.round += !durable->work.iteration.has_refused;
+    durable->work.iteration = (struct durable_iteration){0};
     while (durable->spent != NULL) {
         struct op_chunk *chunk = durable->spent;
         durable->spent = chunk->next;
@@ -854,7 +856,7 @@ void durable_refuse_logins(struct durable *durable)
 void durable_stop(struct durable *durable)
 {
     enter_stage(durable, DURABLE_STOPPING);
-    durable->stop_ticket = durable_take_ticket(durable);
+    durable->serials.stop_ticket = durable_take_ticket(durable);
     durable->departure.slot = 0; /* a drain may have left its audit unfinished */
 }
 
@@ -871,5 +873,6 @@ bool durable_is_flushed(const struct durable *durable)
     bool has_pending = durable_is_placing(durable) || !chain_is_empty(&durable->committing) ||
                        durable->emitter->window.left_behind > 0;
     return !has_pending && hint_queues_are_flushed(durable) &&
-           (durable->by_key.count == 0 || peer_stream_committed(durable) >= durable->stop_ticket);
+           (durable->by_key.count == 0 ||
+            peer_stream_committed(durable) >= durable->serials.stop_ticket);
 }

@@ -108,12 +108,8 @@ enum durable_stage {
     DURABLE_LEFT
 };
 
-struct durable {
-    struct service_env env;
-    struct emitter *emitter;
-    struct durable_hooks hooks;
-    struct session_backup *backup; /* NULL: no cluster backup is running */
-    enum durable_stage stage;
+/* What is due in the next iterations, and the budget of the present one. */
+struct durable_work {
     bool has_work;   /* for durable_update */
     bool has_output; /* for durable_flush */
     bool must_push;  /* see durable_push_with_flush */
@@ -125,7 +121,22 @@ struct durable {
         uint32_t logins, settlements; /* advanced so far */
         uint32_t entries;             /* see durable_admit_entry */
     } iteration;
+};
+
+/* The counters from which all modules draw. */
+struct durable_serials {
     uint64_t handles; /* the last one given; they begin at a random number */
+    uint64_t ticket;  /* covers the changes since the last flush */
+    uint64_t taken;   /* the last ticket that durable_take_ticket has returned */
+    uint64_t stop_ticket;
+};
+
+struct durable {
+    struct service_env env;
+    struct emitter *emitter;
+    struct durable_hooks hooks;
+    struct session_backup *backup; /* NULL: no cluster backup is running */
+    enum durable_stage stage;
     uint64_t run_base_ms, run_since_ns;
 
     struct slots named;
@@ -154,8 +165,6 @@ struct durable {
     uint64_t placement;   /* counts their changes */
     bool reports_buckets; /* it has a file, and has had a session */
 
-    uint64_t ticket;     /* covers the changes since the last flush */
-    uint64_t taken;      /* the last ticket that durable_take_ticket has returned */
     struct list urgent;  /* sessions with changes that something waits for */
     struct list lazy;    /* with others, which are written by lazy_ns */
     struct list placing; /* whose holders differ from their targets */
@@ -166,7 +175,6 @@ struct durable {
     uint64_t repeat_ns;     /* not before then */
     struct list returning;  /* replicas of handovers that wait for a released session to close */
     struct op_chunk *spent; /* a link may refer to them until the pull ends */
-    uint64_t stop_ticket;
 
     struct {
         struct list copies;            /* see inbox_copy.h */
@@ -277,6 +285,8 @@ struct durable {
         uint32_t count;
         bool is_due; /* the targets may lack some */
     } survived;
+    struct durable_work work;       /* written by durable.c */
+    struct durable_serials serials; /* written by durable.c */
 };
 
 static inline uint64_t durable_now_ns(const struct durable *durable)
@@ -284,18 +294,35 @@ static inline uint64_t durable_now_ns(const struct durable *durable)
     return durable->env.context->now_ns;
 }
 
+/* Make the loop call durable_update, or durable_flush, before it waits again. */
+static inline void durable_request_update(struct durable *durable)
+{
+    durable->work.has_work = true;
+}
+
+static inline void durable_request_flush(struct durable *durable)
+{
+    durable->work.has_output = true;
+}
+
+/* Returns a number that this process has not used for a session, a stream or a ballot. */
+static inline uint64_t durable_new_handle(struct durable *durable)
+{
+    return ++durable->serials.handles;
+}
+
 /* Returns the ticket that covers all changes so far, and requests the flush that closes it. A
  * ticket that nobody has taken stays open, because closing it would cost a tick or an fsync. */
 static inline uint64_t durable_take_ticket(struct durable *durable)
 {
-    durable->has_output = true;
-    return durable->taken = durable->ticket;
+    durable->work.has_output = true;
+    return durable->serials.taken = durable->serials.ticket;
 }
 
 /* Makes the next flush send the new directory entries, in one frame with the streams' chunks. */
 static inline void durable_push_with_flush(struct durable *durable)
 {
-    durable->must_push = durable->has_output = true;
+    durable->work.must_push = durable->work.has_output = true;
 }
 
 /* Returns a clock that continues across restarts with the file, and stands still in between. */
@@ -311,9 +338,14 @@ static inline void durable_arm(struct durable *durable, struct deadline *timer, 
         timer_wheel_set(durable->env.context->deadlines, timer, at_ns);
 }
 
+static inline void durable_tick_at(struct durable *durable, uint64_t at_ns)
+{
+    durable_arm(durable, &durable->work.tick, at_ns);
+}
+
 static inline void durable_tick_in(struct durable *durable, uint64_t ms)
 {
-    durable_arm(durable, &durable->tick, durable_now_ns(durable) + ms * MS_NS);
+    durable_tick_at(durable, durable_now_ns(durable) + ms * MS_NS);
 }
 
 static inline void durable_review_in(struct durable *durable, uint64_t ms)
@@ -334,14 +366,14 @@ static inline bool durable_is_busy(const struct durable *durable)
  *   last  the round of its last slice; 0: none */
 static inline bool durable_admit_slice(struct durable *durable, uint64_t *last)
 {
-    if (*last == durable->round)
+    if (*last == durable->work.round)
         return false;
-    if (durable->iteration.has_slice && durable_is_busy(durable)) {
-        durable->iteration.has_refused = true;
+    if (durable->work.iteration.has_slice && durable_is_busy(durable)) {
+        durable->work.iteration.has_refused = true;
         return false;
     }
-    *last = durable->round;
-    durable->iteration.has_slice = true;
+    *last = durable->work.round;
+    durable->work.iteration.has_slice = true;
     return true;
 }
 
@@ -362,7 +394,7 @@ enum { ENTRIES_AT_ONCE = 16384 }; /* about a millisecond of work */
 /* Returns whether this iteration may duplicate or free another entry, or else requests the next. */
 static inline bool durable_admit_entry(struct durable *durable)
 {
-    if (durable->iteration.entries++ < ENTRIES_AT_ONCE)
+    if (durable->work.iteration.entries++ < ENTRIES_AT_ONCE)
         return true;
     durable_tick_in(durable, 0);
     return false;

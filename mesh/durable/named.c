@@ -46,7 +46,7 @@ static struct named *allocate(struct durable *durable)
         memory_free(memory, MEMORY_TABLES, named, sizeof *named);
         return NULL;
     }
-    named->handle = ++durable->handles;
+    named->handle = durable_new_handle(durable);
     named->record_count = named->keys_count = 1;
     named->timer = deadline_make_bulk(wake_session, durable);
     return named;
@@ -512,7 +512,7 @@ void named_wake(struct durable *durable, struct named *named)
 {
     if (!list_has(&durable->awake, &named->host.in_awake))
         list_append(&durable->awake, &named->host.in_awake);
-    durable->has_work = true;
+    durable_request_update(durable);
 }
 
 static void wake_if_hosted(struct durable *durable, struct named *named)
@@ -548,7 +548,7 @@ void named_wake_login(struct durable *durable, const struct name_key *key)
     if (login == NULL || list_has(&durable->awake_logins, &login->in_awake))
         return;
     list_append(&durable->awake_logins, &login->in_awake);
-    durable->has_work = true;
+    durable_request_update(durable);
 }
 
 void named_await(struct durable *durable, struct chain *chain, const struct settlement *settlement)

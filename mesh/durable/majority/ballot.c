@@ -73,7 +73,7 @@ static bool advance_ballot(struct durable *durable, struct ballot *ballot,
         return false;
     }
     if (ballot->id == 0 || revision_is_later(ballot->revision, revision))
-        *ballot = (struct ballot){.id = ++durable->handles};
+        *ballot = (struct ballot){.id = durable_new_handle(durable)};
     ballot->revision = revision;
     if (ballot->count >= durable->quorum.replicas)
         return true;

@@ -48,7 +48,7 @@ void routing_lease_update(struct durable *durable)
         durable_tick_in(durable, POLL_MS);
     if (emitter->window.unrouted.first != NULL || emitter->gate.lease_ns < lease->renew_ns) {
         if (lease->renew_ns > durable_now_ns(durable))
-            durable_arm(durable, &durable->tick, lease->renew_ns);
+            durable_tick_at(durable, lease->renew_ns);
     }
 }
 

@@ -485,7 +485,7 @@ void handover_settle(struct durable *durable, struct named *named, struct settle
         settlement.barrier = barrier_request(durable->emitter);
     bool is_committed = settlement.ticket <= durable->emitter->gate.committed;
     named_await(durable, is_committed ? &durable->passing : &durable->committing, &settlement);
-    durable->has_work = true;
+    durable_request_update(durable);
 }
 
 /* Returns whether every node that may be publishing has answered the barrier. One that was just

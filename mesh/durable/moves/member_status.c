@@ -78,8 +78,10 @@ void member_status_read(struct durable *durable, const struct handler *handler)
     for (int i = 0; i < WORDS; i++)
         words[i] = reader_u32(&reader);
     memcpy(&peer->status, words, sizeof words);
-    if (peer->status.state == STATUS_LEAVING && before.state != STATUS_LEAVING)
-        durable->has_new_peers = durable->has_work = true;
+    if (peer->status.state == STATUS_LEAVING && before.state != STATUS_LEAVING) {
+        durable->has_new_peers = true;
+        durable_request_update(durable);
+    }
     if (peer->status.round != before.round || peer->status.round_state != before.round_state)
         durable_review_in(durable, 0);
 }

@@ -457,7 +457,7 @@ void adoption_accept(struct durable *durable, struct named *named, enum durable_
         handover_close(durable, hosted, CLOSE_REASON_MOVED);
         if (!list_has(&durable->returning, &named->replica.in_returning))
             list_append(&durable->returning, &named->replica.in_returning);
-        durable->has_work = true;
+        durable_request_update(durable);
         return;
     }
     if (kind == DURABLE_MERGE && hosted != NULL && merge_has_later_login(durable, hosted, named)) {
@@ -533,7 +533,7 @@ void adoption_scan_replicas(struct durable *durable, const struct durable_peer *
         durable->replica_scan = (struct named_scan){.is_running = true};
     adoption_continue_scan(durable);
     durable->orphans_ns = 0;
-    durable->has_work = true;
+    durable_request_update(durable);
 }
 
 /* An orphan whose expiry has passed counts too, because only a census may end it (expiry.h). */
@@ -717,6 +717,5 @@ void adoption_update(struct durable *durable)
     }
     publish_progress(durable, adopted > 0);
     if (durable->orphans.count > 0)
-        durable_arm(durable, &durable->tick,
-                    is_able ? durable->orphans_ns : now_ns + REVIEW_MS * MS_NS);
+        durable_tick_at(durable, is_able ? durable->orphans_ns : now_ns + REVIEW_MS * MS_NS);
 }

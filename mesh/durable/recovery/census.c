@@ -22,7 +22,7 @@ uint64_t census_next(const struct durable *durable)
 uint64_t census_request(struct durable *durable)
 {
     if (durable->census.wanted <= durable->census.passed)
-        durable->has_work = true;
+        durable_request_update(durable);
     return durable->census.wanted = census_next(durable);
 }
 
@@ -140,5 +140,5 @@ void census_update(struct durable *durable)
             count_answers(durable);
     }
     if (census->wanted > census->passed)
-        durable_arm(durable, &durable->tick, census->due_ns);
+        durable_tick_at(durable, census->due_ns);
 }

@@ -97,7 +97,7 @@ static void suspect_isolation(struct durable *durable)
                            .silent_ns = durable_now_ns(durable) + ISOLATION_ANSWER_MS * MS_NS,
                            .lacks_contact = true};
     commit_gate_hold(&durable->emitter->gate, durable->emitter->window.seq);
-    durable->has_work = true;
+    durable_request_update(durable);
     if (!has_recent_input(durable))
         peer_sync_probe_members(durable);
 }
@@ -126,7 +126,8 @@ void isolation_note_death(struct durable *durable)
     if (!context_is_large(context) || !(views_is_serving(topics) || views_is_changing(topics))) {
         isolation_note_silence(durable);
     } else if (!durable->sync.lacks_answers) {
-        durable->sync.lacks_answers = durable->has_work = true;
+        durable->sync.lacks_answers = true;
+        durable_request_update(durable);
         durable->isolation.death_ns = context->now_ns;
     }
 }
@@ -159,7 +160,7 @@ void isolation_count_members(struct durable *durable)
                context_stretch_ns(durable->env.context, VIEW_CUT_MS + VIEW_POLL_MS)) {
         ask_members(durable);
     } else {
-        durable_arm(durable, &durable->tick, durable_poll_ns(durable, death_ns));
+        durable_tick_at(durable, durable_poll_ns(durable, death_ns));
     }
 }
 
@@ -207,11 +208,11 @@ void isolation_update(struct durable *durable)
     if (isolation->lacks_contact && durable_now_ns(durable) >= isolation->poll_ns)
         look_for_contact(durable);
     if (isolation->lacks_contact)
-        durable_arm(durable, &durable->tick, isolation->poll_ns);
+        durable_tick_at(durable, isolation->poll_ns);
     else if (durable_now_ns(durable) < isolation->until_ns)
-        durable_arm(durable, &durable->tick, isolation->until_ns);
+        durable_tick_at(durable, isolation->until_ns);
     else if (awaits_member(durable))
-        durable_arm(durable, &durable->tick, durable_poll_ns(durable, isolation->since_ns));
+        durable_tick_at(durable, durable_poll_ns(durable, isolation->since_ns));
     else
         end_isolation(durable);
 }

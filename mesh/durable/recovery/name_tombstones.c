@@ -173,8 +173,10 @@ void name_tombstones_note_login(struct durable *durable, const struct name_key *
     bool is_ended = entry->name.number <= name_tombstones_find(durable, key);
     if (is_ended)
         durable->tombstones.census = 0;
-    if (is_ended || tombstones_has(&durable->env, entry->session))
-        durable->tombstones.are_ignored = durable->has_work = true;
+    if (is_ended || tombstones_has(&durable->env, entry->session)) {
+        durable->tombstones.are_ignored = true;
+        durable_request_update(durable);
+    }
 }
 
 static bool is_first_heir(const struct durable *durable)

@@ -21,7 +21,7 @@ void peer_sync_begin(struct durable *durable, bool may_be_dead)
         may_be_dead || (durable->sync.phase == SYNC_PROBING && durable->sync.may_be_dead);
     durable->sync.phase = SYNC_PROBING;
     durable->sync.began_ns = durable_now_ns(durable);
-    durable->has_work = true;
+    durable_request_update(durable);
     for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
         if (!peer->is_member || !peer->has_streams)
             continue;
@@ -187,7 +187,7 @@ void peer_sync_update(struct durable *durable)
                                                                             : SYNC_ANSWER_MS))) {
             durable->sync.phase = SYNC_SETTLING;
             durable->orphans_ns = 0;
-            durable->has_work = true;
+            durable_request_update(durable);
             named_wake_all(durable);
         }
     } else if (durable->sync.lacks_members ||

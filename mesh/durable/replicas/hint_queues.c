@@ -99,7 +99,7 @@ static struct hint_queue *open_queue(struct durable *durable)
         return queue;
     queue = memory_new(memory, MEMORY_TABLES, sizeof *queue);
     struct named *named =
-        queue == NULL ? NULL : named_new_replica(durable, NULL, ++durable->handles);
+        queue == NULL ? NULL : named_new_replica(durable, NULL, durable_new_handle(durable));
     if (named == NULL) {
         memory_free(memory, MEMORY_TABLES, queue, sizeof *queue);
         return NULL;
@@ -139,7 +139,7 @@ static uint64_t add_hint(void *self, struct target *target, struct emit_message 
     if (queue == NULL)
         return 0;
     const struct inbox_entry entries[2] = {
-        {.message = address, .tag = serial != 0 ? serial : ++durable->handles, .level = 1},
+        {.message = address, .tag = serial != 0 ? serial : durable_new_handle(durable), .level = 1},
         {.message = target->message, .tag = target->group, .level = target->level},
     };
     struct inbox *inbox = &queue->named->replica.inbox;
@@ -154,7 +154,7 @@ static uint64_t add_hint(void *self, struct target *target, struct emit_message 
     queue->ring_bytes = inbox->capacity * sizeof *inbox->ring;
     named_mark_unsaved(durable, queue->named);
     mark_dirty(durable, queue);
-    return durable->ticket;
+    return durable->serials.ticket;
 }
 
 /* Holders learn of it with the next review. Until then, an adopter would only repeat the hint. */
@@ -333,7 +333,7 @@ static bool review_queues(struct durable *durable)
         }
         are_placed = false;
         if (durable->hints.placed <= peer_stream_committed(durable)) {
-            durable->hints.placed = durable->ticket;
+            durable->hints.placed = durable->serials.ticket;
             mark_dirty(durable, queue);
         }
     }
@@ -425,7 +425,7 @@ void hint_queues_update(struct durable *durable)
         bool has_adopted = review_replicas(durable), are_placed = review_queues(durable);
         durable->hints.review_ns = now_ns + (has_adopted || !are_placed ? 2 : REVIEW_MS) * MS_NS;
     }
-    durable_arm(durable, &durable->tick, durable->hints.review_ns);
+    durable_tick_at(durable, durable->hints.review_ns);
 }
 
 bool hint_queues_are_flushed(const struct durable *durable)

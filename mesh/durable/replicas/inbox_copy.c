@@ -45,7 +45,7 @@ static struct inbox_copy *add_copy(struct durable *durable, struct named *named,
     require_memory(copy);
     *copy = (struct inbox_copy){.walk.peer = peer->instance,
                                 .kind = kind,
-                                .stage = ++durable->handles,
+                                .stage = durable_new_handle(durable),
                                 .stream = peer->out.stream,
                                 .used_ns = durable_now_ns(durable)};
     named_begin_walk(named, &copy->walk);

@@ -94,7 +94,7 @@ void inbox_stage_discard(struct durable *durable, struct inbox *inbox)
     inbox_init(inbox, inbox->next);
     inbox_stage_charge(durable, stage);
     durable->slices.discarded_bytes += stage->charged_bytes;
-    durable->has_output = true;
+    durable_request_flush(durable);
 }
 
 static bool is_abandoned(const struct durable *durable, const struct inbox_stage *stage)

@@ -33,7 +33,7 @@ struct durable_peer *peer_stream_get(struct durable *durable, uint64_t instance)
     }
     require(hashmap_put(by_instance, (struct hashmap_key){.low = instance}, peer->slot));
     peer->instance = instance;
-    peer->out.stream = ++durable->handles;
+    peer->out.stream = durable_new_handle(durable);
     op_stream_writer_init(&peer->out.ops, memory, by_instance->salt);
     peer->out.ops.peer = instance;
     peer->out.needs_sweep = durable->has_forgotten_peer;
@@ -74,7 +74,7 @@ void peer_stream_activate(struct durable *durable, struct durable_peer *peer)
 {
     if (!list_has(&durable->active, &peer->in_active))
         list_append(&durable->active, &peer->in_active);
-    durable->has_output = true;
+    durable_request_flush(durable);
 }
 
 struct op_writer *peer_stream_writer(struct durable *durable, struct durable_peer *peer,
@@ -228,13 +228,14 @@ void peer_stream_abandon(struct durable *durable, struct durable_peer *peer, uin
     peer->out.has_bulk = false;
     peer->out.window_extra = 0;
     drop_chunks(durable, peer);
-    peer->out.stream = ++durable->handles;
-    peer->out.first_ticket = durable->ticket;
+    peer->out.stream = durable_new_handle(durable);
+    peer->out.first_ticket = durable->serials.ticket;
     peer->out.refusals = 0;
     peer->out.has_failed = peer->out.needs_sweep = true;
     peer->out.has_new_ousts = !chain_is_empty(&peer->out.ousts);
     peer->out.pause_ns = durable_now_ns(durable) + pause_ms * MS_NS;
-    durable->has_new_peers = durable->has_work = true;
+    durable->has_new_peers = true;
+    durable_request_update(durable);
     peer_stream_activate(durable, peer);
 }
 

@@ -160,7 +160,7 @@ void replicator_place_later(struct durable *durable, struct named *named)
         list_has(&durable->placing, &named->host.in_placing))
         return;
     list_append(&durable->placing, &named->host.in_placing);
-    durable->has_output = true;
+    durable_request_flush(durable);
 }
 
 static void begin_scan(struct durable *durable)
@@ -174,7 +174,8 @@ static bool rank_buckets(struct durable *durable)
 {
     bool has_changed = false;
     durable->has_new_peers = false;
-    durable->needs_sweep = durable->has_output = true;
+    durable->needs_sweep = true;
+    durable_request_flush(durable);
     for (uint32_t bucket = 0; bucket < RECORD_BUCKETS; bucket++)
         has_changed = rank_bucket(durable, bucket) || has_changed;
     durable->placement += has_changed;
@@ -303,7 +304,8 @@ void replicator_confirm(struct durable *durable, struct named *named)
     struct hosted_part *host = &named->host;
     prune_holders(durable, named);
     named_update_gauge(durable, named);
-    durable->has_output |= durable->needs_sweep && durable->quorum.replicas > 0;
+    if (durable->needs_sweep && durable->quorum.replicas > 0)
+        durable_request_flush(durable);
     if (host->is_only_copy && !host->is_unreplicated) {
         host->is_only_copy = false;
         named_changed(durable, named, RECIPIENT_CHANGED_RECORD | RECIPIENT_CHANGED_LAZILY);
@@ -596,7 +598,7 @@ void replicator_flush(struct durable *durable)
     else if (durable_now_ns(durable) >= durable->lazy_ns)
         write_some(durable, &durable->lazy, LAZY_AT_ONCE);
     if (durable->lazy.count > 0)
-        durable_arm(durable, &durable->tick, durable->lazy_ns);
+        durable_tick_at(durable, durable->lazy_ns);
     place_blocking(durable);
     place_some(durable);
     inbox_copy_update(durable);

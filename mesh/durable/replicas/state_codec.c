@@ -263,7 +263,7 @@ struct span state_codec_write_entries(struct durable *durable, struct named *nam
                 continue; /* or that node would refuse the whole session */
             }
             id.instance = entry->message->origin;
-            id.serial = id.instance != 0 ? entry->message->seq : ++durable->handles;
+            id.serial = id.instance != 0 ? entry->message->seq : durable_new_handle(durable);
             op_stream_define(stream, id, entry->message, durable_now_ns(durable));
         }
         writer_u64(writer, position);
