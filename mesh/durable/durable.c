@@ -176,7 +176,7 @@ static void request_tick(struct deadline *due)
 static void review_load(struct deadline *due)
 {
     struct durable *durable = due->owner;
-    if (durable->stage == DURABLE_LEFT)
+    if (durable->node.stage == DURABLE_LEFT)
         return;
     rebalance_update(durable);
     migration_update(durable);
@@ -476,11 +476,11 @@ void durable_node_joined(struct durable *durable, uint64_t instance)
     if (peer->lost_ns != 0 || durable->sync.has_sent_clock || durable->orphans.count > 0)
         peer_sync_probe(durable, peer);
     if (peer->lost_ns != 0 || lost_nodes_find(&durable->env, instance) != NULL)
-        durable->reunion_ns = durable_now_ns(durable);
+        durable->node.reunion_ns = durable_now_ns(durable);
     if (peer->lost_ns != 0) {
         adoption_scan_replicas(durable, peer);
         if (durable->named.count > 0)
-            durable->reunion_census = census_request(durable);
+            durable->node.reunion_census = census_request(durable);
     }
     /* Its names count again, without being registered anew. They may be here although this process
      * has never seen it, because lost shards also come from the file and from other members. */
@@ -537,7 +537,7 @@ void durable_link_refused(struct durable *durable)
 void durable_held_dead(struct durable *durable)
 {
     routing_pause_begin(durable->emitter, durable_now_ns(durable));
-    if (durable->stage != DURABLE_STARTING)
+    if (durable->node.stage != DURABLE_STARTING)
         peer_sync_begin(durable, true);
 }
 
@@ -550,8 +550,8 @@ static bool is_late(const struct durable *durable, uint64_t ms)
 
 void durable_observe_time(struct durable *durable)
 {
-    uint64_t now_ns = durable_now_ns(durable), gap_ns = now_ns - durable->sync.seen_ns;
-    bool has_started = durable->stage != DURABLE_STARTING;
+    uint64_t now_ns = durable_now_ns(durable), gap_ns = now_ns - durable->node.seen_ns;
+    bool has_started = durable->node.stage != DURABLE_STARTING;
     /* A running node with sessions has an input at least every tick. A longer gap means that it was
      * stalled, and other nodes may have adopted its sessions meanwhile. */
     if (gap_ns >= STALL_SUSPECTED_MS * MS_NS && durable->named.count > 0)
@@ -559,12 +559,12 @@ void durable_observe_time(struct durable *durable)
     /* A node without sessions may just have been idle, but then no timer is overdue. */
     if (gap_ns >= STALL_NOTICED_MS * MS_NS && has_started &&
         (durable->named.count > 0 || is_late(durable, DURABLE_TICK_MS))) {
-        durable->sync.stalled_ns = durable->sync.seen_ns;
-        durable->sync.resumed_ns = now_ns;
+        durable->node.stalled_ns = durable->node.seen_ns;
+        durable->node.resumed_ns = now_ns;
     }
     if (gap_ns >= STALL_ABANDONED_MS * MS_NS && has_started && is_late(durable, STALL_SUSPECTED_MS))
-        durable->sync.stale_ns = now_ns + STALL_BACKLOG_MS * MS_NS;
-    durable->sync.seen_ns = now_ns;
+        durable->node.stale_ns = now_ns + STALL_BACKLOG_MS * MS_NS;
+    durable->node.seen_ns = now_ns;
 }
 
 /* ---- progress ---- */
@@ -653,16 +653,13 @@ static bool postpones_barriers(struct durable *durable)
 static void update_node(struct durable *durable)
 {
     quorum_configure(durable);
-    if (durable->sync.refutations != durable->env.context->counters[COUNTER_refutations])
-        durable->sync.refuted_ns = durable_now_ns(durable);
-    durable->sync.refutations = durable->env.context->counters[COUNTER_refutations];
+    if (durable->node.refutations != durable->env.context->counters[COUNTER_refutations])
+        durable->node.refuted_ns = durable_now_ns(durable);
+    durable->node.refutations = durable->env.context->counters[COUNTER_refutations];
     if (durable_is_disk_stalled(durable)) /* its clients can log in neither here nor elsewhere */
-        durable->sync.rejoined_ns = durable_now_ns(durable);
-    if (durable->sync.lacks_members != lacks_members(durable)) {
-        durable->sync.lacks_members = !durable->sync.lacks_members;
-        if (!durable->sync.lacks_members && durable->stage != DURABLE_STARTING)
-            peer_sync_rejoin(durable);
-    }
+        peer_sync_note_disk_stall(durable);
+    if (durable->sync.lacks_members != lacks_members(durable))
+        peer_sync_min_members_changed(durable, !durable->sync.lacks_members);
     if (durable->work.is_tick_due || durable->awake_logins.count > 0)
         review_peers(durable);
     if (durable->work.is_tick_due && durable_now_ns(durable) >= durable->repeat_ns) {
@@ -804,7 +801,7 @@ bool durable_has_restored(const struct durable *durable)
 
 bool durable_open(struct durable *durable, bool is_file_outdated)
 {
-    if (durable->stage == DURABLE_STARTING) {
+    if (durable->node.stage == DURABLE_STARTING) {
         struct named *named;
         for (uint32_t slot = 0;
              is_file_outdated && (named = slots_next(&durable->named, &slot)) != NULL;) {
@@ -812,8 +809,8 @@ bool durable_open(struct durable *durable, bool is_file_outdated)
                 named_destroy(durable, named);
         }
         session_file_correct_downtime(durable);
-        durable->stage = DURABLE_SERVING;
-        durable->restored_ns = durable_now_ns(durable);
+        durable->node.stage = DURABLE_SERVING;
+        durable->node.restored_ns = durable_now_ns(durable);
         review_peers(durable);
         peer_sync_begin(durable, false);
         durable_tick_in(durable, DURABLE_TICK_MS);
@@ -830,9 +827,7 @@ bool durable_open(struct durable *durable, bool is_file_outdated)
                           durable->file.age_ms > durable->env.context->config->hint_window_ms);
     durable->status.own.state = STATUS_SERVING;
     shared_clock_begin_issuing(durable->env.context);
-    /* Members have not taken the clock of a starting node, and may be far behind it. */
-    durable->sync.has_sent_clock &= durable->sync.has_joined_established;
-    peer_sync_exchange_clocks(durable);
+    peer_sync_begin_serving(durable);
     member_status_publish(durable);
     rebalance_members_changed(durable);
     return true;
@@ -841,9 +836,9 @@ bool durable_open(struct durable *durable, bool is_file_outdated)
 static void enter_stage(struct durable *durable, enum durable_stage stage)
 {
     const struct named_login *login;
-    if (durable->stage >= stage)
+    if (durable->node.stage >= stage)
         return;
-    durable->stage = stage;
+    durable->node.stage = stage;
     for (uint32_t slot = 0; (login = slots_next(&durable->logins, &slot)) != NULL;)
         named_wake_login(durable, &login->key);
 }

@@ -20,6 +20,7 @@
 #include "mesh/durable/moves/migration.h"
 #include "mesh/durable/moves/rebalance.h"
 #include "mesh/durable/recovery/census.h"
+#include "mesh/durable/recovery/peer_sync.h"
 #include "mesh/durable/replicas/peer_state.h"
 #include "mesh/emit/state.h"
 
@@ -98,8 +99,6 @@ struct tombstone_log {
 
 enum { TOMBSTONE_KINDS = 2 }; /* closes and names */
 
-enum sync_phase { SYNC_DONE, SYNC_PROBING, SYNC_SETTLING };
-
 enum durable_stage {
     DURABLE_STARTING,
     DURABLE_SERVING,
@@ -131,12 +130,23 @@ struct durable_serials {
     uint64_t stop_ticket;
 };
 
+/* The stage of this node, and when it has opened, stalled or met lost members again. */
+struct durable_node {
+    enum durable_stage stage;
+    uint64_t restored_ns; /* since when those from the file may be adopted; 0: not yet */
+    uint64_t seen_ns;     /* of the last input */
+    uint64_t stale_ns;    /* logins that began earlier may have waited out a long stall */
+    uint64_t refutations, refuted_ns; /* COUNTER_refutations, and when it last rose */
+    uint64_t stalled_ns, resumed_ns;  /* the inputs around the last stall; see will.c */
+    uint64_t reunion_ns;              /* when a member that was considered dead last returned */
+    uint64_t reunion_census;          /* after it, logins know the copies on all such members */
+};
+
 struct durable {
     struct service_env env;
     struct emitter *emitter;
     struct durable_hooks hooks;
     struct session_backup *backup; /* NULL: no cluster backup is running */
-    enum durable_stage stage;
     uint64_t run_base_ms, run_since_ns;
 
     struct slots named;
@@ -194,23 +204,6 @@ struct durable {
     uint32_t adoption_uncovered; /* .. but not so many */
     uint32_t orphans_left;       /* in the running review */
     uint64_t orphans_ns;         /* when they are reviewed next */
-    uint64_t restored_ns;        /* since when those from the file may be adopted; 0: not yet */
-
-    struct {
-        enum sync_phase phase;
-        uint64_t probe;
-        uint64_t began_ns;
-        uint64_t seen_ns;  /* of the last input */
-        uint64_t stale_ns; /* logins that began earlier may have waited out a long stall */
-        uint64_t refutations, refuted_ns; /* COUNTER_refutations, and when it last rose */
-        uint64_t rejoined_ns;            /* when it last regained writes.min_members, or its disk */
-        uint64_t stalled_ns, resumed_ns; /* the inputs around the last stall; see will.c */
-        uint64_t login_held_ns; /* when a login last had to wait for this, or for isolation.h */
-        bool may_be_dead, has_sent_clock;
-        bool has_joined_established; /* the cluster was serving before this node started */
-        bool lacks_members;          /* of writes.min_members */
-        bool lacks_answers;          /* from that many, since a replica fell silent */
-    } sync;
 
     struct {
         struct member_status own, published;
@@ -238,8 +231,6 @@ struct durable {
     struct routing_lease lease;
 
     struct census census;
-    uint64_t reunion_ns;     /* when a member that was considered dead last returned */
-    uint64_t reunion_census; /* after it, logins know the copies on all such members */
     struct {
         struct list waiting; /* sessions, for their census */
         uint64_t round;
@@ -287,6 +278,8 @@ struct durable {
     } survived;
     struct durable_work work;       /* written by durable.c */
     struct durable_serials serials; /* written by durable.c */
+    struct durable_node node;       /* written by durable.c */
+    struct peer_sync sync;
 };
 
 static inline uint64_t durable_now_ns(const struct durable *durable)

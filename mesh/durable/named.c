@@ -185,7 +185,7 @@ bool named_must_release(const struct durable *durable, const struct named *named
     uint64_t until = recipient->releases_until;
     /* The client may have had another session behind a partition, which has ended there. */
     bool was_apart =
-        named->host.connected_ns != 0 && named->host.connected_ns < durable->reunion_ns;
+        named->host.connected_ns != 0 && named->host.connected_ns < durable->node.reunion_ns;
     return named->host.must_release || was_apart ||
            (until != 0 && recipient->inbox.first < until - EMIT_POSITIONS_SPAN + RELEASED_MIN);
 }

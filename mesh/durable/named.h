@@ -61,7 +61,7 @@ static inline bool named_commit_is_blocked(const struct durable *durable)
     bool may_be_cut_off = durable->sync.phase == SYNC_PROBING || durable->sync.lacks_members ||
                           durable->sync.lacks_answers;
     return may_be_cut_off || durable->wake_scan.is_running || durable->quorum.is_repairing ||
-           durable->stage == DURABLE_LEFT;
+           durable->node.stage == DURABLE_LEFT;
 }
 
 /* Returns whether a replica's source has restarted its stream, and may have changed it since. */

@@ -18,7 +18,7 @@ bool named_control_is_moving(const struct durable *durable, const struct session
         return named == NULL ? session->is_replica_listed : named->host.is_stored;
     if (named == NULL)
         return false;
-    if (host_state_is_frozen(durable, named) || durable->stage == DURABLE_LEFT)
+    if (host_state_is_frozen(durable, named) || durable->node.stage == DURABLE_LEFT)
         return true;
     if (named->host.contested_ns == 0 || !named_recipient(durable, named)->is_refusing)
         return false;
@@ -29,7 +29,7 @@ bool named_control_is_moving(const struct durable *durable, const struct session
 
 uint8_t named_control_gaps(const struct durable *durable)
 {
-    if (durable->stage >= DURABLE_STOPPING)
+    if (durable->node.stage >= DURABLE_STOPPING)
         return RESULT_GAP_MOVING;
     if (!durable_is_adopting(durable))
         return durable->overflow > 0 ? RESULT_GAP_STRANDED | RESULT_GAP_UNHOSTED : 0;

@@ -55,13 +55,13 @@ static void leave_when_settled(struct deadline *due)
     struct context *context = &mesh->context;
     struct durable *durable = mesh->services->durable;
     bool may_wait = context->now_ns < mesh->shutdown.ends_ns;
-    if (durable->stage != DURABLE_LEFT && (!may_wait || is_confirmed(mesh)) &&
+    if (durable->node.stage != DURABLE_LEFT && (!may_wait || is_confirmed(mesh)) &&
         departure_audit(durable, may_wait)) {
         mesh->shutdown.at_risk = departure_finish(durable);
         mesh->shutdown.is_alone = !departure_has_staying_member(durable);
         durable_leave(durable);
     }
-    if (durable->stage == DURABLE_LEFT && departure_trim_file(durable)) {
+    if (durable->node.stage == DURABLE_LEFT && departure_trim_file(durable)) {
         topics_seal(mesh->topics);
         membership_stop(mesh->membership);
     } else {

@@ -503,7 +503,7 @@ void hosting_advance(struct durable *durable, struct named *named)
 {
     struct hosted_part *host = &named->host;
     uint64_t now_ns = durable_now_ns(durable);
-    if (named->session->phase != SESSION_PHASE_OPEN || durable->stage == DURABLE_LEFT)
+    if (named->session->phase != SESSION_PHASE_OPEN || durable->node.stage == DURABLE_LEFT)
         return;
     clock_jump_apply(durable, named);
     if (durable->sync.phase == SYNC_PROBING) {

@@ -140,10 +140,10 @@ static void pin_intent(struct durable *durable, uint64_t origin)
 static bool knows_all_pins(const struct durable *durable)
 {
     const struct context *context = durable->env.context;
-    bool awaits_files =
-        context->config->persists_topics && !durable->sync.has_joined_established &&
-        durable_now_ns(durable) - durable->restored_ns < context->config->topics_wait_ms * MS_NS;
-    return durable->stage != DURABLE_STARTING && durable->sync.phase == SYNC_DONE &&
+    bool awaits_files = context->config->persists_topics && !durable->sync.has_joined_established &&
+                        durable_now_ns(durable) - durable->node.restored_ns <
+                            context->config->topics_wait_ms * MS_NS;
+    return durable->node.stage != DURABLE_STARTING && durable->sync.phase == SYNC_DONE &&
            !awaits_files && features_of_all(&context->features, FEATURE_ORIGIN_PINS);
 }
 

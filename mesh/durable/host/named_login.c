@@ -556,15 +556,15 @@ static void deny_impersonation(struct durable *durable, struct named_login *logi
  * still applies if its WELCOME crosses the client's timeout. Further stalls do not prolong that. */
 static bool may_be_abandoned(const struct durable *durable, const struct named_login *login)
 {
-    if (durable->sync.resumed_ns == 0 ||
-        durable_now_ns(durable) >= durable->sync.resumed_ns + STALL_BACKLOG_MS * MS_NS)
+    if (durable->node.resumed_ns == 0 ||
+        durable_now_ns(durable) >= durable->node.resumed_ns + STALL_BACKLOG_MS * MS_NS)
         return false;
     uint64_t from_ns =
-        login->began_ns < durable->sync.resumed_ns ? login->began_ns : durable->sync.resumed_ns;
+        login->began_ns < durable->node.resumed_ns ? login->began_ns : durable->node.resumed_ns;
     if (will_state_of(login->session) != WILL_NONE && durable->peers.count > 0 &&
         durable_now_ns(durable) < from_ns + STALL_BACKLOG_MS / 2 * MS_NS)
         return true;
-    uint64_t since_ms = (durable_now_ns(durable) - durable->sync.stalled_ns) / MS_NS;
+    uint64_t since_ms = (durable_now_ns(durable) - durable->node.stalled_ns) / MS_NS;
     const struct name_entry live = name_reservation_find_holders(durable, login).live;
     return live.instance != 0 && live.name.is_served &&
            live.name.number + since_ms > shared_clock_ms(durable->env.context) + DURABLE_TICK_MS;
@@ -589,7 +589,7 @@ static void poll_login(struct durable *durable, struct named_login *login)
         return;
     }
     if (is_node_in_doubt(durable, login))
-        durable->sync.login_held_ns = durable_now_ns(durable);
+        peer_sync_note_held_login(durable);
     durable_arm(durable, &login->timer, durable_poll_ns(durable, login->began_ns));
 }
 
@@ -604,7 +604,7 @@ void named_login_advance(struct durable *durable, struct named_login *login)
         named_login_destroy(durable, login);
     } else if (impersonates_device(durable, login)) {
         deny_impersonation(durable, login);
-    } else if (durable->stage >= DURABLE_LEAVING) {
+    } else if (durable->node.stage >= DURABLE_LEAVING) {
         refuse(durable, login, ERROR_NOT_READY,
                "this node is leaving the cluster; try another one");
     } else if (login->state == LOGIN_OVER_LIMIT) {
@@ -612,7 +612,7 @@ void named_login_advance(struct durable *durable, struct named_login *login)
         refuse(durable, login, ERROR_LIMIT_REACHED,
                "the session does not fit on this node (sessions.max or memory.inboxes); try "
                "another node");
-    } else if (login->began_ns < durable->sync.stale_ns) {
+    } else if (login->began_ns < durable->node.stale_ns) {
         /* This login has waited in the kernel while the node was stalled. Its client has probably
          * given up and connected elsewhere, and completing it would replace that connection. */
         refuse(durable, login, ERROR_NOT_READY, "this node was stalled; connect again");

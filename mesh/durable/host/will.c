@@ -320,7 +320,7 @@ static bool may_have_met_stall(const struct durable *durable, const struct named
                                uint64_t backlog_ns)
 {
     uint64_t delay_ns = (uint64_t)named->session->terms->will_delay_s * 1000 * MS_NS;
-    return named->host.connected_ns < durable->sync.resumed_ns ||
+    return named->host.connected_ns < durable->node.resumed_ns ||
            named->host.will_ns < backlog_ns + delay_ns;
 }
 
@@ -331,13 +331,13 @@ static void allow_for_stall(const struct durable *durable, struct named *named, 
 {
     struct hosted_part *host = &named->host;
     uint64_t grace_ms = DURABLE_TICK_MS + durable->env.context->config->will_grace_ms;
-    uint64_t until_ns = durable->sync.stalled_ns + grace_ms * MS_NS;
-    uint64_t backlog_ns = durable->sync.resumed_ns + STALL_BACKLOG_MS * MS_NS;
+    uint64_t until_ns = durable->node.stalled_ns + grace_ms * MS_NS;
+    uint64_t backlog_ns = durable->node.resumed_ns + STALL_BACKLOG_MS * MS_NS;
     /* After a longer stall the period is over. It is still recorded, because emit_will then looks
      * for a device that has returned under another name. */
     bool is_affected =
-        durable->sync.resumed_ns != 0 && may_have_met_stall(durable, named, backlog_ns) &&
-        due_ns > durable->sync.stalled_ns && (due_ns < until_ns || due_ns < backlog_ns);
+        durable->node.resumed_ns != 0 && may_have_met_stall(durable, named, backlog_ns) &&
+        due_ns > durable->node.stalled_ns && (due_ns < until_ns || due_ns < backlog_ns);
     if (is_affected && host->grace_ns < until_ns && may_be_due_to_stall(named->session))
         host->grace_ns = until_ns;
 }
@@ -348,8 +348,8 @@ static uint64_t majority_since_ns(const struct durable *durable)
 {
     bool is_needed = durable->quorum.replicas > 0 &&
                      durable->env.peers->count <= durable->env.context->config->min_members;
-    return is_needed && durable->sync.resumed_ns > durable->sync.rejoined_ns
-               ? durable->sync.resumed_ns
+    return is_needed && durable->node.resumed_ns > durable->sync.rejoined_ns
+               ? durable->node.resumed_ns
                : durable->sync.rejoined_ns;
 }
 
@@ -373,7 +373,7 @@ void will_update(struct durable *durable, struct named *named)
                           : host->will_ns;
     allow_for_stall(durable, named, due_ns);
     due_ns = due_ns > host->grace_ns ? due_ns : host->grace_ns;
-    if (now_ns < host->grace_ns && durable->stage == DURABLE_SERVING &&
+    if (now_ns < host->grace_ns && durable->node.stage == DURABLE_SERVING &&
         (host->life == HOST_ENDING || will_awaits_logins(durable)))
         name_index_register_grace(durable, named);
     probe_replicas(durable, named, due_ns);

@@ -139,7 +139,7 @@ static void update_shedding(struct durable *durable)
 static enum push_reason find_reason(const struct durable *durable)
 {
     enum push_reason reason = PUSH_REBALANCE;
-    if (durable->stage == DURABLE_STARTING || durable->stage >= DURABLE_STOPPING ||
+    if (durable->node.stage == DURABLE_STARTING || durable->node.stage >= DURABLE_STOPPING ||
         durable->env.context->counters[COUNTER_sessions_offline] == 0 ||
         named_commit_is_blocked(durable))
         return PUSH_NONE;

@@ -225,9 +225,9 @@ static bool may_accept_unmatched(const struct durable *durable, const struct rep
         return !durable->env.context->config->syncs_always;
     if (durable->quorum.is_majority) /* a ballot or a merge gives it the latest revision */
         return false;
-    uint64_t silent_ns = durable->sync.refuted_ns > durable->sync.resumed_ns
-                             ? durable->sync.refuted_ns
-                             : durable->sync.resumed_ns;
+    uint64_t silent_ns = durable->node.refuted_ns > durable->node.resumed_ns
+                             ? durable->node.refuted_ns
+                             : durable->node.resumed_ns;
     return silent_ns > replica->source->sync.answered_ns + STALL_BACKLOG_MS * MS_NS &&
            replica->source->lost_ns < silent_ns + DETECTION_TYPICAL_MS * MS_NS;
 }
@@ -450,7 +450,7 @@ void adoption_accept(struct durable *durable, struct named *named, enum durable_
     const struct settlement settlement = {.release = {.instance = named->replica.source->instance,
                                                       .handle = named->replica.source_handle,
                                                       .version = named->version}};
-    bool is_able = durable->stage < DURABLE_STOPPING && !durable->sync.lacks_members;
+    bool is_able = durable->node.stage < DURABLE_STOPPING && !durable->sync.lacks_members;
     bool is_vacant = hosted == NULL || continues(durable, named, hosted);
     if (is_able && kind == DURABLE_HANDOVER && !is_vacant &&
         host_state_is_released(durable, hosted)) {
@@ -700,8 +700,8 @@ static void publish_progress(struct durable *durable, bool has_adopted)
 void adoption_update(struct durable *durable)
 {
     uint64_t now_ns = durable_now_ns(durable);
-    bool is_able = durable->restored_ns != 0 && durable->sync.phase != SYNC_PROBING &&
-                   !durable->sync.lacks_members && durable->stage < DURABLE_STOPPING;
+    bool is_able = durable->node.restored_ns != 0 && durable->sync.phase != SYNC_PROBING &&
+                   !durable->sync.lacks_members && durable->node.stage < DURABLE_STOPPING;
     uint32_t adopted = 0;
     if (is_able && now_ns >= durable->orphans_ns && members_keep_up(durable) &&
         durable_admit_slice(durable, &durable->orphans_round)) {

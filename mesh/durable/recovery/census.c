@@ -48,7 +48,7 @@ uint64_t census_view(const struct durable *durable)
         return CENSUS_INCOMPLETE;
     /* An orphan that seems to have been continued still returns if that session ends before the two
      * have been compared. A starting node has not compared its file, and a quorum compares all. */
-    if ((durable->stage == DURABLE_STARTING || durable->quorum.replicas > 0) &&
+    if ((durable->node.stage == DURABLE_STARTING || durable->quorum.replicas > 0) &&
         durable->orphans.count > durable->overflow)
         return CENSUS_INCOMPLETE;
     /* A login that this node holds back has not requested its session yet. That must not expire
@@ -76,7 +76,7 @@ void census_members_changed(struct durable *durable)
 static uint64_t own_view(const struct durable *durable)
 {
     uint64_t view = census_view(durable);
-    bool is_settled = view != CENSUS_INCOMPLETE && durable->stage != DURABLE_STARTING &&
+    bool is_settled = view != CENSUS_INCOMPLETE && durable->node.stage != DURABLE_STARTING &&
                       durable->sync.phase == SYNC_DONE && !peer_stream_is_busy(durable);
     return is_settled ? view : 0;
 }

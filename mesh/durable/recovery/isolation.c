@@ -105,7 +105,7 @@ static void suspect_isolation(struct durable *durable)
 static void ask_members(struct durable *durable)
 {
     durable->isolation.death_ns = 0;
-    durable->sync.lacks_answers = true;
+    peer_sync_await_answers(durable);
     peer_sync_probe_members(durable);
 }
 
@@ -126,7 +126,7 @@ void isolation_note_death(struct durable *durable)
     if (!context_is_large(context) || !(views_is_serving(topics) || views_is_changing(topics))) {
         isolation_note_silence(durable);
     } else if (!durable->sync.lacks_answers) {
-        durable->sync.lacks_answers = true;
+        peer_sync_await_answers(durable);
         durable_request_update(durable);
         durable->isolation.death_ns = context->now_ns;
     }
@@ -155,7 +155,7 @@ void isolation_count_members(struct durable *durable)
         peer_sync_count_answers(durable);
     } else if (is_confirmed_by_view(durable)) {
         durable->isolation.death_ns = 0;
-        durable->sync.lacks_answers = false;
+        peer_sync_waive_answers(durable);
     } else if (durable_now_ns(durable) - death_ns >=
                context_stretch_ns(durable->env.context, VIEW_CUT_MS + VIEW_POLL_MS)) {
         ask_members(durable);

@@ -168,7 +168,7 @@ static bool has_later_request(const struct durable *durable, const struct named 
  * for which a census no longer waits, because a partition can outlast the hint window. */
 static bool may_be_divided(const struct durable *durable)
 {
-    return !census_has_passed(durable, durable->reunion_census) ||
+    return !census_has_passed(durable, durable->node.reunion_census) ||
            census_view(durable) == CENSUS_INCOMPLETE || lost_nodes_given_up_ms(&durable->env) != 0;
 }
 
@@ -557,8 +557,8 @@ void merge_replica(struct durable *durable, struct named *into, struct named *re
     bool must_release = !session_id_equal(into->id, replica->id) ||
                         inherit_positions(emitter, recipient, from) || record.must_release;
     /* A crash alone must repeat nothing. With a majority, only one side has sent messages. */
-    if (!durable->quorum.is_majority && durable->reunion_ns != 0 &&
-        durable_now_ns(durable) - durable->reunion_ns < PEER_LOST_MS * MS_NS)
+    if (!durable->quorum.is_majority && durable->node.reunion_ns != 0 &&
+        durable_now_ns(durable) - durable->node.reunion_ns < PEER_LOST_MS * MS_NS)
         must_release |= move_contested(emitter, recipient, from, sent);
     if (must_release) {
         release_positions(recipient);

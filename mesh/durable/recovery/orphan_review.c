@@ -169,7 +169,7 @@ static bool has_ended_at_source(const struct durable *durable, const struct revi
 {
     const struct replica_part *replica = &review->orphan->replica;
     return named_is_stale(replica) && !replica->is_overflow && review->holders.number == 0 &&
-           (replica->source->lost_ns > durable->restored_ns ||
+           (replica->source->lost_ns > durable->node.restored_ns ||
             directory_has_log(durable->env.directory, replica->source->instance, 1));
 }
 
@@ -385,7 +385,8 @@ enum orphan_verdict orphan_review_decide(struct durable *durable, struct named *
     struct review review = {.orphan = named,
                             .record = state_codec_record(durable, named),
                             .holders = name_index_find(durable, &named->key, named->id),
-                            .since_ns = source == NULL ? durable->restored_ns : source->lost_ns};
+                            .since_ns =
+                                source == NULL ? durable->node.restored_ns : source->lost_ns};
     bool is_in_quorum = durable->quorum.replicas > 0 && review.record.expiry_s > 0;
     if (hosted != NULL && !(is_in_quorum && host_state_is_released(durable, hosted)))
         review.here = (struct name_entry){.instance = durable->env.context->instance,

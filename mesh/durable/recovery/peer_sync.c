@@ -31,7 +31,7 @@ void peer_sync_begin(struct durable *durable, bool may_be_dead)
     }
 }
 
-void peer_sync_rejoin(struct durable *durable)
+static void rejoin(struct durable *durable)
 {
     struct durable_peer *peer;
     peer_sync_begin(durable, true);
@@ -40,6 +40,23 @@ void peer_sync_rejoin(struct durable *durable)
         if (!peer->is_member && peer->has_streams && durable->by_key.count > 0)
             peer->sync.is_awaited = true; /* it is probed when it joins */
     }
+}
+
+void peer_sync_min_members_changed(struct durable *durable, bool lacks_members)
+{
+    durable->sync.lacks_members = lacks_members;
+    if (!lacks_members && durable->node.stage != DURABLE_STARTING)
+        rejoin(durable);
+}
+
+void peer_sync_note_disk_stall(struct durable *durable)
+{
+    durable->sync.rejoined_ns = durable_now_ns(durable);
+}
+
+void peer_sync_note_held_login(struct durable *durable)
+{
+    durable->sync.login_held_ns = durable_now_ns(durable);
 }
 
 /* A running cluster keeps its shared clock if a node joins with a wrong wall clock. Nodes that
@@ -71,7 +88,7 @@ void peer_sync_answered(struct durable *durable, struct durable_peer *peer,
     peer->sync.is_busy = ack->is_busy;
     merge_clock(durable, peer, ack);
     if (ack->is_established &&
-        durable_now_ns(durable) - durable->restored_ns < SYNC_ANSWER_MS * MS_NS)
+        durable_now_ns(durable) - durable->node.restored_ns < SYNC_ANSWER_MS * MS_NS)
         durable->sync.has_joined_established = true;
     directory_log_head(durable->env.directory, peer->instance, ack->head);
 }
@@ -84,8 +101,8 @@ bool peer_sync_is_current(const struct durable *durable, const struct durable_pe
 
 bool peer_sync_follows_stall(const struct durable *durable)
 {
-    return durable->sync.resumed_ns != 0 &&
-           durable_now_ns(durable) < durable->sync.resumed_ns + STALL_BACKLOG_MS * MS_NS;
+    return durable->node.resumed_ns != 0 &&
+           durable_now_ns(durable) < durable->node.resumed_ns + STALL_BACKLOG_MS * MS_NS;
 }
 
 void peer_sync_probe_members(struct durable *durable)
@@ -108,6 +125,23 @@ void peer_sync_exchange_clocks(struct durable *durable)
     }
 }
 
+void peer_sync_begin_serving(struct durable *durable)
+{
+    /* Members have not taken the clock of a starting node, and may be far behind it. */
+    durable->sync.has_sent_clock &= durable->sync.has_joined_established;
+    peer_sync_exchange_clocks(durable);
+}
+
+void peer_sync_await_answers(struct durable *durable)
+{
+    durable->sync.lacks_answers = true;
+}
+
+void peer_sync_waive_answers(struct durable *durable)
+{
+    durable->sync.lacks_answers = false;
+}
+
 void peer_sync_count_answers(struct durable *durable)
 {
     const struct durable_peer *peer;
@@ -128,7 +162,7 @@ static bool awaits_file_of(const struct durable *durable, const struct durable_p
     bool is_peer_starting = peer->is_member && member_status_is_supported(durable, peer) &&
                             peer->status.state == STATUS_STARTING;
     return starts_from_file && is_peer_starting &&
-           durable_now_ns(durable) - durable->restored_ns < config->topics_wait_ms * MS_NS;
+           durable_now_ns(durable) - durable->node.restored_ns < config->topics_wait_ms * MS_NS;
 }
 
 static bool awaits_any_file(const struct durable *durable)

@@ -186,7 +186,7 @@ static struct holder_choice choose_holders(const struct durable *durable)
 {
     struct holder_choice choice;
     uint32_t copies = durable_replicas_wanted(durable);
-    if (copies == 0 && durable->stage >= DURABLE_LEAVING)
+    if (copies == 0 && durable->node.stage >= DURABLE_LEAVING)
         copies = 1; /* which adopts the hints when this node has left */
     choice.count =
         replicator_rank_for_hints(durable, own_bucket(durable), choice.instances, copies);
@@ -392,7 +392,7 @@ static uint64_t measure_replica(const struct inbox *inbox)
 /* Adopts at most one queue, and returns whether it did. */
 static bool review_replicas(struct durable *durable)
 {
-    bool may_adopt = durable->restored_ns != 0 && !named_commit_is_blocked(durable);
+    bool may_adopt = durable->node.restored_ns != 0 && !named_commit_is_blocked(durable);
     bool has_adopted = false;
     struct named *next;
     hints_recount_replicas(&durable->emitter->hints);

@@ -348,8 +348,8 @@ bool peer_stream_is_busy(const struct durable *durable)
 static bool is_established(const struct durable *durable)
 {
     return durable->sync.has_joined_established ||
-           (durable->restored_ns != 0 &&
-            durable_now_ns(durable) - durable->restored_ns >= SYNC_ESTABLISHED_MS * MS_NS);
+           (durable->node.restored_ns != 0 &&
+            durable_now_ns(durable) - durable->node.restored_ns >= SYNC_ESTABLISHED_MS * MS_NS);
 }
 
 static void send_acknowledgment(struct durable *durable, struct durable_peer *peer,

@@ -593,7 +593,7 @@ static void write_some(struct durable *durable, const struct list *list, uint32_
 void replicator_flush(struct durable *durable)
 {
     write_some(durable, &durable->urgent, UINT32_MAX);
-    if (durable->stage >= DURABLE_STOPPING)
+    if (durable->node.stage >= DURABLE_STOPPING)
         write_some(durable, &durable->lazy, UINT32_MAX);
     else if (durable_now_ns(durable) >= durable->lazy_ns)
         write_some(durable, &durable->lazy, LAZY_AT_ONCE);

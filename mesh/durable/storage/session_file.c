@@ -119,7 +119,7 @@ static bool is_clock_due(const struct durable *durable)
 {
     uint64_t idle_ns = durable_now_ns(durable) - durable->file.written_ns;
     return durable->named.count > 0 && durable->file.written_ns != 0 &&
-           (idle_ns >= CLOCK_NS || (idle_ns > 0 && durable->stage == DURABLE_LEFT));
+           (idle_ns >= CLOCK_NS || (idle_ns > 0 && durable->node.stage == DURABLE_LEFT));
 }
 
 size_t session_file_changes(struct durable *durable, uint8_t *block)

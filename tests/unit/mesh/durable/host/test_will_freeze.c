@@ -329,6 +329,6 @@ Test(frozen_wills, a_restart_from_a_file_is_not_taken_for_a_stall)
     cr_assert(cluster_disks_save(1));
     cluster_crash(1);
     cluster_disks_restore(1, 0);
-    cr_assert_eq(cluster_nodes[1].mesh->services->durable->sync.resumed_ns, 0);
+    cr_assert_eq(cluster_nodes[1].mesh->services->durable->node.resumed_ns, 0);
     cluster_disks_clear();
 }
