@@ -682,7 +682,7 @@ static void update_node(struct durable *durable)
     adoption_accept_returning(durable);
     if (durable->sync.lacks_answers)
         isolation_count_members(durable);
-    if (isolation_is_suspected(durable))
+    if (isolation_is_suspected(&durable->isolation))
         isolation_update(durable);
     if (durable->has_new_peers)
         replicator_choose_targets(durable);

@@ -20,6 +20,7 @@
 #include "mesh/durable/moves/migration.h"
 #include "mesh/durable/moves/rebalance.h"
 #include "mesh/durable/recovery/census.h"
+#include "mesh/durable/recovery/isolation.h"
 #include "mesh/durable/recovery/peer_sync.h"
 #include "mesh/durable/replicas/peer_state.h"
 #include "mesh/emit/state.h"
@@ -76,18 +77,6 @@ struct settlement {
         uint64_t copy, replica_ns; /* the session here, and until when it may await its replica */
         uint64_t until_ns; /* it is repeated until then, as long as barriers skip a member */
     } release;
-};
-
-/* The suspicion that this node is cut off; see isolation.h. */
-struct isolation {
-    uint64_t since_ns;  /* 0: there is none */
-    uint64_t until_ns;  /* it outlasts the contact until then */
-    uint64_t rejoin_ns; /* after a long silence, members are awaited until then; 0: they are not */
-    uint64_t silent_ns; /* wills wait until then while all members are silent */
-    uint64_t poll_ns;
-    uint64_t death_ns;     /* since when a view is awaited in place of answers; 0: none is */
-    uint32_t slot, pinged; /* the next sessions to look at, and to ping */
-    bool lacks_contact;
 };
 
 /* The tombstones of one kind that belong into the file; see tombstone_file.h. */

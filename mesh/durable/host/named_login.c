@@ -572,7 +572,7 @@ static bool may_be_abandoned(const struct durable *durable, const struct named_l
 
 static bool is_node_in_doubt(struct durable *durable, const struct named_login *login)
 {
-    return durable->sync.phase != SYNC_DONE || isolation_holds_login(durable, login);
+    return durable->sync.phase != SYNC_DONE || isolation_holds_login(&durable->isolation, login);
 }
 
 static void poll_login(struct durable *durable, struct named_login *login)

@@ -2,6 +2,7 @@
  * probed. MQTT clients show themselves by their own packets, which set emitter.status.heard_ns. */
 #include "mesh/durable/recovery/isolation.h"
 
+#include "mesh/durable/durable_state.h"
 #include "mesh/durable/recovery/peer_sync.h"
 #include "mesh/sessions/session_table.h"
 #include "mesh/topics/index/views.h"
@@ -221,7 +222,7 @@ bool isolation_holds_wills(const struct durable *durable)
 {
     const struct durable_peer *peer;
     bool has_member = false;
-    if (isolation_is_suspected(durable))
+    if (isolation_is_suspected(&durable->isolation))
         return true;
     if (durable_now_ns(durable) >= durable->isolation.silent_ns)
         return false;

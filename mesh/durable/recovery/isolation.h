@@ -11,7 +11,19 @@
 #ifndef WEFT_MESH_DURABLE_RECOVERY_ISOLATION_H
 #define WEFT_MESH_DURABLE_RECOVERY_ISOLATION_H
 
-#include "mesh/durable/durable_state.h"
+#include "mesh/durable/host/login_state.h"
+
+/* The suspicion that this node is cut off. */
+struct isolation {
+    uint64_t since_ns;  /* 0: there is none */
+    uint64_t until_ns;  /* it outlasts the contact until then */
+    uint64_t rejoin_ns; /* after a long silence, members are awaited until then; 0: they are not */
+    uint64_t silent_ns; /* wills wait until then while all members are silent */
+    uint64_t poll_ns;
+    uint64_t death_ns;     /* since when a view is awaited in place of answers; 0: none is */
+    uint32_t slot, pinged; /* the next sessions to look at, and to ping */
+    bool lacks_contact;
+};
 
 /* Call when a member has fallen silent or was declared dead, before any commit without it. */
 void isolation_note_silence(struct durable *durable);
@@ -26,16 +38,15 @@ void isolation_update(struct durable *durable);
 /* Returns whether wills must wait. O(members) for some seconds after a member has fallen silent. */
 bool isolation_holds_wills(const struct durable *durable);
 
-static inline bool isolation_is_suspected(const struct durable *durable)
+static inline bool isolation_is_suspected(const struct isolation *isolation)
 {
-    return durable->isolation.since_ns != 0;
+    return isolation->since_ns != 0;
 }
 
 /* A login that arrives during the suspicion is itself a contact, so it cannot wait in vain. */
-static inline bool isolation_holds_login(const struct durable *durable,
+static inline bool isolation_holds_login(const struct isolation *isolation,
                                          const struct named_login *login)
 {
-    const struct isolation *isolation = &durable->isolation;
     return isolation->rejoin_ns != 0 ||
            (isolation->lacks_contact && login->began_ns > isolation->since_ns);
 }

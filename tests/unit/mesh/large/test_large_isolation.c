@@ -1,4 +1,5 @@
 /* test_large_isolation.c - tests that hosts do not all probe each other after a death. */
+#include "mesh/durable/durable_state.h"
 #include "mesh/durable/recovery/isolation.h"
 #include "mesh/loop/core.h"
 #include "tests/unit/mesh/durable/devices.h"
