@@ -602,7 +602,7 @@ static bool is_settlement_due(const struct durable *durable)
 bool durable_has_work(const struct durable *durable)
 {
     return durable->work.has_work || is_settlement_due(durable) ||
-           durable->sync.lacks_members != lacks_members(durable) || routing_lease_is_due(durable);
+           durable->sync.lacks_members != lacks_members(durable) || durable_is_lease_due(durable);
 }
 
 static void commit(struct durable *durable)

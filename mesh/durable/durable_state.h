@@ -16,6 +16,7 @@
 #include "mesh/durable/durable.h"
 #include "mesh/durable/host/login_state.h"
 #include "mesh/durable/host/mark_expiry.h"
+#include "mesh/durable/majority/routing_lease.h"
 #include "mesh/durable/moves/departure.h"
 #include "mesh/durable/moves/migration.h"
 #include "mesh/durable/moves/rebalance.h"
@@ -49,14 +50,6 @@ struct state_draft {
     struct op_writer rows;
     uint64_t since, forgets; /* of the cursor and of the writer, when it began */
     uint64_t seen;           /* the end of the inbox at the last slice */
-};
-
-/* See routing_lease.h. */
-struct routing_lease {
-    uint64_t requested_ns; /* of the last request that enough members have granted */
-    uint64_t renew_ns;
-    uint64_t seq;     /* of the last message before the last request */
-    uint64_t barrier; /* that followed the first grants; 0: there were none yet */
 };
 
 /* The buckets of a lost host that this node or its predecessors have continued. */
@@ -403,6 +396,14 @@ static inline uint32_t durable_replicas_wanted(const struct durable *durable)
 static inline bool durable_lacks_replicas(const struct durable *durable)
 {
     return durable->targets[0].count < durable->quorum.replicas;
+}
+
+/* Returns whether the routing lease must be requested. A node without messages lets it lapse. */
+static inline bool durable_is_lease_due(const struct durable *durable)
+{
+    const struct emitter *emitter = durable->emitter;
+    return durable->quorum.is_majority && durable_now_ns(durable) >= durable->lease.renew_ns &&
+           (emitter->window.seq != durable->lease.seq || emitter->window.unrouted.first != NULL);
 }
 
 /* Returns whether other members of a quorum would replace this node because of its disk. */

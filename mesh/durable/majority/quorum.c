@@ -18,7 +18,7 @@ void quorum_configure(struct durable *durable)
     durable->quorum.replicas = required;
     durable->quorum.is_majority = is_majority;
     durable->quorum.is_repairing = required > 0;
-    durable->lease = (struct routing_lease){0};
+    routing_lease_reset(&durable->lease);
     commit_gate_reset_lease(&durable->emitter->gate, is_majority);
     replicator_choose_targets(durable);
 }

@@ -40,7 +40,7 @@ void routing_lease_update(struct durable *durable)
         lease->requested_ns = durable_now_ns(durable);
         commit_gate_reset_lease(&emitter->gate, true);
     }
-    if (routing_lease_is_due(durable))
+    if (durable_is_lease_due(durable))
         request_lease(durable);
     if (lease->barrier != 0 && barrier_has_passed(emitter, lease->barrier))
         commit_gate_extend_lease(&emitter->gate, lease->requested_ns + ROUTING_LEASE_MS * MS_NS);

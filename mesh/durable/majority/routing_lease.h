@@ -13,14 +13,19 @@
 #ifndef WEFT_MESH_DURABLE_MAJORITY_ROUTING_LEASE_H
 #define WEFT_MESH_DURABLE_MAJORITY_ROUTING_LEASE_H
 
-#include "mesh/durable/durable_state.h"
+#include "mesh/durable/replicas/peer_state.h"
 
-/* Returns whether the lease must be requested. A node without messages lets it lapse. */
-static inline bool routing_lease_is_due(const struct durable *durable)
+struct routing_lease {
+    uint64_t requested_ns; /* of the last request that enough members have granted */
+    uint64_t renew_ns;
+    uint64_t seq;     /* of the last message before the last request */
+    uint64_t barrier; /* that followed the first grants; 0: there were none yet */
+};
+
+/* Forgets all requests and grants, because the quorum has changed. */
+static inline void routing_lease_reset(struct routing_lease *lease)
 {
-    const struct emitter *emitter = durable->emitter;
-    return durable->quorum.is_majority && durable_now_ns(durable) >= durable->lease.renew_ns &&
-           (emitter->window.seq != durable->lease.seq || emitter->window.unrouted.first != NULL);
+    *lease = (struct routing_lease){0};
 }
 
 /* Requests the lease if that is due, and applies the grants. O(members) in that case. */
