@@ -16,6 +16,7 @@
 #include "mesh/durable/durable.h"
 #include "mesh/durable/host/login_state.h"
 #include "mesh/durable/host/mark_expiry.h"
+#include "mesh/durable/majority/quorum.h"
 #include "mesh/durable/majority/routing_lease.h"
 #include "mesh/durable/moves/departure.h"
 #include "mesh/durable/moves/migration.h"
@@ -204,12 +205,6 @@ struct durable {
         uint64_t review_ns;
     } hints;
 
-    struct {
-        uint32_t replicas; /* without which nothing commits; see quorum.h */
-        bool is_majority;  /* with their host, they are writes.min_members nodes */
-        bool is_repairing; /* a change that has not committed may lack some of them */
-        uint64_t ticket;   /* earlier ones commit only together with it */
-    } quorum;
     struct routing_lease lease;
 
     struct census census;
@@ -262,6 +257,7 @@ struct durable {
     struct durable_serials serials; /* written by durable.c */
     struct durable_node node;       /* written by durable.c */
     struct peer_sync sync;
+    struct quorum quorum;
 };
 
 static inline uint64_t durable_now_ns(const struct durable *durable)

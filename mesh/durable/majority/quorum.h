@@ -9,7 +9,26 @@
 #ifndef WEFT_MESH_DURABLE_MAJORITY_QUORUM_H
 #define WEFT_MESH_DURABLE_MAJORITY_QUORUM_H
 
-#include "mesh/durable/durable_state.h"
+#include "mesh/durable/durable.h"
+
+struct quorum {
+    uint32_t replicas; /* without which nothing commits */
+    bool is_majority;  /* with their host, they are writes.min_members nodes */
+    bool is_repairing; /* a change that has not committed may lack some of them */
+    uint64_t ticket;   /* earlier ones commit only together with it */
+};
+
+/* Holds all commits until quorum_update finds enough replicas again. */
+static inline void quorum_begin_repair(struct quorum *quorum)
+{
+    quorum->is_repairing = true;
+}
+
+/* Makes all earlier tickets commit only together with this one. */
+static inline void quorum_hold_until(struct quorum *quorum, uint64_t ticket)
+{
+    quorum->ticket = ticket;
+}
 
 /* Derives the number of required replicas from the settings and from the members' releases. */
 void quorum_configure(struct durable *durable);

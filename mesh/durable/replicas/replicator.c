@@ -179,7 +179,8 @@ static bool rank_buckets(struct durable *durable)
     for (uint32_t bucket = 0; bucket < RECORD_BUCKETS; bucket++)
         has_changed = rank_bucket(durable, bucket) || has_changed;
     durable->placement += has_changed;
-    durable->quorum.is_repairing |= durable_lacks_replicas(durable);
+    if (durable_lacks_replicas(durable))
+        quorum_begin_repair(&durable->quorum);
     durable->survived.is_due = durable->survived.count > 0;
     return has_changed;
 }
@@ -293,7 +294,8 @@ void replicator_forget(struct durable *durable, struct named *named)
 
 void replicator_drop_peer(struct durable *durable, struct durable_peer *peer, uint64_t pause_ms)
 {
-    durable->quorum.is_repairing |= durable->quorum.replicas > 0 && !peer->out.has_failed;
+    if (durable->quorum.replicas > 0 && !peer->out.has_failed)
+        quorum_begin_repair(&durable->quorum);
     peer_stream_abandon(durable, peer, pause_ms);
     (void)rank_buckets(durable);
     begin_scan(durable);
@@ -379,7 +381,7 @@ static void set_blocking(struct durable *durable, struct named *named, bool is_b
         list_append(blocking, &named->host.in_blocking);
     } else {
         list_remove(blocking, &named->host.in_blocking);
-        durable->quorum.ticket = durable_take_ticket(durable);
+        quorum_hold_until(&durable->quorum, durable_take_ticket(durable));
     }
 }
 
