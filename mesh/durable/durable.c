@@ -260,7 +260,7 @@ void durable_destroy(struct durable **durable)
     chain_clear(&self->emitter->chains, &self->committing);
     chain_clear(&self->emitter->chains, &self->passing);
     chain_clear(&self->emitter->chains, &self->repeating);
-    chain_clear(&self->emitter->chains, &self->tombstones.written);
+    name_tombstones_clear(self);
     chain_clear(&self->emitter->chains, &self->departure.undropped);
     timer_wheel_cancel(context->deadlines, &self->status.timer);
     mark_expiry_clear(self);

@@ -23,6 +23,7 @@
 #include "mesh/durable/moves/rebalance.h"
 #include "mesh/durable/recovery/census.h"
 #include "mesh/durable/recovery/isolation.h"
+#include "mesh/durable/recovery/name_tombstones.h"
 #include "mesh/durable/recovery/peer_sync.h"
 #include "mesh/durable/replicas/peer_state.h"
 #include "mesh/emit/state.h"
@@ -213,15 +214,6 @@ struct durable {
         uint64_t round;
     } overdue;
 
-    struct {
-        struct chain written; /* by this node, the oldest first; see name_tombstones.h */
-        uint32_t count;
-        uint64_t census, requested_ns; /* the one that is awaited; 0: none */
-        uint64_t confirmed_ns;         /* a census that began then or later has passed */
-        uint64_t round;
-        bool are_ignored; /* a member has listed a session that one of them ends */
-    } tombstones;
-
     struct isolation isolation;
     struct mark_expiry mark_expiry;
 
@@ -258,6 +250,7 @@ struct durable {
     struct durable_node node;       /* written by durable.c */
     struct peer_sync sync;
     struct quorum quorum;
+    struct name_tombstones tombstones;
 };
 
 static inline uint64_t durable_now_ns(const struct durable *durable)

@@ -312,3 +312,8 @@ void name_tombstones_join_barrier(void *owner)
         durable_push_with_flush(durable);
     census_update(durable);
 }
+
+void name_tombstones_clear(struct durable *durable)
+{
+    chain_clear(&durable->emitter->chains, &durable->tombstones.written);
+}

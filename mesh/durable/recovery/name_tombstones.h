@@ -9,7 +9,19 @@
 #ifndef WEFT_MESH_DURABLE_RECOVERY_NAME_TOMBSTONES_H
 #define WEFT_MESH_DURABLE_RECOVERY_NAME_TOMBSTONES_H
 
-#include "mesh/durable/name_index.h"
+#include "mesh/durable/named_state.h"
+#include "mesh/queue/chain.h"
+
+struct name_entry;
+
+struct name_tombstones {
+    struct chain written; /* by this node, the oldest first */
+    uint32_t count;
+    uint64_t census, requested_ns; /* the one that is awaited; 0: none */
+    uint64_t confirmed_ns;         /* a census that began then or later has passed */
+    uint64_t round;
+    bool are_ignored; /* a member has listed a session that one of them ends */
+};
 
 /* Leaves a tombstone for a session that has ended here, if another copy may need one. */
 void name_tombstones_write(struct durable *durable, const struct named *named);
@@ -51,5 +63,7 @@ void name_tombstones_update(struct durable *durable);
 /* Does that work early, because a barrier is about to send a frame to every member anyway. It is
  * the emitter's on_barrier, whose owner is the struct durable. */
 void name_tombstones_join_barrier(void *owner);
+
+void name_tombstones_clear(struct durable *durable);
 
 #endif
