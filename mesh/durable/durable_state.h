@@ -14,6 +14,7 @@
 #define WEFT_MESH_DURABLE_DURABLE_STATE_H
 
 #include "mesh/durable/durable.h"
+#include "mesh/durable/host/expiry.h"
 #include "mesh/durable/host/login_state.h"
 #include "mesh/durable/host/mark_expiry.h"
 #include "mesh/durable/majority/quorum.h"
@@ -209,10 +210,6 @@ struct durable {
     struct routing_lease lease;
 
     struct census census;
-    struct {
-        struct list waiting; /* sessions, for their census */
-        uint64_t round;
-    } overdue;
 
     struct isolation isolation;
     struct mark_expiry mark_expiry;
@@ -251,6 +248,7 @@ struct durable {
     struct peer_sync sync;
     struct quorum quorum;
     struct name_tombstones tombstones;
+    struct overdue_sessions overdue;
 };
 
 static inline uint64_t durable_now_ns(const struct durable *durable)

@@ -210,7 +210,7 @@ void named_clear_overdue(struct durable *durable, struct named *named)
 {
     struct hosted_part *host = &named->host;
     durable->env.context->counters[COUNTER_sessions_overdue] -= host->overdue.since_ns != 0;
-    list_remove(&durable->overdue.waiting, &host->overdue.in_waiting);
+    expiry_cancel_wait(&durable->overdue, &host->overdue);
     host->overdue = (struct overdue){0};
     bool was_overdue = named->session->is_overdue;
     named->session->is_overdue = false;

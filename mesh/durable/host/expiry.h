@@ -10,7 +10,18 @@
 #ifndef WEFT_MESH_DURABLE_HOST_EXPIRY_H
 #define WEFT_MESH_DURABLE_HOST_EXPIRY_H
 
-#include "mesh/durable/durable_state.h"
+#include "mesh/durable/named_state.h"
+
+struct overdue_sessions {
+    struct list waiting; /* sessions, for their census */
+    uint64_t round;
+};
+
+/* Ends a session's wait for its census, if it waits. */
+static inline void expiry_cancel_wait(struct overdue_sessions *sessions, struct overdue *overdue)
+{
+    list_remove(&sessions->waiting, &overdue->in_waiting);
+}
 
 /* Returns whether a session whose expiry has passed may end now. Otherwise it is overdue, and is
  * woken when that may have changed. */
