@@ -27,12 +27,11 @@
 #include "mesh/durable/recovery/name_tombstones.h"
 #include "mesh/durable/recovery/peer_sync.h"
 #include "mesh/durable/replicas/peer_state.h"
+#include "mesh/durable/storage/survivors.h"
 #include "mesh/emit/state.h"
 
-enum {
-    SURVIVED_MAX = 256, /* lost hosts; far more than restart while one of them is down */
-    STRANDED_MS = 1000, /* an offline member looks for a connected one to take its messages */
-};
+/* An offline member looks for a connected one to take its messages. */
+enum { STRANDED_MS = 1000 };
 
 /* For outbox_charge: looking at a session, and opening, sending or closing one. */
 enum { VISIT_WORK = 8, MOVE_WORK = 500 };
@@ -53,12 +52,6 @@ struct state_draft {
     struct op_writer rows;
     uint64_t since, forgets; /* of the cursor and of the writer, when it began */
     uint64_t seen;           /* the end of the inbox at the last slice */
-};
-
-/* The buckets of a lost host that this node or its predecessors have continued. */
-struct survived_host {
-    uint64_t instance, buckets, placement;
-    uint64_t lender, lent; /* a member that has passed these of the buckets on to this node */
 };
 
 /* A *settlement* is the deferred answer to a login or a transfer: a WELCOME or a RELEASE. It waits
@@ -237,11 +230,6 @@ struct durable {
         uint64_t nodes_saved[DURABLE_CHANNELS]; /* 1 + lost_nodes.changes then; 0: not yet */
     } file;
 
-    struct {
-        struct survived_host hosts[SURVIVED_MAX]; /* a ring; see survivors.h */
-        uint32_t count;
-        bool is_due; /* the targets may lack some */
-    } survived;
     struct durable_work work;       /* written by durable.c */
     struct durable_serials serials; /* written by durable.c */
     struct durable_node node;       /* written by durable.c */
@@ -249,6 +237,7 @@ struct durable {
     struct quorum quorum;
     struct name_tombstones tombstones;
     struct overdue_sessions overdue;
+    struct survivors survived;
 };
 
 static inline uint64_t durable_now_ns(const struct durable *durable)

@@ -181,7 +181,7 @@ static bool rank_buckets(struct durable *durable)
     durable->placement += has_changed;
     if (durable_lacks_replicas(durable))
         quorum_begin_repair(&durable->quorum);
-    durable->survived.is_due = durable->survived.count > 0;
+    survivors_targets_changed(&durable->survived);
     return has_changed;
 }
 
@@ -578,7 +578,7 @@ static void sweep_peers(struct durable *durable)
 static void pass_on_survived(struct durable *durable)
 {
     struct durable_peer *peer;
-    durable->survived.is_due = false;
+    survivors_passed_on(&durable->survived);
     for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
         uint64_t buckets = is_usable(peer) ? buckets_of(durable, peer) : 0;
         if (buckets != 0)

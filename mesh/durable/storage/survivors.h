@@ -8,7 +8,32 @@
 #ifndef WEFT_MESH_DURABLE_STORAGE_SURVIVORS_H
 #define WEFT_MESH_DURABLE_STORAGE_SURVIVORS_H
 
-#include "mesh/durable/durable_state.h"
+#include "mesh/durable/replicas/peer_state.h"
+
+enum { SURVIVED_MAX = 256 }; /* lost hosts; far more than restart while one of them is down */
+
+/* The buckets of a lost host that this node or its predecessors have continued. */
+struct survived_host {
+    uint64_t instance, buckets, placement;
+    uint64_t lender, lent; /* a member that has passed these of the buckets on to this node */
+};
+
+struct survivors {
+    struct survived_host hosts[SURVIVED_MAX]; /* a ring */
+    uint32_t count;
+    bool is_due; /* the targets may lack some */
+};
+
+/* Record that the targets may lack these hosts, and that each target has been sent them. */
+static inline void survivors_targets_changed(struct survivors *survivors)
+{
+    survivors->is_due = survivors->count > 0;
+}
+
+static inline void survivors_passed_on(struct survivors *survivors)
+{
+    survivors->is_due = false;
+}
 
 /* Records that buckets of a lost host have been continued. */
 void survivors_add(struct durable *durable, struct survived_host host);
