@@ -26,6 +26,7 @@
 #include "mesh/durable/recovery/isolation.h"
 #include "mesh/durable/recovery/name_tombstones.h"
 #include "mesh/durable/recovery/peer_sync.h"
+#include "mesh/durable/replicas/hint_queues.h"
 #include "mesh/durable/replicas/peer_state.h"
 #include "mesh/durable/storage/survivors.h"
 #include "mesh/emit/state.h"
@@ -192,14 +193,6 @@ struct durable {
     struct departure departure;
     struct rebalance rebalance;
 
-    struct {
-        struct list queues, dirty; /* this node's */
-        struct list replicas;      /* of other nodes' queues, and those from the file */
-        struct hashmap adopted;    /* the hints in its queues that other nodes have made */
-        uint64_t ticket, placed;   /* of the last change, and of the last queue for a new holder */
-        uint64_t review_ns;
-    } hints;
-
     struct routing_lease lease;
 
     struct census census;
@@ -238,6 +231,7 @@ struct durable {
     struct name_tombstones tombstones;
     struct overdue_sessions overdue;
     struct survivors survived;
+    struct hint_queues hints;
 };
 
 static inline uint64_t durable_now_ns(const struct durable *durable)

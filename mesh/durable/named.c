@@ -146,7 +146,7 @@ static void clear_replica(struct durable *durable, struct named *named)
     if (replica->offered_ns != 0)
         hashmap_remove(&durable->offered, own_key(durable, named->handle));
     list_remove(&durable->returning, &replica->in_returning);
-    list_remove(&durable->hints.replicas, &replica->in_queues);
+    hint_queues_forget_replica(&durable->hints, replica);
     named_keep(durable, &replica->record, (struct span){0});
     named_keep(durable, &replica->intents, (struct span){0});
     hashmap_remove(&durable->by_handle, replica_key(replica->source, replica->source_handle));

@@ -7,7 +7,31 @@
 #ifndef WEFT_MESH_DURABLE_REPLICAS_HINT_QUEUES_H
 #define WEFT_MESH_DURABLE_REPLICAS_HINT_QUEUES_H
 
-#include "mesh/durable/durable_state.h"
+#include "mesh/durable/named_state.h"
+
+struct hint_queues {
+    struct list queues, dirty; /* this node's */
+    struct list replicas;      /* of other nodes' queues, and those from the file */
+    struct hashmap adopted;    /* the hints in its queues that other nodes have made */
+    uint64_t ticket, placed;   /* of the last change, and of the last queue for a new holder */
+    uint64_t review_ns;
+};
+
+/* Lists the replica of a queue for the reviews. Returns false if it was listed already. */
+static inline bool hint_queues_add_replica(struct hint_queues *hints, struct replica_part *replica)
+{
+    if (list_has(&hints->replicas, &replica->in_queues))
+        return false;
+    list_append(&hints->replicas, &replica->in_queues);
+    return true;
+}
+
+/* Forgets a replica that ends, whether or not it is that of a queue. */
+static inline void hint_queues_forget_replica(struct hint_queues *hints,
+                                              struct replica_part *replica)
+{
+    list_remove(&hints->replicas, &replica->in_queues);
+}
 
 void hint_queues_init(struct durable *durable);
 void hint_queues_clear(struct durable *durable);

@@ -673,11 +673,8 @@ uint32_t state_codec_apply(struct durable *durable, struct named *named,
         named->keys_count++;
         named_keep(durable, &replica->intents, op->intents);
     }
-    if (name_index_is_queue(&named->key) &&
-        !list_has(&durable->hints.replicas, &replica->in_queues)) {
-        list_append(&durable->hints.replicas, &replica->in_queues);
+    if (name_index_is_queue(&named->key) && hint_queues_add_replica(&durable->hints, replica))
         durable_tick_in(durable, 0); /* until a review has measured it, it counts as an inbox */
-    }
     replica->adopted_ticket = replica->queue_bytes = 0;
     named->version = op->version;
     replica->inbox.sent = op->sent;
