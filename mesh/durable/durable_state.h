@@ -27,6 +27,7 @@
 #include "mesh/durable/recovery/name_tombstones.h"
 #include "mesh/durable/recovery/peer_sync.h"
 #include "mesh/durable/replicas/hint_queues.h"
+#include "mesh/durable/replicas/inbox_copy.h"
 #include "mesh/durable/replicas/peer_state.h"
 #include "mesh/durable/storage/survivors.h"
 #include "mesh/emit/state.h"
@@ -166,7 +167,6 @@ struct durable {
     struct op_chunk *spent; /* a link may refer to them until the pull ends */
 
     struct {
-        struct list copies;            /* see inbox_copy.h */
         struct list stages, discarded; /* see inbox_stage.h */
         uint64_t discarded_bytes;
         struct list blocking; /* sessions without whose new replicas nothing commits */
@@ -232,6 +232,7 @@ struct durable {
     struct overdue_sessions overdue;
     struct survivors survived;
     struct hint_queues hints;
+    struct inbox_copies copies;
 };
 
 static inline uint64_t durable_now_ns(const struct durable *durable)

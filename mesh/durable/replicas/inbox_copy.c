@@ -49,14 +49,14 @@ static struct inbox_copy *add_copy(struct durable *durable, struct named *named,
                                 .stream = peer->out.stream,
                                 .used_ns = durable_now_ns(durable)};
     named_begin_walk(named, &copy->walk);
-    list_append(&durable->slices.copies, &copy->link);
+    list_append(&durable->copies.running, &copy->link);
     return copy;
 }
 
 static void free_copy(struct durable *durable, struct inbox_copy *copy)
 {
     named_end_walk(&copy->walk);
-    list_remove(&durable->slices.copies, &copy->link);
+    list_remove(&durable->copies.running, &copy->link);
     memory_free(&durable->env.context->memory, MEMORY_INBOXES, copy, sizeof *copy);
 }
 
@@ -256,7 +256,7 @@ static bool is_useless(const struct durable *durable, const struct inbox_copy *c
 void inbox_copy_update(struct durable *durable)
 {
     struct list_node *next;
-    for (struct list_node *at = durable->slices.copies.first; at != NULL; at = next) {
+    for (struct list_node *at = durable->copies.running.first; at != NULL; at = next) {
         struct inbox_copy *copy = CONTAINER_OF(at, struct inbox_copy, link);
         struct durable_peer *peer = durable_peer_of(durable, copy->walk.peer);
         struct named *named = copy->walk.named;
@@ -276,6 +276,6 @@ void inbox_copy_update(struct durable *durable)
 
 void inbox_copy_clear(struct durable *durable)
 {
-    while (durable->slices.copies.first != NULL)
-        free_copy(durable, CONTAINER_OF(durable->slices.copies.first, struct inbox_copy, link));
+    while (durable->copies.running.first != NULL)
+        free_copy(durable, CONTAINER_OF(durable->copies.running.first, struct inbox_copy, link));
 }

@@ -14,7 +14,11 @@
 #ifndef WEFT_MESH_DURABLE_REPLICAS_INBOX_COPY_H
 #define WEFT_MESH_DURABLE_REPLICAS_INBOX_COPY_H
 
-#include "mesh/durable/durable_state.h"
+#include "mesh/durable/named_state.h"
+
+struct inbox_copies {
+    struct list running; /* the oldest first */
+};
 
 /* Returns whether little enough is left to send the whole session now, as it always is for an
  * older release. Otherwise starts or continues a copy, and the caller asks again. */
