@@ -28,6 +28,7 @@
 #include "mesh/durable/recovery/peer_sync.h"
 #include "mesh/durable/replicas/hint_queues.h"
 #include "mesh/durable/replicas/inbox_copy.h"
+#include "mesh/durable/replicas/inbox_stage.h"
 #include "mesh/durable/replicas/peer_state.h"
 #include "mesh/durable/storage/survivors.h"
 #include "mesh/emit/state.h"
@@ -167,8 +168,6 @@ struct durable {
     struct op_chunk *spent; /* a link may refer to them until the pull ends */
 
     struct {
-        struct list stages, discarded; /* see inbox_stage.h */
-        uint64_t discarded_bytes;
         struct list blocking; /* sessions without whose new replicas nothing commits */
         uint64_t notice_ns;   /* when DURABLE_COPYING is due */
     } slices;
@@ -233,6 +232,7 @@ struct durable {
     struct survivors survived;
     struct hint_queues hints;
     struct inbox_copies copies;
+    struct inbox_stages staging;
 };
 
 static inline uint64_t durable_now_ns(const struct durable *durable)

@@ -1,6 +1,7 @@
 /* inbox_stage.c - a discarded inbox is a stage without a peer, in a list of its own. */
 #include "mesh/durable/replicas/inbox_stage.h"
 
+#include "mesh/durable/durable_state.h"
 #include "mesh/emit/delivery/inbox_limits.h"
 
 static struct inbox_stage *stage_at(struct list_node *node)
@@ -28,7 +29,7 @@ static void free_stage(struct durable *durable, struct list *list, struct inbox_
 struct inbox_stage *inbox_stage_new(struct durable *durable, uint64_t peer, uint64_t id)
 {
     inbox_stage_drop(durable, peer, id);
-    struct inbox_stage *stage = add_stage(durable, &durable->slices.stages);
+    struct inbox_stage *stage = add_stage(durable, &durable->staging.stages);
     stage->peer = peer;
     stage->id = id;
     inbox_init(&stage->inbox, 1);
@@ -37,7 +38,7 @@ struct inbox_stage *inbox_stage_new(struct durable *durable, uint64_t peer, uint
 
 struct inbox_stage *inbox_stage_find(const struct durable *durable, uint64_t peer, uint64_t id)
 {
-    struct inbox_stage *stage = stage_at(durable->slices.stages.last);
+    struct inbox_stage *stage = stage_at(durable->staging.stages.last);
     while (stage != NULL && (stage->peer != peer || stage->id != id))
         stage = stage_at(stage->link.previous);
     return stage;
@@ -72,7 +73,7 @@ bool inbox_stage_take(struct durable *durable, uint64_t peer, uint64_t id, struc
         return false;
     *into = stage->inbox;
     inbox_init(&stage->inbox, 1);
-    free_stage(durable, &durable->slices.stages, stage);
+    free_stage(durable, &durable->staging.stages, stage);
     return true;
 }
 
@@ -89,11 +90,11 @@ void inbox_stage_discard(struct durable *durable, struct inbox *inbox)
         inbox_clear(&durable->emitter->store, inbox);
         return;
     }
-    struct inbox_stage *stage = add_stage(durable, &durable->slices.discarded);
+    struct inbox_stage *stage = add_stage(durable, &durable->staging.discarded);
     stage->inbox = *inbox;
     inbox_init(inbox, inbox->next);
     inbox_stage_charge(durable, stage);
-    durable->slices.discarded_bytes += stage->charged_bytes;
+    durable->staging.discarded_bytes += stage->charged_bytes;
     durable_request_flush(durable);
 }
 
@@ -107,7 +108,7 @@ static bool is_abandoned(const struct durable *durable, const struct inbox_stage
 void inbox_stage_update(struct durable *durable)
 {
     struct inbox_stage *stage, *next;
-    for (stage = stage_at(durable->slices.stages.first); stage != NULL; stage = next) {
+    for (stage = stage_at(durable->staging.stages.first); stage != NULL; stage = next) {
         next = stage_at(stage->link.next);
         if (!is_abandoned(durable, stage))
             continue;
@@ -116,19 +117,19 @@ void inbox_stage_update(struct durable *durable)
             peer->in.is_broken = true; /* if it returns, it must not continue this copy */
         inbox_stage_drop(durable, stage->peer, stage->id);
     }
-    while ((stage = stage_at(durable->slices.discarded.first)) != NULL &&
+    while ((stage = stage_at(durable->staging.discarded.first)) != NULL &&
            durable_admit_entry(durable)) {
         inbox_settle(&durable->emitter->store, &stage->inbox, stage->inbox.first);
         if (stage->inbox.count > 0)
             continue;
-        durable->slices.discarded_bytes -= stage->charged_bytes;
-        free_stage(durable, &durable->slices.discarded, stage);
+        durable->staging.discarded_bytes -= stage->charged_bytes;
+        free_stage(durable, &durable->staging.discarded, stage);
     }
 }
 
 void inbox_stage_clear(struct durable *durable)
 {
-    struct list *lists[] = {&durable->slices.stages, &durable->slices.discarded};
+    struct list *lists[] = {&durable->staging.stages, &durable->staging.discarded};
     for (int i = 0; i < 2; i++) {
         while (lists[i]->first != NULL)
             free_stage(durable, lists[i], stage_at(lists[i]->first));

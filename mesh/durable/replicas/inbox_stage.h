@@ -7,7 +7,13 @@
 #ifndef WEFT_MESH_DURABLE_REPLICAS_INBOX_STAGE_H
 #define WEFT_MESH_DURABLE_REPLICAS_INBOX_STAGE_H
 
-#include "mesh/durable/durable_state.h"
+#include "mesh/durable/named_state.h"
+
+struct inbox_stages {
+    struct list stages;    /* that are being filled */
+    struct list discarded; /* that are being freed */
+    uint64_t discarded_bytes;
+};
 
 struct inbox_stage {
     struct list_node link;

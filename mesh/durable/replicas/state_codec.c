@@ -513,7 +513,7 @@ static bool has_space(const struct durable *durable, const struct inbox *inbox, 
     else if (used > limit && named_find_login(durable, &named->key) != NULL)
         excess = limit;
     return used < limit + excess + durable->emitter->window.bytes + hints +
-                      durable->slices.discarded_bytes;
+                      durable->staging.discarded_bytes;
 }
 
 /* A host that needs this replica could commit nothing after a refusal, not even the logins of

@@ -215,7 +215,7 @@ Test(inbox_copy, a_replica_stays_complete_while_it_fills_a_stage)
     const struct durable *durable = cluster_nodes[holder].mesh->services->durable;
     cluster_hold(0, holder, CHANNEL_FORWARD);
     cluster_tell(cluster_connect(0), MESH_DRAIN);
-    for (int trips = 0; durable->slices.stages.count == 0; trips++) {
+    for (int trips = 0; durable->staging.stages.count == 0; trips++) {
         cr_assert_lt(trips, 100);
         round_trip(0, holder, 100);
     }
