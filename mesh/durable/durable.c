@@ -353,7 +353,8 @@ uint32_t durable_sessions_due(const struct durable *durable)
     for (uint32_t slot = 0; !has_peer && (peer = slots_next(&durable->peers, &slot)) != NULL;)
         has_peer = peer->is_member && peer->has_streams;
     bool can_replicate = has_peer && durable_replicas_wanted(durable) > 0;
-    bool is_counting = durable->hosted_scan.is_running || durable->replica_scan.is_running;
+    bool is_counting =
+        durable->replicator.hosted_scan.is_running || durable->replica_scan.is_running;
     return durable->unhosted + (can_replicate ? durable->unreplicated : 0) + is_counting;
 }
 
@@ -469,7 +470,8 @@ void durable_node_joined(struct durable *durable, uint64_t instance)
     peer->was_linked = peer->was_linked || durable_is_reachable(durable, peer);
     if (!peer->has_streams &&
         features_of_peer(&durable->env.context->features, instance, FEATURE_EMIT)) {
-        peer->has_streams = durable->has_new_peers = true;
+        peer->has_streams = true;
+        replicator_peers_changed(&durable->replicator);
         peer_stream_activate(durable, peer);
     }
     durable->work.is_tick_due = durable->work.has_work = true;
@@ -522,8 +524,10 @@ void durable_link_up(struct durable *durable, uint64_t instance)
     struct durable_peer *peer = durable_peer_of(durable, instance);
     if (peer == NULL)
         return;
-    if (!peer->was_linked)
-        peer->was_linked = durable->has_new_peers = durable->work.has_work = true;
+    if (!peer->was_linked) {
+        peer->was_linked = durable->work.has_work = true;
+        replicator_peers_changed(&durable->replicator);
+    }
     peer->in.must_acknowledge = peer->in.stream != 0;
     retry_reset(&peer->out.ping);
     peer_stream_rewind(durable, peer);
@@ -684,7 +688,7 @@ static void update_node(struct durable *durable)
         isolation_count_members(durable);
     if (isolation_is_suspected(&durable->isolation))
         isolation_update(durable);
-    if (durable->has_new_peers)
+    if (durable->replicator.has_new_peers)
         replicator_choose_targets(durable);
     if (durable->quorum.is_repairing)
         quorum_update(durable);

@@ -20,7 +20,8 @@ void durable_check(const struct durable *durable)
         const struct hosted_part *host = &named->host;
         host_state_check(durable, named);
         require(durable->by_slot[named->session->slot] == named);
-        for (uint32_t i = 0; i < host->holder_count && !durable->hosted_scan.is_running; i++)
+        for (uint32_t i = 0; i < host->holder_count && !durable->replicator.hosted_scan.is_running;
+             i++)
             require(host->holders[i].peer->is_member && !host->holders[i].peer->out.has_failed);
         hosted++;
         offline += host->life != HOST_CONNECTED;

@@ -30,6 +30,7 @@
 #include "mesh/durable/replicas/inbox_copy.h"
 #include "mesh/durable/replicas/inbox_stage.h"
 #include "mesh/durable/replicas/peer_state.h"
+#include "mesh/durable/replicas/replicator.h"
 #include "mesh/durable/storage/survivors.h"
 #include "mesh/emit/state.h"
 
@@ -40,14 +41,6 @@ enum { STRANDED_MS = 1000 };
 enum { VISIT_WORK = 8, MOVE_WORK = 500 };
 
 #define PPM UINT64_C(1000000)
-
-/* The members that should hold the replicas of a bucket, best first. A *bucket* is one of the
- * RECORD_BUCKETS classes into which a host's sessions fall by their ID. Placing buckets instead of
- * sessions keeps a change of membership cheap, and lets one word describe what a member holds. */
-struct replica_targets {
-    uint32_t count;
-    struct durable_peer *peers[TARGETS_OF_BUCKET_MAX];
-};
 
 /* A STATE for a file whose entries are being collected; see state_draft.h. Zeroed: none. */
 struct state_draft {
@@ -147,18 +140,12 @@ struct durable {
 
     struct slots peers;
     struct hashmap peers_by_instance;
-    struct list active; /* peers with something to send, or to wait for */
-    bool has_new_peers, needs_sweep;
+    struct list active;             /* peers with something to send, or to wait for */
     bool has_forgotten_peer;        /* it may return as a new one, with replicas that are stale */
-    struct named_scan hosted_scan;  /* compares holders with targets */
     struct named_scan replica_scan; /* finds orphans, and replicas that are no longer needed */
-    struct replica_targets targets[RECORD_BUCKETS];
-    uint64_t placement;   /* counts their changes */
-    bool reports_buckets; /* it has a file, and has had a session */
 
-    struct list urgent;  /* sessions with changes that something waits for */
-    struct list lazy;    /* with others, which are written by lazy_ns */
-    struct list placing; /* whose holders differ from their targets */
+    struct list urgent; /* sessions with changes that something waits for */
+    struct list lazy;   /* with others, which are written by lazy_ns */
     uint64_t lazy_ns;
     struct chain committing; /* settlements */
     struct chain passing;
@@ -166,11 +153,6 @@ struct durable {
     uint64_t repeat_ns;     /* not before then */
     struct list returning;  /* replicas of handovers that wait for a released session to close */
     struct op_chunk *spent; /* a link may refer to them until the pull ends */
-
-    struct {
-        struct list blocking; /* sessions without whose new replicas nothing commits */
-        uint64_t notice_ns;   /* when DURABLE_COPYING is due */
-    } slices;
 
     struct list orphans;      /* replicas whose source is lost */
     struct hashmap offered;   /* those that were sent to a host, by handle */
@@ -233,6 +215,7 @@ struct durable {
     struct hint_queues hints;
     struct inbox_copies copies;
     struct inbox_stages staging;
+    struct replicator replicator;
 };
 
 static inline uint64_t durable_now_ns(const struct durable *durable)
@@ -355,7 +338,7 @@ static inline bool durable_is_adopting(const struct durable *durable)
 /* Returns whether the holders of some sessions may differ from their targets. */
 static inline bool durable_is_placing(const struct durable *durable)
 {
-    return durable->placing.count > 0 || durable->hosted_scan.is_running;
+    return durable->replicator.placing.count > 0 || durable->replicator.hosted_scan.is_running;
 }
 
 static inline uint32_t durable_replicas_wanted(const struct durable *durable)
@@ -366,7 +349,7 @@ static inline uint32_t durable_replicas_wanted(const struct durable *durable)
 /* Returns whether too few members can take replicas. All buckets have equally many targets. */
 static inline bool durable_lacks_replicas(const struct durable *durable)
 {
-    return durable->targets[0].count < durable->quorum.replicas;
+    return durable->replicator.targets[0].count < durable->quorum.replicas;
 }
 
 /* Returns whether the routing lease must be requested. A node without messages lets it lapse. */

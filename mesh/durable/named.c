@@ -226,8 +226,7 @@ static void clear_hosted(struct durable *durable, struct named *named)
     named_update_gauge(durable, named);
     durable->env.context->counters[COUNTER_sessions_offline] -= host->life != HOST_CONNECTED;
     set_dirty(named, NULL);
-    list_remove(&durable->placing, &host->in_placing);
-    list_remove(&durable->slices.blocking, &host->in_blocking);
+    replicator_cancel_placement(&durable->replicator, host);
     list_remove(&durable->awake, &host->in_awake);
     named_clear_overdue(durable, named);
     hashmap_remove(&durable->by_handle, own_key(durable, named->handle));
@@ -439,7 +438,8 @@ void named_store(struct durable *durable, struct named *named)
 {
     struct hosted_part *host = &named->host;
     host->is_stored = true;
-    host->must_place = host->holder_count == 0 && durable->targets[named_bucket(named)].count > 0;
+    host->must_place =
+        host->holder_count == 0 && durable->replicator.targets[named_bucket(named)].count > 0;
     named_update_gauge(durable, named);
 }
 

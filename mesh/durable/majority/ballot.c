@@ -101,7 +101,8 @@ bool ballot_admits_login(struct durable *durable, struct named_login *login,
     /* Any majority will do, and the session's holders will soon exchange frames with this node. */
     uint64_t bucket = (hosted != NULL ? hosted->id : login->id).serial % RECORD_BUCKETS;
     return !durable->quorum.is_majority ||
-           advance_ballot(durable, &login->ballot, &login->key, &durable->targets[bucket],
+           advance_ballot(durable, &login->ballot, &login->key,
+                          &durable->replicator.targets[bucket],
                           (struct durable_op){.number = revision.number,
                                               .served_version = revision.version,
                                               .epoch = UINT32_MAX});

@@ -1,6 +1,7 @@
 /* quorum.c - tickets commit in order, so one can hold back all changes that lost a replica. */
 #include "mesh/durable/majority/quorum.h"
 
+#include "mesh/durable/durable_state.h"
 #include "mesh/durable/replicas/hint_queues.h"
 #include "mesh/durable/replicas/replicator.h"
 
@@ -25,7 +26,7 @@ void quorum_configure(struct durable *durable)
 
 void quorum_update(struct durable *durable)
 {
-    if (durable_lacks_replicas(durable) || durable->hosted_scan.is_running)
+    if (durable_lacks_replicas(durable) || durable->replicator.hosted_scan.is_running)
         return;
     /* The scan has queued the waiting sessions, so this ticket's flush sends the last of them. */
     hint_queues_resend(durable);

@@ -263,7 +263,7 @@ bool departure_advance(struct durable *durable, bool has_clients)
     bool is_empty = !has_clients && durable->migration.count == 0 &&
                     (staying == 0 || has_handed_over(durable, staying));
     bool is_saved = false;
-    if (staying == 0 || !durable->reports_buckets) /* its file has never had a session */
+    if (staying == 0 || !durable->replicator.reports_buckets) /* its file has never had a session */
         return is_empty;
     departure->is_final = departure->is_final && is_empty;
     if (departure->request > 0 && !poll_members(durable, true, &is_saved))

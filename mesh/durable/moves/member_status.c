@@ -79,7 +79,7 @@ void member_status_read(struct durable *durable, const struct handler *handler)
         words[i] = reader_u32(&reader);
     memcpy(&peer->status, words, sizeof words);
     if (peer->status.state == STATUS_LEAVING && before.state != STATUS_LEAVING) {
-        durable->has_new_peers = true;
+        replicator_peers_changed(&durable->replicator);
         durable_request_update(durable);
     }
     if (peer->status.round != before.round || peer->status.round_state != before.round_state)

@@ -214,7 +214,7 @@ bool peer_stream_acknowledged(struct durable *durable, struct durable_peer *peer
             peer_stream_send(durable, peer->instance, &(struct durable_op){.type = DURABLE_FENCE});
     } else if (peer->out.has_failed && now_ns >= peer->out.pause_ns) {
         peer->out.has_failed = false;
-        durable->has_new_peers = true;
+        replicator_peers_changed(&durable->replicator);
     }
     peer_stream_activate(durable, peer);
     return true;
@@ -234,7 +234,7 @@ void peer_stream_abandon(struct durable *durable, struct durable_peer *peer, uin
     peer->out.has_failed = peer->out.needs_sweep = true;
     peer->out.has_new_ousts = !chain_is_empty(&peer->out.ousts);
     peer->out.pause_ns = durable_now_ns(durable) + pause_ms * MS_NS;
-    durable->has_new_peers = true;
+    replicator_peers_changed(&durable->replicator);
     durable_request_update(durable);
     peer_stream_activate(durable, peer);
 }
@@ -322,8 +322,9 @@ static void seal_chunks(struct durable *durable, struct durable_peer *peer)
     struct op_writer *ops = &peer->out.ops;
     if (peer->out.has_new_ousts)
         write_ousts(durable, peer);
-    if (ops->defined.count > 0 && ((durable->placing.count == 0 && ops->bulk_bytes == 0) ||
-                                   ops->defined_bytes > DEFINED_BYTES_MAX))
+    if (ops->defined.count > 0 &&
+        ((durable->replicator.placing.count == 0 && ops->bulk_bytes == 0) ||
+         ops->defined_bytes > DEFINED_BYTES_MAX))
         op_stream_forget(peer_stream_writer(durable, peer, false));
     ops->is_sealed = true;
     if (peer->out.unsent != NULL)
@@ -462,6 +463,6 @@ uint64_t peer_stream_committed(const struct durable *durable)
         if (chunk != NULL && chunk->ticket < open)
             open = chunk->ticket;
     }
-    bool awaits_repair = open <= durable->quorum.ticket || durable->slices.blocking.count > 0;
+    bool awaits_repair = open <= durable->quorum.ticket || durable->replicator.blocking.count > 0;
     return awaits_repair ? durable->emitter->gate.committed : open - 1;
 }

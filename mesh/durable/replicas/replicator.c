@@ -121,15 +121,16 @@ static struct replica_targets rank_members(const struct durable *durable, uint32
 /* Chooses the bucket's targets. Returns whether they have changed. */
 static bool rank_bucket(struct durable *durable, uint32_t bucket)
 {
-    const struct replica_targets before = durable->targets[bucket];
-    durable->targets[bucket] = rank_members(durable, bucket, NULL);
-    return memcmp(durable->targets[bucket].peers, before.peers, sizeof before.peers) != 0;
+    const struct replica_targets before = durable->replicator.targets[bucket];
+    durable->replicator.targets[bucket] = rank_members(durable, bucket, NULL);
+    return memcmp(durable->replicator.targets[bucket].peers, before.peers, sizeof before.peers) !=
+           0;
 }
 
 /* Returns the targets of the session's bucket, with substitutes for those that are full. */
 static struct replica_targets targets_of(const struct durable *durable, const struct named *named)
 {
-    const struct replica_targets *targets = &durable->targets[named_bucket(named)];
+    const struct replica_targets *targets = &durable->replicator.targets[named_bucket(named)];
     for (uint32_t i = 0; i < targets->count; i++) {
         if (targets->peers[i]->out.full_until_ns != 0)
             return rank_members(durable, named_bucket(named), named);
@@ -157,15 +158,15 @@ void replicator_place_later(struct durable *durable, struct named *named)
 {
     const struct replica_targets targets = targets_of(durable, named);
     if (!named->host.is_stored || is_settled(named, &targets) ||
-        list_has(&durable->placing, &named->host.in_placing))
+        list_has(&durable->replicator.placing, &named->host.in_placing))
         return;
-    list_append(&durable->placing, &named->host.in_placing);
+    list_append(&durable->replicator.placing, &named->host.in_placing);
     durable_request_flush(durable);
 }
 
 static void begin_scan(struct durable *durable)
 {
-    durable->hosted_scan = (struct named_scan){.is_running = true};
+    durable->replicator.hosted_scan = (struct named_scan){.is_running = true};
     replicator_continue_scan(durable);
 }
 
@@ -173,12 +174,12 @@ static void begin_scan(struct durable *durable)
 static bool rank_buckets(struct durable *durable)
 {
     bool has_changed = false;
-    durable->has_new_peers = false;
-    durable->needs_sweep = true;
+    durable->replicator.has_new_peers = false;
+    durable->replicator.needs_sweep = true;
     durable_request_flush(durable);
     for (uint32_t bucket = 0; bucket < RECORD_BUCKETS; bucket++)
         has_changed = rank_bucket(durable, bucket) || has_changed;
-    durable->placement += has_changed;
+    durable->replicator.placement += has_changed;
     if (durable_lacks_replicas(durable))
         quorum_begin_repair(&durable->quorum);
     survivors_targets_changed(&durable->survived);
@@ -236,7 +237,7 @@ static void prune_holders(struct durable *durable, struct named *named)
 static bool lacks_quorum(const struct durable *durable, const struct named *named)
 {
     return durable->quorum.replicas > 0 && named->host.is_stored &&
-           named->host.holder_count < durable->targets[named_bucket(named)].count &&
+           named->host.holder_count < durable->replicator.targets[named_bucket(named)].count &&
            named_recipient(durable, named)->ticket > durable->emitter->gate.committed;
 }
 
@@ -253,7 +254,7 @@ static void review_holders(struct durable *durable, struct named *named)
 
 void replicator_continue_scan(struct durable *durable)
 {
-    named_continue_scan(durable, &durable->hosted_scan, review_holders);
+    named_continue_scan(durable, &durable->replicator.hosted_scan, review_holders);
 }
 
 void replicator_refused(struct durable *durable, struct durable_peer *peer, uint64_t handle)
@@ -306,7 +307,7 @@ void replicator_confirm(struct durable *durable, struct named *named)
     struct hosted_part *host = &named->host;
     prune_holders(durable, named);
     named_update_gauge(durable, named);
-    if (durable->needs_sweep && durable->quorum.replicas > 0)
+    if (durable->replicator.needs_sweep && durable->quorum.replicas > 0)
         durable_request_flush(durable);
     if (host->is_only_copy && !host->is_unreplicated) {
         host->is_only_copy = false;
@@ -371,12 +372,12 @@ static bool prepare_targets(struct durable *durable, struct named *named,
  * waited then commit only together with the one that carries the session. */
 static void set_blocking(struct durable *durable, struct named *named, bool is_blocking)
 {
-    struct list *blocking = &durable->slices.blocking;
+    struct list *blocking = &durable->replicator.blocking;
     named->host.must_place = is_blocking;
     if (is_blocking == list_has(blocking, &named->host.in_blocking))
         return;
     if (blocking->count == 0)
-        durable->slices.notice_ns = durable_now_ns(durable) + COPY_NOTICE_MS * MS_NS;
+        durable->replicator.notice_ns = durable_now_ns(durable) + COPY_NOTICE_MS * MS_NS;
     if (is_blocking) {
         list_append(blocking, &named->host.in_blocking);
     } else {
@@ -398,13 +399,13 @@ static bool place(struct durable *durable, struct named *named)
                    is_settled(named, &targets);
     if (!is_done && !prepare_targets(durable, named, &targets)) {
         bool is_awaited = host->must_place || lacks_quorum(durable, named) ||
-                          list_has(&durable->slices.blocking, &host->in_blocking);
+                          list_has(&durable->replicator.blocking, &host->in_blocking);
         set_blocking(durable, named, is_awaited && host->holder_count < targets.count);
         replicator_place_later(durable, named);
         return false;
     }
     set_blocking(durable, named, false);
-    list_remove(&durable->placing, &host->in_placing);
+    list_remove(&durable->replicator.placing, &host->in_placing);
     if (is_done)
         return true;
     for (uint32_t rank = 0; rank < targets.count; rank++) {
@@ -429,7 +430,7 @@ static bool place(struct durable *durable, struct named *named)
 static void write_changes(struct durable *durable, struct named *named)
 {
     struct hosted_part *host = &named->host;
-    if (durable->hosted_scan.is_running)
+    if (durable->replicator.hosted_scan.is_running)
         prune_holders(durable, named);
     if (host->must_place)
         add_keeper(durable, named);
@@ -509,7 +510,8 @@ static void place_some(struct durable *durable)
 {
     struct named *named;
     for (uint32_t left = PLACED_AT_ONCE;
-         (named = EMIT_ITEM(durable->placing.first, named, host.in_placing)) != NULL; left--) {
+         (named = EMIT_ITEM(durable->replicator.placing.first, named, host.in_placing)) != NULL;
+         left--) {
         if (has_backlog(durable, named))
             return; /* its acknowledgment causes the next flush */
         if (left == 0) {
@@ -528,12 +530,13 @@ static void place_blocking(struct durable *durable)
 {
     const struct durable_peer *peer;
     struct named *named;
-    while ((named = EMIT_ITEM(durable->slices.blocking.first, named, host.in_blocking)) != NULL &&
+    while ((named = EMIT_ITEM(durable->replicator.blocking.first, named, host.in_blocking)) !=
+               NULL &&
            place(durable, named))
         write_changes(durable, named);
-    if (named == NULL || durable_now_ns(durable) < durable->slices.notice_ns)
+    if (named == NULL || durable_now_ns(durable) < durable->replicator.notice_ns)
         return;
-    durable->slices.notice_ns = durable_now_ns(durable) + COPY_NOTICE_MS * MS_NS;
+    durable->replicator.notice_ns = durable_now_ns(durable) + COPY_NOTICE_MS * MS_NS;
     for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
         if (is_usable(peer))
             peer_stream_send(durable, peer->instance,
@@ -546,8 +549,8 @@ static uint64_t buckets_of(const struct durable *durable, const struct durable_p
 {
     uint64_t buckets = 0;
     for (uint32_t bucket = 0; bucket < RECORD_BUCKETS; bucket++) {
-        for (uint32_t i = 0; i < durable->targets[bucket].count; i++)
-            buckets |= (uint64_t)(durable->targets[bucket].peers[i] == peer) << bucket;
+        for (uint32_t i = 0; i < durable->replicator.targets[bucket].count; i++)
+            buckets |= (uint64_t)(durable->replicator.targets[bucket].peers[i] == peer) << bucket;
     }
     return buckets;
 }
@@ -557,20 +560,20 @@ static uint64_t buckets_of(const struct durable *durable, const struct durable_p
 static void sweep_peers(struct durable *durable)
 {
     struct durable_peer *peer;
-    durable->needs_sweep = false;
+    durable->replicator.needs_sweep = false;
     for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
         /* A peer that has refused a replica may not have been offered all others. */
-        bool has_all = durable->reports_buckets && peer->out.full_until_ns == 0;
+        bool has_all = durable->replicator.reports_buckets && peer->out.full_until_ns == 0;
         uint64_t buckets = has_all ? buckets_of(durable, peer) : 0;
-        bool is_outdated = buckets != 0 && peer->out.placement != durable->placement;
+        bool is_outdated = buckets != 0 && peer->out.placement != durable->replicator.placement;
         if ((!peer->out.needs_sweep && !is_outdated) || !is_usable(peer))
             continue;
-        peer->out.placement = buckets != 0 ? durable->placement : 0;
+        peer->out.placement = buckets != 0 ? durable->replicator.placement : 0;
         peer->out.needs_sweep = false;
         op_stream_write(peer_stream_writer(durable, peer, false),
                         &(struct durable_op){.type = DURABLE_SWEEP,
                                              .number = buckets,
-                                             .version = durable->placement});
+                                             .version = durable->replicator.placement});
     }
 }
 
@@ -604,14 +607,14 @@ void replicator_flush(struct durable *durable)
     place_blocking(durable);
     place_some(durable);
     inbox_copy_update(durable);
-    if (!durable->reports_buckets && durable->named.count > 0 &&
+    if (!durable->replicator.reports_buckets && durable->named.count > 0 &&
         durable->env.context->config->persists_topics)
-        durable->reports_buckets = durable->needs_sweep = true;
+        durable->replicator.reports_buckets = durable->replicator.needs_sweep = true;
     /* A frozen session gets no new replica, so a stale one may be the only other copy. A quorum
      * includes the stale ones until their successors are on disk. */
     bool may_need_stale =
         durable->unreplicated > 0 && (durable->contested > 0 || durable->quorum.replicas > 0);
-    if (durable->needs_sweep && !durable_is_placing(durable) && !may_need_stale)
+    if (durable->replicator.needs_sweep && !durable_is_placing(durable) && !may_need_stale)
         sweep_peers(durable);
     if (durable->survived.is_due && !durable_is_placing(durable) && durable->unhosted == 0 &&
         !durable->replica_scan.is_running)

@@ -7,7 +7,40 @@
 #ifndef WEFT_MESH_DURABLE_REPLICAS_REPLICATOR_H
 #define WEFT_MESH_DURABLE_REPLICAS_REPLICATOR_H
 
-#include "mesh/durable/durable_state.h"
+#include "mesh/durable/named_state.h"
+
+/* The members that should hold the replicas of a bucket, best first. A *bucket* is one of the
+ * RECORD_BUCKETS classes into which a host's sessions fall by their ID. Placing buckets instead of
+ * sessions keeps a change of membership cheap, and lets one word describe what a member holds. */
+struct replica_targets {
+    uint32_t count;
+    struct durable_peer *peers[TARGETS_OF_BUCKET_MAX];
+};
+
+struct replicator {
+    bool has_new_peers, needs_sweep;
+    bool reports_buckets;          /* it has a file, and has had a session */
+    struct named_scan hosted_scan; /* compares holders with targets */
+    struct replica_targets targets[RECORD_BUCKETS];
+    uint64_t placement;   /* counts their changes */
+    struct list placing;  /* sessions whose holders differ from their targets */
+    struct list blocking; /* sessions without whose new replicas nothing commits */
+    uint64_t notice_ns;   /* when DURABLE_COPYING is due */
+};
+
+/* Makes the next durable_update choose the targets again. */
+static inline void replicator_peers_changed(struct replicator *replicator)
+{
+    replicator->has_new_peers = true;
+}
+
+/* Takes a session that ends out of the queues for placement. */
+static inline void replicator_cancel_placement(struct replicator *replicator,
+                                               struct hosted_part *host)
+{
+    list_remove(&replicator->placing, &host->in_placing);
+    list_remove(&replicator->blocking, &host->in_blocking);
+}
 
 /* Chooses the targets after peers have changed, and queues the sessions for placement. The
  * sessions are scanned in slices, which replicator_continue_scan runs. */

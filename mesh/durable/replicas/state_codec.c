@@ -87,7 +87,7 @@ static struct durable_record describe(const struct durable *durable, const struc
         .grace_ms = left_ms(durable, host->grace_ns),
         .will_limit_ms =
             terms->will_limit_ns == 0 ? 0 : at_least_one(left_ms(durable, terms->will_limit_ns)),
-        .placement = durable->placement,
+        .placement = durable->replicator.placement,
         .absent_copy = host->absent_copy,
         .absent_ms = lost_nodes_left_ms(&durable->env, host->absent_copy),
         .is_substitute = host->is_substitute,
