@@ -201,13 +201,12 @@ struct durable *durable_new(const struct service_env *env, struct emitter *emitt
     durable->status.timer = deadline_make(review_load, durable);
     slots_init(&durable->named, memory);
     slots_init(&durable->logins, memory);
-    slots_init(&durable->peers, memory);
+    peer_stream_init(&durable->peers, memory, salt);
     hashmap_init_trusted(&durable->by_handle, memory, MEMORY_TABLES, salt);
     hashmap_init_trusted(&durable->by_key, memory, MEMORY_TABLES, salt);
     hashmap_init_trusted(&durable->replicas_by_key, memory, MEMORY_TABLES, salt);
     hashmap_init_trusted(&durable->offered, memory, MEMORY_TABLES, salt);
     hashmap_init_trusted(&durable->logins_by_key, memory, MEMORY_TABLES, salt);
-    hashmap_init_trusted(&durable->peers_by_instance, memory, MEMORY_TABLES, salt);
     for (int channel = 0; channel < DURABLE_CHANNELS; channel++) {
         op_stream_writer_init(&durable->file.writers[channel], memory, salt);
         op_stream_reader_init(&durable->file.readers[channel], &emitter->store, salt);
@@ -246,7 +245,7 @@ void durable_destroy(struct durable **durable)
         named_login_destroy(self, item);
     for (uint32_t slot = 0; (item = slots_next(&self->named, &slot)) != NULL;)
         named_destroy(self, item);
-    for (uint32_t slot = 0; (item = slots_next(&self->peers, &slot)) != NULL;)
+    for (uint32_t slot = 0; (item = slots_next(&self->peers.all, &slot)) != NULL;)
         peer_stream_destroy(self, item);
     inbox_copy_clear(self);
     inbox_stage_clear(self);
@@ -267,13 +266,12 @@ void durable_destroy(struct durable **durable)
     tombstone_file_clear(self);
     slots_clear(&self->named);
     slots_clear(&self->logins);
-    slots_clear(&self->peers);
+    peer_stream_clear(&self->peers);
     hashmap_clear(&self->by_handle);
     hashmap_clear(&self->by_key);
     hashmap_clear(&self->replicas_by_key);
     hashmap_clear(&self->offered);
     hashmap_clear(&self->logins_by_key);
-    hashmap_clear(&self->peers_by_instance);
     timer_wheel_cancel(context->deadlines, &self->work.tick);
     memory_free(&context->memory, MEMORY_TABLES, self->by_slot, by_slot_bytes(self));
     memory_free(&context->memory, MEMORY_TABLES, self, sizeof *self);
@@ -350,7 +348,7 @@ uint32_t durable_sessions_due(const struct durable *durable)
 {
     const struct durable_peer *peer;
     bool has_peer = false;
-    for (uint32_t slot = 0; !has_peer && (peer = slots_next(&durable->peers, &slot)) != NULL;)
+    for (uint32_t slot = 0; !has_peer && (peer = slots_next(&durable->peers.all, &slot)) != NULL;)
         has_peer = peer->is_member && peer->has_streams;
     bool can_replicate = has_peer && durable_replicas_wanted(durable) > 0;
     bool is_counting =
@@ -378,12 +376,13 @@ static void limit_lost_peers(struct durable *durable)
 {
     struct durable_peer *peer, *first = NULL;
     uint32_t later = 0;
-    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers.all, &slot)) != NULL;) {
         if (!peer->is_member && peer->in.replicas == 0 &&
             (first == NULL || peer->lost_ns < first->lost_ns))
             first = peer;
     }
-    for (uint32_t slot = 0; first != NULL && (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+    for (uint32_t slot = 0;
+         first != NULL && (peer = slots_next(&durable->peers.all, &slot)) != NULL;) {
         if (!peer->is_member && !peer->is_gone &&
             peer->lost_ns > first->lost_ns + PEER_LOST_MS * MS_NS)
             later++;
@@ -407,7 +406,7 @@ static void report_silent_replica(struct context *context, const struct durable_
 static void review_peers(struct durable *durable)
 {
     struct durable_peer *peer;
-    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers.all, &slot)) != NULL;) {
         uint64_t kept_ms = peer->is_gone || !peer->had_replicas ? PEER_LOST_MS : PEER_OUSTED_MS;
         if (!peer->is_member) {
             if (peer->in.replicas == 0 && durable_now_ns(durable) - peer->lost_ns > kept_ms * MS_NS)
@@ -749,7 +748,7 @@ void durable_file_synced(struct durable *durable)
     struct durable_peer *peer;
     track_saved_tickets(durable);
     durable->work.has_work = true;
-    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers.all, &slot)) != NULL;) {
         uint64_t before = peer->in.saved.synced;
         if (disk_sync_track(durable->env.context, MESH_FILE_SESSIONS, &peer->in.saved,
                             peer->in.index) > before) {
@@ -784,11 +783,7 @@ void durable_pull_ended(struct durable *durable)
 {
     durable->work.round += !durable->work.iteration.has_refused;
     durable->work.iteration = (struct durable_iteration){0};
-    while (durable->spent != NULL) {
-        struct op_chunk *chunk = durable->spent;
-        durable->spent = chunk->next;
-        op_stream_free_chunk(&durable->env.context->memory, chunk);
-    }
+    peer_stream_free_spent(&durable->peers, &durable->env.context->memory);
 }
 
 /* ---- start and stop ---- */

@@ -30,6 +30,7 @@
 #include "mesh/durable/replicas/inbox_copy.h"
 #include "mesh/durable/replicas/inbox_stage.h"
 #include "mesh/durable/replicas/peer_state.h"
+#include "mesh/durable/replicas/peer_stream.h"
 #include "mesh/durable/replicas/replicator.h"
 #include "mesh/durable/storage/survivors.h"
 #include "mesh/emit/state.h"
@@ -138,10 +139,6 @@ struct durable {
     struct hashmap logins_by_key;
     struct list awake_logins;
 
-    struct slots peers;
-    struct hashmap peers_by_instance;
-    struct list active;             /* peers with something to send, or to wait for */
-    bool has_forgotten_peer;        /* it may return as a new one, with replicas that are stale */
     struct named_scan replica_scan; /* finds orphans, and replicas that are no longer needed */
 
     struct list urgent; /* sessions with changes that something waits for */
@@ -152,7 +149,6 @@ struct durable {
     struct chain repeating; /* those that get another barrier at the next tick */
     uint64_t repeat_ns;     /* not before then */
     struct list returning;  /* replicas of handovers that wait for a released session to close */
-    struct op_chunk *spent; /* a link may refer to them until the pull ends */
 
     struct list orphans;      /* replicas whose source is lost */
     struct hashmap offered;   /* those that were sent to a host, by handle */
@@ -216,6 +212,7 @@ struct durable {
     struct inbox_copies copies;
     struct inbox_stages staging;
     struct replicator replicator;
+    struct peer_streams peers;
 };
 
 static inline uint64_t durable_now_ns(const struct durable *durable)
@@ -377,8 +374,8 @@ static inline uint64_t durable_poll_ns(const struct durable *durable, uint64_t s
 
 static inline struct durable_peer *durable_peer_of(const struct durable *durable, uint64_t instance)
 {
-    uint32_t slot = hashmap_get(&durable->peers_by_instance, (struct hashmap_key){.low = instance});
-    return slot == HASHMAP_NONE ? NULL : slots_get(&durable->peers, slot);
+    uint32_t slot = hashmap_get(&durable->peers.by_instance, (struct hashmap_key){.low = instance});
+    return slot == HASHMAP_NONE ? NULL : slots_get(&durable->peers.all, slot);
 }
 
 static inline bool durable_is_reachable(const struct durable *durable,

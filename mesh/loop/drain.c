@@ -352,7 +352,7 @@ static uint64_t next_receiver(struct mesh *mesh)
         !departure_has_staying_member(durable))
         return 0;
     do {
-        if ((peer = slots_next(&durable->peers, &mesh->drain.receiver_slot)) == NULL)
+        if ((peer = slots_next(&durable->peers.all, &mesh->drain.receiver_slot)) == NULL)
             mesh->drain.receiver_slot = 0;
     } while (peer == NULL || !member_status_is_staying(peer));
     return peer->instance;

@@ -38,7 +38,7 @@ static bool is_listed_elsewhere(const struct durable *durable, const struct name
 {
     const struct name_holders holders = name_index_find(durable, &named->key, named->id);
     const struct durable_peer *peer;
-    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers.all, &slot)) != NULL;) {
         if (peer->is_member && name_index_is_listed_by(durable, named->id, peer->instance))
             return true;
     }

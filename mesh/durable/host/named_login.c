@@ -412,7 +412,7 @@ static bool may_be_overflow(const struct durable *durable, const struct named_lo
     if (!lost->name.is_durable || lost->name.number <= login->gone_number ||
         has_ended(durable, lost))
         return false;
-    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers.all, &slot)) != NULL;) {
         if (peer->is_member && peer->status.has_overflow)
             return true;
     }
@@ -561,7 +561,7 @@ static bool may_be_abandoned(const struct durable *durable, const struct named_l
         return false;
     uint64_t from_ns =
         login->began_ns < durable->node.resumed_ns ? login->began_ns : durable->node.resumed_ns;
-    if (will_state_of(login->session) != WILL_NONE && durable->peers.count > 0 &&
+    if (will_state_of(login->session) != WILL_NONE && durable->peers.all.count > 0 &&
         durable_now_ns(durable) < from_ns + STALL_BACKLOG_MS / 2 * MS_NS)
         return true;
     uint64_t since_ms = (durable_now_ns(durable) - durable->node.stalled_ns) / MS_NS;

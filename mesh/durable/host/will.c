@@ -76,11 +76,11 @@ static void report_to_absent(struct durable *durable, const struct named *named)
     struct emit emit;
     /* Clients that share a retained will share its path too, so they are probably one device. */
     bool is_retained = decode(named->session, &emit) && emit.retain;
-    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers.all, &slot)) != NULL;) {
         if (peer->is_member || peer->is_gone || !peer->has_streams)
             continue;
         /* The other half is left to the changes of controllers, which matter more. */
-        if (peer->out.ousts.bytes > REPORTED_BYTES_MAX / 2 / durable->peers.count) {
+        if (peer->out.ousts.bytes > REPORTED_BYTES_MAX / 2 / durable->peers.all.count) {
             log_unreported(durable, named->session);
             continue;
         }

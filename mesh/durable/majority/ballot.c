@@ -84,7 +84,7 @@ static bool advance_ballot(struct durable *durable, struct ballot *ballot,
     poll.type = DURABLE_POLL;
     poll.handle = ballot->id;
     poll.bytes = name_key_span(key);
-    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers.all, &slot)) != NULL;) {
         if (durable_is_reachable(durable, peer) && !has_voted(ballot, peer->instance) &&
             (polls_all || is_among(preferred, peer)))
             peer_stream_send(durable, peer->instance, &poll);

@@ -1,6 +1,7 @@
 /* routing_lease.c - a lease counts from its request, whose time the grant repeats. */
 #include "mesh/durable/majority/routing_lease.h"
 
+#include "mesh/durable/durable_state.h"
 #include "mesh/durable/replicas/peer_stream.h"
 #include "mesh/emit/subscriptions/barrier_requests.h"
 
@@ -25,7 +26,7 @@ static void request_lease(struct durable *durable)
     lease->renew_ns = durable_now_ns(durable) + (pause_ns < longest_ns ? pause_ns : longest_ns);
     if (durable->sync.lacks_members || (request.is_fresh && has_unmerged_orphans(durable)))
         return;
-    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers.all, &slot)) != NULL;) {
         if (durable_is_reachable(durable, peer))
             peer_stream_send(durable, peer->instance, &request);
     }
@@ -70,7 +71,7 @@ void routing_lease_receive(struct durable *durable, struct durable_peer *peer,
     if (op->handle <= lease->requested_ns || op->handle > durable_now_ns(durable))
         return;
     peer->lease_ns = op->handle;
-    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;)
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers.all, &slot)) != NULL;)
         grants += peer->is_member && peer->lease_ns >= op->handle;
     if (grants < durable->quorum.replicas)
         return;

@@ -42,7 +42,7 @@ static uint32_t count_staying(const struct durable *durable)
 {
     const struct durable_peer *peer;
     uint32_t staying = 0;
-    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;)
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers.all, &slot)) != NULL;)
         staying += member_status_is_staying(peer);
     return staying;
 }
@@ -179,7 +179,7 @@ static bool has_handed_over(const struct durable *durable, uint32_t staying)
     if (durable->unhosted > 0 || durable->replica_scan.is_running ||
         (durable->quorum.replicas > 0 && durable->orphans.count > 0))
         return false;
-    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers.all, &slot)) != NULL;) {
         bool has_other_holder = staying > (member_status_is_staying(peer) ? 1U : 0U) &&
                                 staying > durable->quorum.replicas;
         if (peer->in.replicas > 0 && has_other_holder && member_status_is_supported(durable, peer))
@@ -227,7 +227,7 @@ static bool poll_members(struct durable *durable, bool syncs, bool *is_saved)
                   retry_pause_ns(durable->env.context, RESEND_MS, 0);
     bool is_answered = true;
     *is_saved = true;
-    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers.all, &slot)) != NULL;) {
         if (!member_status_is_staying(peer))
             continue;
         bool has_answered = peer->departure.confirmed == departure->request;
@@ -349,7 +349,7 @@ void departure_receive(struct durable *durable, struct durable_peer *peer,
 void departure_answer(struct durable *durable)
 {
     struct durable_peer *peer;
-    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers.all, &slot)) != NULL;) {
         struct departure_peer *exchange = &peer->departure;
         if (exchange->request == 0 || !peer->is_member)
             continue;

@@ -203,7 +203,7 @@ static bool awaits_oust(struct durable *durable, struct named *named)
     if (durable->emitter->gate.held_seq == 0 || named_recipient(durable, named)->emitting == 0)
         return false;
     durable_arm(durable, &named->timer, durable_now_ns(durable) + 100 * MS_NS);
-    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers.all, &slot)) != NULL;) {
         if (peer->has_streams && !peer->is_gone && !peer_sync_is_current(durable, peer))
             return true;
     }

@@ -102,9 +102,9 @@ bool member_status_is_staying(const struct durable_peer *peer)
 
 const struct durable_peer *member_status_next_adopter(const struct durable *durable, uint32_t *slot)
 {
-    const struct durable_peer *peer = slots_next(&durable->peers, slot);
+    const struct durable_peer *peer = slots_next(&durable->peers.all, slot);
     while (peer != NULL && !(peer->is_member && peer->status.is_adopting))
-        peer = slots_next(&durable->peers, slot);
+        peer = slots_next(&durable->peers.all, slot);
     return peer;
 }
 

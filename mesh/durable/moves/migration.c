@@ -92,7 +92,7 @@ static bool can_receive(const struct durable *durable, const struct durable_peer
 static struct durable_peer *find_emptiest(const struct durable *durable, enum push_reason reason)
 {
     struct durable_peer *peer, *best = NULL;
-    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers.all, &slot)) != NULL;) {
         if (!can_receive(durable, peer, reason))
             continue;
         if (best == NULL || (peer->status.state == best->status.state
@@ -115,7 +115,7 @@ static struct durable_peer *choose_receiver(const struct durable *durable,
     }
     struct durable_peer *peer;
     for (uint32_t slot = 0;
-         named->walks != NULL && (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+         named->walks != NULL && (peer = slots_next(&durable->peers.all, &slot)) != NULL;) {
         if (inbox_copy_exists(named, peer) && can_receive(durable, peer, reason))
             return peer;
     }
@@ -127,7 +127,7 @@ static void update_shedding(struct durable *durable)
 {
     struct durable_peer *peer;
     uint64_t own = own_load(durable);
-    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers.all, &slot)) != NULL;) {
         uint64_t load = load_of(durable, peer);
         peer->push.is_shed_to = peer->push.is_shed_to
                                     ? load + GAP_STOP_PPM < own

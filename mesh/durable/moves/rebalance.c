@@ -62,9 +62,9 @@ static bool takes_part(const struct durable *durable, const struct durable_peer 
 /* Iterates over the peers that this node is balanced with, from *slot = 0 to NULL. */
 static struct durable_peer *next_partner(const struct durable *durable, uint32_t *slot)
 {
-    struct durable_peer *peer = slots_next(&durable->peers, slot);
+    struct durable_peer *peer = slots_next(&durable->peers.all, slot);
     while (peer != NULL && !takes_part(durable, peer))
-        peer = slots_next(&durable->peers, slot);
+        peer = slots_next(&durable->peers.all, slot);
     return peer;
 }
 
@@ -89,7 +89,7 @@ static void count_sessions(const struct durable *durable, struct member_status *
 static void clear_quotas(struct durable *durable)
 {
     struct durable_peer *peer;
-    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;)
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers.all, &slot)) != NULL;)
         peer->push.quota = 0;
 }
 
@@ -374,7 +374,7 @@ bool rebalance_is_running(const struct durable *durable)
 bool rebalance_is_settled(const struct durable *durable)
 {
     const struct durable_peer *peer;
-    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers.all, &slot)) != NULL;) {
         if (member_status_is_stopping(&peer->status) && is_in_zone(durable, peer))
             return false;
     }

@@ -2,6 +2,7 @@
  * its orphans still count, but a node that only it has lost goes unnoticed. */
 #include "mesh/durable/recovery/census.h"
 
+#include "mesh/durable/durable_state.h"
 #include "mesh/durable/recovery/peer_sync.h"
 #include "mesh/durable/replicas/peer_stream.h"
 #include "mesh/service_base/lost_nodes.h"
@@ -58,7 +59,7 @@ uint64_t census_view(const struct durable *durable)
         return CENSUS_INCOMPLETE;
     /* A member that does not acknowledge this node's stream may keep replicas that were dropped
      * here, and would adopt them if this node were lost. One that has asked for a pause is fine. */
-    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers.all, &slot)) != NULL;) {
         if (peer->is_member && peer->has_streams && durable_now_ns(durable) >= peer->out.pause_ns &&
             peer_stream_is_silent(durable, peer, CENSUS_SILENT_MS))
             return CENSUS_INCOMPLETE;
@@ -102,7 +103,7 @@ static void count_answers(struct durable *durable)
     struct census *census = &durable->census;
     const struct durable_peer *peer;
     bool is_unanimous = true;
-    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers.all, &slot)) != NULL;) {
         if (!peer->is_member || !peer->has_streams)
             continue;
         if (!peer_sync_is_current(durable, peer)) {

@@ -53,7 +53,7 @@ static bool has_contact(const struct durable *durable)
     const struct durable_peer *peer;
     if (has_recent_input(durable))
         return true;
-    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers.all, &slot)) != NULL;) {
         if (peer->is_member && peer->has_streams && peer->sync.answered == peer->sync.probe)
             return true;
     }
@@ -190,7 +190,7 @@ static bool awaits_member(const struct durable *durable)
     const struct durable_peer *peer;
     if (durable_now_ns(durable) >= durable->isolation.rejoin_ns)
         return false;
-    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers.all, &slot)) != NULL;) {
         if (peer->is_member && peer->has_streams && !peer_sync_is_current(durable, peer))
             return true;
     }
@@ -227,7 +227,7 @@ bool isolation_holds_wills(const struct durable *durable)
     if (durable_now_ns(durable) >= durable->isolation.silent_ns)
         return false;
     /* Clients prove nothing if the network came back before this node noticed its loss. */
-    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers.all, &slot)) != NULL;) {
         if (!peer->is_member || !peer->has_streams)
             continue;
         if (!peer->out.has_failed)

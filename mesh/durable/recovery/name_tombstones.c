@@ -182,7 +182,7 @@ void name_tombstones_note_login(struct durable *durable, const struct name_key *
 static bool is_first_heir(const struct durable *durable)
 {
     const struct durable_peer *peer;
-    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers.all, &slot)) != NULL;) {
         if (member_status_is_staying(peer) && peer->instance < durable->env.context->instance &&
             durable_is_reachable(durable, peer) && !peer->out.has_failed &&
             features_of_peer(&durable->env.context->features, peer->instance, FEATURE_TOMBSTONES))
@@ -225,7 +225,7 @@ void name_tombstones_reassert(struct durable *durable)
 {
     const struct durable_peer *peer;
     durable->tombstones.are_ignored = false;
-    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers.all, &slot)) != NULL;) {
         if (!peer->is_member)
             inherit(durable, peer->instance, false);
     }

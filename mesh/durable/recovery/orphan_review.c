@@ -241,7 +241,7 @@ static bool is_file_ahead(const struct durable *durable, const struct review *re
 static bool has_undecided_survivor(const struct durable *durable, const struct review *review)
 {
     const struct durable_peer *peer;
-    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers.all, &slot)) != NULL;) {
         if (peer->is_member && peer->has_streams &&
             (peer->sync.is_busy || !peer_sync_is_current(durable, peer)) &&
             survivors_include(durable, review->orphan, &review->record, peer->instance))

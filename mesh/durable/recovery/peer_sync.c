@@ -22,7 +22,7 @@ void peer_sync_begin(struct durable *durable, bool may_be_dead)
     durable->sync.phase = SYNC_PROBING;
     durable->sync.began_ns = durable_now_ns(durable);
     durable_request_update(durable);
-    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers.all, &slot)) != NULL;) {
         if (!peer->is_member || !peer->has_streams)
             continue;
         peer->sync.is_awaited = true;
@@ -36,7 +36,7 @@ static void rejoin(struct durable *durable)
     struct durable_peer *peer;
     peer_sync_begin(durable, true);
     durable->sync.rejoined_ns = durable_now_ns(durable);
-    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers.all, &slot)) != NULL;) {
         if (!peer->is_member && peer->has_streams && durable->by_key.count > 0)
             peer->sync.is_awaited = true; /* it is probed when it joins */
     }
@@ -108,7 +108,7 @@ bool peer_sync_follows_stall(const struct durable *durable)
 void peer_sync_probe_members(struct durable *durable)
 {
     struct durable_peer *peer;
-    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers.all, &slot)) != NULL;) {
         if (peer->is_member && peer->has_streams)
             peer_sync_probe(durable, peer);
     }
@@ -146,7 +146,7 @@ void peer_sync_count_answers(struct durable *durable)
 {
     const struct durable_peer *peer;
     uint32_t members = 1;
-    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;)
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers.all, &slot)) != NULL;)
         members +=
             peer->is_member && (!peer->has_streams || peer->sync.answered == peer->sync.probe);
     durable->sync.lacks_answers = members < durable->env.context->config->min_members;
@@ -168,7 +168,7 @@ static bool awaits_file_of(const struct durable *durable, const struct durable_p
 static bool awaits_any_file(const struct durable *durable)
 {
     const struct durable_peer *peer;
-    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers.all, &slot)) != NULL;) {
         if (peer->sync.is_awaited && awaits_file_of(durable, peer))
             return true;
     }
@@ -197,7 +197,7 @@ static bool waits_for_any(struct durable *durable, bool is_overdue)
 {
     struct durable_peer *peer;
     bool waits = false;
-    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;)
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers.all, &slot)) != NULL;)
         waits = waits_for(durable, peer, is_overdue) || waits;
     return waits;
 }
@@ -207,7 +207,7 @@ static void finish(struct durable *durable)
     struct durable_peer *peer;
     struct named_login *login;
     durable->sync.phase = SYNC_DONE;
-    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;)
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers.all, &slot)) != NULL;)
         peer->sync.is_awaited = false;
     for (uint32_t slot = 0; (login = slots_next(&durable->logins, &slot)) != NULL;)
         named_wake_login(durable, &login->key);

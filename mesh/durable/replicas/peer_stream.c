@@ -19,15 +19,27 @@ enum {
     DOUBLINGS_MAX = 4,
 };
 
+void peer_stream_init(struct peer_streams *peers, struct memory *memory, uint64_t salt)
+{
+    slots_init(&peers->all, memory);
+    hashmap_init_trusted(&peers->by_instance, memory, MEMORY_TABLES, salt);
+}
+
+void peer_stream_clear(struct peer_streams *peers)
+{
+    slots_clear(&peers->all);
+    hashmap_clear(&peers->by_instance);
+}
+
 struct durable_peer *peer_stream_get(struct durable *durable, uint64_t instance)
 {
     struct memory *memory = &durable->env.context->memory;
-    struct hashmap *by_instance = &durable->peers_by_instance;
+    struct hashmap *by_instance = &durable->peers.by_instance;
     struct durable_peer *peer = durable_peer_of(durable, instance);
     if (peer != NULL || !hashmap_reserve(by_instance, by_instance->count + 1))
         return peer;
     peer = memory_new(memory, MEMORY_TABLES, sizeof *peer);
-    if (peer == NULL || !slots_add(&durable->peers, peer, &peer->slot)) {
+    if (peer == NULL || !slots_add(&durable->peers.all, peer, &peer->slot)) {
         memory_free(memory, MEMORY_TABLES, peer, sizeof *peer);
         return NULL;
     }
@@ -36,7 +48,7 @@ struct durable_peer *peer_stream_get(struct durable *durable, uint64_t instance)
     peer->out.stream = durable_new_handle(durable);
     op_stream_writer_init(&peer->out.ops, memory, by_instance->salt);
     peer->out.ops.peer = instance;
-    peer->out.needs_sweep = durable->has_forgotten_peer;
+    peer->out.needs_sweep = durable->peers.has_forgotten_peer;
     op_stream_reader_init(&peer->in.ops, &durable->emitter->store, by_instance->salt);
     return peer;
 }
@@ -46,8 +58,8 @@ static void retire_chunk(struct durable *durable, struct durable_peer *peer)
     struct op_chunk *chunk = op_stream_pop(&peer->out.ops);
     if (peer->out.unsent == chunk)
         peer->out.unsent = chunk->next;
-    chunk->next = durable->spent;
-    durable->spent = chunk;
+    chunk->next = durable->peers.spent;
+    durable->peers.spent = chunk;
 }
 
 static void drop_chunks(struct durable *durable, struct durable_peer *peer)
@@ -60,20 +72,20 @@ static void drop_chunks(struct durable *durable, struct durable_peer *peer)
 
 void peer_stream_destroy(struct durable *durable, struct durable_peer *peer)
 {
-    durable->has_forgotten_peer |= !peer->is_gone;
+    durable->peers.has_forgotten_peer |= !peer->is_gone;
     drop_chunks(durable, peer);
     op_stream_reader_clear(&peer->in.ops);
     chain_clear(&durable->emitter->chains, &peer->out.ousts);
-    list_remove(&durable->active, &peer->in_active);
-    hashmap_remove(&durable->peers_by_instance, (struct hashmap_key){.low = peer->instance});
-    slots_remove(&durable->peers, peer->slot);
+    list_remove(&durable->peers.active, &peer->in_active);
+    hashmap_remove(&durable->peers.by_instance, (struct hashmap_key){.low = peer->instance});
+    slots_remove(&durable->peers.all, peer->slot);
     memory_free(&durable->env.context->memory, MEMORY_TABLES, peer, sizeof *peer);
 }
 
 void peer_stream_activate(struct durable *durable, struct durable_peer *peer)
 {
-    if (!list_has(&durable->active, &peer->in_active))
-        list_append(&durable->active, &peer->in_active);
+    if (!list_has(&durable->peers.active, &peer->in_active))
+        list_append(&durable->peers.active, &peer->in_active);
     durable_request_flush(durable);
 }
 
@@ -165,7 +177,7 @@ static bool is_replaceable(const struct durable *durable, const struct durable_p
     uint32_t others = 0;
     if (durable->quorum.replicas == 0 || peer->out.has_failed)
         return false;
-    for (uint32_t slot = 0; (other = slots_next(&durable->peers, &slot)) != NULL;)
+    for (uint32_t slot = 0; (other = slots_next(&durable->peers.all, &slot)) != NULL;)
         others += other != peer && !peer_stream_is_silent(durable, other, REPLICA_TIMEOUT_MS / 2);
     return others >= durable->quorum.replicas;
 }
@@ -337,7 +349,7 @@ static void seal_chunks(struct durable *durable, struct durable_peer *peer)
 bool peer_stream_is_busy(const struct durable *durable)
 {
     const struct durable_peer *peer;
-    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers.all, &slot)) != NULL;) {
         const struct node *node = peers_find(durable->env.peers, peer->instance);
         if (peer->in.replicas > 0 && node != NULL &&
             (node->is_suspected || !durable_is_reachable(durable, peer)))
@@ -439,23 +451,23 @@ static void flush_peer(struct durable *durable, struct durable_peer *peer)
 void peer_stream_flush(struct durable *durable)
 {
     struct list_node *next;
-    for (struct list_node *at = durable->active.first; at != NULL; at = next) {
+    for (struct list_node *at = durable->peers.active.first; at != NULL; at = next) {
         struct durable_peer *peer = CONTAINER_OF(at, struct durable_peer, in_active);
         next = at->next;
         /* Members of earlier releases get none of these messages. */
         if (peer->is_member && peer->has_streams)
             flush_peer(durable, peer);
         if (!peer->is_member || !peer->has_streams || !awaits_answer(peer))
-            list_remove(&durable->active, at);
+            list_remove(&durable->peers.active, at);
     }
-    if (durable->active.count > 0)
+    if (durable->peers.active.count > 0)
         durable_tick_in(durable, PING_MS);
 }
 
 uint64_t peer_stream_committed(const struct durable *durable)
 {
     uint64_t open = durable->file.tickets.synced + 1;
-    for (struct list_node *at = durable->active.first; at != NULL; at = at->next) {
+    for (struct list_node *at = durable->peers.active.first; at != NULL; at = at->next) {
         const struct op_chunk *chunk =
             CONTAINER_OF(at, struct durable_peer, in_active)->out.ops.first;
         while (chunk != NULL && chunk->ticket == 0)

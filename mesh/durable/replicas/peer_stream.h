@@ -8,7 +8,31 @@
 #ifndef WEFT_MESH_DURABLE_REPLICAS_PEER_STREAM_H
 #define WEFT_MESH_DURABLE_REPLICAS_PEER_STREAM_H
 
-#include "mesh/durable/durable_state.h"
+#include "mesh/base/slots.h"
+#include "mesh/durable/replicas/peer_state.h"
+
+struct peer_streams {
+    struct slots all; /* of struct durable_peer */
+    struct hashmap by_instance;
+    struct list active;      /* peers with something to send, or to wait for */
+    bool has_forgotten_peer; /* who may return as a new one, with replicas that are stale */
+    struct op_chunk *spent;  /* a link may refer to them until the pull ends */
+};
+
+void peer_stream_init(struct peer_streams *peers, struct memory *memory, uint64_t salt);
+
+/* Frees the table, after every peer was destroyed. */
+void peer_stream_clear(struct peer_streams *peers);
+
+/* Frees the chunks that links could still refer to during the pull that has ended. */
+static inline void peer_stream_free_spent(struct peer_streams *peers, struct memory *memory)
+{
+    while (peers->spent != NULL) {
+        struct op_chunk *chunk = peers->spent;
+        peers->spent = chunk->next;
+        op_stream_free_chunk(memory, chunk);
+    }
+}
 
 /* Returns the record of an instance, which it creates if necessary; NULL without memory. */
 struct durable_peer *peer_stream_get(struct durable *durable, uint64_t instance);

@@ -537,7 +537,7 @@ static void place_blocking(struct durable *durable)
     if (named == NULL || durable_now_ns(durable) < durable->replicator.notice_ns)
         return;
     durable->replicator.notice_ns = durable_now_ns(durable) + COPY_NOTICE_MS * MS_NS;
-    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers.all, &slot)) != NULL;) {
         if (is_usable(peer))
             peer_stream_send(durable, peer->instance,
                              &(struct durable_op){.type = DURABLE_COPYING});
@@ -561,7 +561,7 @@ static void sweep_peers(struct durable *durable)
 {
     struct durable_peer *peer;
     durable->replicator.needs_sweep = false;
-    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers.all, &slot)) != NULL;) {
         /* A peer that has refused a replica may not have been offered all others. */
         bool has_all = durable->replicator.reports_buckets && peer->out.full_until_ns == 0;
         uint64_t buckets = has_all ? buckets_of(durable, peer) : 0;
@@ -582,7 +582,7 @@ static void pass_on_survived(struct durable *durable)
 {
     struct durable_peer *peer;
     survivors_passed_on(&durable->survived);
-    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers.all, &slot)) != NULL;) {
         uint64_t buckets = is_usable(peer) ? buckets_of(durable, peer) : 0;
         if (buckets != 0)
             survivors_write(durable, peer_stream_writer(durable, peer, false), buckets);
