@@ -200,13 +200,12 @@ struct durable *durable_new(const struct service_env *env, struct emitter *emitt
     durable->work.tick = deadline_make(request_tick, durable);
     durable->status.timer = deadline_make(review_load, durable);
     slots_init(&durable->named, memory);
-    slots_init(&durable->logins, memory);
+    named_login_init(&durable->logins, memory, salt);
     peer_stream_init(&durable->peers, memory, salt);
     hashmap_init_trusted(&durable->by_handle, memory, MEMORY_TABLES, salt);
     hashmap_init_trusted(&durable->by_key, memory, MEMORY_TABLES, salt);
     hashmap_init_trusted(&durable->replicas_by_key, memory, MEMORY_TABLES, salt);
     hashmap_init_trusted(&durable->offered, memory, MEMORY_TABLES, salt);
-    hashmap_init_trusted(&durable->logins_by_key, memory, MEMORY_TABLES, salt);
     for (int channel = 0; channel < DURABLE_CHANNELS; channel++) {
         op_stream_writer_init(&durable->file.writers[channel], memory, salt);
         op_stream_reader_init(&durable->file.readers[channel], &emitter->store, salt);
@@ -241,7 +240,7 @@ void durable_destroy(struct durable **durable)
     struct context *context = self->env.context;
     emit_hooks_detach(&self->emitter->hooks);
     hint_queues_clear(self);
-    for (uint32_t slot = 0; (item = slots_next(&self->logins, &slot)) != NULL;)
+    for (uint32_t slot = 0; (item = slots_next(&self->logins.all, &slot)) != NULL;)
         named_login_destroy(self, item);
     for (uint32_t slot = 0; (item = slots_next(&self->named, &slot)) != NULL;)
         named_destroy(self, item);
@@ -265,13 +264,12 @@ void durable_destroy(struct durable **durable)
     mark_expiry_clear(self);
     tombstone_file_clear(self);
     slots_clear(&self->named);
-    slots_clear(&self->logins);
+    named_login_clear(&self->logins);
     peer_stream_clear(&self->peers);
     hashmap_clear(&self->by_handle);
     hashmap_clear(&self->by_key);
     hashmap_clear(&self->replicas_by_key);
     hashmap_clear(&self->offered);
-    hashmap_clear(&self->logins_by_key);
     timer_wheel_cancel(context->deadlines, &self->work.tick);
     memory_free(&context->memory, MEMORY_TABLES, self->by_slot, by_slot_bytes(self));
     memory_free(&context->memory, MEMORY_TABLES, self, sizeof *self);
@@ -663,7 +661,7 @@ static void update_node(struct durable *durable)
         peer_sync_note_disk_stall(durable);
     if (durable->sync.lacks_members != lacks_members(durable))
         peer_sync_min_members_changed(durable, !durable->sync.lacks_members);
-    if (durable->work.is_tick_due || durable->awake_logins.count > 0)
+    if (durable->work.is_tick_due || durable->logins.awake.count > 0)
         review_peers(durable);
     if (durable->work.is_tick_due && durable_now_ns(durable) >= durable->repeat_ns) {
         durable->repeat_ns =
@@ -707,7 +705,7 @@ static void update_node(struct durable *durable)
 
 static bool may_advance_login(struct durable *durable)
 {
-    return durable->awake_logins.count > 0 && may_step(durable, durable->work.iteration.logins);
+    return durable->logins.awake.count > 0 && may_step(durable, durable->work.iteration.logins);
 }
 
 /* Does one kind of work and returns, so that the caller handles session events in between. A
@@ -715,7 +713,6 @@ static bool may_advance_login(struct durable *durable)
 void durable_update(struct durable *durable)
 {
     struct named *named;
-    struct named_login *login;
     durable->work.has_work = false;
     update_node(durable);
     if (durable->awake.count > 0) {
@@ -726,10 +723,8 @@ void durable_update(struct durable *durable)
         durable->work.has_work = true;
     } else if (may_advance_login(durable)) {
         while (may_advance_login(durable)) {
-            login = CONTAINER_OF(durable->awake_logins.first, struct named_login, in_awake);
             durable->work.iteration.logins++;
-            list_remove(&durable->awake_logins, &login->in_awake);
-            named_login_advance(durable, login);
+            named_login_advance(durable, named_login_pop_awake(&durable->logins));
         }
         durable->work.has_work = true;
     } else {
@@ -838,7 +833,7 @@ static void enter_stage(struct durable *durable, enum durable_stage stage)
     if (durable->node.stage >= stage)
         return;
     durable->node.stage = stage;
-    for (uint32_t slot = 0; (login = slots_next(&durable->logins, &slot)) != NULL;)
+    for (uint32_t slot = 0; (login = slots_next(&durable->logins.all, &slot)) != NULL;)
         named_wake_login(durable, &login->key);
 }
 

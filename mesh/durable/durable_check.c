@@ -28,7 +28,7 @@ void durable_check(const struct durable *durable)
         unreplicated += host->is_unreplicated;
         overdue += host->overdue.since_ns != 0;
     }
-    for (uint32_t slot = 0; (login = slots_next(&durable->logins, &slot)) != NULL;)
+    for (uint32_t slot = 0; (login = slots_next(&durable->logins.all, &slot)) != NULL;)
         login_state_check(login);
     require(hosted == durable->by_key.count && durable->named.count == durable->by_handle.count);
     require(unreplicated == durable->unreplicated && unhosted == durable->unhosted);

@@ -17,6 +17,7 @@
 #include "mesh/durable/host/expiry.h"
 #include "mesh/durable/host/login_state.h"
 #include "mesh/durable/host/mark_expiry.h"
+#include "mesh/durable/host/named_login.h"
 #include "mesh/durable/majority/quorum.h"
 #include "mesh/durable/majority/routing_lease.h"
 #include "mesh/durable/moves/departure.h"
@@ -135,10 +136,6 @@ struct durable {
     uint32_t contested;  /* hosted ones whose name another node has too */
     bool has_seen_names; /* of other nodes */
 
-    struct slots logins;
-    struct hashmap logins_by_key;
-    struct list awake_logins;
-
     struct named_scan replica_scan; /* finds orphans, and replicas that are no longer needed */
 
     struct list urgent; /* sessions with changes that something waits for */
@@ -213,6 +210,7 @@ struct durable {
     struct inbox_stages staging;
     struct replicator replicator;
     struct peer_streams peers;
+    struct named_logins logins;
 };
 
 static inline uint64_t durable_now_ns(const struct durable *durable)

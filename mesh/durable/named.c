@@ -323,8 +323,8 @@ struct named *named_find_offered(const struct durable *durable, uint64_t handle)
 
 struct named_login *named_find_login(const struct durable *durable, const struct name_key *key)
 {
-    uint32_t slot = hashmap_get(&durable->logins_by_key, name_index_hash(key));
-    return slot == HASHMAP_NONE ? NULL : slots_get(&durable->logins, slot);
+    uint32_t slot = hashmap_get(&durable->logins.by_key, name_index_hash(key));
+    return slot == HASHMAP_NONE ? NULL : slots_get(&durable->logins.all, slot);
 }
 
 void named_continue_scan(struct durable *durable, struct named_scan *scan,
@@ -545,10 +545,8 @@ void named_expedite_orphan(struct durable *durable, const struct name_key *key)
 void named_wake_login(struct durable *durable, const struct name_key *key)
 {
     struct named_login *login = named_find_login(durable, key);
-    if (login == NULL || list_has(&durable->awake_logins, &login->in_awake))
-        return;
-    list_append(&durable->awake_logins, &login->in_awake);
-    durable_request_update(durable);
+    if (login != NULL && named_login_wake(&durable->logins, login))
+        durable_request_update(durable);
 }
 
 void named_await(struct durable *durable, struct chain *chain, const struct settlement *settlement)

@@ -32,8 +32,9 @@ void name_reservation_make(struct durable *durable, struct named_login *login, u
     /* Concurrent logins share their barriers, so that more entries would cost more than they save.
      * A will needs the second barrier in any case. Its entry cancels identical wills on other
      * nodes, which must happen before WELCOME, and not for a login that may still fail. */
-    if (durable->logins.count > 1 || !session->is_durable || will_state_of(session) != WILL_NONE ||
-        !is_honored_by_all(durable) || directory_session_opened(directory, login->id) != ERROR_OK)
+    if (durable->logins.all.count > 1 || !session->is_durable ||
+        will_state_of(session) != WILL_NONE || !is_honored_by_all(durable) ||
+        directory_session_opened(directory, login->id) != ERROR_OK)
         return;
     const struct durable_name name = {.number = number,
                                       .is_served = true,

@@ -34,14 +34,26 @@
 
 enum { SUBSCRIPTIONS_BYTES = 256 * 1024 }; /* per message; the smallest queue holds all of them */
 
+void named_login_init(struct named_logins *logins, struct memory *memory, uint64_t salt)
+{
+    slots_init(&logins->all, memory);
+    hashmap_init_trusted(&logins->by_key, memory, MEMORY_TABLES, salt);
+}
+
+void named_login_clear(struct named_logins *logins)
+{
+    slots_clear(&logins->all);
+    hashmap_clear(&logins->by_key);
+}
+
 void named_login_destroy(struct durable *durable, struct named_login *login)
 {
     struct context *context = durable->env.context;
     name_reservation_withdraw(durable, login);
     timer_wheel_cancel(context->deadlines, &login->timer);
-    list_remove(&durable->awake_logins, &login->in_awake);
-    hashmap_remove(&durable->logins_by_key, name_index_hash(&login->key));
-    slots_remove(&durable->logins, login->slot);
+    list_remove(&durable->logins.awake, &login->in_awake);
+    hashmap_remove(&durable->logins.by_key, name_index_hash(&login->key));
+    slots_remove(&durable->logins.all, login->slot);
     memory_free(&context->memory, MEMORY_TABLES, login, sizeof *login);
 }
 
@@ -67,11 +79,11 @@ static void wake_login(struct deadline *due)
 static struct named_login *add_login(struct durable *durable, const struct name_key *key)
 {
     struct memory *memory = &durable->env.context->memory;
-    struct hashmap *by_key = &durable->logins_by_key;
+    struct hashmap *by_key = &durable->logins.by_key;
     struct named_login *login = hashmap_reserve(by_key, by_key->count + 1)
                                     ? memory_new(memory, MEMORY_TABLES, sizeof *login)
                                     : NULL;
-    if (login == NULL || !slots_add(&durable->logins, login, &login->slot)) {
+    if (login == NULL || !slots_add(&durable->logins.all, login, &login->slot)) {
         memory_free(memory, MEMORY_TABLES, login, sizeof *login);
         return NULL;
     }

@@ -11,7 +11,36 @@
 #ifndef WEFT_MESH_DURABLE_HOST_NAMED_LOGIN_H
 #define WEFT_MESH_DURABLE_HOST_NAMED_LOGIN_H
 
-#include "mesh/durable/durable_state.h"
+#include "mesh/base/slots.h"
+#include "mesh/durable/host/login_state.h"
+
+struct named_logins {
+    struct slots all; /* of struct named_login */
+    struct hashmap by_key;
+    struct list awake; /* that durable_update will advance */
+};
+
+void named_login_init(struct named_logins *logins, struct memory *memory, uint64_t salt);
+
+/* Frees the table, after every login was destroyed. */
+void named_login_clear(struct named_logins *logins);
+
+/* Queues a login to be advanced. Returns false if it was queued already. */
+static inline bool named_login_wake(struct named_logins *logins, struct named_login *login)
+{
+    if (list_has(&logins->awake, &login->in_awake))
+        return false;
+    list_append(&logins->awake, &login->in_awake);
+    return true;
+}
+
+/* Removes and returns the first of those logins. There must be one. */
+static inline struct named_login *named_login_pop_awake(struct named_logins *logins)
+{
+    struct named_login *login = CONTAINER_OF(logins->awake.first, struct named_login, in_awake);
+    list_remove(&logins->awake, &login->in_awake);
+    return login;
+}
 
 void named_login_begin(struct durable *durable, struct session *session);
 

@@ -209,7 +209,7 @@ static void finish(struct durable *durable)
     durable->sync.phase = SYNC_DONE;
     for (uint32_t slot = 0; (peer = slots_next(&durable->peers.all, &slot)) != NULL;)
         peer->sync.is_awaited = false;
-    for (uint32_t slot = 0; (login = slots_next(&durable->logins, &slot)) != NULL;)
+    for (uint32_t slot = 0; (login = slots_next(&durable->logins.all, &slot)) != NULL;)
         named_wake_login(durable, &login->key);
 }
 
