@@ -350,7 +350,7 @@ uint32_t durable_sessions_due(const struct durable *durable)
         has_peer = peer->is_member && peer->has_streams;
     bool can_replicate = has_peer && durable_replicas_wanted(durable) > 0;
     bool is_counting =
-        durable->replicator.hosted_scan.is_running || durable->replica_scan.is_running;
+        durable->replicator.hosted_scan.is_running || durable->adoption.replica_scan.is_running;
     return durable->unhosted + (can_replicate ? durable->unreplicated : 0) + is_counting;
 }
 

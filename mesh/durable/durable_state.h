@@ -23,6 +23,7 @@
 #include "mesh/durable/moves/departure.h"
 #include "mesh/durable/moves/migration.h"
 #include "mesh/durable/moves/rebalance.h"
+#include "mesh/durable/recovery/adoption.h"
 #include "mesh/durable/recovery/census.h"
 #include "mesh/durable/recovery/isolation.h"
 #include "mesh/durable/recovery/name_tombstones.h"
@@ -136,8 +137,6 @@ struct durable {
     uint32_t contested;  /* hosted ones whose name another node has too */
     bool has_seen_names; /* of other nodes */
 
-    struct named_scan replica_scan; /* finds orphans, and replicas that are no longer needed */
-
     struct list urgent; /* sessions with changes that something waits for */
     struct list lazy;   /* with others, which are written by lazy_ns */
     uint64_t lazy_ns;
@@ -145,18 +144,11 @@ struct durable {
     struct chain passing;
     struct chain repeating; /* those that get another barrier at the next tick */
     uint64_t repeat_ns;     /* not before then */
-    struct list returning;  /* replicas of handovers that wait for a released session to close */
 
-    struct list orphans;      /* replicas whose source is lost */
-    struct hashmap offered;   /* those that were sent to a host, by handle */
-    uint32_t unhosted;        /* of these, those that no live node is known to host */
-    uint32_t overflow;        /* of these, those that did not fit */
-    uint64_t overflow_log_ns; /* when they may be logged again */
-    uint64_t orphans_round;
-    uint64_t adoption_barrier;   /* covers earlier adoptions .. */
-    uint32_t adoption_uncovered; /* .. but not so many */
-    uint32_t orphans_left;       /* in the running review */
-    uint64_t orphans_ns;         /* when they are reviewed next */
+    struct list orphans;    /* replicas whose source is lost */
+    struct hashmap offered; /* those that were sent to a host, by handle */
+    uint32_t unhosted;      /* of these, those that no live node is known to host */
+    uint32_t overflow;      /* of these, those that did not fit */
 
     struct {
         struct member_status own, published;
@@ -211,6 +203,7 @@ struct durable {
     struct replicator replicator;
     struct peer_streams peers;
     struct named_logins logins;
+    struct adoption adoption;
 };
 
 static inline uint64_t durable_now_ns(const struct durable *durable)
@@ -327,7 +320,7 @@ static inline bool durable_admit_entry(struct durable *durable)
 /* Returns whether this node is about to adopt sessions. */
 static inline bool durable_is_adopting(const struct durable *durable)
 {
-    return durable->unhosted > durable->overflow || durable->replica_scan.is_running;
+    return durable->unhosted > durable->overflow || durable->adoption.replica_scan.is_running;
 }
 
 /* Returns whether the holders of some sessions may differ from their targets. */

@@ -145,7 +145,7 @@ static void clear_replica(struct durable *durable, struct named *named)
     unlink_replica(durable, named);
     if (replica->offered_ns != 0)
         hashmap_remove(&durable->offered, own_key(durable, named->handle));
-    list_remove(&durable->returning, &replica->in_returning);
+    adoption_forget_replica(&durable->adoption, replica);
     hint_queues_forget_replica(&durable->hints, replica);
     named_keep(durable, &replica->record, (struct span){0});
     named_keep(durable, &replica->intents, (struct span){0});
@@ -539,7 +539,7 @@ void named_expedite_orphan(struct durable *durable, const struct name_key *key)
         return;
     list_remove(&durable->orphans, &named->replica.in_orphans);
     list_prepend(&durable->orphans, &named->replica.in_orphans);
-    durable->orphans_left++; /* the review may have passed it already */
+    adoption_extend_review(&durable->adoption); /* the review may have passed it already */
 }
 
 void named_wake_login(struct durable *durable, const struct name_key *key)

@@ -146,7 +146,7 @@ void ballot_receive(struct durable *durable, struct durable_peer *peer, const st
         named_wake_login(durable, &key);
     for (struct named *at = named_first_replica(durable, &key); at != NULL; at = at->replica.next) {
         if (count_vote(&at->replica.ballot, op->handle, peer->instance) &&
-            durable->orphans_left == 0)
-            durable->orphans_ns = 0;
+            durable->adoption.orphans_left == 0)
+            adoption_restart_review(&durable->adoption);
     }
 }

@@ -176,7 +176,7 @@ static bool has_handed_over(const struct durable *durable, uint32_t staying)
 {
     const struct durable_peer *peer;
     const struct named *named;
-    if (durable->unhosted > 0 || durable->replica_scan.is_running ||
+    if (durable->unhosted > 0 || durable->adoption.replica_scan.is_running ||
         (durable->quorum.replicas > 0 && durable->orphans.count > 0))
         return false;
     for (uint32_t slot = 0; (peer = slots_next(&durable->peers.all, &slot)) != NULL;) {

@@ -455,8 +455,8 @@ void adoption_accept(struct durable *durable, struct named *named, enum durable_
     if (is_able && kind == DURABLE_HANDOVER && !is_vacant &&
         host_state_is_released(durable, hosted)) {
         handover_close(durable, hosted, CLOSE_REASON_MOVED);
-        if (!list_has(&durable->returning, &named->replica.in_returning))
-            list_append(&durable->returning, &named->replica.in_returning);
+        if (!list_has(&durable->adoption.returning, &named->replica.in_returning))
+            list_append(&durable->adoption.returning, &named->replica.in_returning);
         durable_request_update(durable);
         return;
     }
@@ -497,11 +497,12 @@ void adoption_accept(struct durable *durable, struct named *named, enum durable_
 void adoption_accept_returning(struct durable *durable)
 {
     struct named *named;
-    while ((named = EMIT_ITEM(durable->returning.first, named, replica.in_returning)) != NULL) {
+    while ((named = EMIT_ITEM(durable->adoption.returning.first, named, replica.in_returning)) !=
+           NULL) {
         const struct named *hosted = named_find_key(durable, &named->key);
         if (hosted != NULL && host_state_is_released(durable, hosted))
             return; /* its end is about to be dispatched */
-        list_remove(&durable->returning, &named->replica.in_returning);
+        list_remove(&durable->adoption.returning, &named->replica.in_returning);
         adoption_accept(durable, named, DURABLE_HANDOVER);
     }
 }
@@ -522,17 +523,17 @@ static void review_source(struct durable *durable, struct named *named)
 
 void adoption_continue_scan(struct durable *durable)
 {
-    if (durable->replica_scan.is_running)
-        durable->orphans_ns = 0;
-    named_continue_scan(durable, &durable->replica_scan, review_source);
+    if (durable->adoption.replica_scan.is_running)
+        durable->adoption.orphans_ns = 0;
+    named_continue_scan(durable, &durable->adoption.replica_scan, review_source);
 }
 
 void adoption_scan_replicas(struct durable *durable, const struct durable_peer *peer)
 {
     if (peer->in.replicas > 0)
-        durable->replica_scan = (struct named_scan){.is_running = true};
+        durable->adoption.replica_scan = (struct named_scan){.is_running = true};
     adoption_continue_scan(durable);
-    durable->orphans_ns = 0;
+    durable->adoption.orphans_ns = 0;
     durable_request_update(durable);
 }
 
@@ -554,13 +555,13 @@ static bool replaces(const struct durable *durable, const struct named *named,
 static void log_overflow(struct durable *durable)
 {
     const struct named *named = EMIT_ITEM(durable->orphans.first, named, replica.in_orphans);
-    if (durable->overflow == 0 || durable_now_ns(durable) < durable->overflow_log_ns)
+    if (durable->overflow == 0 || durable_now_ns(durable) < durable->adoption.overflow_log_ns)
         return;
     while (named != NULL && !named->replica.is_overflow)
         named = EMIT_ITEM(named->replica.in_orphans.next, named, replica.in_orphans);
     if (named == NULL)
         return;
-    durable->overflow_log_ns = durable_now_ns(durable) + OVERFLOW_LOG_MS * MS_NS;
+    durable->adoption.overflow_log_ns = durable_now_ns(durable) + OVERFLOW_LOG_MS * MS_NS;
     outbox_notice(durable->env.context->outbox, NOTICE_SESSIONS_UNHOSTED,
                   (uint64_t[4]){named->id.instance, named->id.serial, durable->overflow}, NULL);
 }
@@ -648,10 +649,11 @@ static uint32_t review_some(struct durable *durable)
 {
     uint32_t adopted = 0;
     for (uint32_t i = 0;
-         i < REVIEWED_AT_ONCE && adopted < ADOPTED_AT_ONCE && durable->orphans_left > 0; i++) {
+         i < REVIEWED_AT_ONCE && adopted < ADOPTED_AT_ONCE && durable->adoption.orphans_left > 0;
+         i++) {
         struct named *named =
             CONTAINER_OF(durable->orphans.first, struct named, replica.in_orphans);
-        durable->orphans_left--;
+        durable->adoption.orphans_left--;
         outbox_charge(durable->env.context->outbox, 2 * VISIT_WORK);
         list_remove(&durable->orphans, &named->replica.in_orphans);
         list_append(&durable->orphans, &named->replica.in_orphans);
@@ -675,12 +677,12 @@ static uint32_t review_some(struct durable *durable)
  * acknowledgments would queue behind this node's log until the streams time out. */
 static bool members_keep_up(struct durable *durable)
 {
-    if (durable->adoption_uncovered < ADOPTED_PER_BARRIER)
+    if (durable->adoption.uncovered < ADOPTED_PER_BARRIER)
         return true;
-    if (!barrier_has_passed(durable->emitter, durable->adoption_barrier))
+    if (!barrier_has_passed(durable->emitter, durable->adoption.barrier))
         return false;
-    durable->adoption_barrier = barrier_request(durable->emitter);
-    durable->adoption_uncovered = 0;
+    durable->adoption.barrier = barrier_request(durable->emitter);
+    durable->adoption.uncovered = 0;
     return true;
 }
 
@@ -689,9 +691,9 @@ static bool members_keep_up(struct durable *durable)
 static void publish_progress(struct durable *durable, bool has_adopted)
 {
     bool was_adopting = durable->status.own.is_adopting;
-    bool has_more =
-        durable->replica_scan.is_running ||
-        (durable->orphans.count > 0 && (durable->orphans_left > 0 || durable->orphans_ns == 0));
+    bool has_more = durable->adoption.replica_scan.is_running ||
+                    (durable->orphans.count > 0 &&
+                     (durable->adoption.orphans_left > 0 || durable->adoption.orphans_ns == 0));
     durable->status.own.is_adopting = has_more && (was_adopting || has_adopted);
     if (durable->status.own.is_adopting != was_adopting)
         member_status_publish(durable);
@@ -703,19 +705,21 @@ void adoption_update(struct durable *durable)
     bool is_able = durable->node.restored_ns != 0 && durable->sync.phase != SYNC_PROBING &&
                    !durable->sync.lacks_members && durable->node.stage < DURABLE_STOPPING;
     uint32_t adopted = 0;
-    if (is_able && now_ns >= durable->orphans_ns && members_keep_up(durable) &&
-        durable_admit_slice(durable, &durable->orphans_round)) {
-        if (durable->orphans_ns == 0 || durable->orphans_left == 0 ||
-            durable->orphans_left > durable->orphans.count)
-            durable->orphans_left = durable->orphans.count;
+    if (is_able && now_ns >= durable->adoption.orphans_ns && members_keep_up(durable) &&
+        durable_admit_slice(durable, &durable->adoption.orphans_round)) {
+        if (durable->adoption.orphans_ns == 0 || durable->adoption.orphans_left == 0 ||
+            durable->adoption.orphans_left > durable->orphans.count)
+            durable->adoption.orphans_left = durable->orphans.count;
         adopted = review_some(durable);
-        durable->adoption_uncovered += adopted;
+        durable->adoption.uncovered += adopted;
         uint64_t pause_ms = REVIEW_MS + durable->orphans.count / REVIEWED_PER_PAUSE_MS;
-        durable->orphans_ns = now_ns + (durable->orphans_left > 0 ? 1 : pause_ms * MS_NS);
-        if (durable->orphans_left == 0)
+        durable->adoption.orphans_ns =
+            now_ns + (durable->adoption.orphans_left > 0 ? 1 : pause_ms * MS_NS);
+        if (durable->adoption.orphans_left == 0)
             log_overflow(durable);
     }
     publish_progress(durable, adopted > 0);
     if (durable->orphans.count > 0)
-        durable_tick_at(durable, is_able ? durable->orphans_ns : now_ns + REVIEW_MS * MS_NS);
+        durable_tick_at(durable,
+                        is_able ? durable->adoption.orphans_ns : now_ns + REVIEW_MS * MS_NS);
 }

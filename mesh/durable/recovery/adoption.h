@@ -3,7 +3,36 @@
 #ifndef WEFT_MESH_DURABLE_RECOVERY_ADOPTION_H
 #define WEFT_MESH_DURABLE_RECOVERY_ADOPTION_H
 
-#include "mesh/durable/name_index.h"
+#include "mesh/durable/named_state.h"
+
+struct adoption {
+    struct list returning; /* replicas of handovers that wait for a released session to close */
+    struct named_scan replica_scan; /* finds orphans, and replicas that are no longer needed */
+    uint64_t orphans_ns;            /* when the orphans are reviewed next */
+    uint32_t orphans_left;          /* in the running review */
+    uint64_t orphans_round;
+    uint64_t overflow_log_ns; /* when those that do not fit may be logged again */
+    uint64_t barrier;         /* covers earlier adoptions .. */
+    uint32_t uncovered;       /* .. but not so many */
+};
+
+/* Makes a new review of all orphans begin at the next adoption_update. */
+static inline void adoption_restart_review(struct adoption *adoption)
+{
+    adoption->orphans_ns = 0;
+}
+
+/* Makes the running review look at one more orphan. */
+static inline void adoption_extend_review(struct adoption *adoption)
+{
+    adoption->orphans_left++;
+}
+
+/* Forgets a replica that ends, if it is a handover that waits. */
+static inline void adoption_forget_replica(struct adoption *adoption, struct replica_part *replica)
+{
+    list_remove(&adoption->returning, &replica->in_returning);
+}
 
 /* Hosts or merges a replica that its source has transferred, or drops it. */
 void adoption_accept(struct durable *durable, struct named *named, enum durable_transfer kind);

@@ -220,7 +220,7 @@ void peer_sync_update(struct durable *durable)
         if (!waits_for_any(durable, waited_ms >= (durable->sync.may_be_dead ? SYNC_REJOIN_MS
                                                                             : SYNC_ANSWER_MS))) {
             durable->sync.phase = SYNC_SETTLING;
-            durable->orphans_ns = 0;
+            adoption_restart_review(&durable->adoption);
             durable_request_update(durable);
             named_wake_all(durable);
         }

@@ -617,6 +617,6 @@ void replicator_flush(struct durable *durable)
     if (durable->replicator.needs_sweep && !durable_is_placing(durable) && !may_need_stale)
         sweep_peers(durable);
     if (durable->survived.is_due && !durable_is_placing(durable) && durable->unhosted == 0 &&
-        !durable->replica_scan.is_running)
+        !durable->adoption.replica_scan.is_running)
         pass_on_survived(durable);
 }

@@ -45,8 +45,8 @@ static void start_with_copies(uint32_t copies)
 static void allow_one_slice(uint32_t node)
 {
     struct durable *durable = cluster_nodes[node].mesh->services->durable;
-    durable->adoption_uncovered = PER_BARRIER - 1;
-    durable->adoption_barrier = UINT64_MAX;
+    durable->adoption.uncovered = PER_BARRIER - 1;
+    durable->adoption.barrier = UINT64_MAX;
 }
 
 TestSuite(slices, .fini = cluster_end);
@@ -77,7 +77,7 @@ Test(slices, a_second_replica_outwaits_the_first)
     cluster_crash(0);
     cluster_wait_ms(12000);
     cr_assert_lt(devices_total(COUNTER_sessions_adopted), DEVICES);
-    cluster_nodes[1].mesh->services->durable->adoption_barrier = 0;
+    cluster_nodes[1].mesh->services->durable->adoption.barrier = 0;
     cluster_wait_ms(3000);
     cr_assert_eq(devices_total(COUNTER_sessions_adopted), DEVICES);
     cr_assert_eq(devices_total(COUNTER_sessions_merged), 0);
