@@ -152,9 +152,7 @@ static void on_name_registered(void *self, const struct handler *handler)
     clock_jump_note_login(durable, entry.instance, entry.name.number);
     if (entry.instance == durable->env.context->instance)
         return;
-    if (!durable->has_seen_names)
-        durable_review_in(durable, 0); /* the cluster has named sessions, and needs the status */
-    durable->has_seen_names = true;
+    member_status_note_names(durable);
     wake_name(durable, &key);
 }
 
@@ -198,7 +196,7 @@ struct durable *durable_new(const struct service_env *env, struct emitter *emitt
     durable->serials.handles = random_u64(&random) >> 2;
     durable->serials.ticket = durable->work.round = 1;
     durable->work.tick = deadline_make(request_tick, durable);
-    durable->status.timer = deadline_make(review_load, durable);
+    member_status_init(durable, review_load);
     slots_init(&durable->named, memory);
     named_login_init(&durable->logins, memory, salt);
     peer_stream_init(&durable->peers, memory, salt);
@@ -260,7 +258,7 @@ void durable_destroy(struct durable **durable)
     chain_clear(&self->emitter->chains, &self->repeating);
     name_tombstones_clear(self);
     chain_clear(&self->emitter->chains, &self->departure.undropped);
-    timer_wheel_cancel(context->deadlines, &self->status.timer);
+    member_status_clear(self);
     mark_expiry_clear(self);
     tombstone_file_clear(self);
     slots_clear(&self->named);
@@ -819,7 +817,7 @@ bool durable_open(struct durable *durable, bool is_file_outdated)
     lost_nodes_settle(&durable->env,
                       durable->sync.has_joined_established ||
                           durable->file.age_ms > durable->env.context->config->hint_window_ms);
-    durable->status.own.state = STATUS_SERVING;
+    member_status_enter_state(durable, STATUS_SERVING);
     shared_clock_begin_issuing(durable->env.context);
     peer_sync_begin_serving(durable);
     member_status_publish(durable);

@@ -21,6 +21,7 @@
 #include "mesh/durable/majority/quorum.h"
 #include "mesh/durable/majority/routing_lease.h"
 #include "mesh/durable/moves/departure.h"
+#include "mesh/durable/moves/member_status.h"
 #include "mesh/durable/moves/migration.h"
 #include "mesh/durable/moves/rebalance.h"
 #include "mesh/durable/recovery/adoption.h"
@@ -134,8 +135,7 @@ struct durable {
     struct list awake;
     struct named_scan wake_scan;
     uint32_t unreplicated;
-    uint32_t contested;  /* hosted ones whose name another node has too */
-    bool has_seen_names; /* of other nodes */
+    uint32_t contested; /* hosted ones whose name another node has too */
 
     struct list urgent; /* sessions with changes that something waits for */
     struct list lazy;   /* with others, which are written by lazy_ns */
@@ -150,11 +150,6 @@ struct durable {
     uint32_t unhosted;      /* of these, those that no live node is known to host */
     uint32_t overflow;      /* of these, those that did not fit */
 
-    struct {
-        struct member_status own, published;
-        uint64_t next_ns;      /* when `own` is published again; 0: it never was */
-        struct deadline timer; /* also advances pushes, rounds and confirmations */
-    } status;
     struct migration migration;
     struct departure departure;
     struct rebalance rebalance;
@@ -204,6 +199,7 @@ struct durable {
     struct peer_streams peers;
     struct named_logins logins;
     struct adoption adoption;
+    struct own_status status; /* written by member_status.c, rebalance.c */
 };
 
 static inline uint64_t durable_now_ns(const struct durable *durable)
@@ -263,11 +259,6 @@ static inline void durable_tick_at(struct durable *durable, uint64_t at_ns)
 static inline void durable_tick_in(struct durable *durable, uint64_t ms)
 {
     durable_tick_at(durable, durable_now_ns(durable) + ms * MS_NS);
-}
-
-static inline void durable_review_in(struct durable *durable, uint64_t ms)
-{
-    durable_arm(durable, &durable->status.timer, durable_now_ns(durable) + ms * MS_NS);
 }
 
 /* Returns whether this iteration has done enough work that background tasks should wait. */

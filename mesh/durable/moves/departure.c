@@ -19,21 +19,21 @@ enum { AUDIT_WORK = 4 }; /* for slices of up to five milliseconds */
 
 void departure_announce(struct durable *durable)
 {
-    durable->status.own.state = STATUS_LEAVING;
+    member_status_enter_state(durable, STATUS_LEAVING);
     member_status_publish(durable);
 }
 
 void departure_announce_stop(struct durable *durable)
 {
     if (durable->status.own.state == STATUS_SERVING)
-        durable->status.own.state = STATUS_STOPPING;
+        member_status_enter_state(durable, STATUS_STOPPING);
     member_status_publish(durable);
 }
 
 void departure_begin(struct durable *durable)
 {
     durable->departure.is_draining = true;
-    durable_review_in(durable, 0);
+    member_status_review_in(durable, 0);
 }
 
 /* ---- what is left ---- */
@@ -342,7 +342,7 @@ void departure_receive(struct durable *durable, struct durable_peer *peer,
         exchange->head = op->number;
         exchange->batch =
             op->is_whole ? disk_sync_force(durable->env.context, MESH_FILE_SESSIONS) : 0;
-        durable_review_in(durable, 0);
+        member_status_review_in(durable, 0);
     }
 }
 
@@ -355,7 +355,7 @@ void departure_answer(struct durable *durable)
             continue;
         if (!retained_values_has_log(durable->env.topics, peer->instance, exchange->head) ||
             !disk_sync_is_done(durable->env.context, MESH_FILE_SESSIONS, exchange->batch)) {
-            durable_review_in(durable, POLL_MS);
+            member_status_review_in(durable, POLL_MS);
             continue;
         }
         peer_stream_send(durable, peer->instance,

@@ -29,10 +29,43 @@ uint64_t member_status_capacity_ppm(const struct durable *durable)
     return of_memory > of_table ? of_memory : of_table;
 }
 
+void member_status_init(struct durable *durable, void (*review)(struct deadline *due))
+{
+    durable->status.timer = deadline_make(review, durable);
+}
+
+void member_status_clear(struct durable *durable)
+{
+    timer_wheel_cancel(durable->env.context->deadlines, &durable->status.timer);
+}
+
+void member_status_review_in(struct durable *durable, uint64_t ms)
+{
+    durable_arm(durable, &durable->status.timer, durable_now_ns(durable) + ms * MS_NS);
+}
+
+void member_status_enter_state(struct durable *durable, uint32_t state)
+{
+    durable->status.own.state = state;
+}
+
+void member_status_note_names(struct durable *durable)
+{
+    if (!durable->status.has_seen_names)
+        member_status_review_in(durable, 0);
+    durable->status.has_seen_names = true;
+}
+
+void member_status_count_push(struct durable *durable)
+{
+    durable->status.own.moved[LOAD_OFFLINE]++;
+}
+
 static bool is_needed(const struct durable *durable)
 {
-    return durable->has_seen_names || durable->named.count > 0 || durable->status.own.round != 0 ||
-           member_status_is_stopping(&durable->status.own) || durable->status.next_ns != 0;
+    return durable->status.has_seen_names || durable->named.count > 0 ||
+           durable->status.own.round != 0 || member_status_is_stopping(&durable->status.own) ||
+           durable->status.next_ns != 0;
 }
 
 void member_status_publish(struct durable *durable)
@@ -63,6 +96,14 @@ void member_status_publish(struct durable *durable)
     durable_arm(durable, &durable->status.timer, durable->status.next_ns);
 }
 
+void member_status_report_adopting(struct durable *durable, bool is_adopting)
+{
+    if (durable->status.own.is_adopting == is_adopting)
+        return;
+    durable->status.own.is_adopting = is_adopting;
+    member_status_publish(durable);
+}
+
 void member_status_read(struct durable *durable, const struct handler *handler)
 {
     struct span path = handler_index_path(handler), value = handler_index_value(handler);
@@ -83,7 +124,7 @@ void member_status_read(struct durable *durable, const struct handler *handler)
         durable_request_update(durable);
     }
     if (peer->status.round != before.round || peer->status.round_state != before.round_state)
-        durable_review_in(durable, 0);
+        member_status_review_in(durable, 0);
 }
 
 void member_status_load(struct durable *durable, const struct durable_peer *peer)

@@ -6,6 +6,7 @@
 #ifndef WEFT_MESH_DURABLE_MOVES_MEMBER_STATUS_H
 #define WEFT_MESH_DURABLE_MOVES_MEMBER_STATUS_H
 
+#include "mesh/base/timer_wheel.h"
 #include "mesh/durable/durable.h"
 
 enum {
@@ -34,6 +35,14 @@ struct member_status {
     uint32_t moved[LOAD_KINDS]; /* evicted clients, and pushed sessions */
 };
 
+/* This node's status. rebalance.c fills in what concerns rounds. */
+struct own_status {
+    struct member_status own, published;
+    uint64_t next_ns;      /* when `own` is published again; 0: it never was */
+    struct deadline timer; /* also advances pushes, rounds and confirmations */
+    bool has_seen_names;   /* of sessions on other nodes */
+};
+
 struct durable_peer;
 
 /* Returns whether the node is about to stop, whether or not it hands its sessions over. */
@@ -41,6 +50,25 @@ static inline bool member_status_is_stopping(const struct member_status *status)
 {
     return status->state == STATUS_LEAVING || status->state == STATUS_STOPPING;
 }
+
+/* Sets up the timer, which calls `review` with the struct durable as its owner. */
+void member_status_init(struct durable *durable, void (*review)(struct deadline *due));
+void member_status_clear(struct durable *durable);
+
+/* Makes that timer expire after so long, or earlier. */
+void member_status_review_in(struct durable *durable, uint64_t ms);
+
+/* Changes this node's state, which the next member_status_publish announces. */
+void member_status_enter_state(struct durable *durable, uint32_t state);
+
+/* Records that another node has a named session. From then on, the status is published. */
+void member_status_note_names(struct durable *durable);
+
+/* Counts an offline session that this node has pushed in the present round. */
+void member_status_count_push(struct durable *durable);
+
+/* Publishes is_adopting if it has changed. */
+void member_status_report_adopting(struct durable *durable, bool is_adopting);
 
 /* Returns this node's capacity ratio in millionths. It can exceed a million. */
 uint64_t member_status_capacity_ppm(const struct durable *durable);

@@ -214,7 +214,7 @@ static enum push_outcome try_push(struct durable *durable, struct named *named,
     peer->push.expected_until_ns = durable_now_ns(durable) + PUSH_STATUS_MS * MS_NS;
     if (reason == PUSH_REBALANCE) {
         peer->push.quota--;
-        durable->status.own.moved[LOAD_OFFLINE]++;
+        member_status_count_push(durable);
     }
     if (!is_urgent(reason))
         migration->paced_ns += PACE_MS * MS_NS;
@@ -280,7 +280,7 @@ void migration_update(struct durable *durable)
     update_shedding(durable);
     enum push_reason reason = find_reason(durable);
     if (reason != PUSH_NONE)
-        durable_review_in(durable, push_some(durable, reason));
+        member_status_review_in(durable, push_some(durable, reason));
     if (migration->count > 0 || durable->departure.is_draining)
-        durable_review_in(durable, PASS_PAUSE_MS);
+        member_status_review_in(durable, PASS_PAUSE_MS);
 }

@@ -45,7 +45,7 @@ void rebalance_members_changed(struct durable *durable)
     if (!durable->env.context->config->rebalances)
         return;
     durable->rebalance.auto_ns = durable_now_ns(durable) + REBALANCE_STABLE_MS * MS_NS;
-    durable_review_in(durable, REBALANCE_STABLE_MS);
+    member_status_review_in(durable, REBALANCE_STABLE_MS);
 }
 
 static bool is_in_zone(const struct durable *durable, const struct durable_peer *peer)
@@ -173,7 +173,7 @@ struct member_status rebalance_command(struct durable *durable, uint8_t action, 
         finish_round(durable, REBALANCE_STOPPED);
     }
     if (action != REBALANCE_QUERY)
-        durable_review_in(durable, 0);
+        member_status_review_in(durable, 0);
     struct member_status status = durable->status.own;
     count_sessions(durable, &status);
     if (action == REBALANCE_STOP && durable->env.context->counters[COUNTER_rebalance_active] != 0)

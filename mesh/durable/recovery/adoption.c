@@ -336,7 +336,7 @@ static bool adopt(struct durable *durable, struct named *named, bool is_handover
     recovery_audit_end_adoption(durable, named, digest);
     continue_offline(durable, named, is_member, is_handover);
     if (!session_capacity_has_room(durable->env.sessions))
-        durable_review_in(durable, 0); /* the excess is pushed on */
+        member_status_review_in(durable, 0); /* the excess is pushed on */
     named_wake(durable, named);
     named_wake_login(durable, &named->key);
     return true;
@@ -694,9 +694,7 @@ static void publish_progress(struct durable *durable, bool has_adopted)
     bool has_more = durable->adoption.replica_scan.is_running ||
                     (durable->orphans.count > 0 &&
                      (durable->adoption.orphans_left > 0 || durable->adoption.orphans_ns == 0));
-    durable->status.own.is_adopting = has_more && (was_adopting || has_adopted);
-    if (durable->status.own.is_adopting != was_adopting)
-        member_status_publish(durable);
+    member_status_report_adopting(durable, has_more && (was_adopting || has_adopted));
 }
 
 void adoption_update(struct durable *durable)
