@@ -257,7 +257,7 @@ void durable_destroy(struct durable **durable)
     chain_clear(&self->emitter->chains, &self->passing);
     chain_clear(&self->emitter->chains, &self->repeating);
     name_tombstones_clear(self);
-    chain_clear(&self->emitter->chains, &self->departure.undropped);
+    departure_clear(self);
     member_status_clear(self);
     mark_expiry_clear(self);
     tombstone_file_clear(self);
@@ -360,7 +360,7 @@ void durable_report(struct durable *durable)
 
 void durable_pause_migration(struct durable *durable, uint64_t until_ns)
 {
-    durable->migration.paused_ns = until_ns;
+    migration_pause(&durable->migration, until_ns);
 }
 
 /* ---- members ---- */
@@ -844,7 +844,7 @@ void durable_stop(struct durable *durable)
 {
     enter_stage(durable, DURABLE_STOPPING);
     durable->serials.stop_ticket = durable_take_ticket(durable);
-    durable->departure.slot = 0; /* a drain may have left its audit unfinished */
+    departure_restart_audit(durable); /* a drain may have left its audit unfinished */
 }
 
 void durable_leave(struct durable *durable)

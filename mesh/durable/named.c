@@ -237,14 +237,9 @@ static void clear_hosted(struct durable *durable, struct named *named)
 
 void named_drop_from_file(struct durable *durable, struct named *named)
 {
-    struct departure *departure = &durable->departure;
     bool has_moved = named->session != NULL && named->host.reason == CLOSE_REASON_MOVED;
-    if (named->is_in_file && departure->is_draining && has_moved) {
-        uint64_t *handle =
-            chain_push(&durable->emitter->chains, &departure->undropped, sizeof *handle);
-        require_memory(handle);
-        *handle = named->handle;
-        departure->undropped_count++;
+    if (named->is_in_file && durable->departure.is_draining && has_moved) {
+        departure_defer_drop(&durable->departure, &durable->emitter->chains, named->handle);
     } else if (named->is_in_file) {
         op_stream_write(&durable->file.writers[DURABLE_CHANGES],
                         &(struct durable_op){.type = DURABLE_DROP, .handle = named->handle});

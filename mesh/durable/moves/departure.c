@@ -365,3 +365,13 @@ void departure_answer(struct durable *durable)
         exchange->request = 0;
     }
 }
+
+void departure_restart_audit(struct durable *durable)
+{
+    durable->departure.slot = 0;
+}
+
+void departure_clear(struct durable *durable)
+{
+    chain_clear(&durable->emitter->chains, &durable->departure.undropped);
+}

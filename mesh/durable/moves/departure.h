@@ -86,4 +86,19 @@ void departure_receive(struct durable *durable, struct durable_peer *peer,
 /* Answers the requests of leaving members that are fulfilled. O(members). */
 void departure_answer(struct durable *durable);
 
+/* Keeps a session that has moved in the file, until departure_advance knows it to be in others. */
+static inline void departure_defer_drop(struct departure *departure, struct chain_pool *chains,
+                                        uint64_t handle)
+{
+    uint64_t *stored = chain_push(chains, &departure->undropped, sizeof *stored);
+    require_memory(stored);
+    *stored = handle;
+    departure->undropped_count++;
+}
+
+/* Makes the next departure_audit begin with the first session. */
+void departure_restart_audit(struct durable *durable);
+
+void departure_clear(struct durable *durable);
+
 #endif

@@ -37,4 +37,10 @@ struct migration_target {
 /* Completes pushes, and starts the next ones within a budget. */
 void migration_update(struct durable *durable);
 
+/* Allows only urgent pushes until then. */
+static inline void migration_pause(struct migration *migration, uint64_t until_ns)
+{
+    migration->paused_ns = until_ns;
+}
+
 #endif
