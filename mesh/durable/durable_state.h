@@ -35,6 +35,7 @@
 #include "mesh/durable/replicas/peer_state.h"
 #include "mesh/durable/replicas/peer_stream.h"
 #include "mesh/durable/replicas/replicator.h"
+#include "mesh/durable/storage/shard_file.h"
 #include "mesh/durable/storage/survivors.h"
 #include "mesh/emit/state.h"
 
@@ -167,7 +168,6 @@ struct durable {
         struct op_writer writers[DURABLE_CHANNELS];
         struct op_reader readers[DURABLE_CHANNELS];
         struct state_draft drafts[DURABLE_CHANNELS];
-        struct list shards[DURABLE_CHANNELS]; /* see shard_file.h */
         struct tombstone_log tombstones[TOMBSTONE_KINDS];
         uint64_t age_ms;  /* of the last block that was restored */
         uint64_t read_ms; /* the wall clock when it was read */
@@ -200,6 +200,7 @@ struct durable {
     struct named_logins logins;
     struct adoption adoption;
     struct own_status status; /* written by member_status.c, rebalance.c */
+    struct shard_file shard_file;
 };
 
 static inline uint64_t durable_now_ns(const struct durable *durable)

@@ -149,7 +149,7 @@ size_t session_file_changes(struct durable *durable, uint8_t *block)
         op_stream_forget(ops);
     }
     write_nodes(durable, DURABLE_CHANGES);
-    shard_file_write(durable, DURABLE_CHANGES);
+    shard_file_write(durable, DURABLE_CHANGES, ops);
     durable->file.is_continuing = false;
     if (ops->first == NULL && !is_clock_due(durable))
         return 0;
@@ -213,7 +213,7 @@ size_t session_file_all(struct durable *durable, uint8_t *block, uint32_t *curso
         if (*cursor != UINT32_MAX)
             tombstone_file_write(durable, DURABLE_DUMP);
         write_nodes(durable, DURABLE_DUMP);
-        shard_file_write(durable, DURABLE_DUMP);
+        shard_file_write(durable, DURABLE_DUMP, ops);
         *cursor = ops->first == NULL ? *cursor : UINT32_MAX;
     }
     if (ops->first == NULL)

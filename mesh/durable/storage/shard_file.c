@@ -2,6 +2,7 @@
  * pulled, and is then written again. The earlier snapshot stays valid until that is complete. */
 #include "mesh/durable/storage/shard_file.h"
 
+#include "mesh/durable/durable_state.h"
 #include "mesh/emit/recovery/lost_hosts.h"
 #include "mesh/emit/recovery/routing_pause.h"
 
@@ -59,7 +60,7 @@ static void forget_shard(struct durable *durable, struct list *shards, uint64_t 
 
 void shard_file_clear(struct durable *durable, enum durable_channel channel)
 {
-    struct list *shards = &durable->file.shards[channel];
+    struct list *shards = &durable->shard_file.shards[channel];
     while (shards->first != NULL)
         free_shard(durable, shards, shard_at(shards->first));
 }
@@ -114,10 +115,9 @@ static void drop_released(struct durable *durable, struct op_writer *ops, struct
     }
 }
 
-void shard_file_write(struct durable *durable, enum durable_channel channel)
+void shard_file_write(struct durable *durable, enum durable_channel channel, struct op_writer *ops)
 {
-    struct op_writer *ops = &durable->file.writers[channel];
-    struct list *shards = &durable->file.shards[channel];
+    struct list *shards = &durable->shard_file.shards[channel];
     if (!routing_pause_is_active(durable->emitter)) /* until then, the partition may not be over */
         drop_released(durable, ops, shards);
     for (struct kept_shard kept = {0}; next_kept(durable, &kept);) {
@@ -138,10 +138,10 @@ void shard_file_read(struct durable *durable, enum durable_channel channel,
                      const struct durable_op *op)
 {
     const struct kept_shard kept = {op->handle, op->version, op->until_ms, op->is_fresh};
-    struct list *shards = &durable->file.shards[channel];
+    struct list *shards = &durable->shard_file.shards[channel];
     if (kept.head == 0) {
-        forget_shard(durable, &durable->file.shards[DURABLE_CHANGES], kept.instance);
-        forget_shard(durable, &durable->file.shards[DURABLE_DUMP], kept.instance);
+        forget_shard(durable, &durable->shard_file.shards[DURABLE_CHANGES], kept.instance);
+        forget_shard(durable, &durable->shard_file.shards[DURABLE_DUMP], kept.instance);
         return;
     }
     struct stored_shard *shard =
@@ -164,7 +164,7 @@ void shard_file_restore(struct durable *durable)
 {
     struct list saved = {0};
     for (enum durable_channel channel = DURABLE_CHANGES; channel < DURABLE_CHANNELS; channel++) {
-        for (const struct stored_shard *shard = shard_at(durable->file.shards[channel].last);
+        for (const struct stored_shard *shard = shard_at(durable->shard_file.shards[channel].last);
              shard != NULL; shard = shard_at(shard->link.previous)) {
             if (shard->is_complete && lost_hosts_restore(durable->emitter, &shard->kept,
                                                          span_of(shard->entries, shard->bytes)))
@@ -172,5 +172,5 @@ void shard_file_restore(struct durable *durable)
         }
         shard_file_clear(durable, channel);
     }
-    durable->file.shards[DURABLE_CHANGES] = saved;
+    durable->shard_file.shards[DURABLE_CHANGES] = saved;
 }

@@ -6,10 +6,14 @@
 #ifndef WEFT_MESH_DURABLE_STORAGE_SHARD_FILE_H
 #define WEFT_MESH_DURABLE_STORAGE_SHARD_FILE_H
 
-#include "mesh/durable/durable_state.h"
+#include "mesh/durable/named_state.h"
+
+struct shard_file {
+    struct list shards[DURABLE_CHANNELS]; /* that each channel has carried */
+};
 
 /* Writes what the channel lacks, until its writer has enough for a block. */
-void shard_file_write(struct durable *durable, enum durable_channel channel);
+void shard_file_write(struct durable *durable, enum durable_channel channel, struct op_writer *ops);
 
 /* Forgets what the channel has carried, so that all shards are written to it again. */
 void shard_file_clear(struct durable *durable, enum durable_channel channel);
