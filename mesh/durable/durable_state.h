@@ -37,6 +37,7 @@
 #include "mesh/durable/replicas/replicator.h"
 #include "mesh/durable/storage/shard_file.h"
 #include "mesh/durable/storage/survivors.h"
+#include "mesh/durable/storage/tombstone_file.h"
 #include "mesh/emit/state.h"
 
 /* An offline member looks for a connected one to take its messages. */
@@ -68,15 +69,6 @@ struct settlement {
         uint64_t until_ns; /* it is repeated until then, as long as barriers skip a member */
     } release;
 };
-
-/* The tombstones of one kind that belong into the file; see tombstone_file.h. */
-struct tombstone_log {
-    struct list all;           /* the oldest first */
-    struct list_node *unsaved; /* the first of them that the file lacks; NULL: none */
-    uint64_t first, next;      /* the lowest valid number in the file, and the next one to give */
-};
-
-enum { TOMBSTONE_KINDS = 2 }; /* closes and names */
 
 enum durable_stage {
     DURABLE_STARTING,
@@ -168,7 +160,6 @@ struct durable {
         struct op_writer writers[DURABLE_CHANNELS];
         struct op_reader readers[DURABLE_CHANNELS];
         struct state_draft drafts[DURABLE_CHANNELS];
-        struct tombstone_log tombstones[TOMBSTONE_KINDS];
         uint64_t age_ms;  /* of the last block that was restored */
         uint64_t read_ms; /* the wall clock when it was read */
         uint32_t holes;   /* the damaged places before that block */
@@ -201,6 +192,7 @@ struct durable {
     struct adoption adoption;
     struct own_status status; /* written by member_status.c, rebalance.c */
     struct shard_file shard_file;
+    struct tombstone_file tombstone_file;
 };
 
 static inline uint64_t durable_now_ns(const struct durable *durable)

@@ -127,7 +127,7 @@ size_t session_file_changes(struct durable *durable, uint8_t *block)
     struct op_writer *ops = &durable->file.writers[DURABLE_CHANGES];
     struct list *unsaved = &durable->file.unsaved;
     session_file_restored(durable);
-    tombstone_file_write(durable, DURABLE_CHANGES);
+    tombstone_file_write(durable, DURABLE_CHANGES, ops);
     /* An awaited batch also covers the changes between its blocks. */
     if (!durable->file.is_continuing || (durable->file.round_left == 0 && ops->first == NULL) ||
         durable->env.context->disk.files[MESH_FILE_SESSIONS].is_awaited)
@@ -211,7 +211,7 @@ size_t session_file_all(struct durable *durable, uint8_t *block, uint32_t *curso
     const struct named *last = durable->file.dumping == 0 ? dump_sessions(durable, cursor) : NULL;
     if (ops->first == NULL) { /* all sessions are written */
         if (*cursor != UINT32_MAX)
-            tombstone_file_write(durable, DURABLE_DUMP);
+            tombstone_file_write(durable, DURABLE_DUMP, ops);
         write_nodes(durable, DURABLE_DUMP);
         shard_file_write(durable, DURABLE_DUMP, ops);
         *cursor = ops->first == NULL ? *cursor : UINT32_MAX;

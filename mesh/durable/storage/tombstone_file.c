@@ -3,6 +3,7 @@
  * the oldest one that is left. Restoring a removed one is harmless, because an end is final. */
 #include "mesh/durable/storage/tombstone_file.h"
 
+#include "mesh/durable/durable_state.h"
 #include "mesh/durable/recovery/name_tombstones.h"
 #include "mesh/service_base/tombstones.h"
 
@@ -43,8 +44,8 @@ static void free_oldest(struct durable *durable, struct tombstone_log *log)
 void tombstone_file_clear(struct durable *durable)
 {
     for (int kind = 0; kind < TOMBSTONE_KINDS; kind++) {
-        while (durable->file.tombstones[kind].all.count > 0)
-            free_oldest(durable, &durable->file.tombstones[kind]);
+        while (durable->tombstone_file.logs[kind].all.count > 0)
+            free_oldest(durable, &durable->tombstone_file.logs[kind]);
     }
 }
 
@@ -71,7 +72,7 @@ void tombstone_file_note(struct durable *durable, const struct handler *handler)
     if (!context->config->persists_topics || !(is_name || tombstones_parse(path, &id)) ||
         (handler->shard->writer != context->instance && !durable->quorum.is_majority))
         return;
-    struct tombstone_log *log = &durable->file.tombstones[is_name];
+    struct tombstone_log *log = &durable->tombstone_file.logs[is_name];
     if (!durable->file.is_restoring) /* a failing disk takes no changes, and must not cost memory */
         (void)drop_removed(durable, log);
     append_tombstone(durable, log, log->next,
@@ -80,11 +81,11 @@ void tombstone_file_note(struct durable *durable, const struct handler *handler)
         log->unsaved = log->all.last;
 }
 
-void tombstone_file_write(struct durable *durable, enum durable_channel channel)
+void tombstone_file_write(struct durable *durable, enum durable_channel channel,
+                          struct op_writer *ops)
 {
-    struct op_writer *ops = &durable->file.writers[channel];
     for (int kind = 0; kind < TOMBSTONE_KINDS; kind++) {
-        struct tombstone_log *log = &durable->file.tombstones[kind];
+        struct tombstone_log *log = &durable->tombstone_file.logs[kind];
         uint64_t first = drop_removed(durable, log);
         struct durable_op op = {.type = DURABLE_TOMBSTONE, .rank = (uint8_t)kind};
         for (const struct stored_tombstone *at =
@@ -111,7 +112,7 @@ void tombstone_file_read(struct durable *durable, const struct durable_op *op)
 {
     if (op->rank >= TOMBSTONE_KINDS || op->handle > INT64_MAX)
         return;
-    struct tombstone_log *log = &durable->file.tombstones[op->rank];
+    struct tombstone_log *log = &durable->tombstone_file.logs[op->rank];
     if (op->bytes.bytes >= DURABLE_KEY_BYTES)
         append_tombstone(durable, log, op->handle, op->bytes);
     else if (op->handle > log->first)
@@ -127,7 +128,7 @@ void tombstone_file_restore(struct durable *durable)
     struct name_key key;
     struct session_id id;
     for (int kind = 0; kind < TOMBSTONE_KINDS; kind++) {
-        struct tombstone_log *log = &durable->file.tombstones[kind];
+        struct tombstone_log *log = &durable->tombstone_file.logs[kind];
         for (unsigned left = log->all.count; left > 0; left--) {
             const struct stored_tombstone *oldest = tombstone_at(log->all.first);
             const struct span path = span_of(oldest->entry, DURABLE_KEY_BYTES);

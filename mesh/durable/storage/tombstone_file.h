@@ -8,13 +8,27 @@
 #ifndef WEFT_MESH_DURABLE_STORAGE_TOMBSTONE_FILE_H
 #define WEFT_MESH_DURABLE_STORAGE_TOMBSTONE_FILE_H
 
-#include "mesh/durable/durable_state.h"
+#include "mesh/durable/named_state.h"
+
+/* The tombstones of one kind that belong into the file. */
+struct tombstone_log {
+    struct list all;           /* the oldest first */
+    struct list_node *unsaved; /* the first of them that the file lacks; NULL: none */
+    uint64_t first, next;      /* the lowest valid number in the file, and the next one to give */
+};
+
+enum { TOMBSTONE_KINDS = 2 }; /* closes and names */
+
+struct tombstone_file {
+    struct tombstone_log logs[TOMBSTONE_KINDS];
+};
 
 /* Notes a new directory entry of OWNERSHIP_KIND_NAME, if it is a tombstone to be stored. */
 void tombstone_file_note(struct durable *durable, const struct handler *handler);
 
 /* Writes the changes since the last call, or to DURABLE_DUMP all tombstones. */
-void tombstone_file_write(struct durable *durable, enum durable_channel channel);
+void tombstone_file_write(struct durable *durable, enum durable_channel channel,
+                          struct op_writer *ops);
 
 /* Reads a DURABLE_TOMBSTONE of the file. */
 void tombstone_file_read(struct durable *durable, const struct durable_op *op);
