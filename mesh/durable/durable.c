@@ -204,10 +204,7 @@ struct durable *durable_new(const struct service_env *env, struct emitter *emitt
     hashmap_init_trusted(&durable->by_key, memory, MEMORY_TABLES, salt);
     hashmap_init_trusted(&durable->replicas_by_key, memory, MEMORY_TABLES, salt);
     hashmap_init_trusted(&durable->offered, memory, MEMORY_TABLES, salt);
-    for (int channel = 0; channel < DURABLE_CHANNELS; channel++) {
-        op_stream_writer_init(&durable->file.writers[channel], memory, salt);
-        op_stream_reader_init(&durable->file.readers[channel], &emitter->store, salt);
-    }
+    session_file_init(durable, salt);
     mark_expiry_init(durable);
     hint_queues_init(durable);
     emit_hooks_attach(&emitter->hooks, (struct emit_hooks){
@@ -247,12 +244,7 @@ void durable_destroy(struct durable **durable)
     inbox_copy_clear(self);
     inbox_stage_clear(self);
     durable_pull_ended(self);
-    for (int channel = 0; channel < DURABLE_CHANNELS; channel++) {
-        state_draft_clear(&self->file.drafts[channel]);
-        op_stream_writer_clear(&self->file.writers[channel]);
-        op_stream_reader_clear(&self->file.readers[channel]);
-        shard_file_clear(self, (enum durable_channel)channel);
-    }
+    session_file_clear(self);
     chain_clear(&self->emitter->chains, &self->committing);
     chain_clear(&self->emitter->chains, &self->passing);
     chain_clear(&self->emitter->chains, &self->repeating);
@@ -732,8 +724,7 @@ void durable_update(struct durable *durable)
 
 static void track_saved_tickets(struct durable *durable)
 {
-    (void)disk_sync_track(durable->env.context, MESH_FILE_SESSIONS, &durable->file.tickets,
-                          durable->serials.ticket - 1);
+    session_file_track_tickets(&durable->file, durable->env.context, durable->serials.ticket - 1);
 }
 
 void durable_file_synced(struct durable *durable)

@@ -35,6 +35,7 @@
 #include "mesh/durable/replicas/peer_state.h"
 #include "mesh/durable/replicas/peer_stream.h"
 #include "mesh/durable/replicas/replicator.h"
+#include "mesh/durable/storage/session_file.h"
 #include "mesh/durable/storage/shard_file.h"
 #include "mesh/durable/storage/survivors.h"
 #include "mesh/durable/storage/tombstone_file.h"
@@ -47,14 +48,6 @@ enum { STRANDED_MS = 1000 };
 enum { VISIT_WORK = 8, MOVE_WORK = 500 };
 
 #define PPM UINT64_C(1000000)
-
-/* A STATE for a file whose entries are being collected; see state_draft.h. Zeroed: none. */
-struct state_draft {
-    struct inbox_walk walk;
-    struct op_writer rows;
-    uint64_t since, forgets; /* of the cursor and of the writer, when it began */
-    uint64_t seen;           /* the end of the inbox at the last slice */
-};
 
 /* A *settlement* is the deferred answer to a login or a transfer: a WELCOME or a RELEASE. It waits
  * until the replicas have the session (its ticket commits), and then until all members know the
@@ -118,7 +111,6 @@ struct durable {
     struct emitter *emitter;
     struct durable_hooks hooks;
     struct session_backup *backup; /* NULL: no cluster backup is running */
-    uint64_t run_base_ms, run_since_ns;
 
     struct slots named;
     struct hashmap by_handle; /* by source and handle; hosted ones have this node as the source */
@@ -154,27 +146,6 @@ struct durable {
     struct isolation isolation;
     struct mark_expiry mark_expiry;
 
-    struct {
-        struct list unsaved;
-        struct disk_progress tickets;
-        struct op_writer writers[DURABLE_CHANNELS];
-        struct op_reader readers[DURABLE_CHANNELS];
-        struct state_draft drafts[DURABLE_CHANNELS];
-        uint64_t age_ms;  /* of the last block that was restored */
-        uint64_t read_ms; /* the wall clock when it was read */
-        uint32_t holes;   /* the damaged places before that block */
-        bool is_restoring, has_sessions;
-        bool is_emptied;     /* by a drain */
-        bool is_continuing;  /* the last block of changes was full */
-        uint32_t round_left; /* sessions */
-        uint64_t written_ns; /* of the last block */
-        uint64_t batch;      /* with `topics.fsync: always`, the one that syncs it */
-        uint64_t dumping;    /* handle of the session whose dump spans blocks; 0: none */
-        uint32_t dumping_slot;
-        bool is_dump_outdated;
-        uint64_t nodes_saved[DURABLE_CHANNELS]; /* 1 + lost_nodes.changes then; 0: not yet */
-    } file;
-
     struct durable_work work;       /* written by durable.c */
     struct durable_serials serials; /* written by durable.c */
     struct durable_node node;       /* written by durable.c */
@@ -193,6 +164,7 @@ struct durable {
     struct own_status status; /* written by member_status.c, rebalance.c */
     struct shard_file shard_file;
     struct tombstone_file tombstone_file;
+    struct session_file file;
 };
 
 static inline uint64_t durable_now_ns(const struct durable *durable)
@@ -234,7 +206,8 @@ static inline void durable_push_with_flush(struct durable *durable)
 /* Returns a clock that continues across restarts with the file, and stands still in between. */
 static inline uint64_t durable_run_ms(const struct durable *durable)
 {
-    return durable->run_base_ms + (durable_now_ns(durable) - durable->run_since_ns) / MS_NS;
+    return durable->file.run_base_ms +
+           (durable_now_ns(durable) - durable->file.run_since_ns) / MS_NS;
 }
 
 /* Makes a timer expire at that time or earlier. */

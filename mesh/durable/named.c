@@ -241,10 +241,9 @@ void named_drop_from_file(struct durable *durable, struct named *named)
     if (named->is_in_file && durable->departure.is_draining && has_moved) {
         departure_defer_drop(&durable->departure, &durable->emitter->chains, named->handle);
     } else if (named->is_in_file) {
-        op_stream_write(&durable->file.writers[DURABLE_CHANGES],
-                        &(struct durable_op){.type = DURABLE_DROP, .handle = named->handle});
+        session_file_drop(&durable->file, named->handle);
     }
-    list_remove(&durable->file.unsaved, &named->in_unsaved);
+    session_file_unqueue(&durable->file, named);
     named->is_in_file = false;
     named->saved = (struct state_cursor){0};
 }
@@ -342,9 +341,8 @@ void named_continue_scan(struct durable *durable, struct named_scan *scan,
 
 void named_mark_unsaved(struct durable *durable, struct named *named)
 {
-    if (durable->env.context->config->persists_topics && !durable->file.is_restoring &&
-        !durable->file.is_emptied && !list_has(&durable->file.unsaved, &named->in_unsaved))
-        list_append(&durable->file.unsaved, &named->in_unsaved);
+    if (durable->env.context->config->persists_topics)
+        session_file_queue(&durable->file, named);
 }
 
 void named_changed(struct durable *durable, struct named *named, unsigned change)

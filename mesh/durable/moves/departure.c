@@ -249,8 +249,7 @@ static void drop_saved(struct durable *durable, uint32_t count)
     struct departure *departure = &durable->departure;
     for (; count > 0; count--) {
         const uint64_t *handle = chain_front(&departure->undropped);
-        op_stream_write(&durable->file.writers[DURABLE_CHANGES],
-                        &(struct durable_op){.type = DURABLE_DROP, .handle = *handle});
+        session_file_drop(&durable->file, *handle);
         chain_pop(&durable->emitter->chains, &departure->undropped);
         departure->undropped_count--;
     }
@@ -301,7 +300,7 @@ uint32_t departure_finish(struct durable *durable)
     departure->is_draining = false;
     if (was_draining && has_staying)
         at_risk += hint_queues_report_stranded(durable);
-    durable->file.is_emptied = departure->is_saved && has_staying && at_risk == 0;
+    session_file_end_drain(&durable->file, departure->is_saved && has_staying && at_risk == 0);
     /* If all members leave, each writes what it has, including what it has just received. */
     departure->covered_count =
         durable->file.is_emptied || !has_staying ? departure->undropped_count : 0;

@@ -316,7 +316,7 @@ static enum durable_offer choose_offer(const struct durable *durable, const stru
     const struct context *context = durable->env.context;
     const struct named *named = review->orphan;
     uint64_t age_ms =
-        durable->file.age_ms + (durable_now_ns(durable) - durable->run_since_ns) / MS_NS;
+        durable->file.age_ms + (durable_now_ns(durable) - durable->file.run_since_ns) / MS_NS;
     if (named->replica.is_continued || !has_contents(review) || review->record.expiry_s == 0)
         return DURABLE_NO_OFFER;
     if (named->replica.source != NULL ||

@@ -122,6 +122,25 @@ static bool is_clock_due(const struct durable *durable)
            (idle_ns >= CLOCK_NS || (idle_ns > 0 && durable->node.stage == DURABLE_LEFT));
 }
 
+void session_file_init(struct durable *durable, uint64_t salt)
+{
+    struct memory *memory = &durable->env.context->memory;
+    for (int channel = 0; channel < DURABLE_CHANNELS; channel++) {
+        op_stream_writer_init(&durable->file.writers[channel], memory, salt);
+        op_stream_reader_init(&durable->file.readers[channel], &durable->emitter->store, salt);
+    }
+}
+
+void session_file_clear(struct durable *durable)
+{
+    for (int channel = 0; channel < DURABLE_CHANNELS; channel++) {
+        state_draft_clear(&durable->file.drafts[channel]);
+        op_stream_writer_clear(&durable->file.writers[channel]);
+        op_stream_reader_clear(&durable->file.readers[channel]);
+        shard_file_clear(durable, (enum durable_channel)channel);
+    }
+}
+
 size_t session_file_changes(struct durable *durable, uint8_t *block)
 {
     struct op_writer *ops = &durable->file.writers[DURABLE_CHANGES];
@@ -275,8 +294,9 @@ bool session_file_restore(struct durable *durable, struct span block)
     if (!durable_block_decode(block, &head) || head.run_ms > INT64_MAX)
         return false;
     durable->file.is_restoring = true;
-    durable->run_base_ms = head.run_ms > durable->run_base_ms ? head.run_ms : durable->run_base_ms;
-    durable->run_since_ns = context->now_ns;
+    durable->file.run_base_ms =
+        head.run_ms > durable->file.run_base_ms ? head.run_ms : durable->file.run_base_ms;
+    durable->file.run_since_ns = context->now_ns;
     struct op_reader *reader = &durable->file.readers[head.channel];
     uint64_t delay_ms = context->wall_ms > head.wall_ms ? context->wall_ms - head.wall_ms : 0;
     bool is_tentative = false;
@@ -313,7 +333,7 @@ void session_file_restored(struct durable *durable)
 static uint64_t clock_lead_ms(const struct durable *durable)
 {
     uint64_t epoch_ms = durable->env.context->members_epoch_ms;
-    uint64_t members_ms = epoch_ms + durable->run_since_ns / MS_NS;
+    uint64_t members_ms = epoch_ms + durable->file.run_since_ns / MS_NS;
     if (epoch_ms == 0 || durable->file.read_ms < members_ms + CLOCK_TOLERANCE_MS)
         return 0;
     uint64_t lead_ms = durable->file.read_ms - members_ms;
@@ -341,7 +361,7 @@ void session_file_correct_downtime(struct durable *durable)
                 continue;
             if (!hashmap_put(&corrected, key, 0))
                 require_memory_failed();
-            emit_message_reduce_age(message, durable->run_since_ns, lead_ms);
+            emit_message_reduce_age(message, durable->file.run_since_ns, lead_ms);
         }
         named_restart_walks(named); /* the file has the wrong ages by now */
         named_mark_unsaved(durable, named);

@@ -7,7 +7,15 @@
 #ifndef WEFT_MESH_DURABLE_STORAGE_STATE_DRAFT_H
 #define WEFT_MESH_DURABLE_STORAGE_STATE_DRAFT_H
 
-#include "mesh/durable/durable_state.h"
+#include "mesh/durable/named_state.h"
+
+/* A STATE for a file whose entries are being collected. Zeroed: none. */
+struct state_draft {
+    struct inbox_walk walk;
+    struct op_writer rows;
+    uint64_t since, forgets; /* of the cursor and of the writer, when it began */
+    uint64_t seen;           /* the end of the inbox at the last slice */
+};
 
 /* Writes the changes since the cursor, and returns true, if they are few or the draft is complete.
  * Otherwise it fills the writer to MESH_PERSIST_PART_BYTES, and the caller repeats the call for
