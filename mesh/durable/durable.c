@@ -41,8 +41,6 @@
 #include "mesh/sessions/session_terms.h"
 #include "mesh/topics/topics.h"
 
-enum { REPEAT_MS = 200 }; /* between barriers that wait for a silent member */
-
 enum { LATER_LOSSES_MAX = 32 };
 
 /* ---- callbacks of mesh/emit ---- */
@@ -167,7 +165,7 @@ static void request_tick(struct deadline *due)
 {
     struct durable *durable = due->owner;
     durable->work.is_tick_due = durable->work.has_work = durable->work.has_output = true;
-    if (durable->named.count > 0 || !chain_is_empty(&durable->repeating))
+    if (durable->named.count > 0 || !chain_is_empty(&durable->settlements.repeating))
         durable_tick_in(durable, DURABLE_TICK_MS);
 }
 
@@ -245,9 +243,7 @@ void durable_destroy(struct durable **durable)
     inbox_stage_clear(self);
     durable_pull_ended(self);
     session_file_clear(self);
-    chain_clear(&self->emitter->chains, &self->committing);
-    chain_clear(&self->emitter->chains, &self->passing);
-    chain_clear(&self->emitter->chains, &self->repeating);
+    settlements_clear(self);
     name_tombstones_clear(self);
     departure_clear(self);
     member_status_clear(self);
@@ -580,14 +576,14 @@ static bool may_step(struct durable *durable, uint32_t done)
 
 static bool has_passed_settlement(const struct durable *durable)
 {
-    const struct settlement *settlement = chain_front(&durable->passing);
+    const struct settlement *settlement = chain_front(&durable->settlements.passing);
     return settlement != NULL && barrier_has_passed(durable->emitter, settlement->barrier);
 }
 
 static bool is_settlement_due(const struct durable *durable)
 {
-    return !chain_is_empty(&durable->passing) && durable->work.iteration.settlements < STEPS_MIN &&
-           has_passed_settlement(durable);
+    return !chain_is_empty(&durable->settlements.passing) &&
+           durable->work.iteration.settlements < STEPS_MIN && has_passed_settlement(durable);
 }
 
 bool durable_has_work(const struct durable *durable)
@@ -602,43 +598,26 @@ static void commit(struct durable *durable)
     const struct settlement *settlement;
     if (!named_commit_is_blocked(durable))
         emitter_committed(emitter, peer_stream_committed(durable));
-    while ((settlement = chain_front(&durable->committing)) != NULL &&
+    while ((settlement = chain_front(&durable->settlements.committing)) != NULL &&
            settlement->ticket <= emitter->gate.committed) {
         struct named *named = named_find_handle(durable, settlement->handle);
         if (settlement->barrier != 0)
-            named_await(durable, &durable->passing, settlement);
+            settlements_await_barrier(durable, settlement);
         else if (named != NULL)
             replicator_confirm(durable, named);
-        chain_pop(&emitter->chains, &durable->committing);
+        settlements_pop_committed(durable);
     }
     emitter_update(emitter);
     while (has_passed_settlement(durable) &&
            may_step(durable, durable->work.iteration.settlements)) {
         durable->work.iteration.settlements++;
         outbox_charge(durable->env.context->outbox, MOVE_WORK);
-        handover_settled(durable, chain_front(&durable->passing));
-        chain_pop(&emitter->chains, &durable->passing);
+        handover_settled(durable, chain_front(&durable->settlements.passing));
+        settlements_pop_passed(durable);
     }
     /* From this number on, durable_has_work no longer looks for more. */
     if (durable->work.iteration.settlements >= STEPS_MIN)
         durable_tick_in(durable, 0);
-}
-
-/* Returns whether repeated barriers would be in vain. Just after a loss, none counts as having
- * reached all nodes, and those of a large cluster would delay the failover. */
-static bool postpones_barriers(struct durable *durable)
-{
-    uint64_t now_ns = durable_now_ns(durable), recent_ns = HANDOVER_REFUTATION_MS * MS_NS;
-    struct chain_cursor cursor = {0};
-    const struct settlement *settlement;
-    if (!context_is_large(durable->env.context) ||
-        !lost_nodes_any_may_return(&durable->env, now_ns > recent_ns ? now_ns - recent_ns : 0))
-        return false;
-    while ((settlement = chain_next(&durable->repeating, &cursor)) != NULL) {
-        if (settlement->release.until_ns <= now_ns) /* it awaits its first RELEASE, or its end */
-            return false;
-    }
-    return true;
 }
 
 static void update_node(struct durable *durable)
@@ -653,13 +632,8 @@ static void update_node(struct durable *durable)
         peer_sync_min_members_changed(durable, !durable->sync.lacks_members);
     if (durable->work.is_tick_due || durable->logins.awake.count > 0)
         review_peers(durable);
-    if (durable->work.is_tick_due && durable_now_ns(durable) >= durable->repeat_ns) {
-        durable->repeat_ns =
-            durable_now_ns(durable) + retry_pause_ns(durable->env.context, REPEAT_MS, 0);
-        if (!postpones_barriers(durable))
-            handover_repeat_barriers(durable);
-    }
     if (durable->work.is_tick_due) {
+        settlements_repeat_barriers(durable);
         peer_sync_exchange_clocks(durable);
         limit_lost_peers(durable);
         named_continue_waking(durable);
@@ -848,7 +822,8 @@ bool durable_is_flushed(const struct durable *durable)
 {
     if (durable->quorum.replicas > 0 && durable->sync.lacks_members)
         return true; /* nothing more can commit, and all that has is on enough nodes */
-    bool has_pending = durable_is_placing(durable) || !chain_is_empty(&durable->committing) ||
+    bool has_pending = durable_is_placing(durable) ||
+                       !chain_is_empty(&durable->settlements.committing) ||
                        durable->emitter->window.left_behind > 0;
     return !has_pending && hint_queues_are_flushed(durable) &&
            (durable->by_key.count == 0 ||

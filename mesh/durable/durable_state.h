@@ -35,6 +35,7 @@
 #include "mesh/durable/replicas/peer_state.h"
 #include "mesh/durable/replicas/peer_stream.h"
 #include "mesh/durable/replicas/replicator.h"
+#include "mesh/durable/settlements.h"
 #include "mesh/durable/storage/session_file.h"
 #include "mesh/durable/storage/shard_file.h"
 #include "mesh/durable/storage/survivors.h"
@@ -48,20 +49,6 @@ enum { STRANDED_MS = 1000 };
 enum { VISIT_WORK = 8, MOVE_WORK = 500 };
 
 #define PPM UINT64_C(1000000)
-
-/* A *settlement* is the deferred answer to a login or a transfer: a WELCOME or a RELEASE. It waits
- * until the replicas have the session (its ticket commits), and then until all members know the
- * session's host (its barrier passes). */
-struct settlement {
-    uint64_t ticket, barrier; /* barrier 0: it only confirms replicas */
-    uint64_t handle;
-    uint64_t number; /* of the login whose WELCOME it releases; 0: none */
-    struct {
-        uint64_t instance, handle, version; /* of the transfer that it answers; 0: none */
-        uint64_t copy, replica_ns; /* the session here, and until when it may await its replica */
-        uint64_t until_ns; /* it is repeated until then, as long as barriers skip a member */
-    } release;
-};
 
 enum durable_stage {
     DURABLE_STARTING,
@@ -125,10 +112,6 @@ struct durable {
     struct list urgent; /* sessions with changes that something waits for */
     struct list lazy;   /* with others, which are written by lazy_ns */
     uint64_t lazy_ns;
-    struct chain committing; /* settlements */
-    struct chain passing;
-    struct chain repeating; /* those that get another barrier at the next tick */
-    uint64_t repeat_ns;     /* not before then */
 
     struct list orphans;    /* replicas whose source is lost */
     struct hashmap offered; /* those that were sent to a host, by handle */
@@ -165,6 +148,7 @@ struct durable {
     struct shard_file shard_file;
     struct tombstone_file tombstone_file;
     struct session_file file;
+    struct settlements settlements;
 };
 
 static inline uint64_t durable_now_ns(const struct durable *durable)

@@ -541,10 +541,3 @@ void named_wake_login(struct durable *durable, const struct name_key *key)
     if (login != NULL && named_login_wake(&durable->logins, login))
         durable_request_update(durable);
 }
-
-void named_await(struct durable *durable, struct chain *chain, const struct settlement *settlement)
-{
-    struct settlement *stored = chain_push(&durable->emitter->chains, chain, sizeof *stored);
-    require_memory(stored);
-    *stored = *settlement;
-}

@@ -143,7 +143,4 @@ void named_expedite_orphan(struct durable *durable, const struct name_key *key);
 void named_wake(struct durable *durable, struct named *named);
 void named_wake_login(struct durable *durable, const struct name_key *key);
 
-/* Queues a settlement; see durable_state.h. */
-void named_await(struct durable *durable, struct chain *chain, const struct settlement *settlement);
-
 #endif

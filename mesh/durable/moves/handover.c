@@ -484,7 +484,10 @@ void handover_settle(struct durable *durable, struct named *named, struct settle
     if (settlement.barrier == 0)
         settlement.barrier = barrier_request(durable->emitter);
     bool is_committed = settlement.ticket <= durable->emitter->gate.committed;
-    named_await(durable, is_committed ? &durable->passing : &durable->committing, &settlement);
+    if (is_committed)
+        settlements_await_barrier(durable, &settlement);
+    else
+        settlements_await_commit(durable, &settlement);
     durable_request_update(durable);
 }
 
@@ -516,7 +519,7 @@ static bool awaits_replica(const struct durable *durable, const struct settlemen
 static void repeat_settlement(struct durable *durable, struct settlement settlement)
 {
     settlement.handle = 0;
-    named_await(durable, &durable->repeating, &settlement);
+    settlements_await_repeat(durable, &settlement);
     durable_tick_in(durable, DURABLE_TICK_MS);
 }
 
@@ -540,16 +543,6 @@ static void send_release(struct durable *durable, struct settlement settlement)
         settlement.release.until_ns = durable_now_ns(durable) + HANDOVER_LISTED_MS * MS_NS;
     if (!is_whole && durable_now_ns(durable) < settlement.release.until_ns)
         repeat_settlement(durable, settlement);
-}
-
-void handover_repeat_barriers(struct durable *durable)
-{
-    struct settlement *settlement;
-    while ((settlement = chain_front(&durable->repeating)) != NULL) {
-        settlement->barrier = barrier_request(durable->emitter);
-        named_await(durable, &durable->passing, settlement);
-        chain_pop(&durable->emitter->chains, &durable->repeating);
-    }
 }
 
 void handover_settled(struct durable *durable, const struct settlement *settlement)

@@ -62,7 +62,4 @@ void handover_replace(struct durable *durable, struct named *named);
 /* Closes an offline session for good. */
 void handover_close(struct durable *durable, struct named *named, enum close_reason reason);
 
-/* Requests another barrier for the transfers whose last one skipped a member. */
-void handover_repeat_barriers(struct durable *durable);
-
 #endif

@@ -340,9 +340,8 @@ static void note_new_holders(struct durable *durable, struct named *named)
 {
     named->record_count++;
     named_mark_unsaved(durable, named);
-    named_await(
-        durable, &durable->committing,
-        &(struct settlement){.ticket = durable_take_ticket(durable), .handle = named->handle});
+    settlements_await_commit(durable, &(struct settlement){.ticket = durable_take_ticket(durable),
+                                                           .handle = named->handle});
 }
 
 /* Makes the sender of a handover the first holder, if it has kept the inbox for that. */
