@@ -116,7 +116,7 @@ void returning_clients_init(struct returning_clients *returning, const struct se
                                             .timer = deadline_make(repeat_requests, returning)};
     slots_init(&returning->entries, &env->context->memory);
     hashmap_init(&returning->by_key, &env->context->memory, MEMORY_TABLES,
-                 durable == NULL ? 0 : durable->by_key.salt);
+                 durable == NULL ? 0 : durable->table.by_key.salt);
 }
 
 void returning_clients_clear(struct returning_clients *returning)

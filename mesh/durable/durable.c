@@ -50,7 +50,7 @@ enum { LATER_LOSSES_MAX = 32 };
 static void on_changed(void *self, struct recipient *recipient, unsigned change)
 {
     struct durable *durable = self;
-    struct named *named = durable->by_slot[recipient->session->slot];
+    struct named *named = durable->table.by_slot[recipient->session->slot];
     if (recipient->reassigning > 0)
         session_backup_preserve(durable, named);
     if (recipient->has_stranded && named->host.life != HOST_CONNECTED)
@@ -89,7 +89,7 @@ static void on_tombstone(struct durable *durable, struct session_id id)
 {
     struct session *session = sessions_find(durable->env.sessions, id);
     if (session != NULL && session->terms != NULL)
-        named_wake(durable, durable->by_slot[session->slot]);
+        named_wake(durable, durable->table.by_slot[session->slot]);
     else if (session != NULL && !sessions_is_remnant(session))
         (void)tombstones_enforce(&durable->env, session);
 }
@@ -102,7 +102,7 @@ static void on_missed(void *owner, struct session *session)
 static void on_refusing(void *owner, struct session *session)
 {
     struct durable *durable = owner;
-    named_wake(durable, durable->by_slot[session->slot]);
+    named_wake(durable, durable->table.by_slot[session->slot]);
 }
 
 static bool may_lack_logins(const void *owner)
@@ -156,16 +156,11 @@ static void on_name_registered(void *self, const struct handler *handler)
 
 /* ---- lifecycle ---- */
 
-static size_t by_slot_bytes(const struct durable *durable)
-{
-    return sessions_capacity(durable->env.sessions) * sizeof(struct named *);
-}
-
 static void request_tick(struct deadline *due)
 {
     struct durable *durable = due->owner;
     durable->work.is_tick_due = durable->work.has_work = durable->work.has_output = true;
-    if (durable->named.count > 0 || !chain_is_empty(&durable->settlements.repeating))
+    if (durable->table.named.count > 0 || !chain_is_empty(&durable->settlements.repeating))
         durable_tick_in(durable, DURABLE_TICK_MS);
 }
 
@@ -195,13 +190,9 @@ struct durable *durable_new(const struct service_env *env, struct emitter *emitt
     durable->serials.ticket = durable->work.round = 1;
     durable->work.tick = deadline_make(request_tick, durable);
     member_status_init(durable, review_load);
-    slots_init(&durable->named, memory);
+    bool has_table = named_init_table(durable, salt);
     named_login_init(&durable->logins, memory, salt);
     peer_stream_init(&durable->peers, memory, salt);
-    hashmap_init_trusted(&durable->by_handle, memory, MEMORY_TABLES, salt);
-    hashmap_init_trusted(&durable->by_key, memory, MEMORY_TABLES, salt);
-    hashmap_init_trusted(&durable->replicas_by_key, memory, MEMORY_TABLES, salt);
-    hashmap_init_trusted(&durable->offered, memory, MEMORY_TABLES, salt);
     session_file_init(durable, salt);
     mark_expiry_init(durable);
     hint_queues_init(durable);
@@ -216,8 +207,7 @@ struct durable *durable_new(const struct service_env *env, struct emitter *emitt
                                            .offline_ms = expiry_offline_ms,
                                            .on_name_registered = on_name_registered,
                                        });
-    durable->by_slot = memory_new(memory, MEMORY_TABLES, by_slot_bytes(durable));
-    if (durable->by_slot == NULL)
+    if (!has_table)
         durable_destroy(&durable);
     else
         quorum_configure(durable);
@@ -235,7 +225,7 @@ void durable_destroy(struct durable **durable)
     hint_queues_clear(self);
     for (uint32_t slot = 0; (item = slots_next(&self->logins.all, &slot)) != NULL;)
         named_login_destroy(self, item);
-    for (uint32_t slot = 0; (item = slots_next(&self->named, &slot)) != NULL;)
+    for (uint32_t slot = 0; (item = slots_next(&self->table.named, &slot)) != NULL;)
         named_destroy(self, item);
     for (uint32_t slot = 0; (item = slots_next(&self->peers.all, &slot)) != NULL;)
         peer_stream_destroy(self, item);
@@ -249,15 +239,10 @@ void durable_destroy(struct durable **durable)
     member_status_clear(self);
     mark_expiry_clear(self);
     tombstone_file_clear(self);
-    slots_clear(&self->named);
     named_login_clear(&self->logins);
     peer_stream_clear(&self->peers);
-    hashmap_clear(&self->by_handle);
-    hashmap_clear(&self->by_key);
-    hashmap_clear(&self->replicas_by_key);
-    hashmap_clear(&self->offered);
     timer_wheel_cancel(context->deadlines, &self->work.tick);
-    memory_free(&context->memory, MEMORY_TABLES, self->by_slot, by_slot_bytes(self));
+    named_clear_table(self);
     memory_free(&context->memory, MEMORY_TABLES, self, sizeof *self);
     *durable = NULL;
 }
@@ -277,7 +262,7 @@ void durable_login(struct durable *durable, struct session *session)
 
 bool durable_session_ended(struct durable *durable, struct session *session)
 {
-    struct named *named = durable->by_slot[session->slot];
+    struct named *named = durable->table.by_slot[session->slot];
     durable->work.has_work = true;
     if (named != NULL && session->leaving.withholds_will) {
         uint32_t grace_ms = durable->env.context->config->will_grace_ms;
@@ -289,7 +274,7 @@ bool durable_session_ended(struct durable *durable, struct session *session)
 
 void durable_session_changed(struct durable *durable, struct session *session, unsigned changes)
 {
-    struct named *named = durable->by_slot[session->slot];
+    struct named *named = durable->table.by_slot[session->slot];
     if (named == NULL)
         return;
     durable->work.has_work = true; /* mesh/emit may have something to send */
@@ -303,20 +288,20 @@ void durable_session_changed(struct durable *durable, struct session *session, u
 
 void durable_user_changed(struct durable *durable, const struct session *session)
 {
-    if (durable->by_slot[session->slot] != NULL)
-        named_wake(durable, durable->by_slot[session->slot]);
+    if (durable->table.by_slot[session->slot] != NULL)
+        named_wake(durable, durable->table.by_slot[session->slot]);
 }
 
 bool durable_holds_input(const struct durable *durable)
 {
     return durable->sync.may_be_dead &&
-           (durable->sync.phase == SYNC_PROBING || durable->wake_scan.is_running);
+           (durable->sync.phase == SYNC_PROBING || durable->table.wake_scan.is_running);
 }
 
 void durable_describe(const struct durable *durable, const struct session *session,
                       struct session_row *row)
 {
-    const struct named *named = durable->by_slot[session->slot];
+    const struct named *named = durable->table.by_slot[session->slot];
     if (named == NULL)
         return;
     const struct hosted_part *host = &named->host;
@@ -337,7 +322,8 @@ uint32_t durable_sessions_due(const struct durable *durable)
     bool can_replicate = has_peer && durable_replicas_wanted(durable) > 0;
     bool is_counting =
         durable->replicator.hosted_scan.is_running || durable->adoption.replica_scan.is_running;
-    return durable->unhosted + (can_replicate ? durable->unreplicated : 0) + is_counting;
+    return durable->table.unhosted + (can_replicate ? durable->table.unreplicated : 0) +
+           is_counting;
 }
 
 void durable_report(struct durable *durable)
@@ -458,13 +444,13 @@ void durable_node_joined(struct durable *durable, uint64_t instance)
         peer_stream_activate(durable, peer);
     }
     durable->work.is_tick_due = durable->work.has_work = true;
-    if (peer->lost_ns != 0 || durable->sync.has_sent_clock || durable->orphans.count > 0)
+    if (peer->lost_ns != 0 || durable->sync.has_sent_clock || durable->table.orphans.count > 0)
         peer_sync_probe(durable, peer);
     if (peer->lost_ns != 0 || lost_nodes_find(&durable->env, instance) != NULL)
         durable->node.reunion_ns = durable_now_ns(durable);
     if (peer->lost_ns != 0) {
         adoption_scan_replicas(durable, peer);
-        if (durable->named.count > 0)
+        if (durable->table.named.count > 0)
             durable->node.reunion_census = census_request(durable);
     }
     /* Its names count again, without being registered anew. They may be here although this process
@@ -541,11 +527,11 @@ void durable_observe_time(struct durable *durable)
     bool has_started = durable->node.stage != DURABLE_STARTING;
     /* A running node with sessions has an input at least every tick. A longer gap means that it was
      * stalled, and other nodes may have adopted its sessions meanwhile. */
-    if (gap_ns >= STALL_SUSPECTED_MS * MS_NS && durable->named.count > 0)
+    if (gap_ns >= STALL_SUSPECTED_MS * MS_NS && durable->table.named.count > 0)
         durable_held_dead(durable);
     /* A node without sessions may just have been idle, but then no timer is overdue. */
     if (gap_ns >= STALL_NOTICED_MS * MS_NS && has_started &&
-        (durable->named.count > 0 || is_late(durable, DURABLE_TICK_MS))) {
+        (durable->table.named.count > 0 || is_late(durable, DURABLE_TICK_MS))) {
         durable->node.stalled_ns = durable->node.seen_ns;
         durable->node.resumed_ns = now_ns;
     }
@@ -655,7 +641,7 @@ static void update_node(struct durable *durable)
         quorum_update(durable);
     if (durable->quorum.is_majority)
         routing_lease_update(durable);
-    if (durable->orphans.count > 0 || durable->status.own.is_adopting)
+    if (durable->table.orphans.count > 0 || durable->status.own.is_adopting)
         adoption_update(durable);
     if (durable->sync.phase != SYNC_DONE)
         peer_sync_update(durable);
@@ -679,11 +665,9 @@ void durable_update(struct durable *durable)
     struct named *named;
     durable->work.has_work = false;
     update_node(durable);
-    if (durable->awake.count > 0) {
-        while ((named = EMIT_ITEM(durable->awake.first, named, host.in_awake)) != NULL) {
-            list_remove(&durable->awake, &named->host.in_awake);
+    if (durable->table.awake.count > 0) {
+        while ((named = named_pop_awake(durable)) != NULL)
             hosting_advance(durable, named);
-        }
         durable->work.has_work = true;
     } else if (may_advance_login(durable)) {
         while (may_advance_login(durable)) {
@@ -748,7 +732,7 @@ void durable_pull_ended(struct durable *durable)
 
 bool durable_is_empty(const struct durable *durable)
 {
-    return slots_next(&durable->named, &(uint32_t){0}) == NULL;
+    return slots_next(&durable->table.named, &(uint32_t){0}) == NULL;
 }
 
 bool durable_has_restored(const struct durable *durable)
@@ -761,7 +745,7 @@ bool durable_open(struct durable *durable, bool is_file_outdated)
     if (durable->node.stage == DURABLE_STARTING) {
         struct named *named;
         for (uint32_t slot = 0;
-             is_file_outdated && (named = slots_next(&durable->named, &slot)) != NULL;) {
+             is_file_outdated && (named = slots_next(&durable->table.named, &slot)) != NULL;) {
             if (named->session == NULL && named->replica.source == NULL)
                 named_destroy(durable, named);
         }
@@ -826,6 +810,6 @@ bool durable_is_flushed(const struct durable *durable)
                        !chain_is_empty(&durable->settlements.committing) ||
                        durable->emitter->window.left_behind > 0;
     return !has_pending && hint_queues_are_flushed(durable) &&
-           (durable->by_key.count == 0 ||
+           (durable->table.by_key.count == 0 ||
             peer_stream_committed(durable) >= durable->serials.stop_ticket);
 }

@@ -1,4 +1,4 @@
-/* durable_state.h - the data that the files of mesh/durable share. durable.c owns it.
+/* durable_state.h - the list of the parts of struct durable, and the helpers that all modules use.
  *
  *     HELLO -> named_login -> hosting <- adoption <- replica_store <- REPLICATE, or the file
  *                               |  \-> will
@@ -93,62 +93,53 @@ struct durable_node {
     uint64_t reunion_census;          /* after it, logins know the copies on all such members */
 };
 
+/* Any file may read a part. Only the module whose header declares it writes it, unless its line
+ * names the files that do. tests/lint/ownership.py checks that. */
 struct durable {
-    struct service_env env;
-    struct emitter *emitter;
+    struct service_env env;  /* written by durable.c */
+    struct emitter *emitter; /* written by durable.c */
     struct durable_hooks hooks;
-    struct session_backup *backup; /* NULL: no cluster backup is running */
+    struct durable_node node;       /* written by durable.c */
+    struct durable_work work;       /* written by durable.c */
+    struct durable_serials serials; /* written by durable.c */
+    struct named_table table;       /* written by named.c */
+    struct settlements settlements;
 
-    struct slots named;
-    struct hashmap by_handle; /* by source and handle; hosted ones have this node as the source */
-    struct hashmap by_key;    /* hosted ones */
-    struct hashmap replicas_by_key; /* the first of each name */
-    struct named **by_slot;         /* hosted ones, by their session's slot */
-    struct list awake;
-    struct named_scan wake_scan;
-    uint32_t unreplicated;
-    uint32_t contested; /* hosted ones whose name another node has too */
+    /* host/ */
+    struct named_logins logins;
+    struct overdue_sessions overdue;
+    struct mark_expiry mark_expiry;
 
-    struct list urgent; /* sessions with changes that something waits for */
-    struct list lazy;   /* with others, which are written by lazy_ns */
-    uint64_t lazy_ns;
+    /* replicas/ */
+    struct peer_streams peers;
+    struct replicator replicator;
+    struct inbox_copies copies;
+    struct inbox_stages staging;
+    struct hint_queues hints;
 
-    struct list orphans;    /* replicas whose source is lost */
-    struct hashmap offered; /* those that were sent to a host, by handle */
-    uint32_t unhosted;      /* of these, those that no live node is known to host */
-    uint32_t overflow;      /* of these, those that did not fit */
-
+    /* moves/ */
+    struct own_status status; /* written by member_status.c, rebalance.c */
     struct migration migration;
     struct departure departure;
     struct rebalance rebalance;
 
+    /* recovery/ */
+    struct peer_sync sync;
+    struct isolation isolation;
+    struct adoption adoption;
+    struct census census;
+    struct name_tombstones tombstones;
+
+    /* majority/ */
+    struct quorum quorum;
     struct routing_lease lease;
 
-    struct census census;
-
-    struct isolation isolation;
-    struct mark_expiry mark_expiry;
-
-    struct durable_work work;       /* written by durable.c */
-    struct durable_serials serials; /* written by durable.c */
-    struct durable_node node;       /* written by durable.c */
-    struct peer_sync sync;
-    struct quorum quorum;
-    struct name_tombstones tombstones;
-    struct overdue_sessions overdue;
-    struct survivors survived;
-    struct hint_queues hints;
-    struct inbox_copies copies;
-    struct inbox_stages staging;
-    struct replicator replicator;
-    struct peer_streams peers;
-    struct named_logins logins;
-    struct adoption adoption;
-    struct own_status status; /* written by member_status.c, rebalance.c */
+    /* storage/ */
+    struct session_file file;
     struct shard_file shard_file;
     struct tombstone_file tombstone_file;
-    struct session_file file;
-    struct settlements settlements;
+    struct survivors survived;
+    struct session_backup *backup; /* NULL: no cluster backup is running */
 };
 
 static inline uint64_t durable_now_ns(const struct durable *durable)
@@ -261,7 +252,8 @@ static inline bool durable_admit_entry(struct durable *durable)
 /* Returns whether this node is about to adopt sessions. */
 static inline bool durable_is_adopting(const struct durable *durable)
 {
-    return durable->unhosted > durable->overflow || durable->adoption.replica_scan.is_running;
+    return durable->table.unhosted > durable->table.overflow ||
+           durable->adoption.replica_scan.is_running;
 }
 
 /* Returns whether the holders of some sessions may differ from their targets. */

@@ -11,6 +11,34 @@
 #include "mesh/emit/publish/window.h"
 #include "mesh/service_base/lost_nodes.h"
 
+static size_t by_slot_bytes(const struct durable *durable)
+{
+    return sessions_capacity(durable->env.sessions) * sizeof(struct named *);
+}
+
+bool named_init_table(struct durable *durable, uint64_t salt)
+{
+    struct memory *memory = &durable->env.context->memory;
+    slots_init(&durable->table.named, memory);
+    hashmap_init_trusted(&durable->table.by_handle, memory, MEMORY_TABLES, salt);
+    hashmap_init_trusted(&durable->table.by_key, memory, MEMORY_TABLES, salt);
+    hashmap_init_trusted(&durable->table.replicas_by_key, memory, MEMORY_TABLES, salt);
+    hashmap_init_trusted(&durable->table.offered, memory, MEMORY_TABLES, salt);
+    durable->table.by_slot = memory_new(memory, MEMORY_TABLES, by_slot_bytes(durable));
+    return durable->table.by_slot != NULL;
+}
+
+void named_clear_table(struct durable *durable)
+{
+    slots_clear(&durable->table.named);
+    hashmap_clear(&durable->table.by_handle);
+    hashmap_clear(&durable->table.by_key);
+    hashmap_clear(&durable->table.replicas_by_key);
+    hashmap_clear(&durable->table.offered);
+    memory_free(&durable->env.context->memory, MEMORY_TABLES, durable->table.by_slot,
+                by_slot_bytes(durable));
+}
+
 static struct hashmap_key handle_key(uint64_t source, uint64_t handle)
 {
     return (struct hashmap_key){.high = source, .low = handle};
@@ -28,8 +56,8 @@ static struct hashmap_key replica_key(const struct durable_peer *source, uint64_
 
 static bool reserve_indexes(struct durable *durable)
 {
-    return hashmap_reserve(&durable->by_handle, durable->by_handle.count + 1) &&
-           hashmap_reserve(&durable->by_key, durable->by_key.count + 1);
+    return hashmap_reserve(&durable->table.by_handle, durable->table.by_handle.count + 1) &&
+           hashmap_reserve(&durable->table.by_key, durable->table.by_key.count + 1);
 }
 
 static void wake_session(struct deadline *due)
@@ -42,7 +70,7 @@ static struct named *allocate(struct durable *durable)
     struct memory *memory = &durable->env.context->memory;
     struct named *named =
         reserve_indexes(durable) ? memory_new(memory, MEMORY_TABLES, sizeof *named) : NULL;
-    if (named == NULL || !slots_add(&durable->named, named, &named->slot)) {
+    if (named == NULL || !slots_add(&durable->table.named, named, &named->slot)) {
         memory_free(memory, MEMORY_TABLES, named, sizeof *named);
         return NULL;
     }
@@ -55,13 +83,14 @@ static struct named *allocate(struct durable *durable)
 struct named *named_new_replica(struct durable *durable, struct durable_peer *source,
                                 uint64_t source_handle)
 {
-    struct hashmap *by_key = &durable->replicas_by_key;
+    struct hashmap *by_key = &durable->table.replicas_by_key;
     struct named *named = hashmap_reserve(by_key, by_key->count + 1) ? allocate(durable) : NULL;
     if (named == NULL)
         return NULL;
     named->replica = (struct replica_part){.source = source, .source_handle = source_handle};
     inbox_init(&named->replica.inbox, 1);
-    require(hashmap_put(&durable->by_handle, replica_key(source, source_handle), named->slot));
+    require(
+        hashmap_put(&durable->table.by_handle, replica_key(source, source_handle), named->slot));
     if (source != NULL)
         source->in.replicas++;
     else
@@ -75,9 +104,9 @@ static void index_hosted(struct durable *durable, struct named *named, struct se
     named->id = session->id;
     named->host = (struct hosted_part){.life = HOST_OFFLINE,
                                        .jumped_ms = durable->env.context->clock.jumped_ms};
-    require(hashmap_put(&durable->by_handle, own_key(durable, named->handle), named->slot));
-    require(hashmap_put(&durable->by_key, name_index_hash(&named->key), named->slot));
-    durable->by_slot[session->slot] = named;
+    require(hashmap_put(&durable->table.by_handle, own_key(durable, named->handle), named->slot));
+    require(hashmap_put(&durable->table.by_key, name_index_hash(&named->key), named->slot));
+    durable->table.by_slot[session->slot] = named;
     durable->env.context->counters[COUNTER_sessions_offline]++;
     named_recipient(durable, named)->is_tracked = true;
     named_inbox(durable, named)->marks.drops_gaps = durable->quorum.is_majority;
@@ -113,9 +142,9 @@ static void unlink_replica(struct durable *durable, struct named *named)
     struct named *at = named_first_replica(durable, &named->key), *next = named->replica.next;
     named->replica.next = NULL;
     if (at == named) {
-        hashmap_remove(&durable->replicas_by_key, name_index_hash(&named->key));
+        hashmap_remove(&durable->table.replicas_by_key, name_index_hash(&named->key));
         if (next != NULL &&
-            !hashmap_put(&durable->replicas_by_key, name_index_hash(&named->key), next->slot))
+            !hashmap_put(&durable->table.replicas_by_key, name_index_hash(&named->key), next->slot))
             require_memory_failed();
         return;
     }
@@ -132,7 +161,7 @@ void named_set_key(struct durable *durable, struct named *named, const struct na
     unlink_replica(durable, named);
     named->key = *key;
     named->replica.next = named_first_replica(durable, key);
-    if (!hashmap_put(&durable->replicas_by_key, name_index_hash(key), named->slot))
+    if (!hashmap_put(&durable->table.replicas_by_key, name_index_hash(key), named->slot))
         require_memory_failed();
 }
 
@@ -144,12 +173,12 @@ static void clear_replica(struct durable *durable, struct named *named)
     named_set_replica_state(durable, named, REPLICA_FOLLOWING, 0);
     unlink_replica(durable, named);
     if (replica->offered_ns != 0)
-        hashmap_remove(&durable->offered, own_key(durable, named->handle));
+        hashmap_remove(&durable->table.offered, own_key(durable, named->handle));
     adoption_forget_replica(&durable->adoption, replica);
     hint_queues_forget_replica(&durable->hints, replica);
     named_keep(durable, &replica->record, (struct span){0});
     named_keep(durable, &replica->intents, (struct span){0});
-    hashmap_remove(&durable->by_handle, replica_key(replica->source, replica->source_handle));
+    hashmap_remove(&durable->table.by_handle, replica_key(replica->source, replica->source_handle));
     if (replica->source != NULL)
         replica->source->in.replicas--;
 }
@@ -206,6 +235,17 @@ uint64_t named_retry_origins(const struct durable *durable, const struct named *
     return origins;
 }
 
+void named_note_contest(struct durable *durable, struct named *named, bool is_contested)
+{
+    struct hosted_part *host = &named->host;
+    durable->table.contested -= host->contested_ns != 0;
+    if (!is_contested)
+        host->contested_ns = 0;
+    else if (host->contested_ns == 0)
+        host->contested_ns = durable_now_ns(durable);
+    durable->table.contested += host->contested_ns != 0;
+}
+
 void named_clear_overdue(struct durable *durable, struct named *named)
 {
     struct hosted_part *host = &named->host;
@@ -222,16 +262,16 @@ static void clear_hosted(struct durable *durable, struct named *named)
 {
     struct hosted_part *host = &named->host;
     host->is_stored = false;
-    durable->contested -= host->contested_ns != 0;
+    durable->table.contested -= host->contested_ns != 0;
     named_update_gauge(durable, named);
     durable->env.context->counters[COUNTER_sessions_offline] -= host->life != HOST_CONNECTED;
     set_dirty(named, NULL);
     replicator_cancel_placement(&durable->replicator, host);
-    list_remove(&durable->awake, &host->in_awake);
+    list_remove(&durable->table.awake, &host->in_awake);
     named_clear_overdue(durable, named);
-    hashmap_remove(&durable->by_handle, own_key(durable, named->handle));
-    hashmap_remove(&durable->by_key, name_index_hash(&named->key));
-    durable->by_slot[named->session->slot] = NULL;
+    hashmap_remove(&durable->table.by_handle, own_key(durable, named->handle));
+    hashmap_remove(&durable->table.by_key, name_index_hash(&named->key));
+    durable->table.by_slot[named->session->slot] = NULL;
     named_recipient(durable, named)->is_tracked = false;
 }
 
@@ -261,7 +301,7 @@ void named_destroy(struct durable *durable, struct named *named)
     for (struct inbox_walk *walk = named->walks; walk != NULL; walk = walk->next)
         walk->named = NULL;
     timer_wheel_cancel(context->deadlines, &named->timer);
-    slots_remove(&durable->named, named->slot);
+    slots_remove(&durable->table.named, named->slot);
     memory_free(&context->memory, MEMORY_TABLES, named, sizeof *named);
 }
 
@@ -269,28 +309,29 @@ static struct named *find(const struct durable *durable, const struct hashmap *m
                           struct hashmap_key key)
 {
     uint32_t slot = hashmap_get(map, key);
-    return slot == HASHMAP_NONE ? NULL : slots_get(&durable->named, slot);
+    return slot == HASHMAP_NONE ? NULL : slots_get(&durable->table.named, slot);
 }
 
 struct named *named_find_replica(const struct durable *durable, const struct durable_peer *source,
                                  uint64_t source_handle)
 {
-    return find(durable, &durable->by_handle, replica_key(source, source_handle));
+    return find(durable, &durable->table.by_handle, replica_key(source, source_handle));
 }
 
 struct named *named_find_handle(const struct durable *durable, uint64_t handle)
 {
-    return find(durable, &durable->by_handle, own_key(durable, handle & ~TRANSFER_HANDLE_BIT));
+    return find(durable, &durable->table.by_handle,
+                own_key(durable, handle & ~TRANSFER_HANDLE_BIT));
 }
 
 struct named *named_find_key(const struct durable *durable, const struct name_key *key)
 {
-    return find(durable, &durable->by_key, name_index_hash(key));
+    return find(durable, &durable->table.by_key, name_index_hash(key));
 }
 
 struct named *named_first_replica(const struct durable *durable, const struct name_key *key)
 {
-    return find(durable, &durable->replicas_by_key, name_index_hash(key));
+    return find(durable, &durable->table.replicas_by_key, name_index_hash(key));
 }
 
 struct named *named_find_orphan(const struct durable *durable, const struct name_key *key)
@@ -304,7 +345,7 @@ struct named *named_find_orphan(const struct durable *durable, const struct name
 bool named_note_offer(struct durable *durable, struct named *named)
 {
     if (named->replica.offered_ns == 0 &&
-        !hashmap_put(&durable->offered, own_key(durable, named->handle), named->slot))
+        !hashmap_put(&durable->table.offered, own_key(durable, named->handle), named->slot))
         return false;
     named->replica.offered_ns = durable_now_ns(durable);
     return true;
@@ -312,7 +353,7 @@ bool named_note_offer(struct durable *durable, struct named *named)
 
 struct named *named_find_offered(const struct durable *durable, uint64_t handle)
 {
-    return find(durable, &durable->offered, own_key(durable, handle));
+    return find(durable, &durable->table.offered, own_key(durable, handle));
 }
 
 struct named_login *named_find_login(const struct durable *durable, const struct name_key *key)
@@ -328,7 +369,7 @@ void named_continue_scan(struct durable *durable, struct named_scan *scan,
     bool is_admitted = scan->is_running && durable_admit_slice(durable, &scan->round);
     for (uint32_t left = VISITED_AT_ONCE; is_admitted && scan->is_running && left > 0; left--) {
         outbox_charge(durable->env.context->outbox, VISIT_WORK);
-        struct named *named = slots_next(&durable->named, &scan->slot);
+        struct named *named = slots_next(&durable->table.named, &scan->slot);
         scan->is_running = named != NULL;
         if (named != NULL)
             visit(durable, named);
@@ -359,15 +400,15 @@ void named_changed(struct durable *durable, struct named *named, unsigned change
         !durable->env.context->config->syncs_always && durable->quorum.replicas == 0)
         return;
     if ((change & RECIPIENT_CHANGED_LAZILY) == 0) {
-        if (host->dirty != &durable->urgent)
-            set_dirty(named, &durable->urgent);
+        if (host->dirty != &durable->table.urgent)
+            set_dirty(named, &durable->table.urgent);
         recipient->ticket = durable_take_ticket(durable);
     } else if (host->dirty == NULL) {
-        if (durable->lazy.count == 0) {
-            durable->lazy_ns = durable_now_ns(durable) + REPLICA_LAZY_MS * MS_NS;
+        if (durable->table.lazy.count == 0) {
+            durable->table.lazy_ns = durable_now_ns(durable) + REPLICA_LAZY_MS * MS_NS;
             durable_tick_in(durable, REPLICA_LAZY_MS);
         }
-        set_dirty(named, &durable->lazy);
+        set_dirty(named, &durable->table.lazy);
     }
 }
 
@@ -443,13 +484,13 @@ void named_store(struct durable *durable, struct named *named)
 static void publish_gauge(struct durable *durable)
 {
     durable->env.context->counters[COUNTER_sessions_unreplicated] =
-        (uint64_t)durable->unreplicated + durable->unhosted;
+        (uint64_t)durable->table.unreplicated + durable->table.unhosted;
 }
 
 void named_set_overflow(struct durable *durable, struct named *named, bool is_overflow)
 {
-    durable->overflow = durable->overflow - named->replica.is_overflow + is_overflow;
-    durable->env.context->counters[COUNTER_sessions_unhosted] = durable->overflow;
+    durable->table.overflow = durable->table.overflow - named->replica.is_overflow + is_overflow;
+    durable->env.context->counters[COUNTER_sessions_unhosted] = durable->table.overflow;
     named->replica.is_overflow = is_overflow;
 }
 
@@ -461,14 +502,14 @@ void named_set_replica_state(struct durable *durable, struct named *named, enum 
     if (is_orphan && name_index_is_queue(&named->key))
         return;
     require(state != REPLICA_SUPERSEDED || was_orphan);
-    durable->unhosted -= replica->state == REPLICA_ORPHANED;
+    durable->table.unhosted -= replica->state == REPLICA_ORPHANED;
     if (state != REPLICA_ORPHANED)
         named_set_overflow(durable, named, false);
     if (is_orphan && !was_orphan) {
-        list_append(&durable->orphans, &replica->in_orphans);
+        list_append(&durable->table.orphans, &replica->in_orphans);
         replica->ballot.id = 0;
     } else if (!is_orphan && was_orphan) {
-        list_remove(&durable->orphans, &replica->in_orphans);
+        list_remove(&durable->table.orphans, &replica->in_orphans);
     }
     /* An orphan that another node has continued leaves the file. After a restart nothing would show
      * that the session has since ended there, and the file would bring it back. As part of a
@@ -483,19 +524,19 @@ void named_set_replica_state(struct durable *durable, struct named *named, enum 
     inbox_limits_exempt(durable->emitter, replica->superseded_bytes);
     replica->seen_at = seen_at;
     replica->state = (uint8_t)state;
-    durable->unhosted += state == REPLICA_ORPHANED;
+    durable->table.unhosted += state == REPLICA_ORPHANED;
     publish_gauge(durable);
 }
 
 void named_update_gauge(struct durable *durable, struct named *named)
 {
     struct hosted_part *host = &named->host;
-    durable->unreplicated -= host->is_unreplicated;
+    durable->table.unreplicated -= host->is_unreplicated;
     uint32_t copies = 0;
     for (uint32_t i = 0; i < host->holder_count; i++)
         copies += named_has_copy(durable, &host->holders[i]);
     host->is_unreplicated = host->is_stored && (copies == 0 || copies < durable->quorum.replicas);
-    durable->unreplicated += host->is_unreplicated;
+    durable->table.unreplicated += host->is_unreplicated;
     publish_gauge(durable);
 }
 
@@ -503,8 +544,8 @@ void named_update_gauge(struct durable *durable, struct named *named)
 
 void named_wake(struct durable *durable, struct named *named)
 {
-    if (!list_has(&durable->awake, &named->host.in_awake))
-        list_append(&durable->awake, &named->host.in_awake);
+    if (!list_has(&durable->table.awake, &named->host.in_awake))
+        list_append(&durable->table.awake, &named->host.in_awake);
     durable_request_update(durable);
 }
 
@@ -516,13 +557,19 @@ static void wake_if_hosted(struct durable *durable, struct named *named)
 
 void named_continue_waking(struct durable *durable)
 {
-    named_continue_scan(durable, &durable->wake_scan, wake_if_hosted);
+    named_continue_scan(durable, &durable->table.wake_scan, wake_if_hosted);
 }
 
 void named_wake_all(struct durable *durable)
 {
-    durable->wake_scan = (struct named_scan){.is_running = true};
+    durable->table.wake_scan = (struct named_scan){.is_running = true};
     named_continue_waking(durable);
+}
+
+void named_requeue_orphan(struct durable *durable, struct named *named)
+{
+    list_remove(&durable->table.orphans, &named->replica.in_orphans);
+    list_append(&durable->table.orphans, &named->replica.in_orphans);
 }
 
 void named_expedite_orphan(struct durable *durable, const struct name_key *key)
@@ -530,8 +577,8 @@ void named_expedite_orphan(struct durable *durable, const struct name_key *key)
     struct named *named = named_find_orphan(durable, key);
     if (named == NULL || !durable->status.own.is_adopting)
         return;
-    list_remove(&durable->orphans, &named->replica.in_orphans);
-    list_prepend(&durable->orphans, &named->replica.in_orphans);
+    list_remove(&durable->table.orphans, &named->replica.in_orphans);
+    list_prepend(&durable->table.orphans, &named->replica.in_orphans);
     adoption_extend_review(&durable->adoption); /* the review may have passed it already */
 }
 

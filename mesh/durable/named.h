@@ -4,6 +4,12 @@
 
 #include "mesh/durable/durable_state.h"
 
+/* Sets up the table. Returns false without memory; it must be cleared even then. */
+bool named_init_table(struct durable *durable, uint64_t salt);
+
+/* Frees the table, after every session and replica was destroyed. */
+void named_clear_table(struct durable *durable);
+
 /* Adds an empty replica of a source's session; source NULL: the file's. NULL without memory. */
 struct named *named_new_replica(struct durable *durable, struct durable_peer *source,
                                 uint64_t source_handle);
@@ -60,7 +66,7 @@ static inline bool named_commit_is_blocked(const struct durable *durable)
 {
     bool may_be_cut_off = durable->sync.phase == SYNC_PROBING || durable->sync.lacks_members ||
                           durable->sync.lacks_answers;
-    return may_be_cut_off || durable->wake_scan.is_running || durable->quorum.is_repairing ||
+    return may_be_cut_off || durable->table.wake_scan.is_running || durable->quorum.is_repairing ||
            durable->node.stage == DURABLE_LEFT;
 }
 
@@ -114,6 +120,9 @@ bool named_must_release(const struct durable *durable, const struct named *named
 uint64_t named_retry_origins(const struct durable *durable, const struct named *named,
                              bool needs_all);
 
+/* Records whether another node has the name of a hosted session too, and since when. */
+void named_note_contest(struct durable *durable, struct named *named, bool is_contested);
+
 /* Records that a hosted session no longer waits for its expiry to be confirmed. */
 void named_clear_overdue(struct durable *durable, struct named *named);
 
@@ -136,11 +145,23 @@ void named_update_gauge(struct durable *durable, struct named *named);
 void named_wake_all(struct durable *durable);
 void named_continue_waking(struct durable *durable);
 
+/* Moves an orphan that is being reviewed to the end of the list. */
+void named_requeue_orphan(struct durable *durable, struct named *named);
+
 /* Moves an orphan for which a client waits to the front of the running review. */
 void named_expedite_orphan(struct durable *durable, const struct name_key *key);
 
 /* Make the next durable_update advance a hosted session, or the login of a name. */
 void named_wake(struct durable *durable, struct named *named);
 void named_wake_login(struct durable *durable, const struct name_key *key);
+
+/* Removes and returns the first session that was woken, or returns NULL. */
+static inline struct named *named_pop_awake(struct durable *durable)
+{
+    struct named *named = EMIT_ITEM(durable->table.awake.first, named, host.in_awake);
+    if (named != NULL)
+        list_remove(&durable->table.awake, &named->host.in_awake);
+    return named;
+}
 
 #endif

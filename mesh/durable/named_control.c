@@ -13,7 +13,7 @@
 
 bool named_control_is_moving(const struct durable *durable, const struct session *session)
 {
-    const struct named *named = durable->by_slot[session->slot];
+    const struct named *named = durable->table.by_slot[session->slot];
     if (durable_holds_input(durable))
         return named == NULL ? session->is_replica_listed : named->host.is_stored;
     if (named == NULL)
@@ -32,7 +32,7 @@ uint8_t named_control_gaps(const struct durable *durable)
     if (durable->node.stage >= DURABLE_STOPPING)
         return RESULT_GAP_MOVING;
     if (!durable_is_adopting(durable))
-        return durable->overflow > 0 ? RESULT_GAP_STRANDED | RESULT_GAP_UNHOSTED : 0;
+        return durable->table.overflow > 0 ? RESULT_GAP_STRANDED | RESULT_GAP_UNHOSTED : 0;
     return durable->sync.lacks_members ? RESULT_GAP_STRANDED : RESULT_GAP_SETTLING;
 }
 
@@ -110,7 +110,7 @@ bool named_control_may_adopt(const struct durable *durable)
 
 const uint8_t *named_control_proof(const struct durable *durable, const struct session *session)
 {
-    const struct named *named = durable->by_slot[session->slot];
+    const struct named *named = durable->table.by_slot[session->slot];
     if (named != NULL)
         return named->key.bytes;
     return session->reconnect_ms > 0 ? session->token_hash : NULL;
@@ -130,7 +130,7 @@ bool named_control_fence(struct durable *durable, uint64_t instance)
 
 bool named_control_changed(struct durable *durable, const struct session *session)
 {
-    struct named *named = durable->by_slot[session->slot];
+    struct named *named = durable->table.by_slot[session->slot];
     if (!named->host.is_stored)
         return false;
     named_store(durable, named); /* an adopted session may not have its new replicas yet */
@@ -159,14 +159,14 @@ bool named_control_was_absent(const struct durable *durable, uint64_t since_ns)
 
 void named_control_end_grace(struct durable *durable, const struct session *session)
 {
-    struct named *named = durable->by_slot[session->slot];
+    struct named *named = durable->table.by_slot[session->slot];
     if (named != NULL && named->host.grace_ns > durable_now_ns(durable))
         named->host.grace_ns = durable_now_ns(durable);
 }
 
 bool named_control_has_due_will(const struct durable *durable, uint32_t slot, uint64_t by_ns)
 {
-    const struct named *named = durable->by_slot[slot];
+    const struct named *named = durable->table.by_slot[slot];
     if (named == NULL || named->host.life == HOST_CONNECTED ||
         will_state_of(named->session) == WILL_NONE)
         return false;

@@ -1,7 +1,8 @@
-/* named_state.h - the record of a named session, which is hosted here or is a replica. */
+/* named_state.h - the record of a named session or replica, and named.h's table of them. */
 #ifndef WEFT_MESH_DURABLE_NAMED_STATE_H
 #define WEFT_MESH_DURABLE_NAMED_STATE_H
 
+#include "mesh/base/slots.h"
 #include "mesh/base/timer_wheel.h"
 #include "mesh/durable/durable.h"
 #include "mesh/durable/replicas/op_stream.h"
@@ -137,7 +138,7 @@ struct hosted_part {
     struct state_cursor replicated; /* what its holders have been sent */
     uint32_t holder_count;
     struct holder holders[HOLDERS_MAX]; /* by rank; former ones come last */
-    struct list *dirty;                 /* durable->urgent or ->lazy; NULL: neither */
+    struct list *dirty;                 /* the table's `urgent` or `lazy`; NULL: neither */
     struct list_node in_dirty, in_placing, in_blocking, in_awake;
 };
 
@@ -193,6 +194,28 @@ struct named {
         struct hosted_part host;
         struct replica_part replica;
     };
+};
+
+/* All sessions and replicas, and the lists that they enter as their states change. */
+struct named_table {
+    struct slots named;
+    struct hashmap by_handle; /* by source and handle; hosted ones have this node as the source */
+    struct hashmap by_key;    /* hosted ones */
+    struct hashmap replicas_by_key; /* the first of each name */
+    struct named **by_slot;         /* hosted ones, by their session's slot */
+    struct list awake;
+    struct named_scan wake_scan;
+    uint32_t unreplicated;
+    uint32_t contested; /* hosted ones whose name another node has too */
+
+    struct list urgent; /* sessions with changes that something waits for */
+    struct list lazy;   /* with others, which are written by lazy_ns */
+    uint64_t lazy_ns;
+
+    struct list orphans;    /* replicas whose source is lost */
+    struct hashmap offered; /* those that were sent to a host, by handle */
+    uint32_t unhosted;      /* of these, those that no live node is known to host */
+    uint32_t overflow;      /* of these, those that did not fit */
 };
 
 #endif

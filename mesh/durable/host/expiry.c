@@ -109,7 +109,7 @@ bool expiry_review(struct durable *durable, struct named *named)
 uint64_t expiry_offline_ms(const void *owner, const struct session *session)
 {
     const struct durable *durable = owner;
-    const struct named *named = durable->by_slot[session->slot];
+    const struct named *named = durable->table.by_slot[session->slot];
     if (named == NULL || named->host.life != HOST_OFFLINE)
         return 0;
     uint64_t end_ns = durable_now_ns(durable) + (uint64_t)session->terms->expiry_s * 1000 * MS_NS;

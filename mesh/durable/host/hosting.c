@@ -366,7 +366,7 @@ static bool awaits_front_end(struct durable *durable, struct named *named)
 void hosting_confirm_input(struct durable *durable, const struct session *session,
                            uint64_t correlation)
 {
-    struct named *named = session->terms == NULL ? NULL : durable->by_slot[session->slot];
+    struct named *named = session->terms == NULL ? NULL : durable->table.by_slot[session->slot];
     if (named == NULL || named->host.taker.input != INPUT_REQUESTED ||
         correlation != input_ping(named))
         return;

@@ -246,7 +246,7 @@ static bool sweep_next(struct durable *durable)
             sweep_recipient(durable, recipient);
         return true;
     }
-    struct named *named = slots_next(&durable->named, &expiry->named_slot);
+    struct named *named = slots_next(&durable->table.named, &expiry->named_slot);
     if (named == NULL || named->session != NULL)
         return named != NULL;
     if (name_index_is_queue(&named->key))
@@ -295,7 +295,7 @@ void mark_expiry_request_sweep(struct durable *durable)
 void mark_expiry_node_gone(struct durable *durable, uint64_t instance, bool is_permanent)
 {
     const struct emitter *emitter = durable->emitter;
-    if (emitter->index.count == 0 && emitter->marks.count == 0 && durable->named.count == 0 &&
+    if (emitter->index.count == 0 && emitter->marks.count == 0 && durable->table.named.count == 0 &&
         durable->mark_expiry.pins.count == 0)
         return; /* the cluster does not use emitted messages */
     review_members(durable, true);

@@ -50,7 +50,7 @@ void will_drop(struct durable *durable, struct named *named)
 void will_drop_all(struct durable *durable)
 {
     for (uint32_t slot = 0; slot < sessions_used(durable->env.sessions); slot++) {
-        struct named *named = durable->by_slot[slot];
+        struct named *named = durable->table.by_slot[slot];
         if (named == NULL)
             continue;
         will_drop(durable, named);
@@ -94,7 +94,7 @@ static void report_to_absent(struct durable *durable, const struct named *named)
 void will_force_reconnect(struct durable *durable, struct session *session, const char *why)
 {
     struct context *context = durable->env.context;
-    struct named *named = session == NULL ? NULL : durable->by_slot[session->slot];
+    struct named *named = session == NULL ? NULL : durable->table.by_slot[session->slot];
     if (named == NULL || named->host.life != HOST_CONNECTED)
         return;
     named->host.grace_ns = context->now_ns + context->config->will_grace_ms * MS_NS;
@@ -257,7 +257,7 @@ struct named *will_find_predecessor(const struct durable *durable, const struct 
              directory_first_name(durable->env.directory, name_key_span(&key));
          at != NULL; at = handler_index_next_name(at)) {
         const struct session *session = sessions_find(durable->env.sessions, at->session);
-        struct named *named = session == NULL ? NULL : durable->by_slot[session->slot];
+        struct named *named = session == NULL ? NULL : durable->table.by_slot[session->slot];
         if (named != NULL && named->host.life == HOST_ENDING &&
             will_state_of(session) == WILL_REGISTERED)
             return named;
@@ -270,7 +270,7 @@ void will_postpone(struct durable *durable, struct session_id id, uint64_t age_m
     struct session *session = sessions_find(durable->env.sessions, id);
     if (session == NULL || will_state_of(session) == WILL_NONE)
         return;
-    struct hosted_part *host = &durable->by_slot[session->slot]->host;
+    struct hosted_part *host = &durable->table.by_slot[session->slot]->host;
     uint64_t now_ns = durable_now_ns(durable), until_ns = now_ns + WILL_POSTPONE_MS * MS_NS;
     /* The end of a session cuts its will's delay short, so for an ending session only a longer
      * grace period can postpone the will. */
@@ -283,7 +283,7 @@ void will_postpone(struct durable *durable, struct session_id id, uint64_t age_m
         return;
     if (session->terms->will_limit_ns == 0) {
         session->terms->will_limit_ns = *due_ns + WILL_POSTPONE_TOTAL_MS * MS_NS;
-        named_changed(durable, durable->by_slot[session->slot], RECIPIENT_CHANGED_RECORD);
+        named_changed(durable, durable->table.by_slot[session->slot], RECIPIENT_CHANGED_RECORD);
         count(durable->env.context, COUNTER_wills_postponed);
     }
     if (until_ns <= session->terms->will_limit_ns)

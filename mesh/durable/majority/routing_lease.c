@@ -9,7 +9,8 @@ enum { RETRY_MS = 50, POLL_MS = 2 };
 
 static bool has_unmerged_orphans(const struct durable *durable)
 {
-    return durable->orphans.count > durable->overflow || durable->adoption.replica_scan.is_running;
+    return durable->table.orphans.count > durable->table.overflow ||
+           durable->adoption.replica_scan.is_running;
 }
 
 static void request_lease(struct durable *durable)

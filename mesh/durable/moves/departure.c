@@ -160,7 +160,7 @@ bool departure_audit(struct durable *durable, bool may_wait)
     if (departure->slot == 0)
         departure->at_risk = 0;
     for (uint32_t left = context_slice(durable->env.context, AUDIT_WORK); left > 0; left--) {
-        struct named *named = slots_next(&durable->named, &departure->slot);
+        struct named *named = slots_next(&durable->table.named, &departure->slot);
         if (named == NULL || (named->session != NULL && may_wait && is_unsettled(durable, named))) {
             departure->slot = 0;
             return named == NULL;
@@ -176,8 +176,8 @@ static bool has_handed_over(const struct durable *durable, uint32_t staying)
 {
     const struct durable_peer *peer;
     const struct named *named;
-    if (durable->unhosted > 0 || durable->adoption.replica_scan.is_running ||
-        (durable->quorum.replicas > 0 && durable->orphans.count > 0))
+    if (durable->table.unhosted > 0 || durable->adoption.replica_scan.is_running ||
+        (durable->quorum.replicas > 0 && durable->table.orphans.count > 0))
         return false;
     for (uint32_t slot = 0; (peer = slots_next(&durable->peers.all, &slot)) != NULL;) {
         bool has_other_holder = staying > (member_status_is_staying(peer) ? 1U : 0U) &&
@@ -185,8 +185,8 @@ static bool has_handed_over(const struct durable *durable, uint32_t staying)
         if (peer->in.replicas > 0 && has_other_holder && member_status_is_supported(durable, peer))
             return false;
     }
-    for (uint32_t slot = 0;
-         durable->by_key.count > 0 && (named = slots_next(&durable->named, &slot)) != NULL;) {
+    for (uint32_t slot = 0; durable->table.by_key.count > 0 &&
+                            (named = slots_next(&durable->table.named, &slot)) != NULL;) {
         if (named->session != NULL && (is_resumable(durable, named) || is_at_risk(durable, named)))
             return false;
     }
@@ -296,7 +296,7 @@ uint32_t departure_finish(struct durable *durable)
 {
     struct departure *departure = &durable->departure;
     bool was_draining = departure->is_draining, has_staying = count_successors(durable) > 0;
-    uint32_t at_risk = durable->unhosted + departure->at_risk;
+    uint32_t at_risk = durable->table.unhosted + departure->at_risk;
     departure->is_draining = false;
     if (was_draining && has_staying)
         at_risk += hint_queues_report_stranded(durable);
@@ -318,7 +318,7 @@ bool departure_trim_file(struct durable *durable)
             departure->covered_count--;
             drop_saved(durable, 1);
         } else if (durable->file.is_emptied &&
-                   (named = slots_next(&durable->named, &departure->slot)) != NULL) {
+                   (named = slots_next(&durable->table.named, &departure->slot)) != NULL) {
             named_drop_from_file(durable, named);
         } else {
             return true;

@@ -26,7 +26,7 @@ struct departure {
      * those of others, because a power cut would otherwise lose them, however old they are. */
     struct chain undropped;
     uint32_t undropped_count, covered_count; /* covered: by the request */
-    uint32_t slot;    /* of durable->named, for departure_audit and then departure_trim_file */
+    uint32_t slot; /* of durable->table.named, for departure_audit and then departure_trim_file */
     uint32_t at_risk; /* counted by the audit */
 };
 

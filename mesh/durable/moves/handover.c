@@ -379,7 +379,7 @@ static void review_released(struct durable *durable, struct named *named)
 static uint64_t next_review_ns(const struct durable *durable, const struct named *named)
 {
     enum { BATCH = 64, BATCH_MS = 4, DELAY_MS_MAX = 2000 };
-    uint64_t delay_ms = (uint64_t)(durable->contested / BATCH) * BATCH_MS;
+    uint64_t delay_ms = (uint64_t)(durable->table.contested / BATCH) * BATCH_MS;
     return durable_poll_ns(durable, named->host.contested_ns) +
            (delay_ms < DELAY_MS_MAX ? delay_ms : DELAY_MS_MAX) * MS_NS;
 }
@@ -424,12 +424,9 @@ enum handover_verdict handover_review(struct durable *durable, struct named *nam
         handover_close(durable, named, CLOSE_REASON_MOVED);
         return VERDICT_WAITS;
     }
-    durable->contested -= host->contested_ns != 0;
-    if (holders.live.instance == 0 && !holders.has_pending && !host_state_is_frozen(durable, named))
-        host->contested_ns = 0;
-    else if (host->contested_ns == 0)
-        host->contested_ns = now_ns;
-    durable->contested += host->contested_ns != 0;
+    bool is_alone =
+        holders.live.instance == 0 && !holders.has_pending && !host_state_is_frozen(durable, named);
+    named_note_contest(durable, named, !is_alone);
     if (host->contested_ns != 0) {
         expiry_reset(named);
         durable_arm(durable, &named->timer, next_review_ns(durable, named));

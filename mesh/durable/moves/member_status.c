@@ -63,7 +63,7 @@ void member_status_count_push(struct durable *durable)
 
 static bool is_needed(const struct durable *durable)
 {
-    return durable->status.has_seen_names || durable->named.count > 0 ||
+    return durable->status.has_seen_names || durable->table.named.count > 0 ||
            durable->status.own.round != 0 || member_status_is_stopping(&durable->status.own) ||
            durable->status.next_ns != 0;
 }
@@ -82,7 +82,7 @@ void member_status_publish(struct durable *durable)
         own->capacity_permille = permille - permille % CAPACITY_STEP_PERMILLE;
         own->sessions_max = durable->env.context->config->sessions_max;
         own->is_full = !session_capacity_has_room(durable->env.sessions);
-        own->has_overflow = durable->overflow > 0;
+        own->has_overflow = durable->table.overflow > 0;
         memcpy(words, own, sizeof words);
         writer_init(&writer, value, sizeof value);
         for (int i = 0; i < WORDS; i++)

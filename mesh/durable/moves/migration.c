@@ -165,8 +165,8 @@ static bool is_idle(const struct durable *durable, const struct named *named)
     if (session == NULL || !session->is_durable || session->is_retired)
         return false;
     bool is_claimed = host->taker.instance != 0 || host->contested_ns != 0;
-    bool is_busy =
-        host_state_awaits_answers(durable, named) || list_has(&durable->awake, &host->in_awake);
+    bool is_busy = host_state_awaits_answers(durable, named) ||
+                   list_has(&durable->table.awake, &host->in_awake);
     return host_state_is_at_rest(durable, named) && !is_claimed && !is_busy;
 }
 
@@ -257,7 +257,7 @@ static uint64_t push_some(struct durable *durable, enum push_reason reason)
             break;
         if (!is_urgent(reason) && migration->paced_ns > now_ns)
             return PACE_PAUSE_MS;
-        struct named *named = slots_next(&durable->named, &migration->cursor);
+        struct named *named = slots_next(&durable->table.named, &migration->cursor);
         if (named == NULL) {
             migration->cursor = 0;
             return is_urgent(reason) ? PASS_PAUSE_MS : IDLE_PASS_PAUSE_MS;

@@ -20,7 +20,7 @@ struct migration {
     } pushes[MIGRATION_PUSHES_MAX]; /* that await RELEASE */
     uint32_t count;
     uint64_t bytes;
-    uint32_t cursor;    /* the next slot of durable->named */
+    uint32_t cursor;    /* the next slot of durable->table.named */
     uint64_t round;     /* see durable_admit_slice */
     uint64_t paced_ns;  /* of the next push that is not urgent */
     uint64_t paused_ns; /* until then, there are only urgent ones */

@@ -406,7 +406,7 @@ bool rebalance_is_receiver(const struct durable *durable, uint64_t instance)
 
 bool rebalance_may_evict(const struct durable *durable, const struct session *session)
 {
-    const struct named *named = durable->by_slot[session->slot];
+    const struct named *named = durable->table.by_slot[session->slot];
     return named == NULL || (named->host.connected_ns < durable->rebalance.began_ns &&
                              named->host.settling == 0 && named->host.taker.instance == 0);
 }

@@ -554,8 +554,8 @@ static bool replaces(const struct durable *durable, const struct named *named,
 
 static void log_overflow(struct durable *durable)
 {
-    const struct named *named = EMIT_ITEM(durable->orphans.first, named, replica.in_orphans);
-    if (durable->overflow == 0 || durable_now_ns(durable) < durable->adoption.overflow_log_ns)
+    const struct named *named = EMIT_ITEM(durable->table.orphans.first, named, replica.in_orphans);
+    if (durable->table.overflow == 0 || durable_now_ns(durable) < durable->adoption.overflow_log_ns)
         return;
     while (named != NULL && !named->replica.is_overflow)
         named = EMIT_ITEM(named->replica.in_orphans.next, named, replica.in_orphans);
@@ -563,7 +563,8 @@ static void log_overflow(struct durable *durable)
         return;
     durable->adoption.overflow_log_ns = durable_now_ns(durable) + OVERFLOW_LOG_MS * MS_NS;
     outbox_notice(durable->env.context->outbox, NOTICE_SESSIONS_UNHOSTED,
-                  (uint64_t[4]){named->id.instance, named->id.serial, durable->overflow}, NULL);
+                  (uint64_t[4]){named->id.instance, named->id.serial, durable->table.overflow},
+                  NULL);
 }
 
 /* Returns whether the orphan was adopted, merged or dropped. */
@@ -652,11 +653,10 @@ static uint32_t review_some(struct durable *durable)
          i < REVIEWED_AT_ONCE && adopted < ADOPTED_AT_ONCE && durable->adoption.orphans_left > 0;
          i++) {
         struct named *named =
-            CONTAINER_OF(durable->orphans.first, struct named, replica.in_orphans);
+            CONTAINER_OF(durable->table.orphans.first, struct named, replica.in_orphans);
         durable->adoption.orphans_left--;
         outbox_charge(durable->env.context->outbox, 2 * VISIT_WORK);
-        list_remove(&durable->orphans, &named->replica.in_orphans);
-        list_append(&durable->orphans, &named->replica.in_orphans);
+        named_requeue_orphan(durable, named);
         enum orphan_verdict verdict = orphan_review_decide(durable, named);
         if (verdict == ORPHAN_IS_DUE)
             adopted += adopt_orphan(durable, named);
@@ -692,7 +692,7 @@ static void publish_progress(struct durable *durable, bool has_adopted)
 {
     bool was_adopting = durable->status.own.is_adopting;
     bool has_more = durable->adoption.replica_scan.is_running ||
-                    (durable->orphans.count > 0 &&
+                    (durable->table.orphans.count > 0 &&
                      (durable->adoption.orphans_left > 0 || durable->adoption.orphans_ns == 0));
     member_status_report_adopting(durable, has_more && (was_adopting || has_adopted));
 }
@@ -706,18 +706,18 @@ void adoption_update(struct durable *durable)
     if (is_able && now_ns >= durable->adoption.orphans_ns && members_keep_up(durable) &&
         durable_admit_slice(durable, &durable->adoption.orphans_round)) {
         if (durable->adoption.orphans_ns == 0 || durable->adoption.orphans_left == 0 ||
-            durable->adoption.orphans_left > durable->orphans.count)
-            durable->adoption.orphans_left = durable->orphans.count;
+            durable->adoption.orphans_left > durable->table.orphans.count)
+            durable->adoption.orphans_left = durable->table.orphans.count;
         adopted = review_some(durable);
         durable->adoption.uncovered += adopted;
-        uint64_t pause_ms = REVIEW_MS + durable->orphans.count / REVIEWED_PER_PAUSE_MS;
+        uint64_t pause_ms = REVIEW_MS + durable->table.orphans.count / REVIEWED_PER_PAUSE_MS;
         durable->adoption.orphans_ns =
             now_ns + (durable->adoption.orphans_left > 0 ? 1 : pause_ms * MS_NS);
         if (durable->adoption.orphans_left == 0)
             log_overflow(durable);
     }
     publish_progress(durable, adopted > 0);
-    if (durable->orphans.count > 0)
+    if (durable->table.orphans.count > 0)
         durable_tick_at(durable,
                         is_able ? durable->adoption.orphans_ns : now_ns + REVIEW_MS * MS_NS);
 }

@@ -50,7 +50,7 @@ uint64_t census_view(const struct durable *durable)
     /* An orphan that seems to have been continued still returns if that session ends before the two
      * have been compared. A starting node has not compared its file, and a quorum compares all. */
     if ((durable->node.stage == DURABLE_STARTING || durable->quorum.replicas > 0) &&
-        durable->orphans.count > durable->overflow)
+        durable->table.orphans.count > durable->table.overflow)
         return CENSUS_INCOMPLETE;
     /* A login that this node holds back has not requested its session yet. That must not expire
      * meanwhile, because its client has returned in time. */

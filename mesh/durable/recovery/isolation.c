@@ -30,7 +30,7 @@ static bool is_recent(const struct durable *durable, uint64_t at_ns)
 /* The end of a login also sets last_seen_ns, although its client may have been gone for seconds. */
 static bool has_sent_recently(const struct durable *durable, const struct session *session)
 {
-    const struct named *named = durable->by_slot[session->slot];
+    const struct named *named = durable->table.by_slot[session->slot];
     return is_native(session) && is_recent(durable, session->last_seen_ns) &&
            (named == NULL || session->last_seen_ns > named->host.connected_ns);
 }
@@ -88,7 +88,7 @@ static bool probe_clients(struct durable *durable, uint64_t waited_ns)
 static void suspect_isolation(struct durable *durable)
 {
     struct isolation *isolation = &durable->isolation;
-    if (durable->named.count == 0 || isolation->lacks_contact)
+    if (durable->table.named.count == 0 || isolation->lacks_contact)
         return;
     *isolation =
         (struct isolation){.since_ns = durable_now_ns(durable),
@@ -122,7 +122,7 @@ void isolation_note_death(struct durable *durable)
 {
     const struct context *context = durable->env.context;
     const struct topics *topics = durable->env.topics;
-    if (durable->named.count == 0 && context->peers >= context->config->direct_collect_max)
+    if (durable->table.named.count == 0 && context->peers >= context->config->direct_collect_max)
         return;
     if (!context_is_large(context) || !(views_is_serving(topics) || views_is_changing(topics))) {
         isolation_note_silence(durable);

@@ -37,7 +37,7 @@ static void rejoin(struct durable *durable)
     peer_sync_begin(durable, true);
     durable->sync.rejoined_ns = durable_now_ns(durable);
     for (uint32_t slot = 0; (peer = slots_next(&durable->peers.all, &slot)) != NULL;) {
-        if (!peer->is_member && peer->has_streams && durable->by_key.count > 0)
+        if (!peer->is_member && peer->has_streams && durable->table.by_key.count > 0)
             peer->sync.is_awaited = true; /* it is probed when it joins */
     }
 }

@@ -96,7 +96,7 @@ void recovery_audit_begin_merge(struct merge_audit *audit, const struct durable 
                                   .memory.limit[MEMORY_TABLES] = UINT64_MAX};
     if (!is_enabled(durable))
         return;
-    hashmap_init_trusted(&audit->owed, &audit->memory, MEMORY_TABLES, durable->by_key.salt);
+    hashmap_init_trusted(&audit->owed, &audit->memory, MEMORY_TABLES, durable->table.by_key.salt);
     add_owed(audit, durable, inbox, &(struct marks){0});
     add_owed(audit, durable, from, &inbox->marks);
 }

@@ -472,7 +472,7 @@ uint32_t hint_queues_report_stranded(struct durable *durable)
 void hint_queues_init(struct durable *durable)
 {
     hashmap_init_trusted(&durable->hints.adopted, &durable->env.context->memory, MEMORY_TABLES,
-                         durable->by_handle.salt);
+                         durable->table.by_handle.salt);
     hints_attach_queues(durable->emitter, add_hint, remove_hint);
 }
 

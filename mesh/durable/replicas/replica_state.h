@@ -11,7 +11,7 @@
  * merged, offered to the session's host or dropped. A following replica ends when its source drops
  * or transfers it. named_set_replica_state is the only setter.
  *
- * (R1) Exactly the orphans are in durable->orphans, so that the review visits each of them.
+ * (R1) Exactly the orphans are in durable->table.orphans, so that the review visits each of them.
  * (R2) Exactly the superseded ones have a `seen_at`. Only they are exempt from memory.inboxes,
  *      because their successor's replica may be here too.
  * (R3) Only an orphan can lack room, because a transfer that does not fit is refused instead. */
@@ -31,8 +31,8 @@ static inline void replica_state_check(const struct durable *durable,
 {
     bool is_orphan = replica_state_is_orphan(replica);
     bool is_superseded = replica->state == REPLICA_SUPERSEDED;
-    require(is_orphan == list_has(&durable->orphans, &replica->in_orphans)); /* (R1) */
-    require(is_superseded == (replica->seen_at != 0));                       /* (R2) */
+    require(is_orphan == list_has(&durable->table.orphans, &replica->in_orphans)); /* (R1) */
+    require(is_superseded == (replica->seen_at != 0));                             /* (R2) */
     require(is_superseded || replica->superseded_bytes == 0);
     require(is_orphan || !replica->is_overflow); /* (R3) */
 }

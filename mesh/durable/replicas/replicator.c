@@ -596,26 +596,26 @@ static void write_some(struct durable *durable, const struct list *list, uint32_
 
 void replicator_flush(struct durable *durable)
 {
-    write_some(durable, &durable->urgent, UINT32_MAX);
+    write_some(durable, &durable->table.urgent, UINT32_MAX);
     if (durable->node.stage >= DURABLE_STOPPING)
-        write_some(durable, &durable->lazy, UINT32_MAX);
-    else if (durable_now_ns(durable) >= durable->lazy_ns)
-        write_some(durable, &durable->lazy, LAZY_AT_ONCE);
-    if (durable->lazy.count > 0)
-        durable_tick_at(durable, durable->lazy_ns);
+        write_some(durable, &durable->table.lazy, UINT32_MAX);
+    else if (durable_now_ns(durable) >= durable->table.lazy_ns)
+        write_some(durable, &durable->table.lazy, LAZY_AT_ONCE);
+    if (durable->table.lazy.count > 0)
+        durable_tick_at(durable, durable->table.lazy_ns);
     place_blocking(durable);
     place_some(durable);
     inbox_copy_update(durable);
-    if (!durable->replicator.reports_buckets && durable->named.count > 0 &&
+    if (!durable->replicator.reports_buckets && durable->table.named.count > 0 &&
         durable->env.context->config->persists_topics)
         durable->replicator.reports_buckets = durable->replicator.needs_sweep = true;
     /* A frozen session gets no new replica, so a stale one may be the only other copy. A quorum
      * includes the stale ones until their successors are on disk. */
-    bool may_need_stale =
-        durable->unreplicated > 0 && (durable->contested > 0 || durable->quorum.replicas > 0);
+    bool may_need_stale = durable->table.unreplicated > 0 &&
+                          (durable->table.contested > 0 || durable->quorum.replicas > 0);
     if (durable->replicator.needs_sweep && !durable_is_placing(durable) && !may_need_stale)
         sweep_peers(durable);
-    if (durable->survived.is_due && !durable_is_placing(durable) && durable->unhosted == 0 &&
+    if (durable->survived.is_due && !durable_is_placing(durable) && durable->table.unhosted == 0 &&
         !durable->adoption.replica_scan.is_running)
         pass_on_survived(durable);
 }

@@ -68,7 +68,7 @@ void session_backup_preserve(struct durable *durable, struct named *named)
 static void walk_sessions(struct durable *durable, struct session_backup *backup)
 {
     for (int i = 0; i < WALK_SLOTS && backup->ops.bytes < MESH_PERSIST_PART_BYTES; i++) {
-        struct named *named = slots_next(&durable->named, &backup->cursor);
+        struct named *named = slots_next(&durable->table.named, &backup->cursor);
         if (named == NULL) {
             op_stream_forget(&backup->ops);
             backup->is_walked = true;

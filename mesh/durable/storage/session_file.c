@@ -118,7 +118,7 @@ static size_t fill_block(struct durable *durable, enum durable_channel channel, 
 static bool is_clock_due(const struct durable *durable)
 {
     uint64_t idle_ns = durable_now_ns(durable) - durable->file.written_ns;
-    return durable->named.count > 0 && durable->file.written_ns != 0 &&
+    return durable->table.named.count > 0 && durable->file.written_ns != 0 &&
            (idle_ns >= CLOCK_NS || (idle_ns > 0 && durable->node.stage == DURABLE_LEFT));
 }
 
@@ -182,7 +182,7 @@ size_t session_file_changes(struct durable *durable, uint8_t *block)
  * are therefore written again. */
 static void finish_dump(struct durable *durable)
 {
-    struct named *named = slots_get(&durable->named, durable->file.dumping_slot);
+    struct named *named = slots_get(&durable->table.named, durable->file.dumping_slot);
     if (named == NULL || named->handle != durable->file.dumping) {
         op_stream_write(
             &durable->file.writers[DURABLE_DUMP],
@@ -200,8 +200,8 @@ static const struct named *dump_sessions(struct durable *durable, uint32_t *curs
     struct state_draft *draft = &durable->file.drafts[DURABLE_DUMP];
     const struct named *last = NULL;
     while (may_write(durable, DURABLE_DUMP)) {
-        struct named *named =
-            draft->walk.named != NULL ? draft->walk.named : slots_next(&durable->named, cursor);
+        struct named *named = draft->walk.named != NULL ? draft->walk.named
+                                                        : slots_next(&durable->table.named, cursor);
         if (named != NULL && is_stored(durable, named) && !durable->file.is_emptied) {
             if (!write_session(durable, named, DURABLE_DUMP, &(struct state_cursor){0}))
                 break;
@@ -320,7 +320,7 @@ void session_file_restored(struct durable *durable)
     durable->file.written_ns = durable_now_ns(durable);
     for (int channel = 0; channel < DURABLE_CHANNELS; channel++)
         op_stream_reader_clear(&durable->file.readers[channel]);
-    for (uint32_t slot = 0; (named = slots_next(&durable->named, &slot)) != NULL;) {
+    for (uint32_t slot = 0; (named = slots_next(&durable->table.named, &slot)) != NULL;) {
         durable->file.has_sessions = named->is_in_file = true;
         named->saved = state_codec_cursor(durable, named);
         named_set_replica_state(durable, named, REPLICA_ORPHANED, 0);
@@ -349,7 +349,8 @@ void session_file_correct_downtime(struct durable *durable)
     struct named *named;
     hashmap_init_trusted(&corrected, &durable->env.context->memory, MEMORY_TABLES, 0);
     durable->file.age_ms -= lead_ms;
-    for (uint32_t slot = 0; lead_ms > 0 && (named = slots_next(&durable->named, &slot)) != NULL;) {
+    for (uint32_t slot = 0;
+         lead_ms > 0 && (named = slots_next(&durable->table.named, &slot)) != NULL;) {
         const struct inbox *inbox = &named->replica.inbox;
         if (named->session != NULL || named->replica.source != NULL || inbox->expires_ns == 0)
             continue;

@@ -59,7 +59,7 @@ bool inspect_next_session(const struct mesh *mesh, uint32_t *cursor,
                           struct inspect_session *session)
 {
     struct named *named;
-    while ((named = slots_next(&mesh->services->durable->named, cursor)) != NULL) {
+    while ((named = slots_next(&mesh->services->durable->table.named, cursor)) != NULL) {
         if (name_index_is_queue(&named->key))
             continue;
         *session = describe_session(mesh->services->durable, named);
@@ -71,7 +71,7 @@ bool inspect_next_session(const struct mesh *mesh, uint32_t *cursor,
 bool inspect_next_copy(const struct mesh *mesh, uint32_t *cursor, struct inspect_copy *copy)
 {
     const struct durable *durable = mesh->services->durable;
-    struct named *named = slots_next(&durable->named, cursor);
+    struct named *named = slots_next(&durable->table.named, cursor);
     if (named == NULL)
         return false;
     const struct inbox *inbox = named_inbox(durable, named);
@@ -239,7 +239,7 @@ void inspect_messages(const struct mesh *mesh, inspect_message_fn *visit, void *
 {
     const struct durable *durable = mesh->services->durable;
     struct named *named;
-    for (uint32_t cursor = 0; (named = slots_next(&durable->named, &cursor)) != NULL;)
+    for (uint32_t cursor = 0; (named = slots_next(&durable->table.named, &cursor)) != NULL;)
         if (named->session == NULL || !host_state_is_released(durable, named))
             visit_inbox(durable, named, visit, state);
 }

@@ -75,7 +75,7 @@ static struct line describe_copies(const struct durable *durable, const struct n
 {
     struct line line = {""};
     const struct named *named;
-    for (uint32_t slot = 0; (named = slots_next(&durable->named, &slot)) != NULL;) {
+    for (uint32_t slot = 0; (named = slots_next(&durable->table.named, &slot)) != NULL;) {
         if (memcmp(named->key.bytes, key->bytes, sizeof key->bytes) == 0)
             (named->session != NULL ? describe_hosted : describe_replica)(durable, named, &line);
     }

@@ -182,7 +182,7 @@ uint64_t devices_total(enum counter counter)
 
 uint32_t devices_replicas_at(uint32_t node)
 {
-    const struct slots *all = &cluster_nodes[node].mesh->services->durable->named;
+    const struct slots *all = &cluster_nodes[node].mesh->services->durable->table.named;
     const struct named *named;
     uint32_t replicas = 0;
     for (uint32_t cursor = 0; (named = slots_next(all, &cursor)) != NULL;)

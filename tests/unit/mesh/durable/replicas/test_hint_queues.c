@@ -314,7 +314,7 @@ Test(hint_queues, a_late_member_does_not_hide_the_copy_of_a_silent_one)
     uint32_t device = devices_open(0, (struct device){.expiry_s = 1}), slot = 0;
     SUBSCRIBE(device, "jobs/+", .delivery = 1);
     struct durable *durable = cluster_nodes[0].mesh->services->durable;
-    struct named *named = slots_next(&durable->named, &slot);
+    struct named *named = slots_next(&durable->table.named, &slot);
     cluster_cut_off(FAR);
     for (uint32_t node = FAR; node > 0; node--)
         named_note_absent_copy(durable, named,

@@ -16,7 +16,7 @@ static struct durable *durable(void)
 
 static struct named *session(void)
 {
-    struct named *named = slots_next(&durable()->named, &(uint32_t){0});
+    struct named *named = slots_next(&durable()->table.named, &(uint32_t){0});
     cr_assert_not_null(named);
     return named;
 }
