@@ -279,7 +279,7 @@ void named_drop_from_file(struct durable *durable, struct named *named)
 {
     bool has_moved = named->session != NULL && named->host.reason == CLOSE_REASON_MOVED;
     if (named->is_in_file && durable->departure.is_draining && has_moved) {
-        departure_defer_drop(&durable->departure, &durable->emitter->chains, named->handle);
+        departure_defer_drop(&durable->departure, durable->emitter, named->handle);
     } else if (named->is_in_file) {
         session_file_drop(&durable->file, named->handle);
     }

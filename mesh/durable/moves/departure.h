@@ -13,6 +13,7 @@
 #define WEFT_MESH_DURABLE_MOVES_DEPARTURE_H
 
 #include "mesh/durable/durable.h"
+#include "mesh/emit/state.h"
 #include "mesh/queue/chain.h"
 
 struct departure {
@@ -87,10 +88,10 @@ void departure_receive(struct durable *durable, struct durable_peer *peer,
 void departure_answer(struct durable *durable);
 
 /* Keeps a session that has moved in the file, until departure_advance knows it to be in others. */
-static inline void departure_defer_drop(struct departure *departure, struct chain_pool *chains,
+static inline void departure_defer_drop(struct departure *departure, struct emitter *emitter,
                                         uint64_t handle)
 {
-    uint64_t *stored = chain_push(chains, &departure->undropped, sizeof *stored);
+    uint64_t *stored = chain_push(&emitter->chains, &departure->undropped, sizeof *stored);
     require_memory(stored);
     *stored = handle;
     departure->undropped_count++;
