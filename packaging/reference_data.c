@@ -28,7 +28,8 @@ static void print_settings(void)
         const char *type, *description;
         uint64_t min, max;
     } rows[] = {
-#define SETTING_ROW(NAME, key, type, member, min, max, description) {#type, description, min, max},
+#define SETTING_ROW(NAME, key, type, applies, member, min, max, description)                       \
+    {#type, description, min, max},
         CONFIG_LIST(SETTING_ROW)
 #undef SETTING_ROW
     };

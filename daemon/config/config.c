@@ -105,16 +105,18 @@ struct config_row {
     size_t offset;
     uint64_t min, max;
     enum config_type type;
+    enum config_applies applies;
 };
 
 static const struct config_row rows[CONFIG_KEYS] = {
-#define CONFIG_ROW(NAME, key, kind, member, least, most, errmsg)                                   \
+#define CONFIG_ROW(NAME, key, kind, when, member, least, most, errmsg)                             \
     [CONFIG_##NAME] = {.name = (key),                                                              \
                        .reason = (errmsg),                                                         \
                        .offset = offsetof(struct config, member),                                  \
                        .min = (least),                                                             \
                        .max = (most),                                                              \
-                       .type = CONFIG_##kind},
+                       .type = CONFIG_##kind,                                                      \
+                       .applies = CONFIG_AT_##when},
     CONFIG_LIST(CONFIG_ROW)
 #undef CONFIG_ROW
 };
@@ -217,15 +219,6 @@ enum config_type config_key_type(enum config_key key)
     return rows[key].type;
 }
 
-/* Returns whether the key is one of those for access. */
-static bool config_is_access(enum config_key key)
-{
-    if (key == CONFIG_AUTH_THREADS)
-        return false;
-    return key == CONFIG_PERMISSIONS || strncmp(rows[key].name, "auth.", 5) == 0 ||
-           strncmp(rows[key].name, "jwt.", 4) == 0;
-}
-
 bool config_has_curve(const struct config *config)
 {
     return config->curve_key_file[0] != '\0' || config->curve_cluster_key_file[0] != '\0';
@@ -233,19 +226,7 @@ bool config_has_curve(const struct config *config)
 
 bool config_is_reloadable(enum config_key key)
 {
-    return key == CONFIG_CURVE_PEERS || key == CONFIG_CURVE_CLIENTS || key == CONFIG_LOG_LEVEL ||
-           key == CONFIG_LOG_JSON || key == CONFIG_WEB_TOKEN_FILE || config_is_access(key) ||
-           key == CONFIG_LIMITS || key == CONFIG_CALLS_PER_S || key == CONFIG_BYTES_PER_S ||
-           key == CONFIG_LOG_CONNECTIONS || key == CONFIG_ONLY_COUNTS ||
-           key == CONFIG_CURVE_CLUSTER_KEYS || key == CONFIG_EXPECT ||
-           key == CONFIG_EXPECT_STRICT || key == CONFIG_STEP_OUT || key == CONFIG_MIN_MEMBERS ||
-           key == CONFIG_RELOAD_INTERVAL || key == CONFIG_QUOTAS || key == CONFIG_TOPICS_QUOTAS ||
-           key == CONFIG_INBOX_OVERFLOW || key == CONFIG_SESSIONS_SAFETY ||
-           key == CONFIG_MQTT_CIPHERS || key == CONFIG_DORMANT_AFTER ||
-           key == CONFIG_REQUIRE_READ ||
-           (key >= CONFIG_MQTT_WEBSOCKET && key <= CONFIG_MQTT_PAYLOADS) ||
-           (key >= CONFIG_REBALANCE_AUTO && key <= CONFIG_REBALANCE_EXCLUDE) ||
-           strncmp(rows[key].name, "rooms.", 6) == 0;
+    return rows[key].applies == CONFIG_AT_RELOAD;
 }
 
 /* -- one value -- */
