@@ -5,9 +5,9 @@
 #include <string.h>
 #include <time.h>
 
+#include "client/ctl/cmd_cluster_check.h"
 #include "client/ctl/cmd_filter.h"
 #include "client/ctl/cmd_key.h"
-#include "client/ctl/cmd_node.h"
 #include "client/ctl/command_line.h"
 #include "client/ctl/ctl.h"
 #include "client/ctl/subcommands.h"
@@ -93,7 +93,7 @@ static int run_subcommand(int count, char **words, struct ctl *ctl)
     else if (ctl->password_file != NULL)
         code = values_read_password(ctl->password_file, ctl->password, &ctl->password_bytes);
     if (code != EXIT_COMPLETE)
-        return is_check ? cmd_node_cluster_check_abort(ctl) : code;
+        return is_check ? cmd_cluster_check_abort(ctl) : code;
     if (ctl->wants_help || ctl->wants_version)
         return code;
     code = check_filter(ctl);

@@ -5,6 +5,8 @@
 #include "client/ctl/cmd_auth.h"
 #include "client/ctl/cmd_backup.h"
 #include "client/ctl/cmd_cluster_backup.h"
+#include "client/ctl/cmd_cluster_check.h"
+#include "client/ctl/cmd_cluster_status.h"
 #include "client/ctl/cmd_config.h"
 #include "client/ctl/cmd_emit.h"
 #include "client/ctl/cmd_events.h"
@@ -18,6 +20,9 @@
 #include "client/ctl/cmd_load.h"
 #include "client/ctl/cmd_migrate.h"
 #include "client/ctl/cmd_node.h"
+#include "client/ctl/cmd_node_config.h"
+#include "client/ctl/cmd_node_stats.h"
+#include "client/ctl/cmd_node_why.h"
 #include "client/ctl/cmd_plan.h"
 #include "client/ctl/cmd_rebalance.h"
 #include "client/ctl/cmd_remove.h"
@@ -397,7 +402,7 @@ static const struct subcommand subcommands[] = {
      "  weftctl cluster status\n"
      "  weftctl cluster status --expect 3 && echo all there\n\n"
      "Nodes agree if their hashes of members, sessions, handlers and topics are equal.\n",
-     status_options, cmd_node_cluster_status},
+     status_options, cmd_cluster_status},
     {"cluster", "plan", NULL, 0, 0, SUBCOMMAND_ACTION,
      "print the remaining steps to grow or shrink the cluster to N nodes", cmd_plan_help,
      cmd_plan_options, cmd_plan_run},
@@ -426,7 +431,7 @@ static const struct subcommand subcommands[] = {
      "and any that remain are a WARNING. Use it before you delete a machine or a volume.\n\n"
      "With --storage, unsaved topics, an unsaved shared configuration, files set aside and history "
      "evicted within the last hour are a WARNING, and 60 s without saving topics are CRITICAL.\n",
-     check_options, cmd_node_cluster_check},
+     check_options, cmd_cluster_check},
     {"node", "ls", NULL, 0, 0, SUBCOMMAND_LISTING, "list the members as seen by the connected node",
      "  weftctl node ls\n"
      "  weftctl node ls --all -o wide\n"

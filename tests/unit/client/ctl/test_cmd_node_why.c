@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "client/ctl/cmd_node.h"
+#include "client/ctl/cmd_node_why.h"
 #include "tests/unit/client/ctl/play.h"
 #include "tests/unit/client/node.h"
 

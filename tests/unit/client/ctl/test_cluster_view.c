@@ -1,9 +1,9 @@
-/* test_cmd_node_cluster.c - a mesh is judged by the answers of all its nodes. */
+/* test_cluster_view.c - a mesh is judged by the answers of all its nodes. */
 #include <criterion/criterion.h>
 
 #include <string.h>
 
-#include "client/ctl/cmd_node.h"
+#include "client/ctl/cluster_view.h"
 #include "proto/command.h"
 #include "tests/unit/client/ctl/play.h"
 #include "tests/unit/client/node.h"
@@ -39,20 +39,20 @@ static void told_add(struct told *told, enum error code, const struct status_row
 static const struct status_row good = {
     .is_ready = true, .members = 2, .members_hash = 5, .directory_hash = 6, .topics_hash = 7};
 
-Test(cmd_node_cluster, nodes_with_equal_hashes_agree)
+Test(cluster_view, nodes_with_equal_hashes_agree)
 {
     struct told told;
     told_init(&told);
     told_add(&told, ERROR_OK, &good);
     told_add(&told, ERROR_OK, &good);
-    struct cluster_view view = cmd_node_cluster_view(&told.result);
+    struct cluster_view view = cluster_view_of(&told.result);
     cr_assert(view.is_agreed);
     cr_assert_eq(view.ready, 2);
     cr_assert_eq(view.nodes, 2);
     cr_assert_eq(view.members, 2);
 }
 
-Test(cmd_node_cluster, one_other_hash_is_no_agreement)
+Test(cluster_view, one_other_hash_is_no_agreement)
 {
     struct status_row others[] = {good, good, good};
     others[0].members_hash++;
@@ -63,11 +63,11 @@ Test(cmd_node_cluster, one_other_hash_is_no_agreement)
         told_init(&told);
         told_add(&told, ERROR_OK, &good);
         told_add(&told, ERROR_OK, &others[i]);
-        cr_assert_not(cmd_node_cluster_view(&told.result).is_agreed);
+        cr_assert_not(cluster_view_of(&told.result).is_agreed);
     }
 }
 
-Test(cmd_node_cluster, a_node_that_is_not_ready_is_counted_as_that)
+Test(cluster_view, a_node_that_is_not_ready_is_counted_as_that)
 {
     struct told told;
     struct status_row row = good;
@@ -75,33 +75,33 @@ Test(cmd_node_cluster, a_node_that_is_not_ready_is_counted_as_that)
     told_init(&told);
     told_add(&told, ERROR_OK, &good);
     told_add(&told, ERROR_OK, &row);
-    struct cluster_view view = cmd_node_cluster_view(&told.result);
+    struct cluster_view view = cluster_view_of(&told.result);
     cr_assert(view.is_agreed);
     cr_assert_eq(view.ready, 1);
 }
 
-Test(cmd_node_cluster, a_node_without_an_answer_is_no_agreement)
+Test(cluster_view, a_node_without_an_answer_is_no_agreement)
 {
     struct told told;
     told_init(&told);
     told_add(&told, ERROR_OK, &good);
     told_add(&told, ERROR_CLUSTER_ROUTING, NULL);
-    struct cluster_view view = cmd_node_cluster_view(&told.result);
+    struct cluster_view view = cluster_view_of(&told.result);
     cr_assert_not(view.is_agreed);
     cr_assert_eq(view.nodes, 2);
     cr_assert_eq(view.answered, 1);
 }
 
-Test(cmd_node_cluster, no_answers_at_all_agree_on_nothing)
+Test(cluster_view, no_answers_at_all_agree_on_nothing)
 {
     struct told told;
     told_init(&told);
-    cr_assert_not(cmd_node_cluster_view(&told.result).is_agreed);
+    cr_assert_not(cluster_view_of(&told.result).is_agreed);
 }
 
-TestSuite(cmd_node_cluster_straw, .init = node_straw_up, .fini = node_straw_down);
+TestSuite(cluster_view_straw, .init = node_straw_up, .fini = node_straw_down);
 
-Test(cmd_node_cluster_straw, a_missing_node_makes_the_status_partial_and_is_named)
+Test(cluster_view_straw, a_missing_node_makes_the_status_partial_and_is_named)
 {
     struct play play;
     play_run(&play, "-s $S -o json cluster status");
@@ -123,7 +123,7 @@ Test(cmd_node_cluster_straw, a_missing_node_makes_the_status_partial_and_is_name
     cJSON_Delete(document);
 }
 
-Test(cmd_node_cluster_straw, a_check_that_fails_is_critical_after_its_time)
+Test(cluster_view_straw, a_check_that_fails_is_critical_after_its_time)
 {
     struct play play;
     /* Connecting and the answers have to be done by then: on a busy machine 50 ms were over before
@@ -138,7 +138,7 @@ Test(cmd_node_cluster_straw, a_check_that_fails_is_critical_after_its_time)
     cr_assert_str_eq(play.out, "{\"status\":\"CRITICAL\",\"text\":\"no node answers\"}\n");
 }
 
-Test(cmd_node_cluster_straw, a_check_that_was_not_asked_right_is_unknown)
+Test(cluster_view_straw, a_check_that_was_not_asked_right_is_unknown)
 {
     struct play play;
     play_run(&play, "-s $S check cluster");

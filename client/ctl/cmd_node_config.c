@@ -1,0 +1,61 @@
+#include "client/ctl/cmd_node_config.h"
+
+#include <cjson/cJSON.h>
+
+#include "client/ctl/cmd_node.h"
+#include "client/ctl/values.h"
+#include "client/weft_nodes.h"
+
+static const struct output_column columns[] = {
+    {"key", "KEY", NULL, OUTPUT_TEXT, false},
+    {"value", "VALUE", NULL, OUTPUT_TEXT, false},
+    {"from", "FROM", NULL, OUTPUT_TEXT, false},
+};
+
+/* Reports an error of the connected node, or of the node that it forwarded to. */
+static int report_node_error(enum weft_error error, struct weft_text text, const char *name)
+{
+    if (error == WEFT_VERSION_MISMATCH)
+        return output_error_report(
+            "VERSION_MISMATCH",
+            "%.128s runs an earlier version of weftd, which does not report its settings; on its "
+            "machine, `weftd --print-config` shows them when given the same file and flags",
+            name);
+    return output_error_weft(error, text, 0, 0);
+}
+
+static int show_config(struct ctl *ctl, const char *name, struct weft_rows rows)
+{
+    struct weft_setting_row row;
+    cJSON *document = cJSON_CreateObject();
+    values_add_text(document, "node", values_text(name));
+    cJSON *settings = cJSON_AddArrayToObject(document, "settings");
+    while (weft_next_setting(&rows, &row)) {
+        cJSON *entry = values_add_row(settings);
+        values_add_text(entry, "key", row.name);
+        values_add_text(entry, "value", row.value);
+        values_add_text(entry, "from", row.from);
+    }
+    const struct output_view view = {.list = "settings", OUTPUT_COLUMNS(columns)};
+    return output_finish(&ctl->output, document, &view);
+}
+
+int cmd_node_config(struct ctl *ctl)
+{
+    const char *name = ctl->words[0];
+    struct weft_node_answer answer;
+    int code = ctl_connect(ctl);
+    if (code != EXIT_COMPLETE)
+        return code;
+    const struct weft_result *result = weft_settings_wait(ctl->client, name, ctl->timeout_ms);
+    if (result->error == WEFT_INVALID_ARGUMENT)
+        return cmd_node_report_unknown(name, "alive; `weftctl node ls` lists them");
+    if (result->error != WEFT_OK)
+        return report_node_error(result->error, result->text, weft_node(ctl->client));
+    struct weft_rows nodes = result->nodes;
+    if (!weft_next_node(&nodes, &answer))
+        return output_error_report("INTERNAL", "the node's response is malformed");
+    if (answer.error != WEFT_OK)
+        return report_node_error(answer.error, answer.text, name);
+    return show_config(ctl, name, answer.rows);
+}
