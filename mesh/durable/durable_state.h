@@ -40,7 +40,7 @@
 #include "mesh/durable/storage/shard_file.h"
 #include "mesh/durable/storage/survivors.h"
 #include "mesh/durable/storage/tombstone_file.h"
-#include "mesh/emit/state.h"
+#include "mesh/emit/api/core.h"
 
 /* An offline member looks for a connected one to take its messages. */
 enum { STRANDED_MS = 1000 };

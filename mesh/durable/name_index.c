@@ -2,8 +2,7 @@
 #include "mesh/durable/name_index.h"
 
 #include "mesh/base/blake2b.h"
-#include "mesh/emit/recovery/lost_hosts.h"
-#include "mesh/emit/recovery/session_names.h"
+#include "mesh/emit/api/lost_sessions.h"
 #include "mesh/sessions/session_table.h"
 #include "mesh/sessions/session_terms.h"
 #include "mesh/sessions/will_state.h"

@@ -6,9 +6,8 @@
 #include "mesh/durable/replicas/inbox_stage.h"
 #include "mesh/durable/replicas/replica_state.h"
 #include "mesh/durable/storage/unhosted.h"
-#include "mesh/emit/delivery/inbox_limits.h"
-#include "mesh/emit/delivery/recipient.h"
-#include "mesh/emit/publish/window.h"
+#include "mesh/emit/api/inboxes.h"
+#include "mesh/emit/api/publishing.h"
 #include "mesh/service_base/lost_nodes.h"
 
 static size_t by_slot_bytes(const struct durable *durable)

@@ -5,7 +5,7 @@
 #include "mesh/durable/name_index.h"
 #include "mesh/durable/named.h"
 #include "mesh/durable/replicas/peer_stream.h"
-#include "mesh/emit/recovery/lost_hosts.h"
+#include "mesh/emit/api/lost_sessions.h"
 #include "mesh/service_base/lost_names.h"
 #include "mesh/service_base/lost_nodes.h"
 #include "mesh/sessions/session_terms.h"

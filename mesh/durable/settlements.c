@@ -2,7 +2,7 @@
 #include "mesh/durable/settlements.h"
 
 #include "mesh/durable/durable_state.h"
-#include "mesh/emit/subscriptions/barrier_requests.h"
+#include "mesh/emit/api/subscriptions.h"
 #include "mesh/service_base/lost_nodes.h"
 
 enum { REPEAT_MS = 200 }; /* between barriers that wait for a silent member */

@@ -2,13 +2,15 @@
 
 proto depends only on ISO C; mesh on ISO C, proto, two headers of common and (in one file) PCRE2.
 The daemon sees only the core's interface. Inside mesh, a directory includes only those below it.
+mesh/durable sees mesh/emit through mesh/emit/api, and uses only the modules that are listed there.
 Includes start at the repository root, cycles are refused, and a source begins with its own header.
 """
 
 import pathlib
 import re
+from typing import Iterator
 
-from common import PUBLIC_HEADERS, ROOMS, Finding, main, read, sources
+from common import PUBLIC_HEADERS, ROOMS, Finding, code_only, line_of, main, read, sources
 
 INCLUDE = re.compile(r'^[ \t]*#[ \t]*include[ \t]*([<"])([^>"]+)[>"]', re.MULTILINE)
 
@@ -36,6 +38,8 @@ for service, used in {"requests": set(), "commands": {"requests", "failover", "d
                       "durable": {"emit"}}.items():
     MESH_ROOMS[service] = MESH_ROOMS["service_base"] | {"service_base"} | used
 DOOR = "mesh/mesh.h"
+EMIT_API = "mesh/emit/api/"  # what mesh/emit offers to mesh/durable
+DECLARED = re.compile(r"^(?!typedef)\w[^;{(\n]*?\b(\w+)\(", re.MULTILINE)
 PATTERNS = "mesh/filter/regex.c"  # the one file that knows PCRE2
 PURE_COMMON = ("common/list.h", "common/loglinear.h")  # ISO C only, so the core may use them
 KEY_FILES = ("common/keyfile.h", "common/keystore.h", "common/text_file.h")  # linked into libweft
@@ -119,6 +123,10 @@ def mesh_refused(root, room, target):
     if room_of(target) == "mesh":
         return f"mesh/{own} may not include {target}: that points up"
     used = room_of(target).split("/")[1]
+    if own == "durable" and used == "emit" and not target.startswith(EMIT_API):
+        return f"mesh/durable may include mesh/emit only through {EMIT_API}"
+    if own == "emit" and target.startswith(EMIT_API):
+        return f"mesh/emit may not include {target}: that is for mesh/durable"
     if used == own or used in MESH_ROOMS.get(own, set()):
         return None
     return f"mesh/{own} may not include mesh/{used}"
@@ -226,11 +234,28 @@ def circles(graph):
         yield from visit(path)
 
 
+def unoffered_uses(root: pathlib.Path,
+                   graph: dict[str, list[tuple[str, int]]]) -> Iterator[Finding]:
+    """Finds the functions of mesh/emit that mesh/durable reaches only through nested includes."""
+    offered = {target for path, targets in graph.items() if path.startswith(EMIT_API)
+               for target, _ in targets}
+    private = {name: path for path in sources(root, "mesh")
+               if path.startswith("mesh/emit/") and path.endswith(".h") and path not in offered
+               for name in DECLARED.findall(code_only(read(root, path)))}
+    for path in sources(root, "mesh"):
+        code = code_only(read(root, path)) if path.startswith("mesh/durable/") else ""
+        for word in re.finditer(r"\w+", code):
+            if word[0] in private:
+                yield Finding(path, line_of(code, word.start()),
+                              f"{word[0]} is in {private[word[0]]}, which {EMIT_API} does not list")
+
+
 def check(root: pathlib.Path):
     graph = {}
     for path in sources(root):
         yield from check_file(root, path, graph)
     yield from circles(graph)
+    yield from unoffered_uses(root, graph)
 
 
 if __name__ == "__main__":

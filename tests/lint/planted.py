@@ -119,6 +119,15 @@ TEXT_CASES = [
     (layers, {"mesh/service_base/a.c":
               '#include "mesh/directory/o.h"\n#include "mesh/sessions/s.h"\n',
               "mesh/directory/o.h": "", "mesh/sessions/s.h": ""}, ""),
+    (layers, {"mesh/durable/a.c": '#include "mesh/emit/e.h"\n', "mesh/emit/e.h": ""},
+     "only through mesh/emit/api/"),
+    (layers, {"mesh/emit/a.c": '#include "mesh/emit/api/i.h"\n', "mesh/emit/api/i.h": ""},
+     "that is for mesh/durable"),
+    *((layers, {"mesh/durable/a.c": f'#include "mesh/emit/api/i.h"\nint n = {name}();\n',
+                "mesh/emit/api/i.h": '#include "mesh/emit/e.h"\n',
+                "mesh/emit/e.h": '#include "mesh/emit/p.h"\nint e_count(void);\n',
+                "mesh/emit/p.h": "int p_count(void);\n"}, finding)
+      for name, finding in (("e_count", ""), ("p_count", "a.c:2: p_count is in mesh/emit/p.h"))),
     (layers, {"mesh/topics/a.c": '#include "mesh/mesh.h"\n', "mesh/mesh.h": ""},
      "that points up"),
     (layers, {"mesh/filter/a.c": '#include "b.h"\n', "mesh/filter/b.h": ""}, "is not rooted"),

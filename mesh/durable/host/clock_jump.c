@@ -5,7 +5,7 @@
 #include "mesh/durable/name_index.h"
 #include "mesh/durable/named.h"
 #include "mesh/durable/recovery/peer_sync.h"
-#include "mesh/emit/subscriptions/cancellations.h"
+#include "mesh/emit/api/subscriptions.h"
 #include "mesh/sessions/session_overrides.h"
 #include "mesh/topics/read/pushed_subscriptions.h"
 

@@ -3,10 +3,8 @@
 
 #include "mesh/durable/name_index.h"
 #include "mesh/durable/named.h"
-#include "mesh/emit/delivery/inbox_limits.h"
-#include "mesh/emit/delivery/recipient.h"
-#include "mesh/emit/recovery/hints.h"
-#include "mesh/emit/routing/groups.h"
+#include "mesh/emit/api/inboxes.h"
+#include "mesh/emit/api/lost_sessions.h"
 #include "mesh/service_base/lost_nodes.h"
 #include "mesh/sessions/session_capacity.h"
 #include "mesh/sessions/session_terms.h"

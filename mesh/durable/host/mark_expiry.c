@@ -3,8 +3,8 @@
 #include "mesh/durable/host/mark_expiry.h"
 
 #include "mesh/durable/name_index.h"
-#include "mesh/emit/publish/window.h"
-#include "mesh/emit/recovery/session_names.h"
+#include "mesh/emit/api/lost_sessions.h"
+#include "mesh/emit/api/publishing.h"
 #include "mesh/service_base/lost_nodes.h"
 #include "proto/entry_letters.h"
 

@@ -1,8 +1,8 @@
 /* name_reservation.c - a reservation is a STUB_RESERVED with the value of the future name. */
 #include "mesh/durable/host/name_reservation.h"
 
-#include "mesh/emit/recovery/session_names.h"
-#include "mesh/emit/subscriptions/barrier_requests.h"
+#include "mesh/emit/api/lost_sessions.h"
+#include "mesh/emit/api/subscriptions.h"
 #include "mesh/service_base/lost_nodes.h"
 #include "mesh/sessions/session_table.h"
 #include "mesh/sessions/session_terms.h"

@@ -3,7 +3,7 @@
 
 #include "mesh/durable/durable_state.h"
 #include "mesh/durable/replicas/peer_stream.h"
-#include "mesh/emit/subscriptions/barrier_requests.h"
+#include "mesh/emit/api/subscriptions.h"
 
 enum { RETRY_MS = 50, POLL_MS = 2 };
 

@@ -13,7 +13,7 @@
 #define WEFT_MESH_DURABLE_MOVES_DEPARTURE_H
 
 #include "mesh/durable/durable.h"
-#include "mesh/emit/state.h"
+#include "mesh/emit/api/core.h"
 #include "mesh/queue/chain.h"
 
 struct departure {

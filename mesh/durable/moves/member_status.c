@@ -3,7 +3,7 @@
 #include "mesh/durable/moves/member_status.h"
 
 #include "mesh/durable/durable_state.h"
-#include "mesh/emit/recovery/session_names.h"
+#include "mesh/emit/api/lost_sessions.h"
 #include "mesh/sessions/session_capacity.h"
 #include "proto/entry_letters.h"
 

@@ -6,8 +6,8 @@
 #include "mesh/durable/name_index.h"
 #include "mesh/durable/named.h"
 #include "mesh/durable/recovery/merge.h"
-#include "mesh/emit/publish/window.h"
-#include "mesh/emit/recovery/session_names.h"
+#include "mesh/emit/api/lost_sessions.h"
+#include "mesh/emit/api/publishing.h"
 #include "mesh/service_base/tombstones.h"
 
 enum {

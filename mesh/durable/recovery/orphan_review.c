@@ -18,7 +18,7 @@
 #include "mesh/durable/replicas/replica_state.h"
 #include "mesh/durable/replicas/state_codec.h"
 #include "mesh/durable/storage/survivors.h"
-#include "mesh/emit/recovery/lost_hosts.h"
+#include "mesh/emit/api/lost_sessions.h"
 
 /* An orphan, and the other copies of its name. */
 struct review {

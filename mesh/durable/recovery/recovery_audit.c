@@ -3,7 +3,7 @@
 
 #include "mesh/durable/named.h"
 #include "mesh/durable/replicas/state_codec.h"
-#include "mesh/emit/subscriptions/emit_subscriptions.h"
+#include "mesh/emit/api/subscriptions.h"
 
 static bool is_enabled(const struct durable *durable)
 {

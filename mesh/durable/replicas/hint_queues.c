@@ -10,8 +10,7 @@
 #include "mesh/durable/replicas/state_codec.h"
 #include "mesh/durable/storage/session_backup.h"
 #include "mesh/durable/storage/survivors.h"
-#include "mesh/emit/recovery/hints.h"
-#include "mesh/emit/routing/session_routes.h"
+#include "mesh/emit/api/lost_sessions.h"
 
 enum {
     /* A queue is written or adopted in one step, which these limit to about a millisecond. */

@@ -2,7 +2,7 @@
 #include "mesh/durable/replicas/inbox_stage.h"
 
 #include "mesh/durable/durable_state.h"
-#include "mesh/emit/delivery/inbox_limits.h"
+#include "mesh/emit/api/inboxes.h"
 
 static struct inbox_stage *stage_at(struct list_node *node)
 {

@@ -6,7 +6,7 @@
 #define WEFT_MESH_DURABLE_REPLICAS_OP_STREAM_H
 
 #include "mesh/base/hashmap.h"
-#include "mesh/emit/delivery/inbox.h"
+#include "mesh/emit/api/inboxes.h"
 #include "proto/durable.h"
 
 enum { OP_CHUNK_BYTES = 64 * 1024 }; /* a chunk is larger only for a single operation */

@@ -7,7 +7,7 @@
 #include "mesh/durable/replicas/peer_stream.h"
 #include "mesh/durable/replicas/state_codec.h"
 #include "mesh/durable/storage/survivors.h"
-#include "mesh/emit/subscriptions/emit_subscriptions.h"
+#include "mesh/emit/api/subscriptions.h"
 #include "mesh/service_base/placement.h"
 
 enum {

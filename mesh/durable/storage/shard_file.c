@@ -3,8 +3,7 @@
 #include "mesh/durable/storage/shard_file.h"
 
 #include "mesh/durable/durable_state.h"
-#include "mesh/emit/recovery/lost_hosts.h"
-#include "mesh/emit/recovery/routing_pause.h"
+#include "mesh/emit/api/lost_sessions.h"
 
 enum { PART_BYTES = 16 * 1024 };
 

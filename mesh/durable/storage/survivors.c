@@ -3,7 +3,7 @@
 #include "mesh/durable/storage/survivors.h"
 
 #include "mesh/durable/named.h"
-#include "mesh/emit/recovery/session_names.h"
+#include "mesh/emit/api/lost_sessions.h"
 #include "proto/entry_letters.h"
 
 enum { VALUE_BYTES = 16 };

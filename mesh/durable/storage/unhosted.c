@@ -2,8 +2,8 @@
  * before its subscriptions, and removed after them. */
 #include "mesh/durable/storage/unhosted.h"
 
-#include "mesh/emit/recovery/session_names.h"
-#include "mesh/emit/subscriptions/emit_subscriptions.h"
+#include "mesh/emit/api/lost_sessions.h"
+#include "mesh/emit/api/subscriptions.h"
 #include "mesh/filter/subject.h"
 
 static struct durable_record record_of(const struct named *named)
