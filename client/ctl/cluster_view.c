@@ -1,3 +1,4 @@
+/* cluster_view.c - summarizes the status of all nodes. */
 #include "client/ctl/cluster_view.h"
 
 #include <stdio.h>

@@ -1,3 +1,4 @@
+/* cmd_cluster_check.c - implements `weftctl check cluster`. */
 #include "client/ctl/cmd_cluster_check.h"
 
 #include <cjson/cJSON.h>

@@ -1,3 +1,4 @@
+/* cmd_cluster_status.c - implements `weftctl cluster status`. */
 #include "client/ctl/cmd_cluster_status.h"
 
 #include <cjson/cJSON.h>

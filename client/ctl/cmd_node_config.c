@@ -1,3 +1,4 @@
+/* cmd_node_config.c - implements `weftctl node config`. */
 #include "client/ctl/cmd_node_config.h"
 
 #include <cjson/cJSON.h>

@@ -1,3 +1,4 @@
+/* cmd_node_stats.c - implements `weftctl node stats`. */
 #include "client/ctl/cmd_node_stats.h"
 
 #include <cjson/cJSON.h>

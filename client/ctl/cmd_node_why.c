@@ -1,3 +1,4 @@
+/* cmd_node_why.c - implements `weftctl node why`. */
 #include "client/ctl/cmd_node_why.h"
 
 #include <cjson/cJSON.h>

@@ -1,4 +1,4 @@
-/* durable_check.c - the invariants that hold between two inputs. Only tests check them. */
+/* durable_check.c - checks the invariants that hold between two inputs. Only tests call it. */
 #include "mesh/durable/durable.h"
 
 #include "mesh/durable/host/host_state.h"

@@ -1,4 +1,5 @@
-/* name_reservation.c - a reservation is a STUB_RESERVED with the value of the future name. */
+/* name_reservation.c - reserves a session's name in the directory during its first login. A
+ * reservation is a STUB_RESERVED with the value of the future name. */
 #include "mesh/durable/host/name_reservation.h"
 
 #include "mesh/emit/api/lost_sessions.h"

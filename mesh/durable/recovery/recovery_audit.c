@@ -1,4 +1,5 @@
-/* recovery_audit.c - the audit only reads, so that tests run the same history as a node does. */
+/* recovery_audit.c - asserts what adoptions and merges must preserve. The audit only reads, so that
+ * tests run the same history as a node does. */
 #include "mesh/durable/recovery/recovery_audit.h"
 
 #include "mesh/durable/named.h"

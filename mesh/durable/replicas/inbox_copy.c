@@ -1,5 +1,6 @@
-/* inbox_copy.c - entries only ever leave their positions or become stubs, and the ranges of the
- * final STATE describe both. A slice therefore never needs to be sent again. */
+/* inbox_copy.c - sends a large inbox to a member in slices. Entries only ever leave their positions
+ * or become stubs, and the ranges of the final STATE describe both. A slice therefore never needs
+ * to be sent again. */
 #include "mesh/durable/replicas/inbox_copy.h"
 
 #include "mesh/durable/named.h"

@@ -1,4 +1,5 @@
-/* inbox_stage.c - a discarded inbox is a stage without a peer, in a list of its own. */
+/* inbox_stage.c - holds the inboxes that are being received or freed in slices. A discarded inbox
+ * is a stage without a peer, in a list of its own. */
 #include "mesh/durable/replicas/inbox_stage.h"
 
 #include "mesh/durable/durable_state.h"

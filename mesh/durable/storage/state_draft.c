@@ -1,5 +1,5 @@
-/* state_draft.c - a slice also covers as many entries as have arrived since the last one, so that
- * a draft ends however fast the inbox grows. */
+/* state_draft.c - writes a large inbox to a file or a backup in slices. A slice also covers as many
+ * entries as have arrived since the last one, so that a draft ends however fast the inbox grows. */
 #include "mesh/durable/storage/state_draft.h"
 
 #include "mesh/durable/named.h"

@@ -1,5 +1,6 @@
-/* inbox_watch.c - a periodic sweep costs a message nothing, and also notices the inboxes that have
- * become nearly full without one: after a failover, a restart, a reload or a change of roles. */
+/* inbox_watch.c - finds the inboxes that are nearly full. A periodic sweep costs a message nothing,
+ * and also notices the inboxes that have become nearly full without one: after a failover, a
+ * restart, a reload or a change of roles. */
 #include "mesh/emit/delivery/inbox_watch.h"
 
 #include "mesh/emit/delivery/inbox_limits.h"

@@ -1,4 +1,5 @@
-/* barrier_requests.c - barriers are numbered, and a later one covers all earlier requests. */
+/* barrier_requests.c - requests barriers, and reports whether they have passed. Barriers are
+ * numbered, and a later one covers all earlier requests. */
 #include "mesh/emit/subscriptions/barrier_requests.h"
 
 #include "proto/kind.h"
