@@ -8,7 +8,7 @@ endif()
 set(here "${CMAKE_CURRENT_SOURCE_DIR}")
 
 if(WEFT_PROFILE STREQUAL "release")
-  foreach(lint layers sizes banned pointers documents structure planted)
+  foreach(lint layers sizes banned pointers documents structure ownership planted)
     weft_test(lint_${lint} LABEL lint TIMEOUT 600 COMMAND "${WEFT_PYTHON}" -B "${here}/${lint}.py")
   endforeach()
   weft_test(lint_pictures LABEL lint COMMAND
