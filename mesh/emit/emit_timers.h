@@ -2,7 +2,7 @@
 #ifndef WEFT_MESH_EMIT_EMIT_TIMERS_H
 #define WEFT_MESH_EMIT_EMIT_TIMERS_H
 
-#include "mesh/base/timer_wheel.h"
+#include "mesh/service_base/service_env.h"
 
 enum emit_timer {
     EMIT_TIMER_PACING, /* of barriers */
@@ -35,7 +35,7 @@ struct emit_timers {
 };
 
 /* Makes a timer call `expire` with that owner, at that time or earlier. */
-static inline void emit_timers_advance(struct emit_timers *timers, struct timer_wheel *wheel,
+static inline void emit_timers_advance(struct emit_timers *timers, const struct service_env *env,
                                        enum emit_timer timer, deadline_fn *expire, void *owner,
                                        uint64_t at_ns)
 {
@@ -43,7 +43,7 @@ static inline void emit_timers_advance(struct emit_timers *timers, struct timer_
     if (!timer_wheel_is_set(deadline) || deadline->at_ns > at_ns) {
         deadline->expire = expire;
         deadline->owner = owner;
-        timer_wheel_set(wheel, deadline, at_ns);
+        timer_wheel_set(env->context->deadlines, deadline, at_ns);
     }
 }
 

@@ -149,8 +149,7 @@ static inline uint64_t emit_offline_ms(const struct emitter *emitter, const stru
 static inline void emit_wake_at(struct emitter *emitter, enum emit_timer timer, deadline_fn *expire,
                                 uint64_t at_ns)
 {
-    emit_timers_advance(&emitter->timers, emitter->env.context->deadlines, timer, expire, emitter,
-                        at_ns);
+    emit_timers_advance(&emitter->timers, &emitter->env, timer, expire, emitter, at_ns);
 }
 
 static inline void emit_wake_in(struct emitter *emitter, enum emit_timer timer, deadline_fn *expire,
