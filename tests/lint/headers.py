@@ -41,6 +41,8 @@ def check(root: pathlib.Path):
         command = [cc, "-std=c17", "-x", "c", *FLAGS]
         if path.split("/")[0] not in ("proto", "mesh"):
             command.append("-D_GNU_SOURCE=")
+        if path.startswith("examples/"):  # they include <weft.h>, as users' programs do
+            command += ["-I", str(root / "client")]
         jobs.append((path, command + packages))
         if path in PUBLIC_HEADERS and shutil.which("c++"):
             flags = [flag for flag in FLAGS if flag != "-Wstrict-prototypes"]
