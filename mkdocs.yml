@@ -101,20 +101,11 @@ nav:
           - reference/protocol/checklist.md
   - Internals:
       - internals/architecture.md
-      - internals/node-protocol.md
       - internals/membership.md
-      - internals/overload.md
-      - internals/transfers.md
-      - internals/links.md
       - internals/replication.md
-      - internals/views.md
-      - internals/topics.md
-      - internals/emit.md
-      - internals/hints.md
-      - internals/named-sessions.md
       - internals/sessions.md
-      - internals/queues.md
-      - internals/storage.md
-      - internals/daemon.md
-      - internals/workarounds.md
+      - internals/emit.md
+      - internals/named-sessions.md
       - internals/testing.md
+      - internals/node-protocol.md
+      - internals/workarounds.md

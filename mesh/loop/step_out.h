@@ -9,7 +9,7 @@
  *
  * A returning node serves nobody yet, so it goes back to LINKS without a verdict if the members
  * that it meets are out of reach too. A *trial* tests new connections to a few former members. See
- * docs/internals/links.md.
+ * docs/internals/membership.md.
  * Memory: part of struct mesh. */
 #ifndef WEFT_MESH_LOOP_STEP_OUT_H
 #define WEFT_MESH_LOOP_STEP_OUT_H

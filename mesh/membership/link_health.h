@@ -1,6 +1,6 @@
 /* link_health.h - finds, replaces and reports broken links to live members. SWIM alone misses them,
  * because a member that answers other nodes is alive, and because gossip has its own connections.
- * See docs/internals/links.md.
+ * See docs/internals/membership.md.
  * Memory: part of struct peer. */
 #ifndef WEFT_MESH_MEMBERSHIP_LINK_HEALTH_H
 #define WEFT_MESH_MEMBERSHIP_LINK_HEALTH_H

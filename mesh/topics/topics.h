@@ -1,6 +1,6 @@
 /* topics.h - replicated topics and pub/sub: last values, message histories and subscriptions.
  * Every node holds every topic. One node, the topic's sequencer, orders its writes and appends them
- * to its own log; all nodes merge all logs. See docs/internals/topics.md.
+ * to its own log; all nodes merge all logs. See docs/internals/replication.md.
  * Memory: values in MEMORY_TOPICS, the rest in MEMORY_DIRECTORY, MEMORY_TABLES and
  * MEMORY_QUEUES. */
 #ifndef WEFT_MESH_TOPICS_TOPICS_H

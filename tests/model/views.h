@@ -1,4 +1,4 @@
-/* views.h - the state, steps and options of the model of views (docs/internals/views.md).
+/* views.h - the state, steps and options of the model of views (docs/internals/replication.md).
  *
  * All log entries are in one table, so a node's heads are a set of entries that holds a prefix of
  * each log. A cut is the union of such sets. Entry 0 and view 0 mean "none". */

@@ -2,7 +2,7 @@
  *
  * A view binds an era to one list of members, over which paths are hashed. Its cut has the highest
  * position of each log among a quorum that had stopped confirming earlier eras, and therefore
- * contains every acknowledged write. docs/internals/views.md has the protocol; change no rule
+ * contains every acknowledged write. docs/internals/replication.md has the protocol; change no rule
  * without tests/model/.
  * Memory: up to VIEWS_MAX records in MEMORY_DIRECTORY, with about 50 bytes per log. */
 #ifndef WEFT_MESH_TOPICS_INDEX_VIEWS_H
