@@ -57,8 +57,6 @@ nav:
       - operations/deployment.md
       - operations/production-checklist.md
       - operations/scaling.md
-      - operations/resizing.md
-      - operations/elasticity.md
       - operations/load-balancing.md
       - operations/tls.md
       - operations/curve.md

@@ -35,7 +35,8 @@ endif()
 list(TRANSFORM documents PREPEND "${out}/")
 file(GLOB makers CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/*.py"
   "${CMAKE_CURRENT_SOURCE_DIR}/completion.*")
-file(GLOB_RECURSE manual CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/docs/*.md")
+file(GLOB_RECURSE manual CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/docs/*.md"
+  "${CMAKE_CURRENT_SOURCE_DIR}/helm/README.md")
 add_custom_command(OUTPUT ${documents}
   COMMAND ${CMAKE_COMMAND} -E env "WEFT_MAINTAINER=${WEFT_MAINTAINER}"
     "${WEFT_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/documents.py"

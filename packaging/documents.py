@@ -21,14 +21,15 @@ import man_page
 
 SOURCE = pathlib.Path(__file__).parent.parent
 OPERATIONS = [f"docs/operations/{name}.md" for name in (
-    "deployment", "scaling", "resizing", "elasticity", "load-balancing", "tls", "curve",
+    "deployment", "scaling", "load-balancing", "tls", "curve",
     "authentication", "jwt", "authorization", "grants", "rate-limiting", "shared-configuration",
     "persistence", "backup", "monitoring", "upgrading", "tracing", "troubleshooting",
     "conditions", "inboxes", "production-checklist")]
 # program -> section, pages of its manual
 PAGES = {
-    "weftd": (8, [*OPERATIONS, "docs/guides/mqtt.md", "docs/reference/limits.md",
-                  "docs/reference/configuration.md", "docs/reference/log-events.md"]),
+    "weftd": (8, [*OPERATIONS, "packaging/helm/README.md", "docs/guides/mqtt.md",
+                  "docs/reference/limits.md", "docs/reference/configuration.md",
+                  "docs/reference/log-events.md"]),
     "weftctl": (1, ["docs/reference/weftctl-scripting.md"]),
     "weftbench": (1, []),
     "weftsim": (1, []),

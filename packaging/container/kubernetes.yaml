@@ -1,5 +1,5 @@
 # Generated from packaging/helm with its default values by tests/install/chart.py. Do not edit.
-# Create the keys as docs/operations/deployment.md describes, then:
+# Create the keys as packaging/helm/README.md describes, then:
 #
 #     kubectl apply -f packaging/container/kubernetes.yaml
 ---

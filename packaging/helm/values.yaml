@@ -1,4 +1,4 @@
-# Settings of the chart. docs/operations/deployment.md has the installation commands.
+# Settings of the chart. README.md has the installation commands.
 
 # The name of all objects. Nodes are named NAME-0, NAME-1 and so on. Default: the release name.
 fullnameOverride: ""

@@ -11,7 +11,7 @@ from _mesh import SOURCE, check, wait_until
 from _runtime import Runtime
 from _tls import NAME
 
-MANUAL = pathlib.Path(SOURCE, "docs/operations/deployment.md").read_text()
+MANUAL = pathlib.Path(SOURCE, "packaging/helm/README.md").read_text()
 PATIENCE_S = 120  # a graceful shutdown takes up to 30 s
 
 

@@ -13,9 +13,10 @@ from _helm import CHART
 from _load import Load
 from _mesh import check, run_tests, wait_until
 from _mqtt import BAD_LOGIN, Client, connect
-from _pods import MANUAL, PATIENCE_S, Admin, fetch, run_shell
+from _pods import PATIENCE_S, Admin, fetch, run_shell
 from _runtime import Runtime, enter_own_network
 
+MANUAL = (CHART.parents[1] / "docs/operations/deployment.md").read_text()
 COMMANDS = re.search(r"(weftctl init prod --hosts.*?\n)(for .*?done\n)(.*?)```", MANUAL, re.DOTALL)
 SERVICE = re.search(r"ExecStart=/usr/bin/(.*)", (CHART.parent / "weftd.service").read_text())[1]
 SSH = """

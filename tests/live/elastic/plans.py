@@ -14,7 +14,7 @@ def three_to_five_and_back(mesh: Mesh) -> None:
     operator = Operator(mesh, 3, 2, *MAJORITY)
     steps = asyncio.run(follow_under_load(operator, 5, 3))
     mesh.ctl(operator.nodes[0], "-t", "30s", "cluster", "backup", f"{mesh.folder}/backup")
-    manual = pathlib.Path(SOURCE, "docs/operations/resizing.md").read_text().replace("*", "")
+    manual = pathlib.Path(SOURCE, "docs/operations/scaling.md").read_text().replace("*", "")
     rows = ["| {action} | {nodes} | {min_members} | {expect} | {tolerated_failures} |"
             .format(**step) for step in steps if step["action"] != "verify"]
     check(rows == re.findall(r"\| (?:set|start|stop) \|.*", manual.lower()),

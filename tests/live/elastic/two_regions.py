@@ -1,4 +1,4 @@
-"""Two regions, at round trips of 40 and 150 ms: docs/operations/elasticity.md. Both clusters run at
+"""Two regions, at round trips of 40 and 150 ms: docs/operations/scaling.md. Both clusters run at
 once, because a default round begins only 30 s after the last node has joined."""
 
 import asyncio
