@@ -21,21 +21,21 @@ nav:
       - MQTT: tutorials/mqtt.md
   - Concepts:
       - concepts/overview.md
-      - concepts/choosing.md
-      - concepts/sessions.md
+      - concepts/membership.md
       - concepts/request-reply.md
       - concepts/workers.md
+      - concepts/sessions.md
+      - concepts/session-control.md
+      - concepts/broadcasts.md
+      - concepts/scaling.md
+      - concepts/failures.md
+      - concepts/choosing.md
       - concepts/topics.md
       - concepts/messages.md
       - concepts/emit.md
       - concepts/durable-sessions.md
-      - concepts/moves.md
       - concepts/presence.md
-      - concepts/session-control.md
-      - concepts/session-listings.md
       - concepts/backpressure.md
-      - concepts/failures.md
-      - concepts/guarantees.md
   - Guides:
       - guides/javascript.md
       - guides/react.md
@@ -80,6 +80,9 @@ nav:
       - reference/weftctl-scripting.md
       - reference/metrics.md
       - reference/log-events.md
+      - reference/guarantees.md
+      - reference/delivery.md
+      - reference/sessions.md
       - reference/limits.md
       - reference/known-limitations.md
       - reference/edge-cases.md

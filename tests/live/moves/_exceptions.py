@@ -7,7 +7,7 @@ from typing import NamedTuple
 from _mesh import SOURCE, check
 from _plan import CAUSES, KINDS
 
-PAGE = "docs/concepts/moves.md"
+PAGE = "docs/reference/guarantees.md"
 HEADER = "| Lost | Sessions | Causes | Reported by |"
 # The manual does not distinguish one drain from several, nor the kinds of restart.
 CAUSE_WORDS = {"drain": {"drain", "overlapping-drains"},

@@ -1,4 +1,4 @@
-/* durability.h - decides whether the table in docs/concepts/guarantees.md allows the loss of an
+/* durability.h - decides whether the table in docs/reference/guarantees.md allows the loss of an
  * acknowledged topic write, and counts the verdicts of all topic checkers. A verdict depends on
  * the processes and files that held that very write, and on the writes that it competed with.
  * Memory: durability_destroy frees it. */
