@@ -42,6 +42,7 @@ done
 LC_ALL=C.UTF-8 man -l root/usr/share/man/man8/weftd.8.gz >page.txt
 grep -q 'drain.limit' page.txt || fail "weftd(8) does not explain the configuration"
 for chapter in "$WEFT_SOURCE"/docs/operations/*.md; do
+    if grep -q '^This page has moved to ' "$chapter"; then continue; fi
     title=$(sed -n '1s/^# //p' "$chapter")
     grep -qxF "${title^^}" page.txt || fail "weftd(8) lacks $chapter; see packaging/documents.py"
 done

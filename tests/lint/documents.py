@@ -1,8 +1,9 @@
 """Checks the documents: a README in each folder, links that lead to a file of the repository and to
 a heading in it, tables that are shown as such, commands that a shell leaves as they are, nothing
 left to do written into the text, no dates. In the manual, every page is in the navigation and the
-index, and the field's search terms are easy to find. Also checks that each header is included
-somewhere, and that unit tests mirror the sources.
+index, the field's search terms are easy to find, and the addresses that released programs print
+still exist. Also checks that each header is included somewhere, and that unit tests mirror the
+sources.
 """
 
 import pathlib
@@ -36,6 +37,8 @@ LOST_NAME = re.compile(
 INCLUDE = re.compile(r'#\s*include\s*"([^"]+)"')
 NAVIGATION_ENTRY = re.compile(r"^ *- (?:.*: )?([\w/-]+\.md)$", re.MULTILINE)
 OPENING_PARAGRAPH = re.compile(r"\A# .*\n+((?:.+\n?)*)")
+RELEASED_ADDRESSES = "tests/lint/released_addresses.txt"
+FORWARDING_PAGE = re.compile(r"\A# .*\n+This page has moved to \[")
 # What practitioners search for. Each must occur in a heading or an opening paragraph.
 SEARCH_TERMS = (
     "rate limiting", "backpressure", "graceful shutdown", "persistence", "retention", "presence",
@@ -121,13 +124,35 @@ def manual_pages(root: pathlib.Path) -> list[str]:
     return [path for path in files(root, ".md") if path.startswith("docs/")]
 
 
+def released_addresses(root: pathlib.Path) -> Iterator[tuple[int, str, str]]:
+    """Yields the line number, the page and the anchor, if any, of each address in the list."""
+    text = read(root, RELEASED_ADDRESSES) if (root / RELEASED_ADDRESSES).exists() else ""
+    for number, line in enumerate(text.splitlines(), 1):
+        if line.strip() and not line.startswith("#"):
+            page, _, anchor = line.split()[0].partition("#")
+            yield number, page, anchor
+
+
+def addresses(root: pathlib.Path) -> Iterator[Finding]:
+    """Reports addresses that a released program prints, and that lead nowhere."""
+    for number, page, anchor in released_addresses(root):
+        if not (root / page).is_file():
+            yield Finding(RELEASED_ADDRESSES, number, f"a release refers to {page}, which is gone")
+        elif anchor and anchor not in anchors(read(root, page)):
+            yield Finding(RELEASED_ADDRESSES, number,
+                          f"a release refers to {page}#{anchor}, which has no such heading")
+
+
 def navigation(root: pathlib.Path) -> Iterator[Finding]:
-    """Reports pages of the manual that the site's navigation or the index omits."""
+    """Reports pages of the manual that the site's navigation or the index omits. A page that only
+    forwards a released address needs neither."""
+    forwarding = {page for _, page, _ in released_addresses(root)
+                  if (root / page).is_file() and FORWARDING_PAGE.match(read(root, page))}
     for listing, pattern in (("mkdocs.yml", NAVIGATION_ENTRY), ("docs/README.md", LINK)):
         text = read(root, listing) if (root / listing).exists() else ""
         listed = {f"docs/{match.group(1)}" for match in pattern.finditer(text)}
         for page in manual_pages(root):
-            if page != listing and page not in listed:
+            if page != listing and page not in listed | forwarding:
                 yield Finding(listing, 1, f"does not list {page}")
 
 
@@ -179,8 +204,8 @@ def mirror(root):
 
 
 def check(root: pathlib.Path):
-    for part in (readmes, words, dates, links, tables, navigation, search_terms, commands,
-                 dead_headers, mirror):
+    for part in (readmes, words, dates, links, tables, addresses, navigation, search_terms,
+                 commands, dead_headers, mirror):
         yield from part(root)
 
 

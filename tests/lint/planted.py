@@ -30,6 +30,13 @@ DEEP = ("void f(int a)\n{\n" + "".join("    " * d + "if (a) {\n" for d in range(
 TERMS = ", ".join(documents.SEARCH_TERMS)
 MANUAL = {"mkdocs.yml": "nav:\n  - Home: README.md\n  - a/b.md\n",
           "docs/README.md": "[b](a/b.md)\n", "docs/a/b.md": f"# B\n\n{TERMS}\n"}
+MOVED = "# C\n\nThis page has moved to [B](a/b.md).\n"
+
+
+def released(*addresses: str) -> dict[str, str]:
+    """A manual, and a list of the addresses that releases print."""
+    lines = ["# a comment", *(f"{address}  # who prints it" for address in addresses)]
+    return {**MANUAL, "tests/README.md": "", documents.RELEASED_ADDRESSES: "\n".join(lines)}
 
 
 def bug_table(*lines, invariants="| I1 S | It holds | `check_a` |"):
@@ -208,6 +215,12 @@ TEXT_CASES = [
     (documents, {**MANUAL, "docs/a/b.md": f"# B\n\nC\n\n## {TERMS}\n"}, ""),
     (documents, {**MANUAL, "a.py": "# see docs/a/c.md\n"}, "a.py:1: docs/a/c.md does not exist"),
     (documents, {**MANUAL, "a.py": "# see docs/a/b.md\n"}, ""),
+    (documents, released("docs/a/b.md", "docs/a/b.md#b"), ""),
+    (documents, released("docs/c.md"), "txt:2: a release refers to docs/c.md, which is gone"),
+    (documents, released("docs/a/b.md#c"), "txt:2: a release refers to docs/a/b.md#c, which"),
+    (documents, {**released("docs/c.md"), "docs/c.md": MOVED}, ""),
+    (documents, {**released("docs/c.md"), "docs/c.md": "# C\n"}, "does not list docs/c.md"),
+    (documents, {**released(), "docs/c.md": MOVED}, "does not list docs/c.md"),
     (documents, {"daemon/README.md": "", "daemon/a.h": ""}, "no source includes this header"),
     (documents, {"tests/README.md": "", "tests/unit/proto/test_gone.c": ""}, "mirrors no source"),
     (documents, {"tests/README.md": "", "tests/unit/proto/test_a_more.c": "",
