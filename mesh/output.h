@@ -489,7 +489,7 @@ static inline const char *mesh_denial_text(uint64_t denial)
       "per minute.",                                                                               \
       "sessions no longer wait for this node; stop nodes with TERM, so that they leave")           \
     X(CONDITION_RAISED, warn, "condition-raised", "name why remedy",                               \
-      "A [condition](../operations/conditions.md) needs the operator's attention.", "")            \
+      "A [condition](../operations/monitoring.md#conditions) needs the operator's attention.", "") \
     X(CONDITION_CLEARED, info, "condition-cleared", "name", "That condition no longer holds.", "") \
     X(REBALANCE_STARTED, info, "rebalance-started", "clients offline rate",                        \
       "A rebalancing round has begun. The counts are this node's.", "")                            \

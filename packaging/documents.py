@@ -21,10 +21,10 @@ import man_page
 
 SOURCE = pathlib.Path(__file__).parent.parent
 OPERATIONS = [f"docs/operations/{name}.md" for name in (
-    "deployment", "scaling", "load-balancing", "tls", "curve",
-    "authentication", "jwt", "authorization", "grants", "rate-limiting", "shared-configuration",
-    "persistence", "backup", "monitoring", "upgrading", "tracing", "troubleshooting",
-    "conditions", "inboxes", "production-checklist")]
+    "deployment", "scaling", "load-balancing", "encryption",
+    "authentication", "authorization", "rate-limiting", "shared-configuration",
+    "persistence", "monitoring", "upgrading", "tracing", "troubleshooting",
+    "production-checklist")]
 # program -> section, pages of its manual
 PAGES = {
     "weftd": (8, [*OPERATIONS, "packaging/helm/README.md", "docs/guides/mqtt.md",

@@ -206,7 +206,7 @@ groups:
           summary: "{{ $value | humanize }} TLS handshakes per second fail on {{ $labels.instance }}"
           todo: "`weftctl trace --past` shows the clients and the reasons."
 
-  # One alert for each condition; see docs/operations/conditions.md. `weftctl check cluster` prints
+  # One alert for each condition; see docs/operations/monitoring.md. `weftctl check cluster` prints
   # the details.
   - name: weft-conditions
     rules:

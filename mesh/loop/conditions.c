@@ -1,6 +1,6 @@
 /* conditions.c - lists and evaluates the conditions that warn of data loss. A new condition needs a
  * test and a row here, an alert in examples/monitoring/alerts.yml, and a section in
- * docs/operations/conditions.md. */
+ * docs/operations/monitoring.md. */
 #include "mesh/loop/conditions.h"
 
 #include "mesh/durable/named_control.h"

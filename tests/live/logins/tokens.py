@@ -248,8 +248,8 @@ def the_shared_configuration_has_keys_for_all_nodes(mesh):
 
 def the_manuals_page_lets_ada_in(mesh):
     """With its own lines, but for the places of files."""
-    with open(os.path.join(SOURCE, "docs", "operations", "jwt.md")) as file:
-        lines = re.search(r"```json\n(.*?)```", file.read(), re.DOTALL).group(1)
+    with open(os.path.join(SOURCE, "docs", "operations", "authentication.md")) as file:
+        lines = re.search(r"\n## JWT\n.*?```json\n(.*?)```", file.read(), re.DOTALL).group(1)
     service = Service()
     own = write(mesh, "keys", service.public)
     check("/etc/weft/jwt.pem" in lines, lines)

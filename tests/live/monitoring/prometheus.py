@@ -128,7 +128,7 @@ def condition(values: str, *names: str) -> dict[str, str]:
 
 
 # The manual's table of conditions and their alerts, which is compared with a node's gauges below.
-with open(os.path.join(SOURCE, "docs", "operations", "conditions.md")) as page:
+with open(os.path.join(SOURCE, "docs", "operations", "monitoring.md")) as page:
     CONDITIONS = dict(re.findall(r"^\| \[`(.*?)`.* `(Weft\w+)`", page.read(), re.MULTILINE))
 ILL |= {alert: condition("1x80", name) for name, alert in CONDITIONS.items()}
 
