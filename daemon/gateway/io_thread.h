@@ -1,5 +1,8 @@
 /* io_thread.h - an event loop for client connections. It runs on a thread of its own or, in inline
  * mode, as a part of each iteration of the core's loop.
+ *
+ * It uses plain epoll. An event library would add a second mechanism and a handle per
+ * connection, without offering batched socket I/O.
  * Memory: one block, the stream loop's buffers, and the connections. */
 #ifndef WEFT_DAEMON_GATEWAY_IO_THREAD_H
 #define WEFT_DAEMON_GATEWAY_IO_THREAD_H

@@ -1,6 +1,12 @@
 /* command_coverage.h - finds out whether a command by filter may have missed sessions. Members
  * evaluate the filter at different times, so a session can leave one node before its turn and reach
- * another after it. Others have no live host at all. See docs/internals/sessions.md. */
+ * another after it. Others have no live host at all. See docs/internals/sessions.md.
+ *
+ * Each node therefore numbers the sessions that arrive from other nodes. If a member reports
+ * that a session has left since the command began, is frozen, or awaits adoption, the
+ * coordinator starts another round for the later arrivals only. That round needs a successor
+ * only if a session has come and gone in between, or still waits, so the rounds end even while
+ * thousands of sessions move. */
 #ifndef WEFT_MESH_COMMANDS_COMMAND_COVERAGE_H
 #define WEFT_MESH_COMMANDS_COMMAND_COVERAGE_H
 

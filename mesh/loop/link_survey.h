@@ -5,6 +5,10 @@
  *                          <-REPORT- the links that have passed
  *         <-VERDICT- from the reports of earlier polls
  *
+ * The verdict is to step out if more than half of the node's links to ready members are broken
+ * according to both ends, and if a majority of the ready members, and at least
+ * writes.min_members, have verified all links among themselves. The first condition shows that
+ * the node does harm, and the second that the cluster works without it.
  * Memory: MEMORY_MEMBERS, 17 KB on a deputy, until some seconds after the last ASK. */
 #ifndef WEFT_MESH_LOOP_LINK_SURVEY_H
 #define WEFT_MESH_LOOP_LINK_SURVEY_H

@@ -10,6 +10,11 @@
  * A returning node serves nobody yet, so it goes back to LINKS without a verdict if the members
  * that it meets are out of reach too. A *trial* tests new connections to a few former members. See
  * docs/internals/membership.md.
+ *
+ * A node that is out also raises its own writes.min_members to a majority. That keeps it from
+ * acknowledging, adopting, expiring or removing anything in default mode. It announces nothing,
+ * so the others see a silent node, and their leases and timeouts hold as they do after a power
+ * cut.
  * Memory: part of struct mesh. */
 #ifndef WEFT_MESH_LOOP_STEP_OUT_H
 #define WEFT_MESH_LOOP_STEP_OUT_H

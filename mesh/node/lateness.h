@@ -3,6 +3,10 @@
  * A timer that fires late shows that this node is slow, and a late answer that a peer or the
  * network is. The time spent waiting for either fills a leaky bucket. Lifeguard's local health
  * cannot replace this: it reacts only after a probe has failed, and a few answers restore it.
+ *
+ * The stretch lengthens probes and their intervals, the shortest suspicion, handshakes, gossip
+ * rounds and the interval between pushes of the directory. It does not delay the first gossip of
+ * a death, a leave or a refutation.
  * Memory: struct lateness is embedded in the context, and begins zeroed. */
 #ifndef WEFT_MESH_NODE_LATENESS_H
 #define WEFT_MESH_NODE_LATENESS_H

@@ -2,6 +2,11 @@
  * they are changing nodes. Members count at different times, so each reports those that it is
  * handing over, and those that have arrived or left lately. For the latter it keeps the properties.
  * The caller's node addresses them by ID (scatter_follow.h).
+ *
+ * A member's list does not suffice if its count takes too long, if more sessions move than fit,
+ * or during a failover or a partition and shortly after the latter. The request is then
+ * incomplete if any session with handlers has left that member during the count, or if a match
+ * moves before its turn. The same rule applies while a member runs a release before 0.7.0.
  * Memory: a departure takes about 500 bytes of MEMORY_QUEUES, and all at most a sixteenth of it. */
 #ifndef WEFT_MESH_REQUESTS_RECENT_MOVES_H
 #define WEFT_MESH_REQUESTS_RECENT_MOVES_H

@@ -2,6 +2,10 @@
  *
  * The documents' common ancestor is not stored. Instead, their change logs show which of them has
  * changed a line since they diverged. All releases write those logs, so their documents merge too.
+ *
+ * A forced merge ends a conflict that has grown too large to keep. Where both documents have
+ * changed a line, one with only a name wins, so that bans hold. Otherwise the higher version's
+ * line wins.
  * Memory: temporary MEMORY_QUEUES; the result is as from shared_documents_copy. */
 #ifndef WEFT_MESH_SHARED_CONFIG_SHARED_MERGE_H
 #define WEFT_MESH_SHARED_CONFIG_SHARED_MERGE_H

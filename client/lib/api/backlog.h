@@ -5,6 +5,11 @@
  * mergeable updates (MESSAGE_MERGEABLE), delivery pauses for a moment, and the client only reads.
  * A mergeable update then replaces the waiting one of its topic, in that one's position. Other
  * updates queue behind those that wait, which keeps the order.
+ *
+ * A merged update leaves a spare turn at the end of the queue, which goes to the oldest
+ * mergeable update that is the only waiting one of its topic. Otherwise a topic would get only
+ * one call for each pass through a backlog that cannot be merged. Only the turns of skipped
+ * values are used, so no update waits for more calls than it would without merging.
  * Memory: none unless updates wait; then at most a flow control window of them, or one value. */
 #ifndef WEFT_CLIENT_LIB_API_BACKLOG_H
 #define WEFT_CLIENT_LIB_API_BACKLOG_H

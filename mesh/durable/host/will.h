@@ -1,6 +1,10 @@
 /* will.h - emits the will of a session without a connection. The will passes through the window at
  * any level, and the name stays taken until it is answered, so "offline" never overtakes the next
- * connection's "online". */
+ * connection's "online".
+ *
+ * A node that emits a will reports it to the absent nodes when they return, and a client that is
+ * connected there is made to reconnect. Ordering the two sides' writes could not replace that,
+ * because the will of an adopted copy can be emitted after the client's latest message. */
 #ifndef WEFT_MESH_DURABLE_HOST_WILL_H
 #define WEFT_MESH_DURABLE_HOST_WILL_H
 

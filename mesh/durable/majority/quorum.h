@@ -5,7 +5,12 @@
  * Sessions for which nothing waits get their new replica in the background, as they do by default.
  *
  * If the host and the required replicas are writes.min_members nodes, any majority has every
- * committed change. ballot.h and routing_lease.h then make sure that the cluster finds it. */
+ * committed change. ballot.h and routing_lease.h then make sure that the cluster finds it.
+ *
+ * A replica that a quorum needs is never refused for memory.inboxes, because its host could then
+ * commit nothing. The hosts' own limits bound such replicas. A replica, an orphan or a file is
+ * dropped only after its successor has committed, or the copies would briefly be fewer than a
+ * quorum. */
 #ifndef WEFT_MESH_DURABLE_MAJORITY_QUORUM_H
 #define WEFT_MESH_DURABLE_MAJORITY_QUORUM_H
 

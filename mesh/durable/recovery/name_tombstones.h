@@ -5,6 +5,9 @@
  * the same after it has ended. It names the last login that it covers, and whichever node has a
  * copy with no later login ends that copy. The tombstone is removed when a census has found no such
  * copy, or after sessions.hint_window. tests/model/census.pml models this.
+ *
+ * If a tombstone's writer is lost, the member with the lowest instance writes it again, and so
+ * does any member that sees its session return.
  * Memory: about 250 bytes of MEMORY_DIRECTORY on every node for each tombstone. */
 #ifndef WEFT_MESH_DURABLE_RECOVERY_NAME_TOMBSTONES_H
 #define WEFT_MESH_DURABLE_RECOVERY_NAME_TOMBSTONES_H

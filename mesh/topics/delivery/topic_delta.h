@@ -4,6 +4,9 @@
  * has the base, because it receives every change of the topic, and conflation keeps the newest. A
  * session whose queue would conflate the update gets the whole value instead, so the slow consumer
  * policies apply unchanged.
+ *
+ * The delta is a byte-wise diff, which serves every type exactly. JSON Patch would lose
+ * formatting, and VCDIFF would add a dependency to three libraries.
  * Memory: the caller owns struct topic_delta, and keeps the base alive until topic_delta_clear. */
 #ifndef WEFT_MESH_TOPICS_DELIVERY_TOPIC_DELTA_H
 #define WEFT_MESH_TOPICS_DELIVERY_TOPIC_DELTA_H

@@ -4,6 +4,10 @@
  * removes its topics. If its node is lost, the node may return with it, so the reconnect timeout
  * applies instead. It also applies to a session that arrived with older topics and was never in the
  * directory, because a new node does not know the sessions of nodes lost before it started.
+ *
+ * The smaller side of a partition removes no owned topics, not even those of the clients that it
+ * loses, because they may have failed over. A removal by the other side merges like any other
+ * write.
  * Memory: MEMORY_TOPICS, one record per session. */
 #ifndef WEFT_MESH_TOPICS_INDEX_TOPIC_OWNERS_H
 #define WEFT_MESH_TOPICS_INDEX_TOPIC_OWNERS_H

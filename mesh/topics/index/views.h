@@ -4,6 +4,16 @@
  * position of each log among a quorum that had stopped confirming earlier eras, and therefore
  * contains every acknowledged write. docs/internals/replication.md has the protocol; change no rule
  * without tests/model/.
+ *
+ * A receipt or a waiting write from an earlier era succeeds only if the chain of predecessors
+ * leads back to its view, and every cut on the way contains it. Otherwise later versions may not
+ * build on that write, and the result is OUTCOME_UNKNOWN.
+ *
+ * A value from a file or from beyond the cut may contain appends whose receipts are missing. A
+ * node that uses it moves the receipt horizon (receipts.h), and sends that with its next entry,
+ * so that no retry runs twice. For a file, the horizon moves only to when the node first saw it,
+ * and not at all if another log has the same value within the cut. A view that needed newcomers
+ * moves it too.
  * Memory: up to VIEWS_MAX records in MEMORY_DIRECTORY, with about 50 bytes per log. */
 #ifndef WEFT_MESH_TOPICS_INDEX_VIEWS_H
 #define WEFT_MESH_TOPICS_INDEX_VIEWS_H
