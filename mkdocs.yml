@@ -77,6 +77,8 @@ nav:
       - reference/guarantees.md
       - reference/delivery.md
       - reference/sessions.md
+      - reference/clients.md
+      - reference/mqtt.md
       - reference/limits.md
       - reference/known-limitations.md
       - reference/edge-cases.md

@@ -29,7 +29,7 @@ OPERATIONS = [f"docs/operations/{name}.md" for name in (
 PAGES = {
     "weftd": (8, [*OPERATIONS, "packaging/helm/README.md", "docs/guides/mqtt.md",
                   "docs/reference/limits.md", "docs/reference/configuration.md",
-                  "docs/reference/log-events.md"]),
+                  "docs/reference/log-events.md", "docs/reference/mqtt.md"]),
     "weftctl": (1, ["docs/reference/weftctl-scripting.md"]),
     "weftbench": (1, []),
     "weftsim": (1, []),
