@@ -29,7 +29,8 @@ OPERATIONS = [f"docs/operations/{name}.md" for name in (
 PAGES = {
     "weftd": (8, [*OPERATIONS, "packaging/helm/README.md", "docs/guides/mqtt.md",
                   "docs/reference/limits.md", "docs/reference/configuration.md",
-                  "docs/reference/log-events.md", "docs/reference/mqtt.md"]),
+                  "docs/reference/log-events.md", "docs/reference/mqtt.md",
+                  "docs/reference/security.md"]),
     "weftctl": (1, ["docs/reference/weftctl-scripting.md"]),
     "weftbench": (1, []),
     "weftsim": (1, []),
