@@ -2,9 +2,8 @@
  * replica or a transfer in progress may still have a copy of such a session. Whichever node hosts
  * that copy closes it when it sees the tombstone, and a client that returns receives the reason.
  *
- * A tombstone lasts for sessions.reconnect plus a minute. While a member is lost, it lasts
- * longer by sessions.hint_window, and by at least an hour, because that member may return with a
- * copy.
+ * A tombstone lasts for sessions.reconnect plus a minute. While a member is lost, that minute
+ * becomes sessions.hint_window, and at least an hour, because that member may return with a copy.
  * Memory: about 250 bytes of MEMORY_DIRECTORY on every node for each tombstone. */
 #ifndef WEFT_MESH_SERVICE_BASE_TOMBSTONES_H
 #define WEFT_MESH_SERVICE_BASE_TOMBSTONES_H

@@ -43,7 +43,7 @@ def bug_table(*lines, invariants="| I1 S | It holds | `check_a` |"):
     """A table of planted bugs with one place in a.c, that file, and the manual's invariants."""
     block = ["bug b: wrong", "breaks I1", "in mesh/a.c", *lines]
     return {"tests/sim/planted_bugs.txt": "\n".join(block) + "\n", "mesh/a.c": "a;\nb;\na;\nc;\n",
-            "docs/internals/testing.md": invariants + "\n"}
+            "tests/invariants.md": invariants + "\n"}
 
 
 def calls(*paths):

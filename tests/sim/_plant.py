@@ -17,7 +17,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 
 TABLE = "tests/sim/planted_bugs.txt"
-MANUAL = "docs/internals/testing.md"
+MANUAL = "tests/invariants.md"
 FIELDS = ("breaks", "check", "proves", "options", "found")
 
 
