@@ -39,8 +39,10 @@ static void print_nodes(const struct meter *meter, uint64_t count, const char *w
     if (all_us > 0) {
         printf("nodes      %.2f us of CPU a %s:", all_us, what);
         for (uint32_t i = 0; i < meter->settings->servers_count; i++) {
-            printf("%s %s ", i == 0 ? "" : ",", meter->names[i]);
             const struct meter_node *node = &meter->nodes[i];
+            if (node->is_repeated)
+                continue;
+            printf("%s %s ", i == 0 ? "" : ",", meter->names[i]);
             if (node->has_cpu)
                 printf("%.2f%s", meter_us_each(node->cpu_ns, count),
                        node->has_ended ? " (ended)" : "");
@@ -113,7 +115,9 @@ static void add_nodes(cJSON *to, const struct meter *meter, uint64_t count, cons
 /* Returns what the nodes sent each other per operation, without the meter's own queries. */
 static double sent_each(const struct meter *meter, uint64_t sent, uint64_t count)
 {
-    uint64_t own = UINT64_C(2) * (meter->settings->servers_count - 1) * meter->queries;
+    uint64_t own = 0;
+    for (uint32_t i = 1; i < meter->settings->servers_count; i++)
+        own += meter->nodes[i].is_repeated ? 0 : UINT64_C(2) * meter->queries;
     return sent > own ? (double)(sent - own) / (double)count : 0;
 }
 
@@ -124,6 +128,8 @@ static void add_operation(cJSON *to, const struct meter *meter, uint64_t count, 
     bool has_cpu = count > 0, has_flows = count > 0;
     for (uint32_t i = 0; i < meter->settings->servers_count; i++) {
         const struct meter_node *node = &meter->nodes[i];
+        if (node->is_repeated)
+            continue;
         has_cpu = has_cpu && node->has_cpu;
         has_flows = has_flows && node->has_flows;
         if (node->cpu_ns > busiest_ns)

@@ -46,10 +46,28 @@ bool follow_discover(struct bench_settings *settings)
     return is_open;
 }
 
+/* A server at which no session has opened has no name, so its member would be listed twice. */
+static void remove_unnamed(struct bench_settings *settings, struct meter *meter)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < settings->servers_count; i++) {
+        const struct meter_node node = meter->nodes[i];
+        meter->nodes[i] = (struct meter_node){0};
+        if (strcmp(meter->names[i], bench_server_name(settings->servers[i])) == 0)
+            continue;
+        memmove(meter->names[count], meter->names[i], BENCH_NAME_BYTES);
+        meter->nodes[count] = node;
+        settings->servers[count++] = settings->servers[i];
+    }
+    settings->servers_count = count;
+}
+
 void follow_add_costs(struct bench_settings *settings, struct meter *meter,
                       const struct members *members)
 {
     meter->settings = settings;
+    if (members->count > 0)
+        remove_unnamed(settings, meter);
     for (uint32_t i = 0; i < members->count; i++) {
         const struct members_node *member = &members->nodes[i];
         uint32_t server = 0;
@@ -68,6 +86,6 @@ void follow_add_costs(struct bench_settings *settings, struct meter *meter,
             node->busiest_thread_ns = 0;
             node->has_cpu = member->served_s > 0;
         }
-        node->has_ended = !member->is_live;
+        node->has_ended = !member->is_live || (members->has_lost_contact && node->has_ended);
     }
 }

@@ -12,7 +12,7 @@
 enum { LOGIN_BYTES_MAX = 65535 }; /* MQTT's limit */
 
 /* Returns the file's first line, or NULL after printing the reason. */
-static const char *read_password(const char *path)
+static const char *read_password(const char *path, const char *source)
 {
     static char text[LOGIN_BYTES_MAX + 8]; /* enough to notice a longer line after a BOM */
     FILE *file = strcmp(path, "-") == 0 ? stdin : fopen(path, "re");
@@ -26,7 +26,7 @@ static const char *read_password(const char *path)
     line[strcspn(line, "\r\n")] = '\0';
     if (problem == NULL)
         return line;
-    fprintf(stderr, "weftbench: --password-file %s: %s\n", path, problem);
+    fprintf(stderr, "weftbench: %s %s: %s\n", source, path, problem);
     return NULL;
 }
 
@@ -57,9 +57,10 @@ static bool is_too_long(const char *text)
     return text != NULL && strlen(text) > LOGIN_BYTES_MAX;
 }
 
-bool login_load(struct bench_settings *settings, const char *password_file)
+bool login_load(struct bench_settings *settings, const char *password_file, const char *source)
 {
-    if (password_file != NULL && (settings->password = read_password(password_file)) == NULL)
+    if (password_file != NULL &&
+        (settings->password = read_password(password_file, source)) == NULL)
         return false;
     if (password_file == NULL && settings->user != NULL)
         settings->password = getenv("WEFT_PASSWORD");
@@ -111,11 +112,21 @@ struct weft_client *login_new_client_at(const struct bench_settings *settings,
     return client;
 }
 
+void login_name_node(const struct bench_settings *settings, const struct weft_client *client,
+                     uint32_t server, char names[BENCH_NODES_MAX][BENCH_NAME_BYTES])
+{
+    if (!(settings->fails_over || settings->follows) ||
+        cluster_is_at(client, settings->servers[server]))
+        snprintf(names[server], BENCH_NAME_BYTES, "%s", weft_node(client));
+}
+
 void login_warn_unreachable(const struct weft_client *client)
 {
     static bool is_printed;
     if (is_printed || weft_is_closed(client) || weft_last_failure(client)[0] == '\0')
         return;
     is_printed = true;
-    fprintf(stderr, "weftbench: %s; still trying\n", weft_last_failure(client));
+    const char *failure = weft_last_failure(client);
+    fprintf(stderr, "weftbench: %s%s trying\n", failure,
+            failure[strlen(failure) - 1] == '?' ? " Still" : "; still");
 }

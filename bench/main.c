@@ -1,6 +1,7 @@
 /* main.c - weftbench, the load generator: runs its own clients, measures and verifies. */
 
 #include <malloc.h>
+#include <stdio.h>
 
 #include "bench/capacity.h"
 #include "bench/options.h"
@@ -22,7 +23,10 @@ int main(int count, char **words)
     (void)mallopt(M_TRIM_THRESHOLD, KEPT_BYTES_MAX);
     options_parse(count, words, &settings);
     stop_watch();
-    if (settings.mode == MODE_SINGLE)
-        return (int)run_once(&settings);
-    return (int)(settings.mode == MODE_SCALE ? scale_run(&settings) : capacity_run(&settings));
+    if (settings.mode != MODE_SINGLE)
+        return (int)(settings.mode == MODE_SCALE ? scale_run(&settings) : capacity_run(&settings));
+    enum bench_exit code = run_once(&settings);
+    if (code == BENCH_NOT_RUN && stop_is_requested())
+        fputs("weftbench: interrupted before the end of the run, so there is no report\n", stderr);
+    return (int)code;
 }

@@ -7,6 +7,9 @@
  * CPU time changes only once a second. */
 static const uint64_t LIST_INTERVAL_NS = 250000000, COUNTERS_INTERVAL_NS = 1000000000;
 
+/* Longer than a move of the observer's own session takes. */
+static const uint64_t CONTACT_TIMEOUT_NS = 1000000000;
+
 enum { QUERY_TIMEOUT_MS = 2000 };
 
 static bool is_text(struct weft_text text, const char *string)
@@ -34,19 +37,24 @@ static void set_live(struct members *members, struct members_node *node, bool is
 
 /* ---- the list ---- */
 
-/* Returns the state of an instance. One that the list lacks has left. */
-static enum weft_member_state find_state(struct weft_rows rows, uint64_t instance)
-{
-    struct weft_member_row row;
-    while (weft_next_member(&rows, &row))
-        if (row.instance == instance)
-            return row.state;
-    return WEFT_MEMBER_LEFT;
-}
-
 static bool is_live(enum weft_member_state state)
 {
     return state == WEFT_MEMBER_ALIVE || state == WEFT_MEMBER_SUSPECT;
+}
+
+/* Returns the event with which a node has departed, or NULL if it is still a member. The list
+ * lacks an instance once a newer one has its name, or after the whole cluster has restarted. */
+static const char *find_departure(struct weft_rows rows, const struct members_node *node)
+{
+    const char *event = "died";
+    struct weft_member_row row;
+    while (weft_next_member(&rows, &row)) {
+        if (row.instance == node->instance)
+            return is_live(row.state) ? NULL : row.state == WEFT_MEMBER_LEFT ? "left" : "died";
+        if (is_text(row.name, node->name))
+            event = "replaced";
+    }
+    return event;
 }
 
 static void admit_member(struct members *members, const struct weft_member_row *row)
@@ -72,11 +80,13 @@ static void on_list(struct weft_client *client, const struct weft_result *result
     members->awaits_list = false;
     if (result->error != WEFT_OK)
         return;
+    members->unanswered_ns = 0;
+    members->has_lost_contact = false;
     for (uint32_t i = 0; i < members->count; i++) {
         struct members_node *node = &members->nodes[i];
-        enum weft_member_state state = find_state(result->rows, node->instance);
-        if (node->is_live && !is_live(state))
-            set_live(members, node, false, state == WEFT_MEMBER_DEAD ? "died" : "left");
+        const char *event = node->is_live ? find_departure(result->rows, node) : NULL;
+        if (event != NULL)
+            set_live(members, node, false, event);
     }
     struct weft_member_row row;
     for (struct weft_rows rows = result->rows; weft_next_member(&rows, &row);)
@@ -118,8 +128,12 @@ static void on_counters(struct weft_client *client, const struct weft_result *re
     members->awaits_counters = false;
     for (struct weft_rows answers = result->nodes; weft_next_node(&answers, &answer);) {
         struct members_node *node = find_node(members, answer.node);
-        if (node != NULL && node->instance == answer.instance && answer.error == WEFT_OK)
+        if (node == NULL || node->instance != answer.instance)
+            continue;
+        if (answer.error == WEFT_OK)
             add_counters(node, answer.rows);
+        else
+            node->load = -1;
     }
 }
 
@@ -138,9 +152,25 @@ enum weft_error members_begin(struct members *members, struct weft_client *clien
     return WEFT_OK;
 }
 
+static void check_contact(struct members *members, uint64_t now_ns)
+{
+    if (members->unanswered_ns == 0 && now_ns >= members->list_due_ns)
+        members->unanswered_ns = now_ns;
+    if (members->has_lost_contact || members->unanswered_ns == 0 ||
+        now_ns - members->unanswered_ns < CONTACT_TIMEOUT_NS)
+        return;
+    members->has_lost_contact = true;
+    for (uint32_t i = 0; i < members->count; i++)
+        members->nodes[i].load = -1;
+    members->on_event(members->user, "contact_lost", NULL);
+}
+
 void members_poll(struct members *members, uint64_t now_ns)
 {
-    if (members->client == NULL || !weft_is_open(members->client))
+    if (members->client == NULL)
+        return;
+    check_contact(members, now_ns);
+    if (!weft_is_open(members->client))
         return;
     if (!members->awaits_list && now_ns >= members->list_due_ns) {
         members->list_due_ns = now_ns + LIST_INTERVAL_NS;
@@ -171,7 +201,7 @@ uint32_t members_count_live(const struct members *members)
     uint32_t count = 0;
     for (uint32_t i = 0; i < members->count; i++)
         count += members->nodes[i].is_live;
-    return count;
+    return members->has_lost_contact ? 0 : count;
 }
 
 const struct members_node *members_find_busiest(const struct members *members)

@@ -19,7 +19,7 @@ struct members_node {
     double load;                /* share of a core between the last two values; negative: unknown */
 };
 
-/*   event  "joined", "left" or "died" */
+/*   event  "joined", "left", "died" or "replaced"; or "contact_lost", whose name is NULL */
 typedef void members_event_fn(void *user, const char *event, const char *name);
 
 struct members {
@@ -27,7 +27,9 @@ struct members {
     members_event_fn *on_event;
     void *user;
     uint64_t list_due_ns, counters_due_ns;
+    uint64_t unanswered_ns; /* since when a list has been due and has not arrived; 0: none is */
     bool awaits_list, awaits_counters;
+    bool has_lost_contact; /* the nodes are those of the last list, which may be outdated */
     uint32_t counter_queries;
     uint32_t count;
     struct members_node nodes[MEMBERS_MAX];
@@ -44,6 +46,7 @@ void members_poll(struct members *members, uint64_t now_ns);
 /* Reads the members and their counters a last time, and stops watching. */
 void members_end(struct members *members);
 
+/* Returns 0 while the members are unknown. */
 uint32_t members_count_live(const struct members *members);
 
 /* Returns the live node with the highest load, or NULL if no load is known. */

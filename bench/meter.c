@@ -236,6 +236,24 @@ static void read_flows(struct meter *meter, struct meter_reading *reading)
 
 /* ---- readings ---- */
 
+static void mark_repeated(struct meter *meter, uint32_t server)
+{
+    struct meter_node *node = &meter->nodes[server];
+    for (uint32_t i = 0; i < server; i++)
+        if (meter->nodes[i].pid == node->pid && strcmp(meter->names[i], meter->names[server]) == 0)
+            *node = (struct meter_node){.is_repeated = true};
+}
+
+/* Returns the first server that has answered a worker, or else the first one. */
+static uint32_t choose_server(const struct bench_settings *settings,
+                              char names[BENCH_NODES_MAX][BENCH_NAME_BYTES])
+{
+    for (uint32_t i = 0; names != NULL && i < settings->servers_count; i++)
+        if (names[i][0] != '\0')
+            return i;
+    return 0;
+}
+
 void meter_begin(struct meter *meter, const struct bench_settings *settings,
                  const struct spawn *spawn, char names[BENCH_NODES_MAX][BENCH_NAME_BYTES])
 {
@@ -248,9 +266,10 @@ void meter_begin(struct meter *meter, const struct bench_settings *settings,
                  names != NULL && names[i][0] != '\0' ? names[i] : name);
         meter->nodes[i].pid =
             is_spawned ? spawn->nodes[i].pid : pid_of_server(settings->servers[i]);
+        mark_repeated(meter, i);
     }
     if (settings->protocol == PROTOCOL_WEFT && (names != NULL || is_spawned))
-        meter->server = settings->servers[0];
+        meter->server = settings->servers[choose_server(settings, names)];
     else if (is_spawned)
         meter->server = spawn->nodes[0].clients;
 }
@@ -259,7 +278,7 @@ void meter_identify_remote_nodes(struct meter *meter)
 {
     const struct bench_settings *settings = meter->settings;
     for (uint32_t i = 0; i < settings->servers_count; i++) {
-        if (meter->nodes[i].pid > 0)
+        if (meter->nodes[i].pid > 0 || meter->nodes[i].is_repeated)
             continue;
         const struct weft_options options = {.servers = settings->servers[i], .no_reconnect = true};
         struct weft_client *client = login_new_client(settings, &options);

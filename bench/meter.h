@@ -27,6 +27,7 @@ struct meter_node {
     pid_t pid;                  /* 0: not known */
     uint64_t cpu_ns;            /* between the two readings */
     uint64_t busiest_thread_ns; /* of it, by the thread that used most; 0: not known */
+    bool is_repeated;           /* an earlier server is the same node, and has its figures */
     bool has_cpu;               /* cpu_ns is known */
     bool has_ended;             /* ended between them, so only --follow knows its CPU time */
     bool has_restarted;         /* between them */

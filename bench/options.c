@@ -231,8 +231,8 @@ static const struct argp_option options[] = {
     {"check", KEY_CHECK, NULL, 0,
      "verify every payload: sequence, sender, checksum (only req needs this option)", 0},
     {"failover", KEY_FAILOVER, NULL, 0,
-     "give every caller and handler all of --servers, and fail the run if a session ID changes; "
-     "implies --reconnect and a default --max-failed of 0",
+     CALLS ": give every caller and handler all of --servers, and fail the run if a session ID "
+           "changes; implies --reconnect and a default --max-failed of 0",
      0},
     {"follow", KEY_FOLLOW, NULL, 0,
      "req: use all members of the cluster, let the callers move, and start handlers on each node "
@@ -249,7 +249,8 @@ static const struct argp_option options[] = {
     {"svg", KEY_SVG, "FILE", 0, "also draw the timeline; scale: the capacity by size", 0},
     {"timeout", KEY_TIMEOUT, "TIME", 0, "timeout of a request or update (default 10s)", 0},
     {"max-failed", KEY_MAX_FAILED, "PERCENT", 0,
-     "fail the run if more than this share of calls fails (default 0; a single run of req: 100)",
+     CALLS ": fail the run if more than this share of calls fails (default 0; a single run of req: "
+           "100)",
      0},
     {"publishers", KEY_PUBLISHERS, "N", 0,
      "total publishers (default 1; pairs: as many as --clients)", 0},
@@ -639,7 +640,8 @@ static error_t parse_option(int key, char *text, struct argp_state *state)
         return 0;
     case ARGP_KEY_END:
         if (settings->workload == NULL)
-            argp_error(state, "missing subcommand: " WORKLOAD_NAMES);
+            argp_error(state, "missing subcommand: " WORKLOAD_NAMES "%s",
+                       settings->mode == MODE_SINGLE ? ", alone or after scale or capacity" : "");
         else if (settings->workload->commands != NULL && settings->command == NULL)
             argp_error(state, "missing command: %s", settings->workload->commands);
         return 0;
@@ -782,7 +784,11 @@ static bool can_write(const char *name)
 {
     if (name == NULL || strcmp(name, "-") == 0)
         return true;
-    FILE *file = fopen(name, "ae");
+    FILE *file = fopen(name, "wxe");
+    if (file != NULL) /* a run that ends without a report must not leave an empty file */
+        (void)remove(name);
+    else
+        file = fopen(name, "ae");
     if (file == NULL)
         fprintf(stderr, "weftbench: can't write %s: %s\n", name, strerror(errno));
     return file != NULL && fclose(file) == 0;
@@ -792,6 +798,8 @@ static void finish_options(struct arguments *arguments)
 {
     struct bench_settings *settings = arguments->settings;
     apply_defaults(arguments);
+    const char *source =
+        arguments->password_file == NULL ? "WEFT_PASSWORD_FILE" : "--password-file";
     const char *problem = target_choose(settings, arguments->servers, &arguments->password_file);
     if (problem == NULL)
         problem = validate_options(arguments);
@@ -799,7 +807,7 @@ static void finish_options(struct arguments *arguments)
         problem = settings_complete(settings);
     if (problem != NULL)
         fprintf(stderr, "weftbench: %s\n", problem);
-    if (problem != NULL || !login_load(settings, arguments->password_file) ||
+    if (problem != NULL || !login_load(settings, arguments->password_file, source) ||
         !can_compare(settings) || !payload_file_load(settings) || !can_write(settings->json_file) ||
         !can_write(settings->svg_file))
         exit(BENCH_USAGE);

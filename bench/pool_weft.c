@@ -26,7 +26,7 @@ static void on_opened(struct weft_client *client, const struct weft_opened *open
     if (link->is_ready)
         tally_reconnect(&report->tally, link->side->worker.settings, opened);
     else
-        snprintf(report->nodes[link->server], BENCH_NAME_BYTES, "%s", weft_node(client));
+        login_name_node(link->side->worker.settings, client, link->server, report->nodes);
     link->is_ready |= !link->is_worker;
 }
 

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "bench/login.h"
 #include "bench/op_auth.h"
 #include "bench/op_command.h"
 #include "bench/op_missing.h"
@@ -151,8 +152,8 @@ static bool run_worker(struct req_worker *self)
         !requesters_probe(&self->requesters, self->worker.commands))
         return false;
     for (uint32_t i = 0; i < self->requesters.count; i++)
-        snprintf(self->report.nodes[self->requesters.all[i].node], BENCH_NAME_BYTES, "%s",
-                 weft_node(self->requesters.all[i].client));
+        login_name_node(self->worker.settings, self->requesters.all[i].client,
+                        self->requesters.all[i].node, self->report.nodes);
     responders_name_nodes(&self->responders, self->report.nodes);
     uint64_t start_ns = worker_start_await(&self->worker);
     if (start_ns == 0)

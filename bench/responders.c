@@ -238,8 +238,8 @@ void responders_name_nodes(const struct responders *responders,
                            char names[BENCH_NODES_MAX][BENCH_NAME_BYTES])
 {
     for (uint32_t i = 0; i < responders->count; i++)
-        snprintf(names[responders->all[i].server], BENCH_NAME_BYTES, "%s",
-                 weft_node(responders->all[i].client));
+        login_name_node(responders->settings, responders->all[i].client, responders->all[i].server,
+                        names);
 }
 
 void responders_clear(struct responders *responders)

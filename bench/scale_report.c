@@ -122,8 +122,9 @@ static void print_measurements(const struct bench_settings *settings, const cJSO
         "CPU time and frames between nodes are per %s.\n",
         100 * settings->cpu_limit, settings->workload->unit);
     if (is_below_limit)
-        puts("+ No node reached its limit, so the cluster can do more. Raise the load (--pipeline\n"
-             "  or --clients), or lower --cpu-limit.");
+        printf("+ No node reached its limit, so the cluster can do more. Raise the load\n"
+               "  (%s--clients), or lower --cpu-limit.\n",
+               workload_is_listed("cmd and conn", settings->subcommand) ? "" : "--pipeline or ");
     if (is_saturated)
         puts("* This machine was saturated, so the nodes also waited for a core. Stop other "
              "programs,\n"

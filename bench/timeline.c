@@ -52,6 +52,17 @@ static cJSON *add_entry(struct timeline *timeline, const char *list, uint32_t *c
     return entry;
 }
 
+static void print_heading_if_due(struct timeline *timeline)
+{
+    char unit[BENCH_NAME_BYTES];
+    if (timeline->out == NULL || timeline->has_heading || timeline->samples % HEADING_LINES != 0)
+        return;
+    timeline->has_heading = true;
+    snprintf(unit, sizeof unit, "%ss/s", timeline->settings->workload->unit);
+    fprintf(timeline->out, "%7s %12s %9s %9s %9s %9s  %s\n", "second", unit, "p50 us", "p99 us",
+            "failed", "members", "busiest node");
+}
+
 /* ---- events ---- */
 
 void timeline_add_event(struct timeline *timeline, uint64_t now_ns, const char *event,
@@ -60,8 +71,12 @@ void timeline_add_event(struct timeline *timeline, uint64_t now_ns, const char *
     double at_s = seconds_at(timeline, now_ns);
     cJSON *entry = add_entry(timeline, "events", &timeline->events, at_s);
     cJSON_AddStringToObject(entry, "event", event);
-    cJSON_AddStringToObject(entry, "node", node);
-    if (timeline->out != NULL)
+    if (node != NULL)
+        cJSON_AddStringToObject(entry, "node", node);
+    print_heading_if_due(timeline);
+    if (timeline->out != NULL && node == NULL)
+        fprintf(timeline->out, "%7.1f  -- lost contact with the cluster\n", at_s);
+    else if (timeline->out != NULL)
         fprintf(timeline->out, "%7.1f  -- node %s %s\n", at_s, node, event);
 }
 
@@ -70,6 +85,7 @@ static void add_moves(struct timeline *timeline, const struct sample *sample)
     cJSON *entry = add_entry(timeline, "events", &timeline->events, sample->at_s);
     cJSON_AddStringToObject(entry, "event", "moved");
     cJSON_AddNumberToObject(entry, "sessions", (double)sample->moved);
+    print_heading_if_due(timeline);
     if (timeline->out != NULL)
         fprintf(timeline->out, "%7.1f  -- %" PRIu64 " session%s moved or reconnected\n",
                 sample->at_s, sample->moved, sample->moved == 1 ? "" : "s");
@@ -156,14 +172,10 @@ static void print_figure(FILE *out, uint64_t figure)
 /* Writes the line at once, because other programs may share the terminal. */
 static void print_sample(const struct timeline *timeline, const struct sample *sample)
 {
-    char line[LINE_BYTES] = "", unit[BENCH_NAME_BYTES];
+    char line[LINE_BYTES] = "";
     FILE *out = fmemopen(line, sizeof line - 1, "w");
     if (out == NULL)
         return;
-    snprintf(unit, sizeof unit, "%ss/s", timeline->settings->workload->unit);
-    if (timeline->samples % HEADING_LINES == 0)
-        fprintf(out, "%7s %12s %9s %9s %9s %9s  %s\n", "second", unit, "p50 us", "p99 us", "failed",
-                "members", "busiest node");
     fprintf(out, "%7.1f %12.0f", sample->at_s, sample->per_s);
     print_figure(out, (sample->p50_ns + 999) / 1000);
     print_figure(out, (sample->p99_ns + 999) / 1000);
@@ -181,12 +193,22 @@ static void print_sample(const struct timeline *timeline, const struct sample *s
     fprintf(timeline->out, "%s\n", line);
 }
 
+/* A run ends a little after its duration, and that delay alone does not deserve a line. */
+static bool is_rest_short(const struct timeline *timeline, uint64_t now_ns)
+{
+    uint64_t tenth_ns = timeline->sampled_ns + SECOND_NS / 10;
+    bool has_load = timeline->settings->duration_ns >= tenth_ns - timeline->begin_ns;
+    return now_ns < (has_load ? tenth_ns : timeline->sampled_ns + SECOND_NS / 2);
+}
+
 void timeline_sample(struct timeline *timeline, const struct worker_report *const *reports,
                      uint64_t now_ns, bool is_last)
 {
     struct sample sample = {.at_s = seconds_at(timeline, now_ns),
                             .members = members_count_live(timeline->members),
                             .busiest = members_find_busiest(timeline->members)};
+    if (timeline->samples > 0 && sample.at_s <= timeline->sampled_s) /* no two have one time */
+        sample.at_s = (round(timeline->sampled_s * 10) + 1) / 10;
     memset(&timeline->sum, 0, sizeof timeline->sum);
     for (uint32_t i = 0; i < timeline->settings->procs; i++) {
         tally_add(&timeline->sum, &reports[i]->tally);
@@ -195,13 +217,15 @@ void timeline_sample(struct timeline *timeline, const struct worker_report *cons
     take_differences(timeline, &sample);
     if (sample.moved > 0)
         add_moves(timeline, &sample);
-    bool is_short = now_ns < timeline->sampled_ns + SECOND_NS / 2;
-    if (is_last && is_short && sample.failed == 0 && timeline->samples > 0)
+    if (is_last && is_rest_short(timeline, now_ns) && sample.failed == 0 && timeline->samples > 0)
         return;
+    print_heading_if_due(timeline);
     if (timeline->out != NULL)
         print_sample(timeline, &sample);
     keep_sample(timeline, &sample);
     timeline->sampled_ns = now_ns;
+    timeline->sampled_s = sample.at_s;
+    timeline->has_heading = false;
 }
 
 void timeline_take_json(struct timeline *timeline, cJSON *result)

@@ -18,6 +18,8 @@ struct timeline {
     FILE *out;                     /* NULL: nothing is printed */
     uint64_t begin_ns, sampled_ns;
     uint32_t samples, events;
+    double sampled_s;         /* as the last sample shows it */
+    bool has_heading;         /* one is printed for the next sample */
     struct tally before, sum; /* of all processes, at the last sample and in the current one */
     struct {
         uint64_t at_ns, done;
@@ -36,7 +38,7 @@ uint64_t timeline_due_ns(const struct timeline *timeline);
 void timeline_sample(struct timeline *timeline, const struct worker_report *const *reports,
                      uint64_t now_ns, bool is_last);
 
-/* Records that a node has joined or departed. */
+/* Records that a node has joined or departed, or with a NULL node that contact was lost. */
 void timeline_add_event(struct timeline *timeline, uint64_t now_ns, const char *event,
                         const char *node);
 

@@ -5,11 +5,13 @@
  * Joins and departures are lines through all panels, and moves are dots above them. */
 
 #include <math.h>
+#include <string.h>
 
 #include "bench/result.h"
 
 enum { WIDTH = 720, HEIGHT = 590, LEFT = 64, RIGHT = 696, TOP = 76, BOTTOM = 550 };
-enum { TIME_STEPS_MAX = 12, LABEL_ROWS = 3, LABEL_HEIGHT = 13 };
+enum { TIME_STEPS_MAX = 12, LABEL_TOP = 20, LABEL_HEIGHT = 13, CHARACTER_WIDTH = 7 };
+enum { LABEL_ROWS = 3, LABEL_ROWS_MAX = 16 }; /* that fit above TOP; that the picture grows to */
 
 #define BLUE "#0b6bcb"
 #define RED "#c62828"
@@ -32,6 +34,11 @@ struct plot {
     FILE *out;
     const cJSON *timeline, *seconds;
     double end_s;
+};
+
+struct label {
+    int row;        /* LABEL_ROWS_MAX: there is no room */
+    bool is_before; /* its line, because of the right edge */
 };
 
 static double x_of(const struct plot *plot, double at_s)
@@ -113,29 +120,81 @@ static void draw_panel(const struct plot *plot, const struct panel *panel)
         draw_curve(plot, panel, panel->lower_key, step * steps);
 }
 
-static void draw_events(const struct plot *plot)
+static bool is_move(const cJSON *event)
+{
+    return result_item(event, "sessions") != NULL;
+}
+
+static size_t count_characters(const cJSON *object, const char *key)
+{
+    const char *text = cJSON_GetStringValue(result_item(object, key));
+    return text == NULL ? 0 : strlen(text);
+}
+
+/* Puts an event's label into the first row in which it is to the right of all earlier ones.
+ *   ends  of the last label in each row, which this updates */
+static struct label place_label(const struct plot *plot, const cJSON *event,
+                                double ends[LABEL_ROWS_MAX])
+{
+    double x = x_of(plot, result_number(event, "at_s"));
+    size_t characters = count_characters(event, "node") + count_characters(event, "event") + 2;
+    double width = (double)characters * CHARACTER_WIDTH;
+    struct label label = {.is_before = x + width > WIDTH};
+    double left = label.is_before ? fmax(x - width, 0) : x;
+    while (label.row < LABEL_ROWS_MAX && ends[label.row] > left)
+        label.row++;
+    if (label.row < LABEL_ROWS_MAX)
+        ends[label.row] = left + width;
+    return label;
+}
+
+/* Returns by how much the picture must grow upward to have room for the labels. */
+static int measure_headroom(const struct plot *plot)
 {
     const cJSON *events = result_item(plot->timeline, "events"), *event;
-    int labels = 0;
+    double ends[LABEL_ROWS_MAX] = {0};
+    int rows = LABEL_ROWS;
+    cJSON_ArrayForEach(event, events)
+    {
+        int row = is_move(event) ? 0 : place_label(plot, event, ends).row;
+        if (row >= rows)
+            rows = row + 1;
+    }
+    return (rows - LABEL_ROWS) * LABEL_HEIGHT;
+}
+
+static void draw_events(const struct plot *plot, int headroom)
+{
+    const cJSON *events = result_item(plot->timeline, "events"), *event;
+    double ends[LABEL_ROWS_MAX] = {0};
+    int moves = 0, unlabeled = 0;
     cJSON_ArrayForEach(event, events)
     {
         double x = x_of(plot, result_number(event, "at_s"));
-        if (result_item(event, "node") == NULL) {
+        if (is_move(event)) {
             fprintf(plot->out, "<circle cx='%.1f' cy='%d' r='3' fill='#e08a00'/>\n", x, TOP);
+            moves++;
             continue;
         }
-        int y = 20 + LABEL_HEIGHT * (labels++ % LABEL_ROWS);
-        bool is_right = x > WIDTH * 0.75;
-        fprintf(plot->out,
-                "<path d='M%.1f %dV%d' stroke='#999' stroke-dasharray='2 3'/>"
-                "<text x='%.1f' y='%d' text-anchor='%s'>",
-                x, y - 9, BOTTOM, x + (is_right ? -4 : 4), y, is_right ? "end" : "start");
+        struct label label = place_label(plot, event, ends);
+        int y = LABEL_TOP - headroom + LABEL_HEIGHT * label.row;
+        fprintf(plot->out, "<path d='M%.1f %dV%d' stroke='#999' stroke-dasharray='2 3'/>", x, y - 9,
+                BOTTOM);
+        if (label.row == LABEL_ROWS_MAX) {
+            unlabeled++;
+            continue;
+        }
+        fprintf(plot->out, "<text x='%.1f' y='%d' text-anchor='%s'>",
+                x + (label.is_before ? -4 : 4), y, label.is_before ? "end" : "start");
         draw_string(plot->out, event, "node");
         fputc(' ', plot->out);
         draw_string(plot->out, event, "event");
         fputs("</text>\n", plot->out);
     }
-    if (labels < cJSON_GetArraySize(events))
+    if (unlabeled > 0)
+        fprintf(plot->out, "<text x='%d' y='%d' text-anchor='end'>and %d more</text>\n", RIGHT,
+                LABEL_TOP - headroom + LABEL_HEIGHT * LABEL_ROWS_MAX, unlabeled);
+    if (moves > 0)
         fprintf(plot->out,
                 "<text x='%d' y='%d' text-anchor='end'><tspan fill='#e08a00'>&#9679;</tspan> "
                 "sessions moved</text>\n",
@@ -152,15 +211,16 @@ char *timeline_chart_draw(const cJSON *timeline)
         return NULL;
     plot.end_s = find_highest(result_item(timeline, "events"), "at_s",
                               find_highest(plot.seconds, "at_s", 1));
+    int headroom = measure_headroom(&plot);
     fprintf(plot.out,
-            "<svg xmlns='http://www.w3.org/2000/svg' viewBox='0 0 %d %d' width='%d' role='img' "
+            "<svg xmlns='http://www.w3.org/2000/svg' viewBox='0 %d %d %d' width='%d' role='img' "
             "font-family='sans-serif' font-size='11' fill='#444'>\n"
             "<title>Timeline of a weftbench run</title>\n"
-            "<rect width='100%%' height='100%%' rx='6' fill='#fff'/>\n",
-            WIDTH, HEIGHT, WIDTH);
+            "<rect y='%d' width='100%%' height='100%%' rx='6' fill='#fff'/>\n",
+            -headroom, WIDTH, HEIGHT + headroom, WIDTH, -headroom);
     for (size_t i = 0; i < sizeof panels / sizeof panels[0]; i++)
         draw_panel(&plot, &panels[i]);
-    draw_events(&plot);
+    draw_events(&plot, headroom);
     double step = choose_step(plot.end_s, TIME_STEPS_MAX);
     for (int i = 0; i * step <= plot.end_s; i++)
         fprintf(plot.out, "<text x='%.1f' y='%d' text-anchor='middle'>%g s</text>\n",

@@ -82,6 +82,44 @@ def a_node_that_is_killed_and_returns_gets_handlers_again(mesh: Mesh) -> None:
     check(len(nodes) == 3 and not any("ended" in node for node in nodes), nodes)
 
 
+def a_cluster_that_is_killed_is_unknown_and_has_not_left(mesh: Mesh) -> None:
+    a = mesh.start("a")
+    mesh.wait_ready(a)
+    load = start_load(mesh, f"req -s {a.clients} --follow -c 1 -r 20 --timeout 1s")
+    a.kill()
+    load.wait_log(r"-- lost contact with the cluster\n(.*\n)*.* -  -")
+    mesh.start("a", port=a.port("clients"))
+    load.wait_log("-- node a joined")
+    timeline = finish(mesh, load)["timeline"]
+    events = [each["event"] for each in timeline["events"] if each["event"] != "moved"]
+    check(events == ["contact_lost", "replaced", "joined"], events)
+    check(any("members" not in second for second in timeline["seconds"]), timeline)
+
+
+def each_node_is_reported_once(mesh: Mesh) -> None:
+    a, _, c = mesh.trio()
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        address = f"127.0.0.1:{closed.getsockname()[1]}"
+        cost = measure(f"req -s {address},{a.clients} --failover {BRIEFLY}")["cost"]
+    check([node["name"] for node in cost["nodes"]] == [address, "a"], cost)
+    cost = measure(f"req -s {a.clients},{a.clients} {BRIEFLY}")["cost"]
+    check(cost["operation"]["cpu_us"] == cost["nodes"][0]["cpu_us_per_request"], cost)
+    c.signal(signal.SIGSTOP)
+    cost = measure(f"req -s {a.clients} --follow {BRIEFLY}")["cost"]
+    c.kill()
+    check(sorted(node["name"] for node in cost["nodes"]) in (["a", "b"], ["a", "b", "c"]), cost)
+
+
+def an_interrupted_run_leaves_no_empty_file(mesh: Mesh) -> None:
+    a = mesh.start("a")
+    mesh.wait_ready(a)
+    load = start_load(mesh, f"pubsub -s {a.clients} -c 1 -r 10")
+    load.signal(signal.SIGINT)
+    check(load.wait_exit() == 3 and "so there is no report" in load.log(), load.log())
+    check(not pathlib.Path(mesh.folder, "result.json").exists(), "no file is left")
+
+
 def failures_appear_in_their_second(mesh: Mesh) -> None:
     a, b, _ = mesh.trio()
     load = start_load(mesh, f"req -s {a.clients},{b.clients} -c 2 -r 50 --timeout 1s")
@@ -142,10 +180,11 @@ def the_variables_of_weftctl_name_the_target(mesh: Mesh) -> None:
         done = subprocess.run([os.path.join(BIN, "weftbench"), *f"{words} {BRIEFLY}".split()],
                               env={**os.environ, **variables}, capture_output=True, text=True)
         check(done.returncode == 0 and done.stderr == log, f"{done}")
-    for name in "WEFT_KEY", "WEFT_SERVER_KEY":
+    for name in "WEFT_KEY", "WEFT_SERVER_KEY", "WEFT_PASSWORD_FILE":
         done = subprocess.run([os.path.join(BIN, "weftbench"), "req"], capture_output=True,
                               env={**os.environ, **variables, name: "absent.key"}, text=True)
         check(done.returncode == 2 and "absent.key: No such file" in done.stderr, f"{done}")
+    check("WEFT_PASSWORD_FILE absent.key" in done.stderr, f"{done}")
 
 
 def an_address_that_does_not_answer_is_named_while_the_run_waits(mesh: Mesh) -> None:
@@ -164,4 +203,6 @@ run_tests([the_load_follows_a_cluster_that_grows_and_shrinks,
            a_node_that_is_killed_and_returns_gets_handlers_again, failures_appear_in_their_second,
            only_a_terminal_gets_the_lines_by_default, a_remote_node_that_ends_is_marked,
            an_address_that_does_not_answer_is_named_while_the_run_waits,
-           the_variables_of_weftctl_name_the_target], needs=["python3"])
+           a_cluster_that_is_killed_is_unknown_and_has_not_left, each_node_is_reported_once,
+           an_interrupted_run_leaves_no_empty_file, the_variables_of_weftctl_name_the_target],
+          needs=["python3"])

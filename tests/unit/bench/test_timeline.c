@@ -77,6 +77,48 @@ Test(timeline, a_short_rest_is_kept_only_if_it_has_failures)
     cr_assert_float_eq(figure(1, "outcomes.TIMEOUT"), 2, 1e-9);
 }
 
+Test(timeline, the_last_part_of_the_duration_is_kept)
+{
+    begin();
+    settings.duration_ns = 1500 * MS_NS;
+    sample(1000, 1030, false);
+    answer(50, MS_NS);
+    sample(1500, 1505, true);
+    cr_assert_float_eq(figure(1, "per_s"), 100, 1e-9);
+}
+
+Test(timeline, no_two_samples_have_the_same_time)
+{
+    begin();
+    sample(1000, 1000, false);
+    report.tally.outcomes[WEFT_TIMEOUT] = 1;
+    sample(1010, 1010, true);
+    cr_assert_float_eq(figure(1, "at_s"), 1.1, 1e-9);
+}
+
+Test(timeline, the_heading_precedes_an_early_event)
+{
+    char text[1024] = "";
+    begin();
+    timeline.out = fmemopen(text, sizeof text - 1, "w");
+    timeline_add_event(&timeline, BEGIN_NS, "joined", "a");
+    sample(1000, 1000, false);
+    cr_assert_eq(fclose(timeline.out), 0);
+    cr_assert(strstr(text, "second") == text + 1 && strstr(text + 2, "second") == NULL, "%s", text);
+}
+
+Test(timeline, simultaneous_events_get_a_row_each_in_the_chart)
+{
+    begin();
+    for (int i = 0; i < 20; i++)
+        timeline_add_event(&timeline, BEGIN_NS, "joined", "a");
+    char *chart = timeline_chart_draw(timeline.json);
+    const char *row = strstr(chart, "y='20' text-anchor='start'");
+    cr_assert(row != NULL && strstr(row + 1, "y='20' text-anchor='start'") == NULL);
+    cr_assert_not_null(strstr(chart, ">and 4 more<"));
+    free(chart);
+}
+
 Test(timeline, the_chart_survives_missing_figures_and_markup_in_names)
 {
     begin();
