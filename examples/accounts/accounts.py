@@ -3,6 +3,7 @@
 
 import argparse
 import asyncio
+import codecs
 import getpass
 import logging
 import os
@@ -49,7 +50,7 @@ async def serve(store: Store, args: argparse.Namespace) -> None:
 
 def read_password(name: str) -> bytes:
     if not sys.stdin.isatty():
-        return sys.stdin.buffer.readline().rstrip(b"\r\n")
+        return sys.stdin.buffer.readline().removeprefix(codecs.BOM_UTF8).rstrip(b"\r\n")
     password = getpass.getpass(f"Password for {name}: ")
     if password != getpass.getpass("Again: "):
         raise ValueError("the passwords differ")

@@ -84,7 +84,6 @@ class Handler:
             self.logins[result] += 1
 
     async def check(self, login: weft.Login) -> weft.Decision:
-        run = asyncio.get_running_loop().run_in_executor
         self.misconfiguration = (
             "" if login.timeout <= STEP_TIMEOUT_MAX_S else
             f"auth.step_timeout must be at most {STEP_TIMEOUT_MAX_S}s on every node")
@@ -102,7 +101,16 @@ class Handler:
             return login.retry_later()
         if account is None or account.hash == REMOVING:
             return login.deny()
-        stored = Hash(account.hash)
+        try:
+            return await self.verify(login, account)
+        except (ValueError, TypeError, weft.Error) as error:
+            log.error("the account %s is malformed: %s", account.name, error,
+                      extra=event("account-malformed", account=account.name, why=error))
+            return login.retry_later()
+
+    async def verify(self, login: weft.Login, account: Account) -> weft.Decision:
+        """Raises if the row's hash, roles or claims are malformed."""
+        run, stored = asyncio.get_running_loop().run_in_executor, Hash(account.hash)
         if not stored.is_slow:
             is_valid = stored.matches(login.credentials)
         elif self.hashes.locked():

@@ -20,6 +20,8 @@ class Server:
         self.args, self.label, self.handler = args, store.label, Handler(store)
         self.client = make_client(args, wait=True, opened=self.opened, lost=self.lost,
                                   ended=self.withdrawn)
+        if args.log_format:  # lost() logs this as an event
+            logging.getLogger("weft").addFilter(lambda record: record.msg != "no connection: %s")
         self.connections = 0
         self.why_lost = "connecting"
 
@@ -32,8 +34,10 @@ class Server:
 
     def lost(self, why: str) -> None:
         self.why_lost = explain(why, self.args.server_key)
-        log.warning("not connected: %s", self.why_lost,
-                    extra=event("disconnected", why=self.why_lost))
+        if self.args.log_format:
+            log.warning("%s", self.why_lost, extra=event("connection-lost", why=self.why_lost))
+        elif self.why_lost != why:  # the library has logged the rest
+            log.warning("not connected: %s", self.why_lost)
 
     def withdrawn(self, end: weft.Withdrawn) -> None:
         log.error("the handler was withdrawn: %s", end.error,

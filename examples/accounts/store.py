@@ -9,6 +9,8 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from weft._service import SQLiteFiles, check_database_name, identify_file
+
 # Readers accept a table without this column, as 0.7.0 created it, and the first claim adds it.
 # 0.7.0's program names its three columns in every statement, so it can share the table.
 CLAIMS_COLUMN = "claims TEXT NOT NULL DEFAULT ''"
@@ -23,6 +25,10 @@ TIMEOUTS = {"connect_timeout": 3, "tcp_user_timeout": 5000, "keepalives_idle": 5
             "keepalives_interval": 1}
 ENCODING = {"client_encoding": "UTF8"}  # or else psycopg returns bytes from an SQL_ASCII database
 UNTRANSLATABLE = "22P05"  # SQLSTATE: the database's encoding lacks a character
+HIDES_ALL_ROWS = """SELECT 1 WHERE row_security_active('accounts') AND NOT EXISTS (
+    SELECT FROM pg_policy, unnest(polroles) AS role
+    WHERE polrelid = 'accounts'::regclass AND polpermissive AND polcmd IN ('r', '*')
+          AND (role = 0 OR pg_has_role(role, 'USAGE')))"""
 
 
 class DatabaseError(Exception):
@@ -76,11 +82,14 @@ def check_claims(arguments: Sequence[str]) -> str:
         if not equals or not re.fullmatch(r"[A-Za-z0-9_-]{1,64}", name):
             raise ValueError("--claim expects NAME=VALUE,.., with 1 to 64 letters, digits, _ or - "
                              "in the name")
+        if "=" in text.partition(",")[2]:
+            raise ValueError("commas separate the values of one claim; repeat --claim for another "
+                             "claim, or for a value with =")
         for value in text.split(",") if text else []:
             if (not value.isprintable() or not 0 < len(value.encode()) <= 255 or
-                    re.search(r"^\+$|[/*]", value)):
+                    re.search(r"^\+$|[/*]|^ | $", value)):
                 raise ValueError(f"a value of the claim {name} must have 1 to 255 bytes of "
-                                 "printable UTF-8 without / or *, and cannot be +")
+                                 "printable UTF-8 without /, * or outer spaces, and cannot be +")
             claims.setdefault(name, set()).add(value)
     text = json.dumps({name: sorted(claims[name]) for name in sorted(claims)}, ensure_ascii=False,
                       separators=(",", ":"))
@@ -94,7 +103,9 @@ class Store:
     on an earlier one, because a pooler may run each on another connection."""
 
     def __init__(self, database: str, may_create: bool) -> None:
+        check_database_name(database)
         self.may_create = may_create
+        self.files = SQLiteFiles()  # those of the latest connection
         self.local = threading.local()
         self.driver: Any = sqlite3
         if database.startswith(("postgresql://", "postgres://")):
@@ -109,11 +120,33 @@ class Store:
         else:
             self.label = str(Path(database).absolute())
 
+    def open_file(self) -> sqlite3.Connection:
+        path, before = Path(self.label), identify_file(self.label)
+        if before and not self.may_create and path.stat().st_size == 0:
+            raise OSError("the file is empty")  # a copy may be under way, so write no header
+        uri = f"{path.as_uri()}?mode={'rwc' if self.may_create else 'rw'}"
+        connection = sqlite3.connect(uri, uri=True, isolation_level=None, timeout=30)
+        self.local.file = before or identify_file(self.label)
+        connection.execute("PRAGMA journal_mode = WAL")  # so that an import blocks no login
+        connection.execute("PRAGMA schema_version").fetchall()  # opens the log
+        return connection
+
+    def drop_replaced_file(self) -> None:
+        """Closes this thread's connection if its file was deleted or replaced, as by a restore."""
+        connection = getattr(self.local, "connection", None)
+        if connection is None or identify_file(self.label) != self.local.file:
+            try:
+                self.files.check_successor(self.label)
+            except OSError as error:  # the connection stays, so that its inodes are not reused
+                raise DatabaseError(f"{self.label}: {error}") from None
+            self.local.connection = None
+            if connection is not None:
+                connection.close()
+
     def connect(self) -> Any:
         if self.driver is sqlite3:
-            uri = f"{Path(self.label).as_uri()}?mode={'rwc' if self.may_create else 'rw'}"
-            connection: Any = sqlite3.connect(uri, uri=True, isolation_level=None, timeout=30)
-            connection.execute("PRAGMA journal_mode = WAL")  # so that an import blocks no login
+            connection: Any = self.open_file()
+            self.files = SQLiteFiles.at(self.label)
         else:
             # psycopg numbers its prepared statements per connection. Behind a pooler, a login
             # could thus run another client's statement, and be checked against another's hash.
@@ -131,6 +164,8 @@ class Store:
         return connection
 
     def query(self, sql: str, *values: str | None) -> list[dict[str, Any]]:
+        if self.driver is sqlite3:
+            self.drop_replaced_file()
         connection = getattr(self.local, "connection", None)
         try:
             connection = self.local.connection = connection or self.connect()
@@ -138,7 +173,7 @@ class Store:
                                         values)
             columns = [column[0] for column in cursor.description or ()]
             return [dict(zip(columns, row)) for row in cursor] if columns else []
-        except self.driver.Error as error:
+        except (self.driver.Error, OSError) as error:
             text = f"{self.label}: {error}".splitlines()[0]
             if getattr(error, "sqlstate", None) == UNTRANSLATABLE:
                 raise Untranslatable(text) from None
@@ -166,6 +201,12 @@ class Store:
                 raise DatabaseError(f"{error}. Claims need a new column; try again, or let the "
                                     f"table's owner run: {sql}") from None
 
+    def check_visible(self) -> None:
+        """Raises DatabaseError if an empty result says nothing about the accounts."""
+        if self.driver is not sqlite3 and self.query(HIDES_ALL_ROWS):
+            raise DatabaseError(f"{self.label}: the table accounts has row-level security, but no "
+                                "policy lets this role select")
+
     def find(self, name: str) -> Account | None:
         sql = "SELECT * FROM accounts WHERE name = ?"
         try:
@@ -174,9 +215,12 @@ class Store:
             return None
         except DatabaseError:  # the server may have restarted since this thread's last query
             rows = self.query(sql, name)
+        if not rows:
+            self.check_visible()
         return account_of(rows[0]) if rows else None
 
     def scan(self) -> Iterator[Account]:
+        self.check_visible()
         last = ""
         while rows := self.query("SELECT * FROM accounts WHERE name > ? ORDER BY name LIMIT 10000",
                                  last):

@@ -35,6 +35,7 @@ WARNINGS = {
     "database-stalled": "the database does not answer",
     "database-failed": "cannot write to the database, retrying",
 }
+NOT_OPEN = "the database is not open yet"  # that follows the first connection to weft
 
 LOG = logging.getLogger("archive")
 
@@ -45,7 +46,7 @@ class Archive:
     def __init__(self, database: Database, probe_s: float | None = None) -> None:
         self._database, self._probe_s = database, probe_s
         self._weft_problem = "not connected to weft yet"
-        self._database_problem = "the database is not open yet"
+        self._database_problem = NOT_OPEN
         self._stored = self._writing = 0
         self._queue: deque[Message] = deque()
         self._queued_bytes = 0
@@ -72,7 +73,7 @@ class Archive:
             Metric("weft_archive_connected", "gauge", "Whether the archive is connected to weft.",
                    not self._weft_problem),
             Metric("weft_archive_database_up", "gauge", "Whether the latest write has succeeded.",
-                   not self._database_problem),
+                   {} if self._database_problem == NOT_OPEN else not self._database_problem),
             Metric("weft_archive_queued_messages", "gauge",
                    "Messages in the archive's memory that wait for their commit.",
                    len(self._queue) + self._writing),
@@ -144,6 +145,7 @@ class Archive:
         self._stored += len(batch) - len(refused)
         if has_failed:
             LOG.info("the database works again", extra=event("database-recovered"))
+            self._quiet_until |= {"database-failed": 0, "database-stalled": 0}
         if refused:
             self._warn("messages-refused", len(refused), "see its `details`")
 
@@ -193,7 +195,10 @@ async def serve(archive: Archive, options: argparse.Namespace) -> str | None:
         for number in (signal.SIGINT, signal.SIGTERM):  # a second signal ends a blocked write
             signal.signal(number, signal.SIG_DFL)
         archive.stop()
-        await asyncio.wait([writer], timeout=STOP_S)
+        if not (await asyncio.wait([writer], timeout=STOP_S))[0]:
+            text = "a write that hangs delays the exit until it ends, or until another signal"
+            LOG.warning("stopping before the database has confirmed everything; %s", text,
+                        extra=event("stop-delayed", detail=text))
         why = done.pop().result()
         return None if why is None else str(why)
 

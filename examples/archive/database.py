@@ -7,6 +7,7 @@ from contextlib import suppress
 from typing import Any, NamedTuple
 
 import weft
+from weft._service import SQLiteFiles, check_database_name, identify_file
 
 TABLES = {
     "messages": "id {id}, received_at {time} NOT NULL, path TEXT NOT NULL, value TEXT, "
@@ -77,7 +78,7 @@ class Database:
                             if (why := self._try_insert([row]))]
             if refused:
                 self._insert(REFUSED, refused)
-            self._connection.execute("COMMIT")
+            self._commit()
         except Exception:
             self.close()
             raise
@@ -117,6 +118,9 @@ class Database:
     def _begin(self) -> None:
         raise NotImplementedError
 
+    def _commit(self) -> None:
+        self._connection.execute("COMMIT")
+
     def _is_refusal(self, error: Exception) -> bool:
         """Whether a row has caused the error. All other errors count as an outage."""
         raise NotImplementedError
@@ -132,11 +136,14 @@ class SQLite(Database):
     def __init__(self, path: str) -> None:
         if path in ("", ":memory:") or "://" in path or "=" in path:
             raise ValueError("--database must be a file name, or begin with postgresql://")
-        self._path = path
+        self._path, self._files = path, SQLiteFiles()
 
     def _open(self) -> None:
+        self._files.check_successor(self._path)
+        before = identify_file(self._path)
         self._connection = sqlite3.connect(self._path, isolation_level=None,
                                            check_same_thread=False)
+        self._file = before or identify_file(self._path)
         self._connection.execute("PRAGMA journal_mode = WAL")  # readers do not block the archive
         self._connection.execute("PRAGMA synchronous = FULL")  # a commit survives a power failure
         self._variables_max = self._connection.getlimit(sqlite3.SQLITE_LIMIT_VARIABLE_NUMBER)
@@ -149,6 +156,17 @@ class SQLite(Database):
             self._connection.execute("CREATE TABLE IF NOT EXISTS archive_ids "
                                      "(name TEXT PRIMARY KEY, last_id INTEGER NOT NULL)")
             self._record_last_id(name)
+        self._files = SQLiteFiles.at(self._path)
+
+    def _check_file(self) -> None:
+        """Raises OSError if the connection's file was deleted or replaced."""
+        if (now := identify_file(self._path)) == self._file:
+            return
+        if now is None:  # if it was moved, it needs the rows in its log, which a new file discards
+            self._connection.execute("PRAGMA wal_checkpoint(TRUNCATE)")
+        if now is None or SQLiteFiles.at(self._path).wal != self._files.wal:
+            self._files = SQLiteFiles()  # new files can reuse these inodes
+        raise OSError(f"{self._path} was deleted or replaced")
 
     def _is_reusing_ids(self, table: str) -> bool:
         """Whether SQLite assigns the table's `id`, and does so without AUTOINCREMENT."""
@@ -164,7 +182,12 @@ class SQLite(Database):
                                  [table])
 
     def _begin(self) -> None:
+        self._check_file()
         self._connection.execute("BEGIN IMMEDIATE")
+
+    def _commit(self) -> None:
+        super()._commit()
+        self._check_file()  # before the messages are acknowledged
 
     def _insert(self, target: str, rows: list[Row]) -> None:
         table, _, columns = target.partition(" (")
@@ -265,5 +288,6 @@ class PostgreSQL(Database):
 
 def database_at(location: str) -> Database:
     """Returns the database without connecting to it. Raises ValueError."""
+    check_database_name(location)
     is_postgres = location.startswith(("postgresql://", "postgres://"))
     return PostgreSQL(location) if is_postgres else SQLite(location)

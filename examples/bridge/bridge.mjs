@@ -11,6 +11,7 @@ import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { open } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { Appender } from './appender.mjs';
 import { overlaps, readArguments, readConfig } from './config.mjs';
 import { Link } from './link.mjs';
 import { Log } from './log.mjs';
@@ -41,11 +42,8 @@ async function setAside(direction, { topic, payload, qos, retain, properties }, 
         `${direction}: a message was not forwarded: ${why}; those of QoS 1 are in `
         + config.refusedFile);
     if (qos === 0) return;
-    const line = Buffer.from(`${JSON.stringify({ time: new Date(), direction, why, topic, retain,
+    await refused.append(`${JSON.stringify({ time: new Date(), direction, why, topic, retain,
         properties, payload: payload.toString('base64') })}\n`);
-    const { bytesWritten } = await refused.write(line); // one call, so that lines do not mix
-    if (bytesWritten < line.length) throw new Error(`no space for ${config.refusedFile}`);
-    await refused.datasync();
 }
 
 /** Resolves when a message may be acknowledged. @param {Direction} direction
@@ -96,11 +94,13 @@ async function becomeActive(term) {
     const clientId = `${config.name}-${randomUUID()}`;
     const fail = (/** @type {string} */ why) =>
         term.abort(new Error(`cannot publish to "${topic}": ${why}`));
-    const link = new Link(config.local, { clientId }, term, () => {
-        if (!heardAt && !isActive && !signal.aborted) {
-            problem = '';
+    const link = new Link(config.local, { clientId }, term, ({ payload }) => {
+        if (isActive || signal.aborted) return;
+        if (!heardAt)
             log.write('info', 'standing-by', {}, 'standing by, because another copy is active');
-        }
+        // During an outage the copies take turns, so this one's failure stands until one forwards.
+        if (payload.length === 0) problem = '';
+        else problem ||= 'the active copy is not forwarding';
         heardAt = performance.now();
     }, (_, why) => fail(why)); // a copy that retried its heartbeat would look dead meanwhile
     await link.subscribe([{ filter: topic }], false);
@@ -111,8 +111,8 @@ async function becomeActive(term) {
     problem ||= 'taking over';
     const beat = async () => {
         for (; ; await sleep(HEARTBEAT_MS, undefined, { signal }))
-            await link.publish(
-                { cmd: 'publish', topic, payload: '', qos: 1, retain: false, dup: false });
+            await link.publish({ cmd: 'publish', topic, payload: targets ? '' : 'connecting',
+                qos: 1, retain: false, dup: false });
     };
     beat().catch(error => fail(error.message));
     config.local.urls.unshift(...config.local.urls.splice(-1)); // stay with the node that works
@@ -180,8 +180,9 @@ async function setUp(words) {
     try {
         given = readArguments(words);
         const config = readConfig(given.file);
+        await (await open(config.refusedFile, 'a', 0o600)).close();
         return { config, monitor: given.monitor, log: new Log(given.logFormat),
-            refused: await open(config.refusedFile, 'a', 0o600) };
+            refused: new Appender(config.refusedFile) };
     } catch (/** @type {any} */ { message: why }) {
         const { file = 'usage', logFormat } = given ?? {};
         if (logFormat) new Log(logFormat).write('error', 'config-invalid', { file, why }, '');

@@ -116,6 +116,7 @@ export function readArguments(args) {
 /** Throws an error that names the first problem. @param {string} file @returns {Config} */
 export function readConfig(file) {
     const given = JSON.parse(readText(file)), folder = dirname(file);
+    check(given?.rate === undefined, '"rate" belongs in "remote"');
     checkKeys('the configuration', given, { name: 'string', local: 'object', remote: 'object',
         out: 'array', in: 'array', refused_file: 'string' });
     check(/^[\w.:-]+$/.test(given.name ?? ''), '"name" needs ASCII letters, digits or _.:-');

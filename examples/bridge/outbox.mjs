@@ -48,6 +48,10 @@ export class Outbox {
      *  @type {Map<string, { packet: Packet, unfinished: number }>} */
     #newest = new Map();
     /** Since when the broker has accepted nothing. @type {number | undefined} */ #failingSince;
+    /** The first and the latest refusal for good since the broker accepted a message. One faulty
+     *  message and a quiet hour are no outage.
+     *  @type {{ first: number, last: number } | undefined} */
+    #refusals;
     #acceptedCount = 0;
     #backlogBytes = 0;
     #graceMs = GRACE_MS;
@@ -66,7 +70,8 @@ export class Outbox {
 
     /** For how many milliseconds the broker has refused or discarded every message. */
     get failingMs() {
-        return this.#failingSince === undefined ? 0 : performance.now() - this.#failingSince;
+        const now = performance.now(), { first = 0, last = 0 } = this.#refusals ?? {};
+        return Math.max(last - first, now - (this.#failingSince ?? now));
     }
 
     /** Returns whether a QoS 0 message is to be dropped. Retained values come in a burst after each
@@ -172,10 +177,14 @@ export class Outbox {
         entry.error = error;
         entry.isAnswered = !isTemporary(error) || entry.isRetry || this.#state === 'probing';
         if (isTemporary(error)) this.#failingSince ??= performance.now();
+        else if (error && 'code' in error) { // the link's own checks give no code
+            const last = performance.now();
+            this.#refusals = { first: this.#refusals?.first ?? last, last };
+        }
         if (!error) this.#pacer.noteAccepted();
         if (!error && entry.packet.qos > 0) {
             this.#acceptedCount++;
-            this.#failingSince = undefined;
+            this.#failingSince = this.#refusals = undefined;
         }
         if (this.#state === 'probing') {
             if (isTemporary(error)) this.#undoSlowDown();

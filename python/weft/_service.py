@@ -1,5 +1,5 @@
 """_service.py - what weft-accounts and weft-archive share: the options --monitor and --log-format,
-and the diagnosis of a missing server key. It is no part of the library's API.
+the diagnosis of a missing server key, and SQLite's files. It is no part of the library's API.
 
     add_options(parser)
     set_up_logging(options.log_format, "%(name)s: %(message)s")
@@ -106,6 +106,41 @@ def has_handler(client: Client) -> bool:
     """Whether the client's node has a handler of it, which may be withdrawn and return any time."""
     return any(each.is_handler() and each.is_answered and not each.is_withdrawn
                for each in client._session.standings.all)
+
+
+def check_database_name(text: str) -> None:
+    if text.endswith("\r"):
+        raise ValueError("the database's name ends in a carriage return; remove the CRLF line "
+                         "endings from the file that sets it")
+
+
+class SQLiteFiles(NamedTuple):
+    """The device and inode of a database and of its write-ahead log, or None for a missing file.
+
+    A connection keeps using a file that was deleted or replaced. Closing it then is safe, because
+    SQLite neither checkpoints nor deletes the log of a database that has moved."""
+
+    database: tuple[int, int] | None = None
+    wal: tuple[int, int] | None = None
+
+    @classmethod
+    def at(cls, path: str) -> SQLiteFiles:
+        return cls(identify_file(path), identify_file(f"{os.path.realpath(path)}-wal"))
+
+    def check_successor(self, path: str) -> None:
+        """Raises OSError if only the database was replaced. SQLite would apply the old log."""
+        now = self.at(path)
+        if self.wal and now.wal == self.wal and now.database not in (None, self.database):
+            raise OSError("the file was replaced, but its -wal and -shm files belong to the old "
+                          "one; delete them")
+
+
+def identify_file(path: str) -> tuple[int, int] | None:
+    try:
+        status = os.stat(path)
+    except OSError:
+        return None
+    return status.st_dev, status.st_ino
 
 
 class Metric(NamedTuple):

@@ -98,6 +98,14 @@ assert.ok(run.outbox.failingMs > 30000, 'and fails the health check');
 run = await simulate(['a', 'b'], ({ value }) => (value ? undefined : DENIED));
 assert.deepEqual([run.outcomes, run.sent], [['denied', 'sent'], 2]);
 
+run = await simulate(few, () => DENIED, { rate: 5 });
+assert.ok(run.outbox.failingMs > 30000, 'a minute of refusals fails the health check');
+run = await simulate(few, ({ value }) => (value < 299 ? DENIED : undefined), { rate: 5 });
+assert.equal(run.outbox.failingMs, 0, 'until a message is accepted');
+run = await simulate(['a'], () => DENIED);
+now += 60000;
+assert.equal(run.outbox.failingMs, 0, 'a single refusal does not');
+
 run = await simulate(few, () => undefined, { ackMs: 60000, pingMs: 60000 });
 assert.deepEqual([run.sent, run.reports], [few.length, []], 'a slow upload is not repeated');
 

@@ -134,6 +134,70 @@ def a_copy_without_its_database_leaves_logins_to_another(mesh: Mesh) -> None:
         check("Traceback" not in broken.process.log(), broken.process.log())
 
 
+def a_replaced_sqlite_file_is_reopened(mesh: Mesh) -> None:
+    site = Site(mesh, 1)
+    node, keys = site.nodes[0], site.add("pump", "other")
+    path, backup = site.folder / "accounts.db", site.folder / "backup"
+    shutil.copy(path, backup)
+    copy = Copy(site, node).wait_health()
+    for suffixes, health in ((("", "-wal", "-shm"), "unable to open"), ((), "belong to the old")):
+        key = site.run("add", "late", "--generate")[0].strip()
+        expect(node, "late", key, ALLOWED)
+        for suffix in suffixes:
+            (site.folder / f"accounts.db{suffix}").unlink()
+        if not suffixes:
+            shutil.copy(backup, site.folder / "new")
+            (site.folder / "new").rename(path)
+        copy.wait_health(f"503 .*{health}.*")
+        check(attempt(node, "late", key) == LATER, "the old file admits nobody")
+        if suffixes:
+            check(not path.exists(), "no empty file replaces it")
+            shutil.copy(backup, path)
+        else:
+            for suffix in ("-shm", "-wal"):
+                (site.folder / f"accounts.db{suffix}").unlink()
+        keys["new"] = site.run("add", "new", "--generate")[0].strip()
+        copy.wait_health()
+        expect(node, "late", key, DENIED)
+        for name in keys:
+            expect(node, name, keys[name], ALLOWED)
+
+
+def row_level_security_without_a_policy_is_an_outage(mesh: Mesh) -> None:
+    with Postgres() as postgres:
+        import psycopg
+        site = Site(mesh, 1, postgres.dsn)
+        node, key = site.nodes[0], site.add("pump", "other")["pump"]
+        with psycopg.connect(postgres.dsn, autocommit=True) as database:
+            database.execute("CREATE ROLE reader LOGIN; GRANT SELECT ON accounts TO reader;"
+                             "ALTER TABLE accounts ENABLE ROW LEVEL SECURITY")
+            copy = Copy(site, node, "--database", postgres.dsn.replace("weft@", "reader@"))
+            copy.wait_health("503 .*no policy.*")
+            check(attempt(node, "pump", key) == LATER, "the refusal is temporary")
+            database.execute("CREATE POLICY readers ON accounts FOR SELECT TO reader USING (true)")
+        copy.wait_health()
+        expect(node, "pump", key, ALLOWED)
+        expect(node, "nobody", key, DENIED)
+
+
+def faulty_input_and_rows_are_named(mesh: Mesh) -> None:
+    site = Site(mesh, 1)
+    node, keys = site.nodes[0], site.add("hash", "claims")
+    site.run("add", "bom", input="\ufeffsesame\r\n")
+    for wrong in ("team=acme,site=7", "team=acme, beta"):
+        check("claim" in site.run("add", "bad", "--generate", "--claim", wrong, code=1)[1], wrong)
+    check("carriage return" in site.run("add", "bad", "--generate", "--database", "accounts.db\r",
+                                        code=1)[1], "a CRLF file creates no database")
+    copy = site.serve(node)
+    expect(node, "bom", "sesame", ALLOWED)
+    with closing(sqlite3.connect(site.folder / "accounts.db", isolation_level=None)) as database:
+        for column, text in (("hash", "x"), ("claims", "{"), ("claims", "[1]")):
+            database.execute(f"UPDATE accounts SET {column} = ? WHERE name = ?", (text, column))
+            check(attempt(node, column, keys[column]) == LATER, f"{text} admits nobody")
+            copy.wait_log(f"the account {column} is malformed")
+    check("Traceback" not in copy.log(), copy.log())
+
+
 def check_first_claim(site: Site, database: Any) -> None:
     """database: a connection in autocommit mode"""
     def columns() -> int:
@@ -213,8 +277,9 @@ def the_monitor_and_the_log_follow_the_connection(mesh: Mesh) -> None:
     copy.process.signal(signal.SIGTERM)
     check(copy.process.wait_exit() == 0, "it stops")
     events = {json.loads(line)["event"] for line in copy.process.log().splitlines()}
-    check(events >= {"ready", "handler-withdrawn", "disconnected", "reconnected", "stopped"},
+    check(events >= {"ready", "handler-withdrawn", "connection-lost", "reconnected", "stopped"},
           f"{events}")
+    check("no connection: " not in copy.process.log(), "a lost connection is logged once")
 
 
 def a_missing_server_key_is_named(mesh: Mesh) -> None:
@@ -225,12 +290,13 @@ def a_missing_server_key_is_named(mesh: Mesh) -> None:
                       "--set", f"curve.peers={site.folder}", "--set", "curve.clients=any")
     copy = Copy(site, node, "--log-format", "text")
     copy.wait_health("503 not connected: .* it requires keys .--server-key .*")
-    copy.process.wait_log(r'(?m)^\d{4}-\d\d-\d\dT[\d:]{8}\.\d{3}Z warn disconnected why=".*'
-                          "--server-key")
+    copy.process.wait_log(r'(?m)^\d{4}-\d\d-\d\dT[\d:]{8}\.\d{3}Z warn connection-lost '
+                          'why=".*--server-key')
 
 
 if __name__ == "__main__":
     run_tests([a_pooler_cannot_swap_passwords, every_encoding_works,
                a_copy_without_its_database_leaves_logins_to_another, claims_in_an_old_sqlite_table,
                claims_in_an_old_postgres_table, the_monitor_and_the_log_follow_the_connection,
-               a_missing_server_key_is_named], needs=["python3"])
+               a_replaced_sqlite_file_is_reopened, row_level_security_without_a_policy_is_an_outage,
+               faulty_input_and_rows_are_named, a_missing_server_key_is_named], needs=["python3"])

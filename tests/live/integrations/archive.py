@@ -138,6 +138,49 @@ def released_sqlite_tables_stay_and_their_ids_never_repeat(mesh: Mesh) -> None:
     stop(copy)
 
 
+def a_sqlite_file_can_be_deleted_moved_or_replaced(mesh: Mesh) -> None:
+    def expect(path: str, values: list[str]) -> None:
+        reader = Store(mesh)
+        reader.location = path
+        check(reader.query("SELECT value FROM messages") == [(each,) for each in values], path)
+
+    def wait_recovered(count: int) -> None:
+        wait_until(lambda: copy.log().count("works again") == count, "the file is reopened")
+
+    store, node = Store(mesh), start_node(mesh)
+    path, copy = store.location, store.start_copy("one", node)
+    for suffix in ("", "-wal", "-shm"):
+        os.remove(path + suffix)
+    emit(node, ["a"])
+    wait_recovered(1)
+    os.rename(path, f"{path}.old")
+    emit(node, ["b"])
+    wait_recovered(2)
+    expect(path, ["b"])
+    expect(f"{path}.old", ["a"])
+    check(copy.log().count("deleted or replaced") == 2, "each outage is logged")
+    os.rename(f"{path}.old", path)
+    emit(node, ["c"])
+    wait_until(lambda: copy.log().count("deleted or replaced") == 3, "it is noticed")
+    for suffix in ("-shm", "-wal"):
+        os.remove(path + suffix)
+    wait_recovered(3)
+    expect(path, ["a", "c"])
+    stop(copy)
+
+
+def a_stop_behind_a_write_that_hangs_is_logged(mesh: Mesh) -> None:
+    node = start_node(mesh)
+    copy = Store(mesh).start_copy("one", node, program=program_after(
+        "import database, threading\narchive.STOP_S = archive.REPORT_S = 0.05\n"
+        "database.row_of = lambda _: threading.Event().wait()"))
+    emit(node, ["a"])
+    copy.wait_log("the database does not answer")
+    copy.signal(signal.SIGTERM)
+    copy.wait_log("delays the exit")
+    copy.kill()
+
+
 def sqlite_with_999_variables_takes_full_batches(mesh: Mesh) -> None:
     store, node = Store(mesh), start_node(mesh)
     with store.connect() as connection:
@@ -316,12 +359,13 @@ def a_missing_server_key_is_named(mesh: Mesh) -> None:
                                 f"127.0.0.1:{port}", "--log-format", "text", "a"], cwd=mesh.folder)
     copy.wait_log(r'Z warn connection-lost why=".*requires keys \(--server-key')
     check(re.match("503 .*--server-key", fetch(port, "/healthz")), "the health check names it too")
+    check("\nweft_archive_database_up " not in fetch(port, "/metrics"), "it is not known yet")
     stop(copy)
 
 
 def unsafe_options_are_refused(mesh: Mesh) -> None:
     for words in (["--database", "postgresql://u:sesame@127.0.0.1:1/d"], ["--expiry", "0"],
-                  ["--database", ":memory:"], ["sensors/#"]):
+                  ["--database", ":memory:"], ["--database", "a.db\r"], ["sensors/#"]):
         copy = mesh.run("archive", [*PROGRAM, "-s", "127.0.0.1:1", "--name", "n", *words, "a"])
         check(copy.wait_exit() == 2 and "Traceback" not in copy.log(), f"{words} is refused")
         check("sesame" not in copy.log(), "no password is logged")
@@ -335,4 +379,5 @@ if __name__ == "__main__":
                postgres_in_sql_ascii_behind_pgbouncer,
                health_metrics_and_log_follow_node_and_database,
                held_messages_survive_the_loss_of_database_copy_and_node,
-               a_missing_server_key_is_named])
+               a_sqlite_file_can_be_deleted_moved_or_replaced,
+               a_stop_behind_a_write_that_hangs_is_logged, a_missing_server_key_is_named])

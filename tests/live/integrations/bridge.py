@@ -1,6 +1,7 @@
 """bridge.py - examples/bridge forwards both ways, and loses nothing to failures or limits."""
 
 import json
+import os
 import re
 import shutil
 import signal
@@ -68,6 +69,10 @@ def messages_cross_unchanged_or_are_set_aside(mesh: Mesh) -> None:
     check({json.loads(line)["topic"] for line in read(mesh, "refused.jsonl").splitlines()}
           == set(refused), "with their topics")
     stream.expect(backend)
+    os.rename(f"{mesh.folder}/refused.jsonl", f"{mesh.folder}/refused.1")
+    write(mesh, "refused.jsonl", "")
+    device.publish("devices/denied")
+    wait_until(lambda: read(mesh, "refused.jsonl").count("\n") == 1, "the file can be rotated")
 
 
 def failures_lose_nothing(mesh: Mesh) -> None:
@@ -141,6 +146,8 @@ def health_metrics_and_log_follow_the_brokers(mesh: Mesh) -> None:
     status, why = get("/healthz")
     check(status == 503 and re.fullmatch("remote broker .*\n", why), why)
     check("weft_bridge_interruptions_total 1\n" in get("/metrics")[1], "the interruption counts")
+    bridge.wait_log('"event":"standing-by"')  # while the other copy tries
+    check(get("/healthz")[0] == 503, "standing by does not hide the outage")
     nodes[0].kill()
     standby.wait_log('warn not-forwarding why="local broker ')
     check(get("/healthz", 9101)[0] == 503, "a copy without weft cannot stand by")
@@ -154,6 +161,7 @@ def mistakes_are_named(mesh: Mesh) -> None:
         "would loop": {"in": [{"topic": "+/devices/1"}]},
         "overlap": {"out": [{"topic": "a/#"}, {"topic": "a"}]},
         "at least 1": {"local": nowhere, "remote": {**nowhere, "rate": 0}},
+        'belongs in "remote"': {"rate": 95},
         "needs HOST:PORT": {"words": ["--monitor", "9100"]},
         "text or json": {"words": ["--log-format=xml"]},
         "usage: node": {"words": ["--rate"]},
