@@ -66,28 +66,39 @@ def read_figure(page: str, heading: str, column: str, *row_start: str) -> str:
     return row[header.index(column)]
 
 
+def read_range(page: str, label: str, *cells_within: str) -> str:
+    """Returns the range in the row of "Ranges" that has the label. Exits unless the range includes
+    the first number of each given cell, so that a new measurement cannot leave it outdated."""
+    text = next(row[1] for row in read_table(page, "Ranges") if label in row[0])
+    low, high = map(float, text.split(" to "))
+    for cell in cells_within:
+        if not low <= float(cell.split()[0]) <= high:
+            sys.exit(f"{FIGURES} gives the range {text} for '{label}', but {cell} was measured")
+    return text
+
+
 def headline_results(page: str) -> list[str]:
     """Returns the results that the README's performance table must show, row by row."""
-    pool_us, pool_ratio = (read_figure(page, "Pools", column, "64", "16").split()[0]
-                           for column in ("CPU per request, µs", "÷ NATS"))
-    p50, p99 = (read_figure(page, "Latency", "µs", "Two nodes", "WebSocket", percentile)
-                for percentile in ("p50", "p99"))
-    requests = read_figure(page, SECTION, "weft", "Requests/s")
+    pools = [float(row[-1].split()[0]) for row in read_table(page, "Pools")[2:]]
+    round_trip = read_range(page, "Round trip",
+                            read_figure(page, "Latency", "÷ asap", "Two nodes", "WebSocket", "p50"))
+    requests = read_range(page, "Requests/s", read_figure(page, SECTION, "÷ NATS", "Requests/s"))
     memory = page.split("an idle client takes ")[1].split()[0]
-    crash, freeze = (read_figure(page, "Failure detection compared with Serf", "weft", row)
-                     for row in ("Dead process detected by all, s",
-                                 "Silent node detected by all, s"))
-    ratio = max(float(read_figure(page, "MQTT", "÷ FlashMQ", generator, "1").split()[0])
-                for generator in ("`weftbench`", "Independent"))
-    relative = read_figure(page, SECTION, "÷ NATS", "Requests/s").split()[0]
+    crash, freeze = (read_range(page, event, read_figure(
+        page, "Failure detection compared with Serf", "weft", f"{event} detected by all, s"))
+        for event in ("Dead process", "Silent node"))
+    mqtt = read_range(page, "MQTT", *(read_figure(page, "MQTT", "÷ FlashMQ", generator, "1")
+                                      for generator in ("`weftbench`", "Independent")))
     fleet = SCALING.read_text(encoding="utf-8").split("| Each device reconnects")[1]
-    longest = cells(fleet.splitlines()[0])[-1]
-    return [f"{ratio:.2f} of FlashMQ's CPU time, with the less favorable of two load generators",
-            f"Nothing lost; the longest loop iteration takes {longest} of CPU time",
-            f"p50 {p50} µs, p99 {p99} µs",
-            f"{pool_us} µs of CPU each, {pool_ratio} of the time of a NATS 2.15 queue group",
-            f"{requests} requests/s, {relative} times NATS's; {memory} bytes per idle client",
-            f"{crash} s for a dead process, {freeze} s for a silent machine"]
+    longest = read_range(page, "Longest iteration", cells(fleet.splitlines()[0])[-1])
+    return [f"{min(pools):.2f} to {max(pools):.2f} of the CPU time of a NATS 2.15 queue group, "
+            "depending on the load; measured on one host",
+            f"{round_trip} times as long as with NATS 2.9",
+            f"{requests} times the requests/s of NATS 2.9; {memory} bytes per idle client",
+            f"{crash} s for a dead process, {freeze} s for a silent machine",
+            f"{mqtt} of FlashMQ's CPU time",
+            f"Nothing acknowledged is lost; the longest loop iteration takes {longest} ms "
+            "of CPU time"]
 
 
 def read_panels(page: str) -> list[Panel]:
