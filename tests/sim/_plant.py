@@ -87,7 +87,7 @@ def plant(root: pathlib.Path, bugs: list[Bug], file: str) -> tuple[str, list[str
 
 
 def read_invariants(manual: str) -> dict[str, str]:
-    """Returns the column "Checkers" of the manual's table by label. It is empty for an invariant
+    """Returns the column "Checkers" of the invariants by label. It is empty for an invariant
     that is not simulated. A row may have several labels, as in "I8, I9 S" and "I11 to I15"."""
     checkers: dict[str, str] = {}
     for labels, cell in re.findall(r"^\| (I\d[^|]*)\|[^|]*\|([^|]*)\|", manual, re.MULTILINE):
@@ -114,7 +114,7 @@ def check_invariants(bugs: list[Bug], manual: str) -> Iterator[str]:
 
 def check_checkers(root: pathlib.Path, bugs: list[Bug]) -> Iterator[str]:
     """Finds checkers for which CI runs no bug. A checker is a source of the simulator that is named
-    check_* or that the manual lists for an invariant."""
+    check_* or that is listed for an invariant."""
     listed = " ".join(read_invariants((root / MANUAL).read_text()).values())
     proven = {bug.fields.get("proves") for bug in bugs if "check" in bug.fields}
     for name in sorted(path.stem for path in (root / TABLE).parent.rglob("*.c")):

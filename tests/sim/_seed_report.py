@@ -20,7 +20,7 @@ OBLIGATIONS = re.compile(
     r"^obligations: (\S+) +checked=(\d+) waived_but_kept=(\d+) excused=(\d+)(.*)$", re.MULTILINE)
 WAIVER = re.compile(r"\(([^():]+): (\d+)\)")
 
-# weftsim names the check that failed. The check NAME covers the invariants for which the manual
+# weftsim names the check that failed. The check NAME covers the invariants for which invariants.md
 # lists check_NAME or workload_NAME. These checks have other names, or cover other invariants.
 INVARIANTS_OF_CHECK = {
     "access": "I66", "capacity": "I86", "changed": "I72", "closed": "I71", "connected": "I61 I92",

@@ -1,5 +1,15 @@
 /* inbox_limits.h - decides which messages are lost when an inbox, a tenant's quota or
  * memory.inboxes is full. Expired messages always go first.
+ *
+ * Only a session's host applies its limits, and only when it admits a message. Replicas, moves
+ * and the session file carry an inbox of any size, so the limits are not part of a session's
+ * record: each host derives them from the session's roles. A merge does admit messages, and lets
+ * the inbox grow to the size of the other copy if that is above the limits.
+ *
+ * At memory.inboxes, the largest tenants lose messages first. A node does not know the tenants
+ * of the replicas that it holds, so a small tenant can seem the largest when replicas take most
+ * of the memory. A tenant is therefore spared if it uses less than a quarter of the budget, the
+ * node's own sessions together use less than half, and the total is below 150%.
  * Memory: none of its own. */
 #ifndef WEFT_MESH_EMIT_DELIVERY_INBOX_LIMITS_H
 #define WEFT_MESH_EMIT_DELIVERY_INBOX_LIMITS_H

@@ -4,6 +4,11 @@
  *
  * Its *address* is an internal message that names the session, and that expires with the session's
  * hint window. The hints of a route share it.
+ *
+ * A subscriber whose last retained hint was dropped would keep an outdated value. Delivering the
+ * stored value would not help, because older hints can follow it. When memory.hints is full,
+ * retained messages therefore use a reserve of a quarter more, and each route drops the hints
+ * that they supersede.
  * Memory: the pool of emit_message.h, charged to memory.hints instead of memory.inboxes. */
 #ifndef WEFT_MESH_EMIT_RECOVERY_HINTS_H
 #define WEFT_MESH_EMIT_RECOVERY_HINTS_H
