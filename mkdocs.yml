@@ -79,6 +79,7 @@ nav:
       - reference/sessions.md
       - reference/clients.md
       - reference/mqtt.md
+      - reference/weftbench.md
       - reference/security.md
       - reference/limits.md
       - reference/known-limitations.md
