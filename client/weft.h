@@ -179,7 +179,7 @@ enum { WEFT_SESSION_ID_BYTES = 34 }; /* "hhhhhhhhhhhhhhhh-hhhhhhhhhhhhhhhh" and 
 WEFT_EXPORT char *weft_session_id_format(struct weft_session_id id,
                                          char text[WEFT_SESSION_ID_BYTES]);
 
-/* Parses an id. Returns false, with *id unchanged, if the text is malformed. */
+/* Parses an id. Returns false, with *id unchanged, if the text is NULL or malformed. */
 WEFT_EXPORT bool weft_session_id_parse(const char *text, struct weft_session_id *id);
 
 enum weft_value_type {
@@ -457,7 +457,8 @@ WEFT_EXPORT enum weft_error weft_respond(struct weft_client *client, uint64_t re
                                          const struct weft_value *value);
 
 /* Reject a request (WEFT_REJECTED), or report a failure (WEFT_HANDLER_ERROR). The caller receives
- * the first 1024 bytes of the text. Return the same as weft_respond. */
+ * the first 1024 bytes of the text. Return the same as weft_respond; a text that is not UTF-8
+ * counts as an invalid value. */
 WEFT_EXPORT enum weft_error weft_reject(struct weft_client *client, uint64_t responder,
                                         const char *text);
 WEFT_EXPORT enum weft_error weft_fail(struct weft_client *client, uint64_t responder,
@@ -506,8 +507,10 @@ WEFT_EXPORT enum weft_error weft_close_wait(struct weft_client *client, int time
 WEFT_EXPORT void weft_shutdown(struct weft_client *client, int timeout_ms);
 
 /* Like weft_shutdown, but blocks until the client is closed. Returns WEFT_OK if all was finished,
- * or WEFT_TIMEOUT if the time limit or a close came first. Like other blocking calls, it returns
- * WEFT_INVALID_ARGUMENT in a callback, and WEFT_SESSION_CLOSED if one destroys the client. */
+ * or WEFT_TIMEOUT if the time limit or a close came first. If the client was already closed, as by
+ * a controller, WEFT_TIMEOUT means that this cancelled a request or login. Like other blocking
+ * calls, it returns WEFT_INVALID_ARGUMENT in a callback, and WEFT_SESSION_CLOSED if one destroys
+ * the client. */
 WEFT_EXPORT enum weft_error weft_shutdown_wait(struct weft_client *client, int timeout_ms);
 
 /* ---- the state of the session ---- */
@@ -548,7 +551,8 @@ WEFT_EXPORT enum weft_error weft_last_refusal(const struct weft_client *client);
 
 /* Returns the error message of this context's last call that returned WEFT_INVALID_ARGUMENT,
  * WEFT_INVALID_PATH or WEFT_INVALID_FILTER; "" if none did. Blocking calls also include it in their
- * result. Valid until the next such call. */
+ * result. Blocking registrations and subscriptions, such as weft_handle_wait, set it after every
+ * error, to the node's reason if it gave one. Valid until the next such call. */
 WEFT_EXPORT const char *weft_last_mistake(const struct weft_client *client);
 
 /* Returns how many ms the client should back off because its session exceeds the node's rate limit,

@@ -353,9 +353,7 @@ const char *webhook_body_response_request(struct weft_client *client, uint64_t r
         struct weft_value value = webhook_body_response_value(response);
         return explain_answer(client, weft_respond(client, responder, &value));
     }
-    if (weft_reject(client, responder, webhook_body_response_reason(response, reason)) ==
-        WEFT_INVALID_ARGUMENT)
-        (void)weft_reject(client, responder, "");
+    (void)weft_reject(client, responder, webhook_body_response_reason(response, reason));
     return NULL;
 }
 

@@ -136,10 +136,12 @@ static void forget_pointers(struct weft_options *options)
 /* Makes a client that has no context yet. Returns NULL and sets errno after an error. */
 static struct weft_client *create_client(const struct weft_options *options)
 {
+    errno = EINVAL;
+    if (options == NULL)
+        return NULL;
     struct weft_options complete = *options;
     apply_defaults(&complete);
     char unused_errmsg[ARGUMENTS_ERRMSG_BYTES]; /* weft_check_options reports it */
-    errno = EINVAL;
     if (!options_validate(&complete, unused_errmsg))
         return NULL;
     struct weft_client *client = calloc(1, sizeof *client);
@@ -212,7 +214,7 @@ static bool postpone_release(struct weft_client *client)
 
 void weft_destroy(struct weft_client **client_in)
 {
-    struct weft_client *client = *client_in;
+    struct weft_client *client = client_in == NULL ? NULL : *client_in;
     if (client == NULL)
         return;
     *client_in = NULL;

@@ -239,7 +239,7 @@ static void destroy_clients(struct weft_context *context)
 
 void weft_context_destroy(struct weft_context **context_in)
 {
-    struct weft_context *context = *context_in;
+    struct weft_context *context = context_in == NULL ? NULL : *context_in;
     if (context == NULL)
         return;
     *context_in = NULL;

@@ -68,6 +68,12 @@ static bool validate_text(const char *name, const char *text, size_t bytes_max,
 
 bool options_validate(const struct weft_options *options, char errmsg[ARGUMENTS_ERRMSG_BYTES])
 {
+    if (options == NULL)
+        return arguments_reject(errmsg, "the options are NULL");
+    if (options->credentials == NULL && options->credentials_bytes > 0)
+        return arguments_reject(errmsg, "`credentials` is NULL, but its size is not 0");
+    if (options->properties == NULL && options->properties_count > 0)
+        return arguments_reject(errmsg, "`properties` is NULL, but its size is not 0");
     if (!validate_text("cluster name", options->mesh, NAME_BYTES_MAX, errmsg) ||
         !validate_text("principal", options->principal, PRINCIPAL_BYTES_MAX, errmsg) ||
         !validate_text("client type", options->client_type, NAME_BYTES_MAX, errmsg) ||
@@ -101,8 +107,8 @@ bool weft_check_options(const struct weft_options *options, char *errmsg, size_t
 bool weft_check_keys(const struct weft_options *options, char *errmsg, size_t why_bytes)
 {
     struct keys keys;
-    char message[KEYSTORE_ERRMSG_BYTES];
-    bool is_valid = servers_keys_init(&keys, options, message);
+    char message[KEYSTORE_ERRMSG_BYTES] = "the options are NULL";
+    bool is_valid = options != NULL && servers_keys_init(&keys, options, message);
     if (is_valid)
         servers_keys_clear(&keys);
     else

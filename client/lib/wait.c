@@ -5,8 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/lib/api/handlers.h"
-#include "client/lib/api/subscriptions.h"
 #include "client/lib/api/write_retry.h"
 #include "client/lib/client.h"
 #include "client/lib/core/last_error.h"
@@ -27,9 +25,9 @@
 /* Makes an asynchronous call and waits for its response, result, topic or topics. It is a macro
  * because the call must not be made in a callback. */
 #define WAIT_FOR(kind, client, call)                                                               \
-    (may_wait(client) ? wait_for_##kind(client, call) : &kind##_in_callback)
+    (wait_is_allowed(client) ? wait_for_##kind(client, call) : &kind##_in_callback)
 
-static bool may_wait(const struct weft_client *client)
+bool wait_is_allowed(const struct weft_client *client)
 {
     if (client->context->is_progressing)
         (void)last_error_set(client, WEFT_INVALID_ARGUMENT, "%s", LAST_ERROR_WAIT_IN_CALLBACK);
@@ -54,7 +52,7 @@ bool wait_run(struct weft_client *client, int timeout_ms)
 
 enum weft_error weft_connect(struct weft_client *client, int timeout_ms)
 {
-    if (!may_wait(client))
+    if (!wait_is_allowed(client))
         return WEFT_INVALID_ARGUMENT;
     uint64_t end_ns =
         timeout_ms < 0 ? UINT64_MAX : reactor_now_ns() + client_ms_to_ns((uint64_t)timeout_ms);
@@ -220,7 +218,7 @@ const struct weft_end *weft_request_matching_with_wait(struct weft_client *clien
     static const struct weft_end in_callback = {.outcome = WEFT_INVALID_ARGUMENT,
                                                 .message = IN_CALLBACK};
     static const struct weft_end gone = {.outcome = WEFT_SESSION_CLOSED};
-    if (!may_wait(client))
+    if (!wait_is_allowed(client))
         return &in_callback;
     enum weft_error error = weft_request_matching_with(client, filter, path, value, options,
                                                        &matching_calls, user, NULL);
@@ -726,124 +724,7 @@ const struct weft_topics *weft_rules_wait(struct weft_client *client, uint32_t t
     return WAIT_FOR(topics, client, weft_rules(client, timeout_ms, on_topics, NULL));
 }
 
-/* ---- handlers and subscriptions ---- */
-
-/* Waits until a subscription is answered, and ends it after an error. Returns the node's answer, or
- * the error if none came. emitted: NULL for an ordinary subscription. */
-static enum weft_error wait_for_subscription(struct weft_client *client, const char *selector,
-                                             const struct weft_emitted_options *emitted)
-{
-    enum weft_error error = WEFT_TIMEOUT;
-    uint64_t end_ns = reactor_now_ns() + client_ms_to_ns(client->options.request_timeout_ms);
-    while (emitted == NULL
-               ? !subscriptions_is_answered(client, selector, &error)
-               : !emit_subscriptions_is_answered(client, selector, emitted->group, &error)) {
-        if (client->state == CLIENT_CLOSED)
-            return WEFT_SESSION_CLOSED;
-        if (reactor_now_ns() >= end_ns)
-            break;
-        if (!wait_run(client, 100))
-            return WEFT_SESSION_CLOSED;
-    }
-    if (error != WEFT_OK && emitted == NULL)
-        (void)weft_unsubscribe(client, selector);
-    else if (error != WEFT_OK)
-        emit_subscriptions_abandon(client, selector, emitted->group, error);
-    return error;
-}
-
-/* Waits until the node answers a registration, and removes the handler after an error. `error` is
- * what the registering call returned. */
-static enum weft_error wait_for_handler(struct weft_client *client, enum handler_kind kind,
-                                        const char *path, enum weft_error error)
-{
-    if (error != WEFT_OK)
-        return error;
-    uint64_t end_ns = reactor_now_ns() + client_ms_to_ns(client->options.request_timeout_ms);
-    while (!handlers_is_answered(client, kind, path, &error)) {
-        if (client->state == CLIENT_CLOSED)
-            return WEFT_SESSION_CLOSED;
-        if (reactor_now_ns() >= end_ns) {
-            error = WEFT_TIMEOUT;
-            break;
-        }
-        if (!wait_run(client, 100))
-            return WEFT_SESSION_CLOSED;
-    }
-    if (error != WEFT_OK)
-        (void)handlers_remove(client, kind, path);
-    return error;
-}
-
-enum weft_error weft_serve_wait(struct weft_client *client, const char *path,
-                                const struct weft_serve_options *options, weft_request_fn *callback,
-                                void *user)
-{
-    bool is_direct = options != NULL && options->is_direct;
-    if (!may_wait(client))
-        return WEFT_INVALID_ARGUMENT;
-    return wait_for_handler(client, is_direct ? HANDLER_DIRECT : HANDLER_REQUEST, path,
-                            weft_serve(client, path, options, callback, NULL, user));
-}
-
-enum weft_error weft_serve_logins_wait(struct weft_client *client, const char *name,
-                                       const struct weft_serve_options *options,
-                                       weft_authenticate_fn *callback, void *user)
-{
-    if (!may_wait(client))
-        return WEFT_INVALID_ARGUMENT;
-    return wait_for_handler(client, HANDLER_AUTHENTICATION, name,
-                            weft_serve_logins(client, name, options, callback, NULL, user));
-}
-
-enum weft_error weft_authenticate_handler_wait(struct weft_client *client, const char *name,
-                                               weft_authenticate_fn *callback, void *user)
-{
-    return weft_serve_logins_wait(client, name, NULL, callback, user);
-}
-
-enum weft_error weft_missing_handler_wait(struct weft_client *client, const char *path,
-                                          weft_missing_fn *callback, void *user)
-{
-    if (!may_wait(client))
-        return WEFT_INVALID_ARGUMENT;
-    return wait_for_handler(client, HANDLER_MISSING_TOPIC, path,
-                            weft_missing_handler(client, path, callback, NULL, user));
-}
-
-enum weft_error weft_handle_with_wait(struct weft_client *client, const char *path,
-                                      const struct weft_handler_options *options,
-                                      weft_request_fn *callback, void *user)
-{
-    const struct weft_serve_options all = handlers_serve_options(options);
-    return weft_serve_wait(client, path, &all, callback, user);
-}
-
-enum weft_error weft_handle_wait(struct weft_client *client, const char *path,
-                                 weft_request_fn *callback, void *user)
-{
-    return weft_handle_with_wait(client, path, NULL, callback, user);
-}
-
-enum weft_error weft_subscribe_wait(struct weft_client *client, const char *selector)
-{
-    if (!may_wait(client))
-        return WEFT_INVALID_ARGUMENT;
-    enum weft_error error = weft_subscribe(client, selector, NULL, NULL);
-    return error != WEFT_OK ? error : wait_for_subscription(client, selector, NULL);
-}
-
-enum weft_error weft_subscribe_emitted_wait(struct weft_client *client, const char *selector,
-                                            const struct weft_emitted_options *options,
-                                            weft_emitted_fn *callback, void *user)
-{
-    static const struct weft_emitted_options defaults;
-    if (!may_wait(client))
-        return WEFT_INVALID_ARGUMENT;
-    options = options == NULL ? &defaults : options;
-    enum weft_error error = weft_subscribe_emitted(client, selector, options, callback, NULL, user);
-    return error != WEFT_OK ? error : wait_for_subscription(client, selector, options);
-}
+/* ---- closing ---- */
 
 void wait_abandon(struct weft_client *client)
 {
@@ -887,7 +768,7 @@ enum weft_error weft_close_wait(struct weft_client *client, int timeout_ms)
 
 enum weft_error weft_shutdown_wait(struct weft_client *client, int timeout_ms)
 {
-    if (!may_wait(client))
+    if (!wait_is_allowed(client))
         return WEFT_INVALID_ARGUMENT;
     weft_shutdown(client, timeout_ms);
     while (client->state != CLIENT_CLOSED) {

@@ -8,6 +8,9 @@
 struct command;
 struct weft_client;
 
+/* Returns whether a blocking call may be made now. In a callback, it sets the last error. */
+bool wait_is_allowed(const struct weft_client *client);
+
 /* Runs one iteration of up to timeout_ms. Returns false if a callback destroyed the client. */
 bool wait_run(struct weft_client *client, int timeout_ms);
 

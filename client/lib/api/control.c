@@ -521,6 +521,10 @@ enum weft_error weft_push_config(struct weft_client *client, struct weft_text te
 {
     uint8_t versions[SHARED_VERSIONS_BYTES_MAX];
     struct writer writer;
+    if (replaced == NULL && count > 0)
+        return last_error_null(client, "replaced");
+    if (text.data == NULL && text.bytes > 0)
+        return last_error_null(client, "text");
     if (count > SHARED_CURRENT_MAX)
         return last_error_set(client, WEFT_INVALID_ARGUMENT,
                               "a push replaces at most %d versions, the most that can be current",

@@ -189,6 +189,8 @@ enum weft_error weft_give_credentials(struct weft_client *client, const void *cr
                                       size_t credentials_bytes)
 {
     struct credentials *own = &client->credentials;
+    if (credentials == NULL && credentials_bytes > 0)
+        return last_error_null(client, "credentials");
     if (credentials_bytes > CREDENTIALS_BYTES_MAX)
         return last_error_set(client, WEFT_INVALID_ARGUMENT,
                               "the credentials have more than %d bytes", CREDENTIALS_BYTES_MAX);

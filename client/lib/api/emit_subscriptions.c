@@ -129,6 +129,7 @@ static void remove_entry(struct emit_subscriptions *all, struct emit_subscriptio
     all->patterns -= entry->is_pattern;
     path_map_remove(&all->tags, span_of(&entry->fields.tag, sizeof entry->fields.tag));
     free(entry->memory);
+    free(entry->reason);
     path_map_clear(&entry->retained);
     *entry = all->entries[--all->count]; /* the last one fills the gap */
     if (entry != &all->entries[all->count])
@@ -139,6 +140,7 @@ void emit_subscriptions_clear(struct emit_subscriptions *all)
 {
     for (uint32_t i = 0; i < all->count; i++) {
         free(all->entries[i].memory);
+        free(all->entries[i].reason);
         free(all->entries[i].conflation);
         path_map_clear(&all->entries[i].retained);
     }
@@ -327,13 +329,15 @@ static void on_reply(struct slot *slot, const struct client_error *reply)
             set_state(all, entry, ++all->claims, false);
         entry->is_answered = true;
         entry->answer = (enum weft_error)reply->code;
+        const struct weft_text reason = emit_error_text(client, reply);
+        last_error_store_reason(&entry->reason, span_of(reason.data, reason.bytes));
         entry->has_begun = entry->has_begun || entry->answer == WEFT_OK;
         if (entry->unseen > 0 && !all->comparison.is_running)
             schedule_comparison(client);
         (void)snprintf(selector, sizeof selector, "%s", entry->memory);
         if (entry->subscribed != NULL)
-            entry->subscribed(client, client_text(span_text(selector)), entry->answer,
-                              emit_error_text(client, reply), entry->user);
+            entry->subscribed(client, client_text(span_text(selector)), entry->answer, reason,
+                              entry->user);
         if (!client->is_destroyed && (entry = find_tagged(all, tag)) != NULL)
             report_gap(client, entry);
     }
@@ -569,7 +573,7 @@ bool emit_subscriptions_is_answered(const struct weft_client *client, const char
     const struct emit_subscription *entry = find_active(client, selector, group);
     if (entry == NULL || !entry->is_answered)
         return false;
-    *answer = entry->answer;
+    *answer = last_error_explain(client, entry->answer, entry->reason);
     return true;
 }
 

@@ -27,6 +27,7 @@ struct emit_subscription {
     struct restoration restoration;
     bool is_answered;
     enum weft_error answer;
+    char *reason;             /* the node's text for a refusal, or NULL */
     struct path_map retained; /* path of a retained message -> `round` when it was last seen */
     uint32_t round;           /* counts its interruptions, from 1 */
     uint32_t unseen;          /* paths of `retained` from earlier rounds */
@@ -82,7 +83,8 @@ void emit_subscriptions_report_gaps(struct weft_client *client);
 /* Handles SUBSCRIPTIONS: adds those that the program has not made as unclaimed. */
 void emit_subscriptions_on_list(struct weft_client *client, struct span groups);
 
-/* Returns whether the node has answered the subscription; *answer is then its answer. */
+/* Returns whether the node has answered the subscription; *answer is then its answer.
+ * A refusal also sets the last error. */
 bool emit_subscriptions_is_answered(const struct weft_client *client, const char *selector,
                                     const char *group, enum weft_error *answer);
 

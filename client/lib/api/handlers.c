@@ -24,6 +24,7 @@ static void clear_handler(struct handler *handler)
     concurrency_detach(handler->limiter);
     free(handler->path);
     free(handler->keys);
+    free(handler->reason);
     free(handler->data.bytes);
 }
 
@@ -183,6 +184,7 @@ static void on_reply(struct slot *slot, const struct client_error *reply)
     }
     handler->is_answered = true;
     handler->answer = (enum weft_error)reply->code;
+    last_error_store_reason(&handler->reason, reply->text);
     if (handler->withdrawal == WITHDRAWAL_SENT && reply->code != ERROR_OK)
         await_permission(client, handler);
     if (handler->registered != NULL)
@@ -321,7 +323,8 @@ bool handlers_is_answered(const struct weft_client *client, enum handler_kind ki
         at = find_index(&client->handlers, kind, normal, &is_found);
     if (!is_found || !client->handlers.items[at].is_answered)
         return false;
-    *answer = client->handlers.items[at].answer;
+    const struct handler *handler = &client->handlers.items[at];
+    *answer = last_error_explain(client, handler->answer, handler->reason);
     return true;
 }
 
@@ -605,6 +608,8 @@ void handlers_cancel_slot(struct slot *slot)
 {
     struct weft_client *client = slot->client;
     uint64_t responder = slot_table_number(slot);
+    if (!client_accepts_calls(client) && !concurrency_is_cancelled(slot))
+        client->shutdown.has_lost_requests = true;
     bool is_held = concurrency_cancel(slot);
     if (client->shutdown.state == SHUTDOWN_DRAINING && !client->is_destroyed)
         reactor_make_ready(client->context, client); /* it may have been the last one */
@@ -772,16 +777,6 @@ static enum weft_error complete_request(struct weft_client *client, uint64_t res
     return handlers_answered(&client->slots, slot);
 }
 
-static enum weft_error decline_request(struct weft_client *client, uint64_t responder,
-                                       enum error outcome, const char *text)
-{
-    const struct response response = {.outcome = (uint16_t)outcome,
-                                      .message = span_truncated(span_text(text), TEXT_BYTES_MAX)};
-    if (!span_is_text(response.message))
-        return last_error_set(client, WEFT_INVALID_ARGUMENT, "the text is not valid UTF-8");
-    return complete_request(client, responder, &response, (struct span){0});
-}
-
 /* Fails a request whose response is invalid, with the last error as the reason. Many handlers
  * ignore the result of their call, which would leave their callers waiting. */
 static enum weft_error fail_invalid(struct weft_client *client, uint64_t responder)
@@ -789,7 +784,10 @@ static enum weft_error fail_invalid(struct weft_client *client, uint64_t respond
     char errmsg[LAST_ERROR_BYTES + 32];
     (void)snprintf(errmsg, sizeof errmsg, "the handler's response: %s",
                    client->context->last_error);
-    enum weft_error error = decline_request(client, responder, ERROR_HANDLER_ERROR, errmsg);
+    struct response response = {.outcome = ERROR_HANDLER_ERROR, .message = span_text(errmsg)};
+    if (!span_is_text(response.message)) /* the reason may quote the invalid bytes */
+        response.message = span_text("the handler's response is invalid");
+    enum weft_error error = complete_request(client, responder, &response, (struct span){0});
     return error == WEFT_OK ? WEFT_INVALID_ARGUMENT : error;
 }
 
@@ -856,10 +854,12 @@ enum weft_error weft_respond_with(struct weft_client *client, uint64_t responder
 
 enum weft_error weft_reject(struct weft_client *client, uint64_t responder, const char *text)
 {
-    return decline_request(client, responder, ERROR_REJECTED, text);
+    const struct weft_response_options options = {.outcome = WEFT_REJECTED, .message = text};
+    return weft_respond_with(client, responder, NULL, &options);
 }
 
 enum weft_error weft_fail(struct weft_client *client, uint64_t responder, const char *text)
 {
-    return decline_request(client, responder, ERROR_HANDLER_ERROR, text);
+    const struct weft_response_options options = {.outcome = WEFT_HANDLER_ERROR, .message = text};
+    return weft_respond_with(client, responder, NULL, &options);
 }

@@ -53,6 +53,7 @@ struct handler {
     bool is_at_former; /* during a move, it stops at the former node first */
     bool is_answered;  /* the current node has answered the registration */
     enum weft_error answer;
+    char *reason; /* the node's text for a refusal, or NULL */
     struct restoration restoration;
     enum withdrawal withdrawal;
     uint32_t pause_ms; /* the upper bound of the last pause between attempts */
@@ -112,7 +113,8 @@ bool handlers_are_drained(const struct handlers *handlers);
 /* Handles an UNREGISTER of the node: the session may no longer serve that path. */
 void handlers_on_unregister(struct weft_client *client, const struct message *message);
 
-/* Returns whether the node has answered the registration of that path, and if so sets *answer. */
+/* Returns whether the node has answered the registration of that path, and if so sets *answer.
+ * A refusal also sets the last error. */
 bool handlers_is_answered(const struct weft_client *client, enum handler_kind kind,
                           const char *path, enum weft_error *answer);
 

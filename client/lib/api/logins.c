@@ -183,6 +183,8 @@ static enum weft_error check_allowance(const struct weft_client *client,
                                        const struct weft_allowance *allowance)
 {
     char errmsg[ARGUMENTS_ERRMSG_BYTES];
+    if (allowance->properties == NULL && allowance->properties_count > 0)
+        return last_error_null(client, "properties");
     for (size_t i = 0; i < allowance->properties_count; i++) {
         const struct weft_property *property = &allowance->properties[i];
         if (!arguments_property_is_valid(property, true, errmsg))
@@ -303,6 +305,8 @@ enum weft_error weft_reauthenticate(struct weft_client *client, const char *prin
                                     const void *credentials, size_t credentials_bytes,
                                     uint32_t timeout_ms, weft_result_fn *callback, void *user)
 {
+    if (credentials == NULL && credentials_bytes > 0)
+        return last_error_null(client, "credentials");
     const struct reauthenticate fields = {
         .principal = span_text(principal),
         .credentials = span_of(credentials, credentials_bytes),

@@ -139,6 +139,7 @@ void subscriptions_clear(struct subscriptions *subscriptions)
     for (uint32_t i = 0; i < subscriptions->count; i++) {
         subscriber_free(subscriptions, subscriptions->entries[i].own);
         free(subscriptions->entries[i].selector);
+        free(subscriptions->entries[i].reason);
     }
     free(subscriptions->entries);
     cursors_clear(&subscriptions->common.cursors);
@@ -193,6 +194,7 @@ static void remove_entry(struct subscriptions *subscriptions, struct subscriptio
     subscriber_free(subscriptions, entry->own);
     path_map_remove(&subscriptions->selectors, span_text(entry->selector));
     free(entry->selector);
+    free(entry->reason);
     *entry = subscriptions->entries[--subscriptions->count]; /* the last one fills the gap */
     if (entry != &subscriptions->entries[subscriptions->count])
         (void)path_map_put(&subscriptions->selectors, span_text(entry->selector),
@@ -231,6 +233,7 @@ static void on_reply(struct slot *slot, const struct client_error *reply)
     entry->is_answered = outcome == RESTORATION_FINAL;
     entry->answered_seq = client->connection.credit.received_seq;
     entry->answer = (enum weft_error)reply->code;
+    last_error_store_reason(&entry->reason, reply->text);
     entry->has_begun = entry->has_begun || entry->answer == WEFT_OK;
     if (entry->subscribed == NULL)
         return;
@@ -466,7 +469,7 @@ bool subscriptions_is_answered(const struct weft_client *client, const char *sel
         entry = find_entry(&client->subscriptions, normal);
     if (entry == NULL || !entry->is_answered)
         return false;
-    *answer = entry->answer;
+    *answer = last_error_explain(client, entry->answer, entry->reason);
     return true;
 }
 

@@ -34,6 +34,7 @@ struct subscription_entry {
     bool is_at_former;      /* the session's former node has accepted it */
     bool is_answered;       /* by the node, since it was sent last */
     enum weft_error answer;
+    char *reason; /* the node's text for a refusal, or NULL */
     struct restoration restoration;
     uint64_t answered_seq; /* the answer's number among the messages of the connection */
 };
@@ -71,7 +72,8 @@ void subscriptions_renew(struct weft_client *client, bool resends_pushed);
 /* Records which subscriptions the node has accepted, when a migration makes it the former one. */
 void subscriptions_mark_former(struct subscriptions *subscriptions);
 
-/* Returns whether the node has answered the subscription; *answer is then its answer. */
+/* Returns whether the node has answered the subscription; *answer is then its answer.
+ * A refusal also sets the last error. */
 bool subscriptions_is_answered(const struct weft_client *client, const char *selector,
                                enum weft_error *answer);
 

@@ -3,6 +3,7 @@
 
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "client/lib/client.h"
@@ -48,11 +49,32 @@ enum weft_error last_error_session(const struct weft_client *client)
     return last_error_set(client, WEFT_INVALID_ARGUMENT, "the session id is all zero");
 }
 
+enum weft_error last_error_null(const struct weft_client *client, const char *name)
+{
+    return last_error_set(client, WEFT_INVALID_ARGUMENT, "`%s` is NULL, but its size is not 0",
+                          name);
+}
+
 enum weft_error last_error_filter(const struct weft_client *client, enum weft_error error)
 {
     return last_error_set(client, error,
                           "a filter must be 1 byte to %d KiB of UTF-8; `all` matches every session",
                           FILTER_BYTES_MAX / 1024);
+}
+
+void last_error_store_reason(char **reason, struct span text)
+{
+    free(*reason);
+    *reason = text.bytes == 0 ? NULL : strndup((const char *)text.data, text.bytes);
+}
+
+enum weft_error last_error_explain(const struct weft_client *client, enum weft_error error,
+                                   const char *reason)
+{
+    if (error == WEFT_OK)
+        return error;
+    return last_error_set(client, error, "%s",
+                          reason != NULL ? reason : weft_error_sentence(error));
 }
 
 struct weft_text last_error_text(const struct weft_client *client, enum weft_error error)

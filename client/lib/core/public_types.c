@@ -119,7 +119,7 @@ char *weft_session_id_format(struct weft_session_id id, char text[WEFT_SESSION_I
 bool weft_session_id_parse(const char *text, struct weft_session_id *id)
 {
     struct weft_session_id parsed;
-    if (strlen(text) != WEFT_SESSION_ID_BYTES - 1 || text[16] != '-' ||
+    if (text == NULL || strlen(text) != WEFT_SESSION_ID_BYTES - 1 || text[16] != '-' ||
         !span_parse_hex(span_of(text, 16), &parsed.instance) ||
         !span_parse_hex(span_of(text + 17, 16), &parsed.serial))
         return false;
@@ -168,8 +168,9 @@ static bool parse_decimal(const char **text, uint64_t *number)
 bool weft_version_parse(const char *text, struct weft_version *version)
 {
     struct weft_version parsed;
-    if (!parse_decimal(&text, &parsed.term) || *text++ != '-' || strnlen(text, 17) < 17 ||
-        !span_parse_hex(span_of(text, 16), &parsed.instance) || text[16] != '-')
+    if (text == NULL || !parse_decimal(&text, &parsed.term) || *text++ != '-' ||
+        strnlen(text, 17) < 17 || !span_parse_hex(span_of(text, 16), &parsed.instance) ||
+        text[16] != '-')
         return false;
     text += 17;
     if (!parse_decimal(&text, &parsed.n) || *text != '\0')

@@ -72,8 +72,9 @@ void weft_shutdown(struct weft_client *client, int timeout_ms)
 {
     struct shutdown *shutdown = &client->shutdown;
     if (!client_accepts_calls(client)) {
+        bool is_unfinished = shutdown->has_lost_requests || holds_requests(client);
         if (shutdown->state == SHUTDOWN_NONE)
-            shutdown->state = holds_requests(client) ? SHUTDOWN_EXPIRED : SHUTDOWN_FINISHED;
+            shutdown->state = is_unfinished ? SHUTDOWN_EXPIRED : SHUTDOWN_FINISHED;
         return;
     }
     if (shutdown->state == SHUTDOWN_NONE) {

@@ -16,7 +16,8 @@ enum shutdown_state { SHUTDOWN_NONE, SHUTDOWN_DRAINING, SHUTDOWN_FINISHED, SHUTD
 struct shutdown {
     struct timer limit; /* not set without a time limit */
     bool has_timer;
-    bool was_open; /* when it began */
+    bool was_open;          /* when it began */
+    bool has_lost_requests; /* the client was closed while it held some */
     enum shutdown_state state;
 };
 

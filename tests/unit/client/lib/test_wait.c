@@ -2,6 +2,7 @@
 #include <criterion/criterion.h>
 
 #include "client/weft_auth.h"
+#include "client/weft_emit.h"
 #include "client/weft_topics.h"
 #include "tests/unit/client/node.h"
 
@@ -81,6 +82,38 @@ Test(wait, for_authentication_and_missing_topic_handlers)
     cr_assert_eq(weft_missing_handler_wait(client, "forbidden", on_missing, NULL),
                  WEFT_ACCESS_DENIED);
     cr_assert_eq(weft_missing_unhandle(client, "forbidden"), WEFT_INVALID_ARGUMENT);
+    weft_destroy(&client);
+}
+
+static void on_emitted(struct weft_client *client, const struct weft_emitted *emitted, void *user)
+{
+    (void)client;
+    (void)emitted;
+    (void)user;
+}
+
+Test(wait, a_failed_registration_leaves_its_reason)
+{
+    node_join(&straw);
+    straw.setups_refused = 5;
+    straw.setup_error = (struct client_error){.code = ERROR_INVALID_PATH, .text = span_text("no")};
+    node_run(&straw);
+    struct weft_client *client = node_straw_session();
+    for (int i = 0; i < 5; i++) {
+        cr_assert_eq(weft_handle_wait(client, "a", NULL, NULL), WEFT_INVALID_ARGUMENT);
+        cr_assert_str_eq(weft_last_mistake(client), "the callback is NULL");
+        enum weft_error error =
+            i == 0   ? weft_handle_wait(client, "a", echo, NULL)
+            : i == 1 ? weft_authenticate_handler_wait(client, "a", on_login, NULL)
+            : i == 2 ? weft_missing_handler_wait(client, "a", on_missing, NULL)
+            : i == 3 ? weft_subscribe_wait(client, "a")
+                     : weft_subscribe_emitted_wait(client, "a", NULL, on_emitted, NULL);
+        cr_assert_neq(error, WEFT_OK);
+        cr_assert_str_eq(weft_last_mistake(client), "no", "%d: %s", i, weft_last_mistake(client));
+    }
+    cr_assert_eq(weft_handle_wait(client, "a", echo, NULL), WEFT_OK);
+    cr_assert_eq(weft_handle_wait(client, "a", echo, NULL), WEFT_HANDLER_CONFLICT);
+    cr_assert_str_eq(weft_last_mistake(client), weft_error_sentence(WEFT_HANDLER_CONFLICT));
     weft_destroy(&client);
 }
 

@@ -383,3 +383,24 @@ Test(handlers_session, answers_leave_between_callbacks_that_take_long)
     weft_destroy(&client);
     node_stop(&node);
 }
+
+static void decline_in_latin1(struct weft_client *client, const struct weft_incoming *incoming,
+                              void *user)
+{
+    (void)user;
+    enum weft_error error = incoming->value.int64 == 0
+                                ? weft_reject(client, incoming->responder, "caf\xe9")
+                                : weft_fail(client, incoming->responder, "caf\xe9");
+    cr_assert_eq(error, WEFT_INVALID_ARGUMENT);
+}
+
+Test(handlers, an_invalid_text_fails_the_request_at_once)
+{
+    struct weft_client *client = node_straw_session();
+    cr_assert_eq(weft_handle_wait(client, "a", decline_in_latin1, NULL), WEFT_OK);
+    for (int i = 0; i < 2; i++) {
+        const struct weft_value value = weft_int64(i);
+        cr_assert_eq(weft_request_wait(client, "a", &value, NULL)->outcome, WEFT_HANDLER_ERROR);
+    }
+    weft_destroy(&client);
+}

@@ -158,6 +158,7 @@ Test(handlers_auth, what_is_against_the_rules_is_not_said)
         {.properties = &fixed, .properties_count = 1},
         {.properties = &bad, .properties_count = 1},
         {.principal = "\xff"},
+        {.properties_count = 1},
     };
     heard.is_later = true;
     ask("corporate", 1);

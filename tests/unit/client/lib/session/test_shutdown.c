@@ -131,6 +131,24 @@ Test(shutdown, a_close_ends_it)
     cr_assert_eq(weft_shutdown_wait(scene.client, -1), WEFT_TIMEOUT);
 }
 
+Test(shutdown, reports_a_request_that_an_earlier_close_has_cancelled)
+{
+    serve(hold);
+    send_request(1, 0);
+    scene_until(held_count == 1);
+    node_goodbye(&scene.first, 0, (enum close_reason)WEFT_CLOSED_BY_CONTROLLER, "");
+    scene_until(scene.closed != 0);
+    cr_assert_eq(weft_shutdown_wait(scene.client, -1), WEFT_TIMEOUT);
+}
+
+Test(shutdown, an_earlier_close_without_requests_is_no_failure)
+{
+    serve(hold);
+    node_goodbye(&scene.first, 0, (enum close_reason)WEFT_CLOSED_BY_CONTROLLER, "");
+    scene_until(scene.closed != 0);
+    cr_assert_eq(weft_shutdown_wait(scene.client, -1), WEFT_OK);
+}
+
 Test(shutdown, needs_no_connection)
 {
     cr_assert_eq(weft_handle(scene.client, "a", hold, NULL, NULL), WEFT_OK);
