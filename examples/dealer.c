@@ -10,7 +10,8 @@
 #include <czmq.h>
 
 enum { HELLO = 1, WELCOME = 2, GOODBYE = 7, REQUEST = 16, RESPONSE = 17 }; /* kinds of messages */
-enum { ENVELOPE_BYTES = 8, HEADER_BYTES = 16, WANTS_ANSWER = 1, TYPE_STRING = 2 };
+enum { ENVELOPE_BYTES = 8, HEADER_BYTES = 16, WANTS_ANSWER = 1 };
+enum { TYPE_STRING = 2, TYPE_INT64 = 4, TYPE_DOUBLE = 5 };
 enum { FIELD_BYTES_MAX = 253 }; /* longer fields have a longer length, which we only read */
 
 struct bytes {
@@ -38,9 +39,9 @@ static struct bytes take(struct bytes *from, size_t size)
 }
 
 /* All integers are little-endian. */
-static size_t get_uint(struct bytes bytes)
+static uint64_t get_uint(struct bytes bytes)
 {
-    size_t number = 0;
+    uint64_t number = 0;
     while (bytes.size > 0)
         number = number << 8 | bytes.data[--bytes.size];
     return number;
@@ -119,6 +120,21 @@ static struct message receive_reply(zsock_t *dealer, uint64_t correlation, zfram
     }
 }
 
+static void print_value(uint64_t type, struct bytes body)
+{
+    const union {
+        uint64_t bits;
+        int64_t integer;
+        double real;
+    } number = {get_uint(body)};
+    if (type == TYPE_INT64)
+        printf("%lld\n", (long long)number.integer);
+    else if (type == TYPE_DOUBLE)
+        printf("%.17g\n", number.real);
+    else
+        printf("%.*s\n", (int)body.size, (const char *)body.data);
+}
+
 /* Prints the response or the error, and returns the exit status. */
 static int report(struct message reply)
 {
@@ -126,7 +142,7 @@ static int report(struct message reply)
     size_t code = get_uint(get_field(reply.fields, 1));
     struct bytes why = get_field(reply.fields, reply.kind == RESPONSE ? 3 : 2);
     if (reply.kind == RESPONSE && code == 0) {
-        printf("%.*s\n", (int)reply.body.size, (const char *)reply.body.data);
+        print_value(get_uint(get_field(reply.fields, 2)), reply.body);
         return 0;
     }
     if (reply.kind == 0)

@@ -5,7 +5,7 @@
  *
  * It is a gateway for existing ZeroMQ programs. What a REQ socket sends to the endpoint becomes a
  * request to the path. The reply has two parts: the outcome, such as OK or NO_HANDLER, and the
- * response or the error's description. Many requests can be in flight at once.
+ * response (a number in decimal) or the error's description. Many requests can be in flight.
  *
  * The loop needs one more poller for libweft, and no timer or thread: weft_fd is readable whenever
  * the library has work, including heartbeats, timeouts and reconnects. */
@@ -29,6 +29,10 @@ struct pending {
 /* Sends the reply, and frees the request. */
 static void send_reply(struct pending *pending, enum weft_error outcome, struct weft_text text)
 {
+    if (outcome != WEFT_OK && text.bytes == 0) {
+        text.data = weft_error_sentence(outcome);
+        text.bytes = strlen(text.data);
+    }
     zmsg_addstr(pending->envelope, weft_error_name(outcome));
     zmsg_addmem(pending->envelope, text.data, text.bytes);
     zmsg_send(&pending->envelope, pending->router);
@@ -40,9 +44,27 @@ static void on_response(struct weft_client *client, const struct weft_response *
                         void *user)
 {
     (void)client;
-    send_reply(user, response->outcome,
-               response->outcome == WEFT_OK ? weft_value_text(&response->value)
-                                            : response->message);
+    char number[32];
+    struct weft_text text = weft_value_text(&response->value);
+    if (response->outcome != WEFT_OK) {
+        text = response->message;
+    } else if (response->value.type == WEFT_INT64) {
+        snprintf(number, sizeof number, "%lld", (long long)response->value.int64);
+        text = (struct weft_text){number, strlen(number)};
+    } else if (response->value.type == WEFT_DOUBLE) {
+        snprintf(number, sizeof number, "%.17g", response->value.number);
+        text = (struct weft_text){number, strlen(number)};
+    }
+    send_reply(user, response->outcome, text);
+}
+
+static void on_closed(struct weft_client *client, const struct weft_closed *closed, void *user)
+{
+    (void)client;
+    (void)user;
+    if (closed->reason != WEFT_CLOSED_BY_CLIENT)
+        fprintf(stderr, "the session has ended (%s) %.*s\n", weft_close_reason_name(closed->reason),
+                (int)closed->text.bytes, closed->text.data);
 }
 
 static int on_router(zloop_t *loop, zsock_t *router, void *user)
@@ -62,11 +84,9 @@ static int on_router(zloop_t *loop, zsock_t *router, void *user)
     struct weft_value value = weft_binary(zframe_data(body), zframe_size(body));
     enum weft_error error =
         weft_request(gateway->client, gateway->path, &value, NULL, on_response, pending, NULL);
-    zframe_destroy(&body);  /* the library has copied it */
-    if (error != WEFT_OK) { /* then on_response will not be called */
-        const char *sentence = weft_error_sentence(error);
-        send_reply(pending, error, (struct weft_text){sentence, strlen(sentence)});
-    }
+    zframe_destroy(&body); /* the library has copied it */
+    if (error != WEFT_OK)  /* then on_response will not be called */
+        send_reply(pending, error, (struct weft_text){0});
     return 0;
 }
 
@@ -85,7 +105,7 @@ int main(int count, char **words)
         fprintf(stderr, "usage: %s HOST:PORT PATH ENDPOINT\n", words[0]);
         return 2;
     }
-    const struct weft_options options = {.servers = words[1]};
+    const struct weft_options options = {.servers = words[1], .closed = on_closed};
     struct gateway gateway = {weft_new(&options), zsock_new_router(words[3]), words[2]};
     if (gateway.client == NULL || gateway.router == NULL) {
         fprintf(stderr, "can't use %s\n", gateway.client == NULL ? words[1] : words[3]);
@@ -103,8 +123,6 @@ int main(int count, char **words)
     zloop_destroy(&loop);
 
     bool has_failed = weft_is_closed(gateway.client);
-    if (has_failed)
-        fprintf(stderr, "the session has ended: %s\n", weft_last_failure(gateway.client));
     weft_close_wait(gateway.client, 1000); /* requests in flight are answered with CANCELLED */
     weft_destroy(&gateway.client);
     zsock_set_linger(gateway.router, 1000); /* so that those replies are still sent */

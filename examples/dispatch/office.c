@@ -3,6 +3,8 @@
  *
  *     PASSWORD=.. ./office SERVERS */
 
+#include <string.h>
+
 #include <weft_auth.h>
 #include <weft_topics.h>
 
@@ -46,8 +48,8 @@ static void on_missing(struct weft_client *client, const struct weft_missing *mi
 {
     char path[64];
     (void)user;
-    if (!weft_text_copy(missing->selector, path, sizeof path))
-        return;
+    if (!weft_text_copy(missing->selector, path, sizeof path) || strpbrk(path, "+*") != NULL)
+        return; /* a selector with wildcards names no single topic */
     /* A notice can be repeated, so leave an existing topic as it is. */
     const struct weft_set_options create = {.mode = WEFT_SET_CREATE};
     const struct weft_value traffic = weft_string("roads are clear");

@@ -13,6 +13,13 @@ if ! pkg-config --exists weft || ! hash weftd weftctl; then
     exit 2
 fi
 
+# Relative entries of the search paths would be lost with the change of directory below.
+absolute() {
+    tr : '\n' <<<"$1" | while read -r entry; do realpath -ms -- "${entry:-.}"; done | paste -sd:
+}
+PATH=$(absolute "$PATH")
+[ -z "${PKG_CONFIG_PATH:-}" ] || PKG_CONFIG_PATH=$(absolute "$PKG_CONFIG_PATH")
+
 declare -A pid address # of each program and node, by its name
 work=$(mktemp -d)
 cleanup() {

@@ -6,7 +6,7 @@ import signal
 import subprocess
 import textwrap
 
-from _mesh import SOURCE, check, run_tests, wait_until
+from _mesh import BIN, SOURCE, check, run_tests, wait_until
 
 FOLDER = os.path.join(SOURCE, "client")
 PAGE = os.path.join(SOURCE, "docs", "guides", "c.md")
@@ -17,7 +17,7 @@ FRAGMENTS = "\n## Event loop and threads\n"  # from here on, the code is only co
 
 def stand_in(program, text):
     """The whole program of an example: its functions before `main`, the rest in place of a line."""
-    end = text.rfind("\n}\n") + len("\n}\n") if "\n}\n" in text else 0
+    end = text.index("\n}\n", text.rfind("\n{\n")) + len("\n}\n") if "\n{\n" in text else 0
     program = program.replace(PLACE, textwrap.indent(text[end:], " " * 4))
     return program.replace("int main(void)", text[:end] + "\nint main(void)")
 
@@ -73,6 +73,8 @@ def all_run_as_they_stand(mesh):
     check(worker.wait_exit() == 0 and worker.log() == "", f"the worker stops: {worker.log()}")
 
     run(mesh, programs, "office").wait_log("does not pass logins")
+    alone = run(mesh, programs, "controller")
+    check(alone.wait_exit() == 1 and alone.log() == "no courier answered\n", "no courier yet")
     courier = run(mesh, programs, "courier")
     wait_until(lambda: courier.out() == "zones/north: roads are clear\n", "the topic is created")
     out = printed(run(mesh, programs, "controller"))
@@ -100,6 +102,29 @@ def the_office_decides_logins(mesh):
                                 "--keys", "$Roles", "-o", "json", code=None))
     wait_until(lambda: "courier" in log_in("1111"), "ada gets her role")
     check("ACCESS_DENIED" in log_in("1112"), "a wrong PIN is denied")
+
+
+def they_work_together_with_the_configuration_of_dispatch(mesh):
+    users = os.path.join(mesh.folder, "users")
+    with open(os.open(users, os.O_WRONLY | os.O_CREAT, 0o600), "w", encoding="utf-8") as file:
+        for user in "office", "controller":
+            subprocess.run([os.path.join(BIN, "weftctl"), "passwd", user, "--role", user],
+                           input="1111\n", text=True, stdout=file, check=True)
+    a = mesh.start("a", "-c", os.path.join(SOURCE, "examples/dispatch/weftd.json"),
+                   "--set", f"auth.users_file={users}")
+    mesh.wait_ready(a)
+    programs = examples(a)
+    for subject, user in ("office", "office"), ("courier", "ada"), ("controller", "controller"):
+        programs[subject] = programs[subject].replace(
+            "options = {0}",
+            f'options = {{.principal = "{user}", .credentials = "1111", .credentials_bytes = 4}}')
+    programs["office"] = programs["office"].replace("while (!", 'puts("up");\nwhile (!')
+    office = run(mesh, programs, "office")
+    wait_until(lambda: office.out() == "up\n", "the office has registered")
+    courier = run(mesh, programs, "courier")
+    wait_until(lambda: "roads are clear" in courier.out(), "the topic is created")
+    out = printed(run(mesh, programs, "controller"))
+    check(out.count("OK, 1 applied") == 4 and office.log() == "", f"all is allowed: {out}")
 
 
 STUBS = """
@@ -132,4 +157,5 @@ def the_others_can_be_built(mesh):
 
 
 if __name__ == "__main__":
-    run_tests([all_run_as_they_stand, the_office_decides_logins, the_others_can_be_built])
+    run_tests([all_run_as_they_stand, the_office_decides_logins,
+               they_work_together_with_the_configuration_of_dispatch, the_others_can_be_built])

@@ -77,10 +77,12 @@ def install_library(prefix: str) -> str:
 def every_step_prints_its_results(mesh: Mesh) -> None:
     temporary = os.path.join(mesh.folder, "tmp")
     os.mkdir(temporary)
+    packages = install_library(os.path.join(mesh.folder, "usr"))
     environment = dict(os.environ, PATH=f"{BIN}:{os.environ['PATH']}", TMPDIR=temporary,
-                       PKG_CONFIG_PATH=install_library(os.path.join(mesh.folder, "usr")),
+                       PKG_CONFIG_PATH=os.path.relpath(packages, mesh.folder),
                        CFLAGS=" ".join(WARNINGS + SANITIZE))
-    script = mesh.run("run.sh", [os.path.join(SOURCE, "examples/dispatch/run.sh")], env=environment)
+    script = mesh.run("run.sh", ["env", "-C", mesh.folder,
+                                 os.path.join(SOURCE, "examples/dispatch/run.sh")], env=environment)
     check(script.wait_exit(240) == 0 and script.log() == "", "the script ends without complaints")
     check(os.listdir(temporary) == [], "it removes its files")
 

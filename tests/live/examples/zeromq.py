@@ -85,4 +85,27 @@ def a_dealer_logs_in_and_sends_a_request(mesh: Mesh) -> None:
     expect("ada", "x" * 254, "echo", "hello", 2, "usage: ")
 
 
-run_tests([zloop_forwards_requests_and_survives_its_node, a_dealer_logs_in_and_sends_a_request])
+def both_print_numbers_and_zloop_names_the_close_reason(mesh: Mesh) -> None:
+    a = mesh.start("a")
+    mesh.wait_ready(a)
+    for kind, number in ("int64", "-5000000000"), ("double", "0.25"):
+        mesh.run(kind, [os.path.join(BIN, "weftctl"), "-s", a.clients, "reply", "--type", kind,
+                        "--", kind, number])
+        mesh.ctl(a, "req", "--wait", "20s", kind)
+        out = subprocess.check_output([os.path.join(BIN, "example-dealer"), f"tcp://{a.clients}",
+                                       kind, "hi"], text=True, timeout=LIMIT_S)
+        check(out == f"{number}\n", f"the dealer prints {number}: {out!r}")
+        gateway = mesh.run(f"zloop-{kind}", [os.path.join(BIN, "example-zloop"), a.clients, kind,
+                                             "tcp://127.0.0.1:*"])
+        with zmq.Context() as context, context.socket(zmq.REQ) as req:
+            req.setsockopt(zmq.LINGER, 0)
+            req.setsockopt(zmq.RCVTIMEO, int(LIMIT_S * 1000))
+            req.connect(gateway.wait_log(r"listening on (\S+)\n").group(1))
+            req.send(b"hi")
+            check(req.recv_multipart() == [b"OK", number.encode()], f"zloop passes on {number}")
+    mesh.ctl(a, "session", "close", "--filter", "$ClientType is 'c'", "--yes")
+    check(gateway.wait_exit() == 1 and "controller" in gateway.log(), f"why: {gateway.log()}")
+
+
+run_tests([zloop_forwards_requests_and_survives_its_node, a_dealer_logs_in_and_sends_a_request,
+           both_print_numbers_and_zloop_names_the_close_reason])
