@@ -6,12 +6,13 @@ only where its header may be included. proto and mesh hold no writable data: sev
 one process.
 """
 
+import functools
 import pathlib
 import re
 import subprocess
 
 from common import Finding, main
-from layers import DOOR, PATTERNS, ours_refused, room_of
+from layers import DOOR, EMIT_API, INCLUDE, PATTERNS, ours_refused, room_of
 
 PURE = set("memcpy memset memcmp memmove memchr strlen strcmp strncmp strnlen strchr bcmp "
            "abort".split())
@@ -26,6 +27,13 @@ LINKED = {  # whose objects end up in one program with a folder's: names may rep
     "daemon": ("proto", "common", "mesh", "daemon"), "client": ("proto", "common", "client"),
 }
 CORE = ("proto", "mesh")
+
+
+@functools.cache
+def emit_api_headers(root: pathlib.Path) -> dict[str, str]:
+    """Maps each header of mesh/emit that mesh/durable may use to the API header that lists it."""
+    return {header: EMIT_API + path.name for path in (root / EMIT_API).glob("*.h")
+            for _, header in INCLUDE.findall(path.read_text())}
 
 
 def objects(build):
@@ -101,7 +109,10 @@ def check_uses(root, source, kinds, owners):
         elif owner == source:
             reason = None
         else:
-            reason = ours_refused(root, source, header_of(root, owner))
+            header = header_of(root, owner)
+            if source.startswith("mesh/durable/"):
+                header = emit_api_headers(root).get(header, header)
+            reason = ours_refused(root, source, header)
             reason = reason and f"uses {name} of {owner}: {reason}"
         if reason:
             yield Finding(source, 1, reason)
