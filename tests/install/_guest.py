@@ -102,6 +102,7 @@ class Guest:
         return int(code), base64.b64decode(output).decode(errors="replace").strip()
 
     def __call__(self, command: str) -> str:
+        print(time.strftime("%X"), command.splitlines()[0], flush=True)  # a run takes half an hour
         code, output = self.attempt(command)
         check(code == 0, f"exit code {code} of {command}: {output[-3000:]}")
         return output
