@@ -83,7 +83,6 @@ nav:
       - reference/security.md
       - reference/limits.md
       - reference/known-limitations.md
-      - reference/edge-cases.md
       - reference/errors.md
       - reference/filters.md
       - reference/benchmarks.md
