@@ -87,14 +87,13 @@ def headline_results(page: str) -> list[str]:
     crash, freeze = (read_range(page, event, read_figure(
         page, "Failure detection compared with Serf", "weft", f"{event} detected by all, s"))
         for event in ("Dead process", "Silent node"))
-    mqtt = read_range(page, "MQTT", *(read_figure(page, "MQTT", "÷ FlashMQ", generator, "1")
-                                      for generator in ("`weftbench`", "Independent")))
+    mqtt = read_range(page, "MQTT", read_figure(page, "MQTT", "÷ FlashMQ", "Pipelined", "1"))
     fleet = SCALING.read_text(encoding="utf-8").split("| Each device reconnects")[1]
     longest = read_range(page, "Longest iteration", cells(fleet.splitlines()[0])[-1])
-    return [f"{min(pools):.2f} to {max(pools):.2f} of the CPU time of a NATS 2.15 queue group, "
+    return [f"{min(pools):.2f} to {max(pools):.2f} of the CPU time of a NATS queue group, "
             "depending on the load; measured on one host",
-            f"{round_trip} times as long as with NATS 2.9",
-            f"{requests} times the requests/s of NATS 2.9; {memory} bytes per idle client",
+            f"{round_trip} times as long as with NATS",
+            f"{requests} times the requests/s of NATS; {memory} bytes per idle client",
             f"{crash} s for a dead process, {freeze} s for a silent machine",
             f"{mqtt} of FlashMQ's CPU time",
             f"Nothing acknowledged is lost; the longest loop iteration takes {longest} ms "
