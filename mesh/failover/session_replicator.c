@@ -27,7 +27,10 @@ enum {
      * its replicas expire. The rest covers two lost renewals and a stalled member. */
     VALID_PERIODS = 3, /* the shortest suspicion of up to 100 nodes, times gossip.suspicion_max */
     VALID_MS = 6000,
-    CONFIRMED_TIMES = 5, /* renewals per lease */
+    CONFIRMED_TIMES = 5, /* renewals in that time */
+    /* A node whose links break can renew nothing, but stays a member until it steps out, which
+     * takes about 10 s. Only then does the suspicion begin, so a lease lasts this much longer. */
+    STEP_OUT_MS = 12000,
 };
 
 _Static_assert(REPLICAS_MAX >= (int)SETTING_COPIES_MAX, "a bucket has space for all replicas");
@@ -223,8 +226,8 @@ static bool send_copy(struct failover *failover, uint64_t instance,
     return links_send(failover->env.context->links, instance, &message);
 }
 
-/* Returns the duration of a lease. */
-static uint32_t valid_ms(const struct failover *failover)
+/* Returns how long a lease must last if this node falls silent. */
+static uint32_t silence_ms(const struct failover *failover)
 {
     const struct gossip_config *gossip = &failover->env.context->config->gossip;
     return VALID_MS + VALID_PERIODS * gossip->suspicion_max * gossip->period_ms;
@@ -234,7 +237,7 @@ static uint32_t valid_ms(const struct failover *failover)
 static bool send_lease(struct failover *failover, uint8_t number, uint64_t instance, bool is_first)
 {
     const struct context *context = failover->env.context;
-    uint32_t valid = valid_ms(failover);
+    uint32_t valid = silence_ms(failover) + STEP_OUT_MS;
     const struct record_copy fields = {
         .bucket = number,
         .is_first = is_first,
@@ -440,7 +443,7 @@ static void run_slice(struct failover *failover)
 {
     struct session_replicator *replicator = failover->replicator;
     uint64_t now_ns = failover->env.context->now_ns;
-    uint64_t every_ns = valid_ms(failover) * MS_NS / CONFIRMED_TIMES;
+    uint64_t every_ns = silence_ms(failover) * MS_NS / CONFIRMED_TIMES;
     uint32_t records = 0, waiting = 0, sessions = 0;
     size_t bytes = 0;
     for (uint32_t i = 0; i < RECORD_BUCKETS; i++) {

@@ -333,7 +333,7 @@ Test(session_replicas, expire_at_a_member_that_its_node_can_not_reach)
     uint32_t holder = cluster_count(1, COUNTER_copies_held) == 1 ? 1 : 2;
     cluster_break_forward(0, holder);
     returners_change_roles(client.connection, &client, "", "trader");
-    cluster_wait_ms(20000);
+    cluster_wait_ms(30000); /* the lease lasts 27 s */
     cluster_crash(0);
     cluster_wait_ms(3000);
     is_lost_at(3 - holder, &client);

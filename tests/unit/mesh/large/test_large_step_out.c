@@ -2,6 +2,7 @@
  * serve. */
 #include "mesh/loop/core.h"
 #include "tests/unit/mesh/durable/devices.h"
+#include "tests/unit/mesh/returners.h"
 
 TestSuite(step_out, .init = devices_begin, .fini = cluster_end);
 
@@ -67,6 +68,27 @@ Test(step_out, one_busy_link_leads_to_tests_of_the_idle_ones)
     (void)repair();
     cr_assert_eq(devices_total(COUNTER_step_outs), 1);
     cr_assert_eq(membership_alive(cluster_nodes[BAD].mesh->membership), CLUSTER_NODES);
+}
+
+/* Its leases are not renewed from the fault on, and the others notice its loss only much later.
+ * That can take 10 s for the verdict, and 9 s for the suspicion. Three nodes are faster at both, so
+ * the test holds the verdict back. */
+Test(step_out, its_sessions_fail_over_although_it_leaves_long_after_the_fault)
+{
+    returners_cluster(3, 1);
+    struct returner client = returners_open(BAD, "fx");
+    returners_change_roles(client.connection, &client, "trader", "");
+    cluster_nodes[BAD].config.steps_out = false;
+    for (uint32_t node = 0; node < BAD; node++) {
+        cluster_break_forward(BAD, node);
+        cluster_break_forward(node, BAD);
+    }
+    cluster_wait_ms(15000);
+    cluster_nodes[BAD].config.steps_out = true;
+    (void)await_out(1, RECOVERY_MS);
+    cluster_wait_ms(10000);
+    returners_move(&client, 0);
+    cr_assert_str_eq(returners_property(client.connection, &client, "$Roles"), "\"trader\"");
 }
 
 Test(step_out, it_adopts_nothing_and_emits_no_will)
