@@ -684,6 +684,18 @@ void network_process_ended(struct world *world, uint32_t node, bool says_so)
     }
 }
 
+uint64_t network_last_arrival_ns(const struct world *world)
+{
+    uint64_t last_ns = 0;
+    for (uint32_t node = 0; node < world->nodes_count; node++) {
+        const struct sim_links *links = &world->nodes[node].links;
+        for (uint32_t i = 0; i < links->count; i++)
+            if (links->links[i].is_up && links->links[i].last_arrival_ns > last_ns)
+                last_ns = links->links[i].last_arrival_ns;
+    }
+    return last_ns;
+}
+
 void network_forget(struct sim_links *links)
 {
     for (uint32_t i = 0; i < links->count; i++)

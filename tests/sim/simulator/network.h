@@ -106,6 +106,9 @@ void network_reset(struct world *world, uint32_t node, uint32_t link, enum chann
 /* Sends all frames held between two nodes. `to` may be UINT32_MAX for all nodes. */
 void network_released(struct world *world, uint32_t from, uint32_t to);
 
+/* Returns when the last frame that is in flight on a connection between nodes will arrive. */
+uint64_t network_last_arrival_ns(const struct world *world);
+
 void network_forget(struct sim_links *links); /* frees all */
 
 #endif

@@ -33,6 +33,7 @@ enum {
     STORM_LEAST_MS = 6000,
     STORM_MOST_MS = 40000,
     CALM_MS = 3000,
+    IN_FLIGHT_MS = 50, /* a healthy network delivers every frame, and connects, well within this */
 };
 
 struct run {
@@ -104,6 +105,18 @@ static void restart_forged(struct run *run)
     }
 }
 
+/* A frame that a fault has delayed blocks its connection for seconds after the fault has ended. The
+ * probes demand full service, which only a healthy network owes: a node that knows a peer's clock
+ * only from such late frames sends early deadlines, and the peer refuses its calls. */
+static void probe(struct run *run)
+{
+    struct world *world = run->world;
+    uint64_t arrival_ns = network_last_arrival_ns(world);
+    if (arrival_ns > world->now_ns + IN_FLIGHT_MS * MS)
+        world_run_ms(world, (arrival_ns - world->now_ns) / MS + 1);
+    workload_probe(run->workload, world);
+}
+
 /* Checks in quiet, in this order: members, their directories, then requests and the rest. */
 static void converge(struct run *run)
 {
@@ -115,12 +128,12 @@ static void converge(struct run *run)
     /* A changed byte in a log entry makes another valid entry, which no node can notice. */
     if (!faults_can_forge(run->faults) && world_has_devices(world)) {
         uint64_t from_ns = world->now_ns;
-        workload_probe(run->workload, world);
+        probe(run);
         if (!run->has_stormed) /* their rounds would leave no time for it */
             run->end_ns += world->now_ns - from_ns;
     } else if (!faults_can_forge(run->faults)) {
         check_directory_converge(&run->directory, world);
-        workload_probe(run->workload, world);
+        probe(run);
     }
     look(run);
     workload_set_quiet(run->workload, world, false);
