@@ -354,7 +354,12 @@ void default_round_review(struct mesh *mesh)
         round->due_ns = changed_ns == 0 ? 0 : changed_ns + REBALANCE_STABLE_MS * MS_NS;
         round->repeats = 0;
     }
-    if (round->due_ns == 0 || mesh->context.now_ns < round->due_ns || !is_settled(mesh))
+    /* A full round ends while its last clients are still moving, so the counts are wrong until
+     * those have arrived and no longer count twice. */
+    uint64_t settled_ns = mesh->context.now_ns + UNEVEN_IDLE_MS * MS_NS;
+    if (round->due_ns != 0 && round->due_ns < settled_ns && !is_settled(mesh))
+        round->due_ns = settled_ns;
+    if (round->due_ns == 0 || mesh->context.now_ns < round->due_ns)
         return;
     round->due_ns = 0;
     memset(round->stayed, 0, sizeof round->stayed);

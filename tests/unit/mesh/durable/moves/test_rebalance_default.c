@@ -141,6 +141,19 @@ Test(default_round, two_senders_do_not_overfill_a_receiver)
     cr_assert(guests_at(0) == 21 && guests_at(1) == 21, "%u, %u", guests_at(0), guests_at(1));
 }
 
+/* The moved sessions still count at their old node when the round ends. */
+Test(default_round, an_automatic_round_that_succeeds_logs_no_uneven_spread)
+{
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++)
+        cluster_nodes[node].config.rebalances = true;
+    devices_start(3);
+    (void)open_guests(0, 60, "eu");
+    run_s(90);
+    cr_assert(guests_at(1) >= 18 && guests_at(2) >= 18, "%u, %u", guests_at(1), guests_at(2));
+    for (uint32_t node = 0; node < 3; node++)
+        cr_assert_not(cluster_heard(node, NOTICE_CLIENTS_UNEVEN));
+}
+
 Test(default_round, an_even_cluster_starts_no_round)
 {
     devices_start(3);
