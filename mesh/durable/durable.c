@@ -429,6 +429,7 @@ void durable_node_joined(struct durable *durable, uint64_t instance)
     if (peer == NULL || peer->is_member)
         return;
     peer->is_member = true;
+    survivors_forget(durable, instance);
     shared_clock_note_member(durable->env.context);
     census_members_changed(durable);
     peer->is_gone = false; /* another process may have held its name for a while */

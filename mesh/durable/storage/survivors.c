@@ -27,9 +27,18 @@ static void add_buckets(struct survived_host *known, const struct survived_host 
     known->buckets |= host->buckets;
 }
 
-void survivors_add(struct durable *durable, struct survived_host host)
+/* Empties a place in the ring, and withdraws its directory entry. */
+static void remove_host(struct durable *durable, struct survived_host *host)
 {
     uint8_t path[SESSION_NAMES_NODE_BYTES];
+    const struct directory_entry entry =
+        session_names_node_entry(durable->env.context->instance, LETTER_HOST, host->instance, path);
+    directory_delete(durable->env.directory, &entry);
+    *host = (struct survived_host){0};
+}
+
+void survivors_add(struct durable *durable, struct survived_host host)
+{
     if (host.instance == 0 || host.buckets == 0)
         return;
     for (uint32_t i = 0; i < count_hosts(durable); i++) {
@@ -44,10 +53,16 @@ void survivors_add(struct durable *durable, struct survived_host host)
     }
     struct survived_host *oldest =
         &durable->survived.hosts[durable->survived.count++ % SURVIVED_MAX];
-    const struct directory_entry entry = session_names_node_entry(
-        durable->env.context->instance, LETTER_HOST, oldest->instance, path);
-    directory_delete(durable->env.directory, &entry);
+    remove_host(durable, oldest);
     *oldest = host;
+}
+
+void survivors_forget(struct durable *durable, uint64_t instance)
+{
+    for (uint32_t i = 0; i < count_hosts(durable); i++) {
+        if (durable->survived.hosts[i].instance == instance)
+            remove_host(durable, &durable->survived.hosts[i]);
+    }
 }
 
 void survivors_write(const struct durable *durable, struct op_writer *writer, uint64_t buckets)
@@ -55,6 +70,8 @@ void survivors_write(const struct durable *durable, struct op_writer *writer, ui
     uint32_t first = durable->survived.count - count_hosts(durable);
     for (uint32_t i = first; i < durable->survived.count; i++) {
         const struct survived_host *host = &durable->survived.hosts[i % SURVIVED_MAX];
+        if (host->instance == 0)
+            continue;
         op_stream_write(writer,
                         &(struct durable_op){.type = DURABLE_SURVIVED,
                                              .handle = host->instance,
@@ -72,6 +89,8 @@ void survivors_register(struct durable *durable, const struct durable_peer *lost
                                                   .placement = lost->in.placement});
     for (uint32_t i = 0; i < count_hosts(durable); i++) {
         struct survived_host *host = &durable->survived.hosts[i];
+        if (host->instance == 0)
+            continue;
         /* The lender may since have moved a bucket's replicas to another node. This one then has
          * nothing to continue, and the earlier host's file may be the last copy. */
         if (host->lender == lost->instance) {

@@ -19,7 +19,7 @@ struct survived_host {
 };
 
 struct survivors {
-    struct survived_host hosts[SURVIVED_MAX]; /* a ring */
+    struct survived_host hosts[SURVIVED_MAX]; /* a ring; instance 0: forgotten */
     uint32_t count;
     bool is_due; /* the targets may lack some */
 };
@@ -37,6 +37,10 @@ static inline void survivors_passed_on(struct survivors *survivors)
 
 /* Records that buckets of a lost host have been continued. */
 void survivors_add(struct durable *durable, struct survived_host host);
+
+/* Forgets a host that is a member again. Its orphans become ordinary replicas, which no node has
+ * continued, so the files may be their last copies after the next failure. */
+void survivors_forget(struct durable *durable, uint64_t instance);
 
 /* Writes DURABLE_SURVIVED for each such host, limited to the buckets whose replicas precede it in
  * this stream. Those of other buckets may still be lost on their way to other members. What a

@@ -577,3 +577,54 @@ Test(file_survivors, a_member_that_has_passed_the_session_on_is_no_witness_of_it
     cluster_wait_ms(RECOVERY_MS);
     expect_fleet(0);
 }
+
+/* Node 0 is frozen and declared dead, but the votes that would let node 2 adopt its sessions are
+ * late. Node 2 has thus continued nothing, and must not let node 1 answer for those sessions. */
+static void lose_host_before_ballots(void)
+{
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++) {
+        cluster_nodes[node].config.min_members = 2;
+        /* Without hints, no member keeps the entries that show the sessions to be unreachable. */
+        cluster_nodes[node].config.hint_window_ms = 0;
+    }
+    devices_start(3);
+    open_fleet(0);
+    cr_assert(cluster_disks_save(0) && cluster_disks_save(2));
+    cluster_stop(0);
+    cluster_wait_ms(2000);
+    cluster_hold(1, 2, CHANNEL_FORWARD);
+    for (int ms = 0; devices_total(COUNTER_deaths) < 2; ms += 10) {
+        cr_assert_lt(ms, RECOVERY_MS);
+        cluster_wait_ms(10);
+    }
+}
+
+/* Nodes 0 and 2 crash, so only their files have the sessions whose replicas were on node 2. */
+static void restart_host_and_replica(void)
+{
+    cluster_wait_ms(500);
+    cr_assert_eq(devices_total(COUNTER_sessions_adopted), 0);
+    cluster_crash(0);
+    cluster_crash(2);
+    cluster_drop_held();
+    cluster_wait_ms(RECOVERY_MS);
+    cluster_disks_restore(0, 1);
+    cluster_disks_restore(2, 1);
+    cluster_wait_ms(RECOVERY_MS);
+    expect_fleet(1);
+}
+
+Test(file_survivors, a_replica_that_awaits_its_ballot_passes_nothing_on)
+{
+    lose_host_before_ballots();
+    restart_host_and_replica();
+}
+
+Test(file_survivors, nor_does_one_whose_host_has_returned)
+{
+    lose_host_before_ballots();
+    cluster_hold(0, 1, CHANNEL_FORWARD);
+    cluster_hold(0, 2, CHANNEL_FORWARD);
+    cluster_go_on(0, true);
+    restart_host_and_replica();
+}
