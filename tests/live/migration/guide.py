@@ -137,7 +137,10 @@ def an_installation_moves(mesh):
     start_mosquitto(mesh, "listener 8883\ncafile ca.crt\ncertfile cloud.crt\nkeyfile cloud.key\n"
                           "require_certificate true\nuse_identity_as_username true\n")
     write(mesh, "bridge.password", fill("KEY\n"))
-    start_bridge(mesh, [], **json.loads(fill(guide_block("text")).replace("site7/", "")))
+    # The bridge begins with all retained values, which would take 32 s at the example's rate.
+    moved.publish_many([(topic, b"") for topic in list(RETAINED)[50:]], retain=True)
+    bridge = start_bridge(mesh, [], **json.loads(fill(guide_block("text")).replace("site7/", "")))
+    bridge.wait_log("forwarding; ")
     cloud = connect(None, sock=dial(mesh, ("127.0.0.1", 8883), certificate="site"))
     wait_forwarded(moved, cloud, "devices/pump/flow")
     wait_forwarded(cloud, connect(b, "p1", **PUMP), "commands/p1")
