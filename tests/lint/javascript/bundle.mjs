@@ -32,5 +32,5 @@ function bundle(target) {
 }
 
 await bundle('web');
-const found = execFileSync(process.execPath, [await bundle('node18')], { encoding: 'utf8' });
+const found = execFileSync(process.execPath, [await bundle('node26')], { encoding: 'utf8' });
 if (found !== 'WebSocket\n') throw new Error(`a server's bundle finds no WebSocket: ${found}`);
