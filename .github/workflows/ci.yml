@@ -29,6 +29,11 @@ jobs:
           fetch-depth: 0 # the compatibility tests build each release from the history
           persist-credentials: false
       - uses: azure/setup-helm@v4 # Debian has no package of it, and the chart's tests need it
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - name: Install GCC, CMake and Node.js
+        run: packaging/toolchain.sh /toolchain && echo /toolchain/bin >>"$GITHUB_PATH"
       - name: Run the tests
         timeout-minutes: 90
         run: |

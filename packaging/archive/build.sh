@@ -5,8 +5,9 @@
 #
 # The programs are compiled against a sysroot of Debian's packages for that architecture, and the
 # archive takes its libraries from there. The packages are only unpacked, so that this machine needs
-# no foreign architecture. A second run reuses build/archive-ARCHITECTURE: remove it to get newer
-# packages. The same sources and package versions give the same archive.
+# no foreign architecture. The compiler is unpacked likewise, from Debian 14, the first to have
+# GCC 16. A second run reuses build/archive-ARCHITECTURE: remove it to get newer packages. The same
+# sources and package versions give the same archive.
 set -euo pipefail
 export LC_ALL=C
 umask 022
@@ -20,7 +21,8 @@ architecture=$1 triplet=$processor-linux-gnu
 root=$(cd "$(dirname "$0")/../.." && pwd)
 out=$(realpath -m "${2:-$root/build}")
 work=$root/build/archive-$architecture
-sysroot=$work/sysroot
+sysroot=$work/sysroot toolchain=$work/toolchain
+compiler=$toolchain/usr/bin/$triplet-gcc-16
 programs=(weftd weftctl weftbench weftsim weft-hooks)
 cd "$root"
 name=weft-$(sed -n 's/^project(weft VERSION \([^ ]*\).*/\1/p' CMakeLists.txt)-linux-$architecture
@@ -45,6 +47,32 @@ download_packages() {
     (cd "$work/apt/archives" && private_apt apt-get download ca-certificates "${llhttp[@]}")
 }
 
+unpack_compiler() {
+    local state=$toolchain/apt mirror package program libraries loader
+    mkdir -p "$state"/{lists,archives}/partial
+    touch "$state/status"
+    # shellcheck disable=SC2016 # apt's variable
+    mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Label: Debian' | sed -n 1p)
+    echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror forky main" \
+        >"$state/sources.list"
+    local apt=(apt-get -q -o Dir::State="$state" -o Dir::State::status="$state/status"
+        -o Dir::Cache="$state" -o Debug::NoLocking=1 -o APT::Sandbox::User="$(id -un)"
+        -o Dir::Etc::SourceList="$state/sources.list" -o Dir::Etc::SourceParts=-)
+    "${apt[@]}" update --error-on=any
+    "${apt[@]}" install -y --download-only --no-install-recommends "gcc-16-${triplet/_/-}"
+    for package in "$state"/archives/*.deb; do dpkg-deb -x "$package" "$toolchain"; done
+
+    # Its programs need the newer glibc that came with them.
+    libraries=$toolchain/usr/lib/$(uname -m)-linux-gnu
+    loader=$(echo "$libraries"/ld-linux-*)
+    find "$toolchain"/usr/{bin,libexec} -type f -executable | while read -r program; do
+        patchelf --print-interpreter "$program" >/dev/null 2>&1 || continue
+        patchelf --set-interpreter "$loader" "$program"
+        patchelf --force-rpath --set-rpath "$libraries" "$program"
+    done
+    for program in as ld; do ln -sf "$triplet-$program" "$toolchain/usr/bin/$program"; done
+}
+
 unpack_sysroot() { # also lists the files of each package in PACKAGE.deb.list
     local package link
     mkdir -p "$sysroot"/usr/{lib,lib64}
@@ -60,19 +88,19 @@ unpack_sysroot() { # also lists the files of each package in PACKAGE.deb.list
 }
 
 compile() {
-    local libraries=$sysroot/usr/lib/$triplet
+    local libraries=$sysroot/usr/lib/$triplet PATH=$toolchain/usr/bin:$PATH
     PKG_CONFIG_SYSROOT_DIR=$sysroot PKG_CONFIG_PATH='' \
         PKG_CONFIG_LIBDIR=$libraries/pkgconfig:$sysroot/usr/share/pkgconfig \
         cmake -S . -B "$work/cmake" -G Ninja -DWEFT_TESTS=OFF -DWEFT_LINES_ONLY=ON \
         -DCMAKE_SYSTEM_NAME=Linux -DCMAKE_SYSTEM_PROCESSOR="$processor" \
-        -DCMAKE_C_COMPILER="$triplet-gcc" -DCMAKE_SYSROOT="$sysroot" \
+        -DCMAKE_C_COMPILER="$compiler" -DCMAKE_SYSROOT="$sysroot" \
         -DCMAKE_FIND_ROOT_PATH_MODE_{LIBRARY,INCLUDE}=ONLY \
         -DCMAKE_FIND_ROOT_PATH_MODE_PROGRAM=NEVER \
         -DCMAKE_C_FLAGS="-ffile-prefix-map=$root=." \
         -DCMAKE_EXE_LINKER_FLAGS="-s -B$libraries -Wl,-rpath-link,$libraries"
     cmake --build "$work/cmake" -j "$(nproc)" --target "${programs[@]}"
 
-    local cc=("$triplet-gcc" --sysroot="$sysroot" -B"$libraries" -std=c17 -D_GNU_SOURCE -O2 -s
+    local cc=("$compiler" --sysroot="$sysroot" -B"$libraries" -std=c23 -D_GNU_SOURCE -O2 -s
         -Wall -Wextra -Wconversion -D_FORTIFY_SOURCE=3 -fstack-protector-strong
         "-Wl,-z,relro,-z,now")
     "${cc[@]}" -static-pie -DLOADER="\"$loader\"" packaging/archive/launcher.c -o "$work/launcher"
@@ -135,14 +163,13 @@ assemble() {
 # shellcheck source=examples/packages.sh
 . examples/packages.sh
 packages_need_debian || exit 2
-compiler=gcc-${triplet/_/-}
-[ "$(dpkg --print-architecture)" != "$architecture" ] || compiler=gcc
-install_packages "$compiler" cmake ninja-build pkg-config || exit 2
+install_packages patchelf cmake ninja-build pkg-config || exit 2
 
 if [ ! -e "$sysroot/complete" ]; then
     rm -rf "$work"
     download_packages
     unpack_sysroot
+    unpack_compiler
     touch "$sysroot/complete"
 fi
 rm -rf "$tree"

@@ -4,10 +4,11 @@
 #     docker run --rm weft                                          # a node by itself
 #     docker run -v "$PWD/weft.json:/etc/weft/weft.json" weft       # with a configuration
 
-FROM debian:12-slim AS build
+FROM mambaorg/micromamba:debian12-slim AS build
+USER root
 WORKDIR /weft
 COPY . .
-RUN packaging/build.sh
+RUN packaging/toolchain.sh /toolchain && PATH=/toolchain/bin:$PATH packaging/build.sh
 
 # libcurl and the CA certificates are for jwt.jwks_url. New volumes inherit the owner of their
 # directory in the image.

@@ -1,15 +1,16 @@
 #!/usr/bin/env bash
 # first_run.sh - the quick start from fresh sources on a fresh Debian 12 and 13, where it has to
-# install everything. Then once more without apt and dpkg, where it has to find everything.
+# install everything but the toolchain. Then once more without apt and dpkg, where it has to find
+# everything.
 set -eu
 
-if [ "$(id -u)" -ne 0 ] || ! type -P debootstrap >/dev/null; then
-    echo "SKIPPED: this needs root and debootstrap"
+if [ "$(id -u)" -ne 0 ] || ! type -P debootstrap >/dev/null || ! type -P micromamba >/dev/null; then
+    echo "SKIPPED: this needs root, debootstrap and micromamba"
     exit 77
 fi
 place=$(mktemp -d "${TMPDIR:-/tmp}/weft-first-run-XXXXXX")
 trap 'rm -rf --one-file-system "$place"' EXIT
-log=$place/last.log
+log=$place/last.log toolchain=$place/toolchain
 
 fail() {
     tail -n 60 "$log"
@@ -20,7 +21,8 @@ fail() {
 # Runs a shell command in the sources on the new system, in namespaces that end its processes.
 inside() {
     # shellcheck disable=SC2016 # the inner shell expands them
-    env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin LC_ALL=C.UTF-8 unshare --pid --mount --fork sh -c '
+    env -i PATH="$toolchain/bin:/usr/sbin:/usr/bin:/sbin:/bin" LC_ALL=C.UTF-8 \
+        unshare --pid --mount --fork sh -c '
         mount -t proc proc "$0/proc" && exec chroot "$0" bash -c "cd /weft && $1"' "$root" "$1" \
         >"$log" 2>&1 </dev/null
 }
@@ -33,9 +35,11 @@ quick_start() { # the system's name
     echo "$1: $(tail -n 3 "$log" | xargs)"
 }
 
+"$WEFT_SOURCE/packaging/toolchain.sh" "$toolchain" >"$log" 2>&1 || fail "toolchain.sh"
 for release in bookworm trixie; do
     root=$place/$release
     debootstrap --variant=minbase "$release" "$root" >"$log" 2>&1 || fail "debootstrap $release"
+    mkdir -p "$root$place" && cp -al "$toolchain" "$root$place/" # it knows its own path
     quick_start "$release"
     inside 'build/release/bin/weftbench req --spawn 3 -d 1s --check' || fail "$release: weftbench"
 done

@@ -89,9 +89,10 @@ def opening_commands(name: str) -> list[str]:
 def prepare_docker(guest: Guest) -> None:
     """Makes the base images, and replaces the compilation with a copy of the packages."""
     guest("""docker import base.tar debian:12-slim && docker build -t haproxy:2.8 haproxy
-             cd sources && cp -r ../packages .
+             docker tag debian:12-slim mambaorg/micromamba:debian12-slim
+             cd sources && cp -r ../packages . && echo true >packaging/toolchain.sh
              echo 'mkdir -p build/release && cp -r packages build/release' >packaging/build.sh
-             chmod +x packaging/build.sh""")
+             chmod +x packaging/build.sh packaging/toolchain.sh""")
 
 
 def check_clean_stop(guest: Guest, command: str, containers: int) -> None:
