@@ -2,10 +2,10 @@
 # new file needs no edit here. A program's entry is the main.c of its folder; everything else in
 # the folder is a library, so that unit tests can link it.
 
-cmake_minimum_required(VERSION 3.22)
+cmake_minimum_required(VERSION 4.4)
 project(weft VERSION 0.8.0 DESCRIPTION "A leaderless session mesh" LANGUAGES C)
 
-set(CMAKE_C_STANDARD 17)
+set(CMAKE_C_STANDARD 23)
 set(CMAKE_C_STANDARD_REQUIRED ON)
 set(CMAKE_C_EXTENSIONS OFF)
 if(NOT PROJECT_IS_TOP_LEVEL)
@@ -89,7 +89,7 @@ if(TARGET weft_client_objects)
   # examples: each file a program, built as a user would build it.
   file(GLOB examples CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/examples/*.c")
   foreach(source IN LISTS examples)
-    get_filename_component(name "${source}" NAME_WE)
+    cmake_path(GET source STEM name)
     string(REPLACE "_" "-" name "${name}")
     add_executable(example-${name} "${source}")
     set_target_properties(example-${name} PROPERTIES C_EXTENSIONS ON)

@@ -2,7 +2,6 @@
 #ifndef WEFT_BENCH_BENCH_H
 #define WEFT_BENCH_BENCH_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 

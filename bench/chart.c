@@ -101,8 +101,7 @@ char *chart_draw(const struct chart_texts *texts, const struct chart_point *poin
         return NULL;
     double highest = 1;
     for (uint32_t i = 0; i < count; i++) {
-        if (points[i].capacity > highest) /* GCC 12 for arm64 crashes as it vectorizes fmax() */
-            highest = points[i].capacity;
+        highest = fmax(highest, points[i].capacity);
         chart.nodes_max = points[i].nodes;
     }
     chart.step = choose_step(highest);

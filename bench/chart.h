@@ -2,7 +2,6 @@
 #ifndef WEFT_BENCH_CHART_H
 #define WEFT_BENCH_CHART_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* None of them contains markup. */

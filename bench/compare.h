@@ -4,7 +4,6 @@
 #define WEFT_BENCH_COMPARE_H
 
 #include <cjson/cJSON.h>
-#include <stdbool.h>
 #include <stdio.h>
 
 /* Reads a result that an earlier run of the same subcommand wrote. The caller deletes it. Returns

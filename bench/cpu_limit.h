@@ -3,7 +3,6 @@
 #ifndef WEFT_BENCH_CPU_LIMIT_H
 #define WEFT_BENCH_CPU_LIMIT_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

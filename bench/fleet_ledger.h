@@ -4,7 +4,6 @@
 #ifndef WEFT_BENCH_FLEET_LEDGER_H
 #define WEFT_BENCH_FLEET_LEDGER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct fleet_ledger {

@@ -3,7 +3,6 @@
 #ifndef WEFT_BENCH_PAYLOAD_H
 #define WEFT_BENCH_PAYLOAD_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

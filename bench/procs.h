@@ -6,7 +6,6 @@
 #ifndef WEFT_BENCH_PROCS_H
 #define WEFT_BENCH_PROCS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>

@@ -3,7 +3,6 @@
 #define WEFT_BENCH_RESULT_H
 
 #include <cjson/cJSON.h>
-#include <stdbool.h>
 #include <stdio.h>
 
 /* Parses the rest of a file. Returns NULL if it is not JSON. The caller deletes the result. */

@@ -2,8 +2,6 @@
 #ifndef WEFT_BENCH_STOP_H
 #define WEFT_BENCH_STOP_H
 
-#include <stdbool.h>
-
 void stop_watch(void);
 bool stop_is_requested(void);
 

@@ -3,7 +3,6 @@
 #ifndef WEFT_BENCH_TIMERS_H
 #define WEFT_BENCH_TIMERS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -3,7 +3,6 @@
 #ifndef WEFT_COMMON_ARRAY_H
 #define WEFT_COMMON_ARRAY_H
 
-#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 

@@ -5,7 +5,6 @@
 #ifndef WEFT_COMMON_JSON_SCAN_H
 #define WEFT_COMMON_JSON_SCAN_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 enum {

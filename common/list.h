@@ -3,7 +3,6 @@
 #ifndef WEFT_COMMON_LIST_H
 #define WEFT_COMMON_LIST_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* Returns the struct that embeds the member at `pointer`. */

@@ -3,8 +3,6 @@
 #ifndef WEFT_COMMON_PERMISSION_HINT_H
 #define WEFT_COMMON_PERMISSION_HINT_H
 
-#include <stdbool.h>
-
 enum { PERMISSION_HINT_BYTES = 400 };
 
 /* Returns whether the entry looks like that, and then writes a warning that names the right form.

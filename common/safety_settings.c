@@ -38,8 +38,8 @@ const struct safety_setting safety_settings[] = {
     {0},
 };
 
-_Static_assert(sizeof safety_settings / sizeof safety_settings[0] <= SAFETY_SETTINGS_MAX,
-               "raise SAFETY_SETTINGS_MAX");
+static_assert(sizeof safety_settings / sizeof safety_settings[0] <= SAFETY_SETTINGS_MAX,
+              "raise SAFETY_SETTINGS_MAX");
 
 const char *safety_settings_format(const struct safety_setting *setting,
                                    const struct safety_site *site, char json[SAFETY_VALUE_BYTES])

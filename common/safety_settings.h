@@ -5,8 +5,6 @@
 #ifndef WEFT_COMMON_SAFETY_SETTINGS_H
 #define WEFT_COMMON_SAFETY_SETTINGS_H
 
-#include <stdbool.h>
-
 #define SAFETY_DATA_DIR "/var/lib/weft"
 
 enum { SAFETY_SETTINGS_MAX = 32, SAFETY_VALUE_BYTES = 1024 };

@@ -5,7 +5,6 @@
 #ifndef WEFT_COMMON_TEXT_FILE_H
 #define WEFT_COMMON_TEXT_FILE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 enum { TEXT_FILE_ERRMSG_BYTES = 768 };

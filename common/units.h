@@ -2,7 +2,6 @@
 #ifndef WEFT_COMMON_UNITS_H
 #define WEFT_COMMON_UNITS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { UNITS_TEXT_BYTES = 32 };

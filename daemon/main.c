@@ -36,7 +36,7 @@
  * cannot open its ports and threads, and libzmq would end the process. */
 enum { FDS_MAX = 1 << 20, FDS_FEW = 1024, FDS_LEAST = 64 };
 
-_Static_assert(DEALERS_LINKS_MAX >= 2 * SETTING_MEMBERS_MAX, "members and seeds all have a link");
+static_assert(DEALERS_LINKS_MAX >= 2 * SETTING_MEMBERS_MAX, "members and seeds all have a link");
 
 /* Time for the last messages to leave after the sockets are closed: the longest that one client can
  * delay the exit, plus a millisecond per LINGER_CLIENTS_PER_MS clients. Clients that miss the close

@@ -19,8 +19,8 @@ PACKAGES_TO_BUILD="gcc cmake make pkg-config libc6-dev libzmq3-dev libczmq-dev l
 # its names for dnf, zypper and pacman. "=" repeats the previous name, and "-" means no package. Of
 # two names for apt, the first that it offers is installed.
 PACKAGES_TABLE='
-gcc                  compiler:cc            gcc                =                =
-cmake                cmake:cmake:3.22       cmake              =                =
+gcc                  compiler:cc:16         gcc                =                =
+cmake                cmake:cmake:4.4        cmake              =                =
 make                 program:make           make               =                =
 pkg-config           program:pkg-config     pkgconf-pkg-config pkg-config       pkgconf
 libc6-dev            header:stdio.h         glibc-devel        =                glibc
@@ -44,7 +44,7 @@ iproute2             program:ip             iproute            iproute2         
 nftables             program:nft            nftables           =                =
 util-linux           program:unshare        util-linux         =                =
 php-cli              program:php            php-cli            =                php
-nodejs               node:node:18           nodejs             =                =
+nodejs               node:node:26           nodejs             =                =
 node-ws              file:/usr/share/nodejs/ws -               =                =
 python3              python3:python3:3.11   python3            =                python
 python3-zmq          python:zmq             python3-zmq        python3-pyzmq    python-pyzmq
@@ -70,7 +70,7 @@ packages_need_debian() {
 packages_probe() {
     case $1 in
         program) PATH=$PATH:/usr/sbin:/sbin; packages_has "${2%,*}" || packages_has "${2#*,}" ;;
-        compiler) ${CC:-cc} --version >/dev/null ;;
+        compiler) ${CC:-cc} -dumpversion ;;
         cmake) packages_has cmake && cmake --version | sed -n '1s/^[^0-9]*//p' ;;
         header) echo "#include <$2>" | ${CC:-cc} -E - >/dev/null ;;
         library) pkg-config --modversion "$2" ;;
@@ -108,7 +108,8 @@ END
                 outdated="${outdated:+$outdated; }the client $problem"
                 continue
             esac
-            echo "weft $problem; upgrade it, or $PACKAGES_CONTAINER." >&2
+            echo "weft $problem; upgrade it (docs/install.md#requirements), or" \
+                "$PACKAGES_CONTAINER." >&2
             return 2
         fi
         [ "$zypper" != = ] || zypper=$dnf

@@ -17,21 +17,21 @@
 #include "proto/request.h"
 #include "proto/selector.h"
 
-_Static_assert(SHARD_SESSIONS_MAX >= SETTING_SESSIONS_MAX + SPARE_SLOTS,
-               "the directory lists every session of a node");
-_Static_assert(SHARD_PSEUDO_MAX >= 2 * (SETTING_SESSIONS_MAX + SPARE_SLOTS),
-               "the directory lists their names and wills");
-_Static_assert(SCATTER_SENT_MAX >= SETTING_SESSIONS_MAX + SPARE_SLOTS,
-               "a request can reach every session of a node");
-_Static_assert(TREE_ENTRIES_MAX >= 2 * SETTING_TOPICS_MAX,
-               "the tree holds all topics, and as many tombstones");
-_Static_assert(LARGE_MESSAGE_BYTES_MAX >= (int)SETTING_MESSAGE_BYTES_MAX,
-               "frames and blocks hold the largest message");
-_Static_assert(REQUEST_TIMEOUT_MS_MAX >= (int)SETTING_REQUEST_TIMEOUT_MS_MAX &&
-                   REQUEST_TIMEOUT_MS_MAX >= (int)SETTING_STEP_TIMEOUT_MS_MAX,
-               "peers accept every configured timeout");
-_Static_assert(GOSSIP_FRAME_BYTES_MAX >= 2 * SETTING_PIGGYBACK_BYTES_MAX,
-               "a frame holds a probe and its updates");
+static_assert(SHARD_SESSIONS_MAX >= SETTING_SESSIONS_MAX + SPARE_SLOTS,
+              "the directory lists every session of a node");
+static_assert(SHARD_PSEUDO_MAX >= 2 * (SETTING_SESSIONS_MAX + SPARE_SLOTS),
+              "the directory lists their names and wills");
+static_assert(SCATTER_SENT_MAX >= SETTING_SESSIONS_MAX + SPARE_SLOTS,
+              "a request can reach every session of a node");
+static_assert(TREE_ENTRIES_MAX >= 2 * SETTING_TOPICS_MAX,
+              "the tree holds all topics, and as many tombstones");
+static_assert(LARGE_MESSAGE_BYTES_MAX >= (int)SETTING_MESSAGE_BYTES_MAX,
+              "frames and blocks hold the largest message");
+static_assert(REQUEST_TIMEOUT_MS_MAX >= (int)SETTING_REQUEST_TIMEOUT_MS_MAX &&
+                  REQUEST_TIMEOUT_MS_MAX >= (int)SETTING_STEP_TIMEOUT_MS_MAX,
+              "peers accept every configured timeout");
+static_assert(GOSSIP_FRAME_BYTES_MAX >= 2 * SETTING_PIGGYBACK_BYTES_MAX,
+              "a frame holds a probe and its updates");
 
 /* Membership. These times depend on each other: a whole probe (tries, gaps, helpers) fits into one
  * period. */

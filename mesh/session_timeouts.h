@@ -158,60 +158,58 @@ enum {
 };
 
 /* Required relations between the timeouts. */
-_Static_assert(HANDLER_ANSWER_MS > HANDLER_OVERLAP_MS, "an answer outlasts its announcement");
-_Static_assert(LOGIN_ENDING_MS < LOGIN_TIMEOUT_MS, "a fresh login goes ahead before it times out");
-_Static_assert(LOGIN_DOUBT_MS < LOGIN_TIMEOUT_MS, "a silent member fails no login for a new name");
-_Static_assert(TAKE_VALID_MS < LOGIN_SILENT_MS,
-               "a late TAKE would emit the will after the new connection's first message");
-_Static_assert(3 * TAKE_RETRY_MS < TAKEOVER_LEASE_MS, "a delayed TAKE does not end a takeover");
-_Static_assert(TAKEOVER_SILENT_MS < LOGIN_SILENT_MS,
-               "a host doubts a member before a fresh login there goes ahead without the host");
-_Static_assert(TAKEOVER_RELAY_MS < LOGIN_TIMEOUT_MS, "a silent member fails no login that resumes");
-_Static_assert(TAKEOVER_WILL_MS > (int)SET_UNBEGUN_MS, "a will's write outwaits a lost sequencer");
-_Static_assert(TAKEOVER_WILL_MS < LOGIN_ENDING_MS, "the will precedes the next connection");
-_Static_assert(HANDOVER_RELEASE_MS < ROUTE_PARKED_MS, "refused messages outlast a failed handover");
-_Static_assert(HANDOVER_LOST_RECEIVER_MS >= ORPHAN_RANK_MS, "the receiver's replica goes first");
-_Static_assert(HANDOVER_ORPHANED_MS > LOST_OFFER_MS + 2000 &&
-                   HANDOVER_ORPHANED_MS < ROUTE_PARKED_MS,
-               "members get a lost receiver's listing before the sender's goes, and hints name it");
-_Static_assert(HANDOVER_REPLICA_MS < HANDOVER_RELEASE_MS, "a missing replica fails no handover");
-_Static_assert(3 * COPY_NOTICE_MS < HANDOVER_RELEASE_MS, "a slow replica fails no handover");
-_Static_assert(HANDOVER_BROKEN_MS < HANDOVER_LISTED_MS, "a broken stream shortens the wait");
-_Static_assert(HANDOVER_LISTED_MS < ROUTE_REFUSED_MS, "messages outlast a former host's listing");
-_Static_assert(PEER_LOST_MS >= HANDOVER_LISTED_MS && PEER_LOST_MS >= LOGIN_ADOPTION_MS,
-               "handovers and logins can look up when a member was lost");
-_Static_assert(ORPHAN_RANKS_MAX *ORPHAN_RANK_MS < LOST_OFFER_MS && LOST_OFFER_MS < ROUTE_PARKED_MS,
-               "the last replica adopts before publishers' nodes stop waiting for it");
-_Static_assert(ORPHAN_RANKS_MAX *ORPHAN_RANK_MS < LOGIN_ADOPTION_MS,
-               "the last replica adopts before a login opens another session");
-_Static_assert(ORPHAN_RECENT_FILE_MS <= MARK_QUEUED_S * 1000,
-               "merging a file whose marks have expired would repeat most of its messages");
-_Static_assert(TOMBSTONE_MS > CENSUS_SILENT_MS,
-               "a census notices a replica that has missed the end of its session");
-_Static_assert(STALL_SUSPECTED_MS >= 3 * DURABLE_TICK_MS, "a late tick is no stall");
-_Static_assert(SYNC_ANSWER_MS == BARRIER_WAIT_MS, "both give a silent member the same time");
-_Static_assert(SYNC_REJOIN_MS == (int)SET_COLLECT_ALONE_MS, "topics and sessions rejoin together");
-_Static_assert(SYNC_SETTLING_MS == ROUTE_PARKED_MS, "logins and messages await adoptions alike");
-_Static_assert(ISOLATION_RECENT_MS < REPLICA_TIMEOUT_MS,
-               "a contact that refutes the suspicion came after the members fell silent");
-_Static_assert(ISOLATION_ANSWER_MS < LOGIN_TIMEOUT_MS, "a login outlasts the suspicion");
-_Static_assert(PUSH_REFUSED_MS >= STATUS_PUBLISH_MS, "a refusal lasts until the next status");
-_Static_assert(STATUS_PUBLISH_MS < PUSH_STATUS_MS && PUSH_STATUS_MS < REBALANCE_PLAN_MS,
-               "a plan is made from statuses that include every push");
-_Static_assert(LOST_PULL_MS == (int)SET_COLLECT_JOIN_MS, "a joiner awaits topics and shards alike");
-_Static_assert(RETAINED_LATE_MS > (int)SET_REPLY_MS, "a write has its outcome by then");
+static_assert(HANDLER_ANSWER_MS > HANDLER_OVERLAP_MS, "an answer outlasts its announcement");
+static_assert(LOGIN_ENDING_MS < LOGIN_TIMEOUT_MS, "a fresh login goes ahead before it times out");
+static_assert(LOGIN_DOUBT_MS < LOGIN_TIMEOUT_MS, "a silent member fails no login for a new name");
+static_assert(TAKE_VALID_MS < LOGIN_SILENT_MS,
+              "a late TAKE would emit the will after the new connection's first message");
+static_assert(3 * TAKE_RETRY_MS < TAKEOVER_LEASE_MS, "a delayed TAKE does not end a takeover");
+static_assert(TAKEOVER_SILENT_MS < LOGIN_SILENT_MS,
+              "a host doubts a member before a fresh login there goes ahead without the host");
+static_assert(TAKEOVER_RELAY_MS < LOGIN_TIMEOUT_MS, "a silent member fails no login that resumes");
+static_assert(TAKEOVER_WILL_MS > (int)SET_UNBEGUN_MS, "a will's write outwaits a lost sequencer");
+static_assert(TAKEOVER_WILL_MS < LOGIN_ENDING_MS, "the will precedes the next connection");
+static_assert(HANDOVER_RELEASE_MS < ROUTE_PARKED_MS, "refused messages outlast a failed handover");
+static_assert(HANDOVER_LOST_RECEIVER_MS >= ORPHAN_RANK_MS, "the receiver's replica goes first");
+static_assert(HANDOVER_ORPHANED_MS > LOST_OFFER_MS + 2000 && HANDOVER_ORPHANED_MS < ROUTE_PARKED_MS,
+              "members get a lost receiver's listing before the sender's goes, and hints name it");
+static_assert(HANDOVER_REPLICA_MS < HANDOVER_RELEASE_MS, "a missing replica fails no handover");
+static_assert(3 * COPY_NOTICE_MS < HANDOVER_RELEASE_MS, "a slow replica fails no handover");
+static_assert(HANDOVER_BROKEN_MS < HANDOVER_LISTED_MS, "a broken stream shortens the wait");
+static_assert(HANDOVER_LISTED_MS < ROUTE_REFUSED_MS, "messages outlast a former host's listing");
+static_assert(PEER_LOST_MS >= HANDOVER_LISTED_MS && PEER_LOST_MS >= LOGIN_ADOPTION_MS,
+              "handovers and logins can look up when a member was lost");
+static_assert(ORPHAN_RANKS_MAX * ORPHAN_RANK_MS < LOST_OFFER_MS && LOST_OFFER_MS < ROUTE_PARKED_MS,
+              "the last replica adopts before publishers' nodes stop waiting for it");
+static_assert(ORPHAN_RANKS_MAX * ORPHAN_RANK_MS < LOGIN_ADOPTION_MS,
+              "the last replica adopts before a login opens another session");
+static_assert(ORPHAN_RECENT_FILE_MS <= MARK_QUEUED_S * 1000,
+              "merging a file whose marks have expired would repeat most of its messages");
+static_assert(TOMBSTONE_MS > CENSUS_SILENT_MS,
+              "a census notices a replica that has missed the end of its session");
+static_assert(STALL_SUSPECTED_MS >= 3 * DURABLE_TICK_MS, "a late tick is no stall");
+static_assert(SYNC_ANSWER_MS == BARRIER_WAIT_MS, "both give a silent member the same time");
+static_assert(SYNC_REJOIN_MS == (int)SET_COLLECT_ALONE_MS, "topics and sessions rejoin together");
+static_assert(SYNC_SETTLING_MS == ROUTE_PARKED_MS, "logins and messages await adoptions alike");
+static_assert(ISOLATION_RECENT_MS < REPLICA_TIMEOUT_MS,
+              "a contact that refutes the suspicion came after the members fell silent");
+static_assert(ISOLATION_ANSWER_MS < LOGIN_TIMEOUT_MS, "a login outlasts the suspicion");
+static_assert(PUSH_REFUSED_MS >= STATUS_PUBLISH_MS, "a refusal lasts until the next status");
+static_assert(STATUS_PUBLISH_MS < PUSH_STATUS_MS && PUSH_STATUS_MS < REBALANCE_PLAN_MS,
+              "a plan is made from statuses that include every push");
+static_assert(LOST_PULL_MS == (int)SET_COLLECT_JOIN_MS, "a joiner awaits topics and shards alike");
+static_assert(RETAINED_LATE_MS > (int)SET_REPLY_MS, "a write has its outcome by then");
 
 /* Relations to failure detection. */
-_Static_assert(ROUTING_LEASE_MS <= DETECTION_MIN_MS,
-               "a node stops routing before others confirm subscriptions without it");
-_Static_assert(STALL_SUSPECTED_MS <= DETECTION_MIN_MS,
-               "a node notices each stall during which its sessions may have been adopted");
-_Static_assert(LOGIN_DOUBT_MS >= DETECTION_TYPICAL_MS && LOGIN_TIMEOUT_MS > DETECTION_TYPICAL_MS,
-               "a login outlasts the detection of a silent host");
-_Static_assert(PAUSE_PARTITION_MS >= DETECTION_MAX_MS,
-               "the nodes behind one cut count as one loss");
-_Static_assert(PAUSE_REJOIN_MS >= DETECTION_RETURN_MS && SYNC_REJOIN_MS >= DETECTION_RETURN_MS &&
-                   HANDOVER_REFUTATION_MS >= DETECTION_RETURN_MS,
-               "a node that was wrongly declared dead returns before it is given up");
+static_assert(ROUTING_LEASE_MS <= DETECTION_MIN_MS,
+              "a node stops routing before others confirm subscriptions without it");
+static_assert(STALL_SUSPECTED_MS <= DETECTION_MIN_MS,
+              "a node notices each stall during which its sessions may have been adopted");
+static_assert(LOGIN_DOUBT_MS >= DETECTION_TYPICAL_MS && LOGIN_TIMEOUT_MS > DETECTION_TYPICAL_MS,
+              "a login outlasts the detection of a silent host");
+static_assert(PAUSE_PARTITION_MS >= DETECTION_MAX_MS, "the nodes behind one cut count as one loss");
+static_assert(PAUSE_REJOIN_MS >= DETECTION_RETURN_MS && SYNC_REJOIN_MS >= DETECTION_RETURN_MS &&
+                  HANDOVER_REFUTATION_MS >= DETECTION_RETURN_MS,
+              "a node that was wrongly declared dead returns before it is given up");
 
 #endif

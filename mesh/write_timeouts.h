@@ -73,23 +73,23 @@ enum {
  *   RETIRE        Half: some SETs fail under tenfold overload. */
 
 /* Required relations between the timeouts. */
-_Static_assert(SET_BEGIN_MS == 5000, "refusals name this time");
-_Static_assert(2 * SET_SUBSCRIBERS_MS < SET_BEGIN_MS, "a SET waits so at two nodes, and begins");
-_Static_assert(SET_STALLED_MS < SET_BEGIN_MS, "one still subscriber makes no SET too late");
-_Static_assert(SET_REACH_MS < SET_BEGIN_MS, "a SET still begins at a lost sequencer's successor");
-_Static_assert(SET_UNBEGUN_MS > SET_BEGIN_MS, "the nodes' clocks differ a little");
-_Static_assert(SET_REPLY_MS > SET_UNBEGUN_MS, "a SET that begins late can be answered");
-_Static_assert(SET_LEFT_REPLY_MS < SET_UNBEGUN_MS, "a node that has left begins nothing");
-_Static_assert(SET_SENDER_MS <= SET_BEGIN_MS, "a SET that waits for longer can't begin");
-_Static_assert(SET_COLLECT_RETRY_MS < SET_COLLECT_HALF_MS, "a lost question is asked again");
-_Static_assert(2 * SET_COLLECT_HALF_MS < SET_BEGIN_MS, "half answer twice, and what waits begins");
-_Static_assert(
+static_assert(SET_BEGIN_MS == 5000, "refusals name this time");
+static_assert(2 * SET_SUBSCRIBERS_MS < SET_BEGIN_MS, "a SET waits so at two nodes, and begins");
+static_assert(SET_STALLED_MS < SET_BEGIN_MS, "one still subscriber makes no SET too late");
+static_assert(SET_REACH_MS < SET_BEGIN_MS, "a SET still begins at a lost sequencer's successor");
+static_assert(SET_UNBEGUN_MS > SET_BEGIN_MS, "the nodes' clocks differ a little");
+static_assert(SET_REPLY_MS > SET_UNBEGUN_MS, "a SET that begins late can be answered");
+static_assert(SET_LEFT_REPLY_MS < SET_UNBEGUN_MS, "a node that has left begins nothing");
+static_assert(SET_SENDER_MS <= SET_BEGIN_MS, "a SET that waits for longer can't begin");
+static_assert(SET_COLLECT_RETRY_MS < SET_COLLECT_HALF_MS, "a lost question is asked again");
+static_assert(2 * SET_COLLECT_HALF_MS < SET_BEGIN_MS, "half answer twice, and what waits begins");
+static_assert(
     SET_COLLECT_ALONE_MS >= SET_BEGIN_MS,
     "a node that slept, and hears no answer, refuses what waits: newer updates may exist");
-_Static_assert(SET_COLLECT_JOIN_MS > SET_COLLECT_ALONE_MS, "a joiner has no topics to begin with");
-_Static_assert(SET_ORPHANS_MS > 2 * SET_COLLECT_HALF_MS, "the new sequencer copies first");
-_Static_assert(VIEW_SILENCE_MS + VIEW_CUT_MS < SET_BEGIN_MS, "a SET outlasts a silent coordinator");
-_Static_assert(SET_RETIRE_MS > SET_SKIPPED_MS, "a peer that a push skipped still gets the log");
-_Static_assert(SET_RETIRE_MS < SET_REACH_MS, "SETs for a node that leaves wait until it has left");
+static_assert(SET_COLLECT_JOIN_MS > SET_COLLECT_ALONE_MS, "a joiner has no topics to begin with");
+static_assert(SET_ORPHANS_MS > 2 * SET_COLLECT_HALF_MS, "the new sequencer copies first");
+static_assert(VIEW_SILENCE_MS + VIEW_CUT_MS < SET_BEGIN_MS, "a SET outlasts a silent coordinator");
+static_assert(SET_RETIRE_MS > SET_SKIPPED_MS, "a peer that a push skipped still gets the log");
+static_assert(SET_RETIRE_MS < SET_REACH_MS, "SETs for a node that leaves wait until it has left");
 
 #endif

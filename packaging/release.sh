@@ -103,7 +103,7 @@ PKG_CONFIG_SYSROOT_DIR=$place/installed PKG_CONFIG_PATH=$library/pkgconfig \
 answers "libweft-dev" ./caller "$clients" hello text
 
 mkdir js && cd js
-npm install --silent --no-audit --no-fund "$out"/weft-client-*.tgz ws react
+npm install --silent --no-audit --no-fund "$out"/weft-client-*.tgz react
 cat >ask.mjs <<'END'
 import { connect } from 'weft-client';
 import { WeftProvider } from 'weft-client/react';

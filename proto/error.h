@@ -3,8 +3,6 @@
 #ifndef WEFT_PROTO_ERROR_H
 #define WEFT_PROTO_ERROR_H
 
-#include <stdbool.h>
-
 /* X(number, NAME, description). 0..31 are outcomes of a request, 32..95 errors. MOVED never reaches
  * a client, and LEAVING only those that support failover. */
 #define ERROR_LIST(X)                                                                              \

@@ -3,8 +3,6 @@
 #ifndef WEFT_PROTO_KIND_H
 #define WEFT_PROTO_KIND_H
 
-#include <stdbool.h>
-
 /* X(number, NAME, where it travels) */
 #define KIND_LIST(X)                                                                               \
     X(1, HELLO, "client to node")                                                                  \

@@ -3,7 +3,6 @@
 #ifndef WEFT_PROTO_SPAN_H
 #define WEFT_PROTO_SPAN_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>

@@ -43,8 +43,8 @@ packages="$PACKAGES_TO_BUILD ninja-build binutils git libcurl4-openssl-dev pytho
 ! packages_in_dpkg apt || packages="$packages libcriterion-dev" # tests/runner replaces it elsewhere
 # The analysers and the fuzzers' compiler are larger than all the rest, so --all installs them while
 # it builds the first profile.
-analysers="clang clang-format clang-tidy cppcheck libclang-rt-dev mypy flake8 python3-venv lintian
-    shellcheck systemd man-db debootstrap mkdocs mkdocs-material"
+analysers="clang-22 clang-format clang-tidy-22 cppcheck libclang-rt-22-dev mypy flake8 python3-venv
+    lintian shellcheck systemd man-db debootstrap mkdocs mkdocs-material"
 if [ "$scope" != quick ]; then
     packages="$packages g++ abigail-tools chromium golang-go default-jdk-headless ruby prometheus
         haproxy nginx libnginx-mod-stream python3-requests libwebsockets-dev libwebsockets-evlib-uv

@@ -126,7 +126,7 @@ class Program:
                                 "bench/machine.c", "client/lib/net/websocket_frames.c",
                                 "proto/ws_frame.c", "proto/span.c",
                                 "common/loglinear.c")]
-        subprocess.run(["gcc", "-std=c17", "-O2", "-D_GNU_SOURCE", "-I", ROOT, "-o", self.path,
+        subprocess.run(["gcc", "-std=c23", "-O2", "-D_GNU_SOURCE", "-I", ROOT, "-o", self.path,
                         *sources, *libraries], check=True)
 
     def ask(self, words: Sequence[object], seconds: float) -> Any:

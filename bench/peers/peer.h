@@ -3,7 +3,6 @@
 #ifndef WEFT_BENCH_PEERS_PEER_H
 #define WEFT_BENCH_PEERS_PEER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

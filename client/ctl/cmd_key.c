@@ -170,7 +170,7 @@ bool cmd_key_generate_secret(char digits[CMD_KEY_SECRET_BYTES])
 
 bool cmd_key_hash_secret(const char *secret, char hash[CMD_KEY_HASH_BYTES])
 {
-    _Static_assert(CMD_KEY_HASH_BYTES == crypto_pwhash_STRBYTES, "the header has no sodium.h");
+    static_assert(CMD_KEY_HASH_BYTES == crypto_pwhash_STRBYTES, "the header has no sodium.h");
     return crypto_pwhash_str(hash, secret, strlen(secret), crypto_pwhash_OPSLIMIT_MIN,
                              crypto_pwhash_MEMLIMIT_MIN) == 0;
 }

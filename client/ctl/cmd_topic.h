@@ -3,7 +3,6 @@
 #define WEFT_CLIENT_CTL_CMD_TOPIC_H
 
 #include <cjson/cJSON.h>
-#include <stdbool.h>
 
 #include "client/ctl/ctl.h"
 #include "client/weft_topics.h"

@@ -3,7 +3,6 @@
 #ifndef WEFT_CLIENT_CTL_COMMAND_LINE_H
 #define WEFT_CLIENT_CTL_COMMAND_LINE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdio.h>
 

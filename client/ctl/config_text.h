@@ -4,8 +4,6 @@
 #ifndef WEFT_CTL_CONFIG_TEXT_H
 #define WEFT_CTL_CONFIG_TEXT_H
 
-#include <stdbool.h>
-
 #include "client/weft_config.h"
 #include "mesh/shared_config/shared_text.h"
 

@@ -5,7 +5,6 @@
 #define WEFT_CLIENT_CTL_CONVERSION_H
 
 #include <cjson/cJSON.h>
-#include <stdbool.h>
 
 /* A place in the input. */
 struct source_line {

@@ -5,7 +5,6 @@
 #define WEFT_CLIENT_CTL_CTL_H
 
 #include <cjson/cJSON.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

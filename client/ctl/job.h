@@ -5,7 +5,6 @@
 #define WEFT_CTL_JOB_H
 
 #include <poll.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>

@@ -86,7 +86,7 @@ static double round_ms(double ms)
 /* Returns the cell as it is, as a text. */
 static const char *plain_text(const cJSON *cell, char text[CELL_BYTES])
 {
-    _Static_assert((int)VALUES_DOUBLE_BYTES <= (int)CELL_BYTES, "a double fits in a cell");
+    static_assert((int)VALUES_DOUBLE_BYTES <= (int)CELL_BYTES, "a double fits in a cell");
     if (cell == NULL || cJSON_IsNull(cell))
         return "";
     if (cJSON_IsString(cell))

@@ -8,7 +8,6 @@
 #define WEFT_CLIENT_CTL_OUTPUT_H
 
 #include <cjson/cJSON.h>
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "client/weft.h"

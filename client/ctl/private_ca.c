@@ -5,7 +5,6 @@
 #include <dlfcn.h>
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <string.h>
@@ -33,7 +32,7 @@ enum {
 /* clang-format on */
 
 static struct {
-#define CRYPTO_MEMBER(name) __typeof__(name) *(name);
+#define CRYPTO_MEMBER(name) typeof(name) *(name);
     CRYPTO_FUNCTIONS(CRYPTO_MEMBER)
 #undef CRYPTO_MEMBER
 } crypto;

@@ -3,7 +3,6 @@
 #ifndef WEFT_CLIENT_CTL_RESIZE_H
 #define WEFT_CLIENT_CTL_RESIZE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum {

@@ -2,8 +2,6 @@
 #ifndef WEFT_CLIENT_CTL_SETTING_ROWS_H
 #define WEFT_CLIENT_CTL_SETTING_ROWS_H
 
-#include <stdbool.h>
-
 #include "client/weft_nodes.h"
 
 /* Returns a row with an empty value if the node's release lacks the setting. */

@@ -3,7 +3,6 @@
 #define WEFT_CLIENT_CTL_VALUES_H
 
 #include <cjson/cJSON.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>

@@ -4,7 +4,6 @@
 #ifndef WEFT_CLIENT_HOOKS_EGRESS_FILTER_H
 #define WEFT_CLIENT_HOOKS_EGRESS_FILTER_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/socket.h>

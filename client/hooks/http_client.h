@@ -12,7 +12,6 @@
 #ifndef WEFT_CLIENT_HOOKS_HTTP_CLIENT_H
 #define WEFT_CLIENT_HOOKS_HTTP_CLIENT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -5,7 +5,6 @@
 #ifndef WEFT_CLIENT_HOOKS_SERVICE_TIME_H
 #define WEFT_CLIENT_HOOKS_SERVICE_TIME_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Smoothed as TCP's round-trip time is (RFC 6298). */

@@ -4,7 +4,6 @@
 #define WEFT_CLIENT_HOOKS_SETTINGS_H
 
 #include <cjson/cJSON.h>
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "client/hooks/egress_filter.h"

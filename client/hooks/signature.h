@@ -3,7 +3,6 @@
 #ifndef WEFT_CLIENT_HOOKS_SIGNATURE_H
 #define WEFT_CLIENT_HOOKS_SIGNATURE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -23,7 +23,7 @@ static bool is_valid_parent(struct span text)
 {
     /* Version, trace ID, parent ID and flags. An ID must not be zero. */
     static const char form[] = "xx-tttttttttttttttttttttttttttttttt-pppppppppppppppp-xx";
-    _Static_assert(sizeof form == TRACE_CONTEXT_PARENT_BYTES + 1, "it has the standard's length");
+    static_assert(sizeof form == TRACE_CONTEXT_PARENT_BYTES + 1, "it has the standard's length");
     bool has_trace = false, has_parent = false;
     if (text.bytes != TRACE_CONTEXT_PARENT_BYTES || memcmp(text.data, "ff", 2) == 0)
         return false;

@@ -2,7 +2,6 @@
 #ifndef WEFT_CLIENT_LIB_WAIT_H
 #define WEFT_CLIENT_LIB_WAIT_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct command;

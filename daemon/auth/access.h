@@ -5,7 +5,6 @@
 #define WEFT_DAEMON_AUTH_ACCESS_H
 
 #include <pthread.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "daemon/config/config.h"

@@ -7,8 +7,6 @@
 #ifndef WEFT_DAEMON_AUTH_ADDRESS_LIMITS_H
 #define WEFT_DAEMON_AUTH_ADDRESS_LIMITS_H
 
-#include <stdbool.h>
-
 #include "daemon/base/address.h"
 #include "mesh/mesh.h"
 

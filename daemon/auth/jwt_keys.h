@@ -13,7 +13,6 @@
 #define WEFT_DAEMON_AUTH_JWT_KEYS_H
 
 #include <openssl/types.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "daemon/auth/jwt_algorithm.h"

@@ -2,7 +2,6 @@
 
 #include <ctype.h>
 #include <fnmatch.h>
-#include <stdbool.h>
 #include <string.h>
 
 /* Shell patterns, matched without regard to case. */

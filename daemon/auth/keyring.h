@@ -5,8 +5,6 @@
 #ifndef WEFT_DAEMON_AUTH_KEYRING_H
 #define WEFT_DAEMON_AUTH_KEYRING_H
 
-#include <stdbool.h>
-
 #include "common/keystore.h"
 #include "daemon/config/config.h"
 #include "mesh/shared_config/shared_acl.h"

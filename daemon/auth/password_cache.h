@@ -5,8 +5,6 @@
 #ifndef WEFT_DAEMON_AUTH_PASSWORD_CACHE_H
 #define WEFT_DAEMON_AUTH_PASSWORD_CACHE_H
 
-#include <stdbool.h>
-
 #include "proto/span.h"
 
 struct password_cache;

@@ -6,8 +6,6 @@
 #ifndef WEFT_DAEMON_AUTH_PASSWORD_HASHER_H
 #define WEFT_DAEMON_AUTH_PASSWORD_HASHER_H
 
-#include <stdbool.h>
-
 #include "daemon/auth/password_cache.h"
 #include "daemon/auth/users.h"
 #include "daemon/base/core_input.h"

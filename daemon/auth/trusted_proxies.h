@@ -2,7 +2,6 @@
 #ifndef WEFT_DAEMON_AUTH_TRUSTED_PROXIES_H
 #define WEFT_DAEMON_AUTH_TRUSTED_PROXIES_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "daemon/base/address.h"

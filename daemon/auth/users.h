@@ -8,8 +8,6 @@
 #ifndef WEFT_DAEMON_AUTH_USERS_H
 #define WEFT_DAEMON_AUTH_USERS_H
 
-#include <stdbool.h>
-
 #include "common/password_line.h"
 #include "common/text_file.h"
 #include "daemon/config/config.h"

@@ -4,7 +4,6 @@
 #define WEFT_DAEMON_BASE_ADDRESS_H
 
 #include <netinet/in.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/socket.h>

@@ -3,7 +3,6 @@
 #ifndef WEFT_DAEMON_BASE_BYTEBUF_H
 #define WEFT_DAEMON_BASE_BYTEBUF_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct bytebuf {

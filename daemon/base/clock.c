@@ -7,7 +7,7 @@
  * core must notice that time before it suspects a peer or answers a client. */
 uint64_t clock_now_ns(void)
 {
-    static _Thread_local uint64_t last_ns; /* I/O threads read it too */
+    static thread_local uint64_t last_ns; /* I/O threads read it too */
     struct timespec now;
     if (clock_gettime(CLOCK_BOOTTIME, &now) == 0) {
         uint64_t ns = (uint64_t)now.tv_sec * CLOCK_S_NS + (uint64_t)now.tv_nsec;

@@ -4,7 +4,6 @@
 #ifndef WEFT_DAEMON_BASE_LOOP_LOAD_H
 #define WEFT_DAEMON_BASE_LOOP_LOAD_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define LOOP_LOAD_PERIOD_NS UINT64_C(100000000)

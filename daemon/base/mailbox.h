@@ -11,7 +11,6 @@
 #define WEFT_DAEMON_BASE_MAILBOX_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 
 struct mailbox_item {
     struct mailbox_item *next;

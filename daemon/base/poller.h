@@ -4,7 +4,6 @@
 #ifndef WEFT_DAEMON_BASE_POLLER_H
 #define WEFT_DAEMON_BASE_POLLER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/epoll.h>
 

@@ -3,7 +3,6 @@
 #ifndef WEFT_DAEMON_BASE_PROCESS_H
 #define WEFT_DAEMON_BASE_PROCESS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <time.h>
 

@@ -2,8 +2,6 @@
 #ifndef WEFT_DAEMON_BASE_RESOLVER_H
 #define WEFT_DAEMON_BASE_RESOLVER_H
 
-#include <stdbool.h>
-
 #include "daemon/base/address.h"
 #include "daemon/base/core_input.h"
 #include "daemon/base/logger.h"

@@ -1,7 +1,6 @@
 #include "daemon/base/signals.h"
 
 #include <signal.h>
-#include <stdbool.h>
 #include <sys/signalfd.h>
 #include <unistd.h>
 

@@ -5,8 +5,6 @@
 #ifndef WEFT_DAEMON_CONFIG_CONFIG_H
 #define WEFT_DAEMON_CONFIG_CONFIG_H
 
-#include <stdbool.h>
-
 #include "common/json_scan.h"
 #include "daemon/base/address.h"
 #include "daemon/base/logger.h"

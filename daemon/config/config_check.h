@@ -2,8 +2,6 @@
 #ifndef WEFT_DAEMON_CONFIG_CONFIG_CHECK_H
 #define WEFT_DAEMON_CONFIG_CONFIG_CHECK_H
 
-#include <stdbool.h>
-
 #include "daemon/config/config.h"
 
 /* Checks that the values fit together, and parses the seeds. Call it after all keys are set. */

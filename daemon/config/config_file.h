@@ -3,8 +3,6 @@
 #ifndef WEFT_DAEMON_CONFIG_CONFIG_FILE_H
 #define WEFT_DAEMON_CONFIG_CONFIG_FILE_H
 
-#include <stdbool.h>
-
 #include "daemon/config/config.h"
 
 /* Sets the keys from the file; "-" is standard input. Returns false if it is unreadable or invalid,

@@ -3,8 +3,6 @@
 #ifndef WEFT_DAEMON_CONFIG_OPTIONS_H
 #define WEFT_DAEMON_CONFIG_OPTIONS_H
 
-#include <stdbool.h>
-
 #include "daemon/config/config.h"
 
 enum { OPTIONS_SETTINGS_MAX = 256 };

@@ -10,8 +10,6 @@
 #ifndef WEFT_DAEMON_CONFIG_ROLE_LIMITS_H
 #define WEFT_DAEMON_CONFIG_ROLE_LIMITS_H
 
-#include <stdbool.h>
-
 #include "mesh/mesh_config.h"
 #include "proto/client.h"
 #include "proto/selector.h"

@@ -9,8 +9,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-_Static_assert(IO_POOL_THREADS_MAX >= (int)SETTING_WEB_THREADS_MAX,
-               "the pool holds all web.threads");
+static_assert(IO_POOL_THREADS_MAX >= (int)SETTING_WEB_THREADS_MAX,
+              "the pool holds all web.threads");
 
 enum {
     GATEWAY_THREADS_USUAL_MAX = 8, /* the loop cannot feed more */

@@ -73,7 +73,7 @@ enum param {
         PARAMS
 };
 
-_Static_assert(PARAMS < 64, "sets of parameters are 64-bit masks");
+static_assert(PARAMS < 64, "sets of parameters are 64-bit masks");
 
 #define PARAM_BIT(name) (UINT64_C(1) << PARAM_##name)
 

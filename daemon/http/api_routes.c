@@ -374,7 +374,7 @@ static void render_response(struct bytebuf *out, const struct message *reply,
 /* Headers have a limit of their own, beyond which they are omitted, so they displace no value. */
 enum { PARTS_BYTES_MAX = 16 * 1024 * 1024, PARTS_HEADERS_BYTES_MAX = 16 * 1024 * 1024 };
 
-_Static_assert(PARTS_BYTES_MAX >= (int)SETTING_MESSAGE_BYTES_MAX, "the largest response fits");
+static_assert(PARTS_BYTES_MAX >= (int)SETTING_MESSAGE_BYTES_MAX, "the largest response fits");
 
 void api_routes_collect_part(struct api_parts *parts, const struct message *message)
 {

@@ -42,7 +42,7 @@ static void append_text(struct bytebuf *out, const char *text)
 void http_response_encode_head(struct bytebuf *out, const struct http_response *response,
                                bool keeps_alive)
 {
-    _Static_assert(HTTP_KEEP_ALIVE_S == 15, "as the header below says");
+    static_assert(HTTP_KEEP_ALIVE_S == 15, "as the header below says");
     bytebuf_printf(out, "HTTP/1.1 %d %s\r\nContent-Type: %s\r\n", response->status,
                    reason_of(response->status), response->type);
     /* The resource policy keeps other sites from loading a response as a script or an image. */

@@ -21,8 +21,8 @@ struct user_update {
 static uint64_t hash_of(const struct room_user *user)
 {
     /* A room's table stays in its thread. */
-    static _Thread_local uint8_t key[crypto_shorthash_KEYBYTES];
-    static _Thread_local bool has_key;
+    static thread_local uint8_t key[crypto_shorthash_KEYBYTES];
+    static thread_local bool has_key;
     uint8_t hash[crypto_shorthash_BYTES], anonymous[1 + sizeof user->session] = {0};
     uint64_t number;
     struct span name = user->principal;

@@ -1,6 +1,5 @@
 #include "daemon/http/static_files.h"
 
-#include <stdbool.h>
 #include <string.h>
 
 static const char examples[] = "examples/";

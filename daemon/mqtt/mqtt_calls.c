@@ -13,8 +13,8 @@
 /* The Correlation Data, an error's text, and the names of the three headers. */
 enum { HEADERS_BYTES_MAX = EMIT_HEADERS_BYTES_MAX + TEXT_BYTES_MAX + 256 };
 
-_Static_assert((int)EMIT_HEADERS_BYTES_MAX <= (int)REQUEST_HEADERS_BYTES_MAX,
-               "the core accepts the user properties of any valid PUBLISH");
+static_assert((int)EMIT_HEADERS_BYTES_MAX <= (int)REQUEST_HEADERS_BYTES_MAX,
+              "the core accepts the user properties of any valid PUBLISH");
 
 /* Where a response goes. */
 struct return_address {

@@ -5,7 +5,7 @@
 #include "daemon/mqtt/mqtt_topic.h"
 #include "proto/selector.h"
 
-_Static_assert((int)EMIT_POSITIONS_SPAN <= (int)MQTT_PACKET_IDS, "identifiers must be unique");
+static_assert((int)EMIT_POSITIONS_SPAN <= (int)MQTT_PACKET_IDS, "identifiers must be unique");
 
 enum { NUMBER_PROPERTY_BYTES = 5 };
 

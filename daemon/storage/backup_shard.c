@@ -10,7 +10,7 @@
 
 enum { SHARDS_MAX = 10000 }; /* as gossip.members_max */
 
-_Static_assert(SHARDS_MAX >= (int)SETTING_MEMBERS_MAX, "every member can restore a shard");
+static_assert(SHARDS_MAX >= (int)SETTING_MEMBERS_MAX, "every member can restore a shard");
 
 bool backup_shard_init(struct backup_shard *shard, const char *text)
 {

@@ -2,7 +2,6 @@
 #ifndef WEFT_DAEMON_STORAGE_DISK_H
 #define WEFT_DAEMON_STORAGE_DISK_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>

@@ -4,7 +4,6 @@
 #ifndef WEFT_DAEMON_STREAM_CERTIFICATE_H
 #define WEFT_DAEMON_STREAM_CERTIFICATE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "daemon/config/config.h"

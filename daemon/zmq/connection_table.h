@@ -13,7 +13,6 @@
 #define WEFT_DAEMON_ZMQ_CONNECTION_TABLE_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <zmq.h>
 
 #include "common/keyfile.h"

@@ -2,8 +2,6 @@
 #ifndef WEFT_DAEMON_ZMQ_CURVE_H
 #define WEFT_DAEMON_ZMQ_CURVE_H
 
-#include <stdbool.h>
-
 #include "daemon/auth/keyring.h"
 #include "daemon/zmq/zap.h"
 #include "proto/envelope.h"

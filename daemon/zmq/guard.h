@@ -5,8 +5,6 @@
 #ifndef WEFT_DAEMON_ZMQ_GUARD_H
 #define WEFT_DAEMON_ZMQ_GUARD_H
 
-#include <stdbool.h>
-
 #include "daemon/auth/address_limits.h"
 #include "daemon/auth/keyring.h"
 #include "daemon/base/clock.h"

@@ -4,8 +4,6 @@
 #ifndef WEFT_DAEMON_ZMQ_PORTS_H
 #define WEFT_DAEMON_ZMQ_PORTS_H
 
-#include <stdbool.h>
-
 #include "daemon/base/poller.h"
 #include "daemon/config/config.h"
 #include "daemon/zmq/guard.h"

@@ -6,7 +6,6 @@
 #ifndef WEFT_DAEMON_ZMQ_ROUTER_H
 #define WEFT_DAEMON_ZMQ_ROUTER_H
 
-#include <stdbool.h>
 #include <zmq.h>
 
 #include "daemon/base/core_input.h"

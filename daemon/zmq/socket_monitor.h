@@ -4,7 +4,6 @@
 #ifndef WEFT_DAEMON_ZMQ_SOCKET_MONITOR_H
 #define WEFT_DAEMON_ZMQ_SOCKET_MONITOR_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct socket_monitor_event {

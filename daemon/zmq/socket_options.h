@@ -5,7 +5,6 @@
 #ifndef WEFT_DAEMON_ZMQ_SOCKET_OPTIONS_H
 #define WEFT_DAEMON_ZMQ_SOCKET_OPTIONS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <zmq.h>
 

@@ -6,7 +6,6 @@
 #define WEFT_DAEMON_ZMQ_ZAP_H
 
 #include <pthread.h>
-#include <stdbool.h>
 
 #include "daemon/auth/keyring.h"
 #include "proto/envelope.h"

@@ -39,7 +39,7 @@ static void drop_request(struct auth *auth, struct auth_request *request)
  * former. A malformed group ends the list. Data NULL: no memory. */
 static struct span sanitize_properties(struct auth *auth, struct span groups)
 {
-    _Static_assert(KEY_TRANSPORT == KEYS - 1, "$Transport is the last fixed property");
+    static_assert(KEY_TRANSPORT == KEYS - 1, "$Transport is the last fixed property");
     uint8_t *kept = arena_new(&auth->env.context->scratch, groups.bytes + 1);
     struct property property;
     enum error error;

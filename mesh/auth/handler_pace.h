@@ -10,7 +10,6 @@
 #ifndef WEFT_MESH_AUTH_HANDLER_PACE_H
 #define WEFT_MESH_AUTH_HANDLER_PACE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum {

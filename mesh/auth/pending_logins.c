@@ -8,7 +8,7 @@
 #include "mesh/sessions/session_capacity.h"
 #include "proto/hash.h"
 
-_Static_assert((int)LOGINS_MAX < (int)SPARE_LOGIN_SLOTS, "pending logins must leave slots free");
+static_assert((int)LOGINS_MAX < (int)SPARE_LOGIN_SLOTS, "pending logins must leave slots free");
 
 enum {
     FLOWS = 2039, /* a prime */

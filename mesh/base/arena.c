@@ -1,7 +1,6 @@
 /* arena.c - a list of individually allocated blocks. */
 #include "mesh/base/arena.h"
 
-#include <stdalign.h>
 #include <string.h>
 
 struct arena_block {

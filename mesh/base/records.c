@@ -2,7 +2,6 @@
  * form a list. Slots from `used` on are untouched. */
 #include "mesh/base/records.h"
 
-#include <stdalign.h>
 #include <stddef.h>
 
 #include "mesh/base/require.h"

@@ -55,8 +55,8 @@ struct reading {
     uint64_t values[PATH_VALUES];
 };
 
-_Static_assert(HANDLER_REQUEST == 1 && (int)HANDLER_AUTHENTICATION == (int)STATS_PATH_KINDS,
-               "a kind's sum has the index kind - 1");
+static_assert(HANDLER_REQUEST == 1 && (int)HANDLER_AUTHENTICATION == (int)STATS_PATH_KINDS,
+              "a kind's sum has the index kind - 1");
 
 bool handler_load_is_worker(uint8_t kind)
 {

@@ -14,9 +14,9 @@ enum {
     HOLDERS_MAX = DURABLE_NODES_MAX - 1,
 };
 
-_Static_assert(TARGETS_OF_BUCKET_MAX >= (int)SETTING_COPIES_MAX &&
-                   HOLDERS_MAX >= 2 * SETTING_COPIES_MAX,
-               "a session has space for its present and its former replicas");
+static_assert(TARGETS_OF_BUCKET_MAX >= (int)SETTING_COPIES_MAX &&
+                  HOLDERS_MAX >= 2 * SETTING_COPIES_MAX,
+              "a session has space for its present and its former replicas");
 
 /* Marks the handle of a transfer that must not replace the receiver's replica of the session. */
 #define TRANSFER_HANDLE_BIT (UINT64_C(1) << 63)

@@ -7,7 +7,6 @@
 #ifndef WEFT_MESH_EMIT_COMMIT_GATE_H
 #define WEFT_MESH_EMIT_COMMIT_GATE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct commit_gate {

@@ -37,7 +37,7 @@ static bool is_other(const void *except, uint64_t instance)
 uint32_t session_replicas_rank(const struct failover *failover, uint8_t bucket, uint64_t except,
                                uint64_t instances[], uint32_t limit)
 {
-    _Static_assert((int)REPLICAS_RANKED_MAX <= (int)PLACEMENT_RANKED_MAX, "the ranking fits");
+    static_assert((int)REPLICAS_RANKED_MAX <= (int)PLACEMENT_RANKED_MAX, "the ranking fits");
     return placement_rank(failover->env.peers, bucket, is_other, &except, instances, limit);
 }
 

@@ -33,7 +33,7 @@ enum {
     STEP_OUT_MS = 12000,
 };
 
-_Static_assert(REPLICAS_MAX >= (int)SETTING_COPIES_MAX, "a bucket has space for all replicas");
+static_assert(REPLICAS_MAX >= (int)SETTING_COPIES_MAX, "a bucket has space for all replicas");
 
 /* A frame costs a member as much as 30 records, so changes are batched for this long. */
 #define BATCH_NS (20 * MS_NS)

@@ -15,7 +15,7 @@
 #include "proto/selector.h"
 #include "proto/topic.h"
 
-_Static_assert((int)PROPERTIES_ALL_MAX <= 8 * (int)RECORD_GRANTED_BYTES_MAX, "a bit for each");
+static_assert((int)PROPERTIES_ALL_MAX <= 8 * (int)RECORD_GRANTED_BYTES_MAX, "a bit for each");
 
 static const struct property_keys all_keys = {.has_all_fixed = true, .has_all_user = true};
 

@@ -7,7 +7,6 @@
 #ifndef WEFT_MESH_FILTER_FILTER_PACER_H
 #define WEFT_MESH_FILTER_FILTER_PACER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum {

@@ -31,7 +31,7 @@ bool roles_set_next(struct span *text, struct span *role);
 
 enum { ROLES_TEXT_BYTES_MAX = ROLES_MAX * (ROLE_BYTES_MAX + 3) };
 
-_Static_assert((int)ROLES_TEXT_BYTES_MAX <= (int)PROPERTY_VALUE_BYTES_MAX, "$Roles is a value");
+static_assert((int)ROLES_TEXT_BYTES_MAX <= (int)PROPERTY_VALUE_BYTES_MAX, "$Roles is a value");
 
 struct roles {
     struct span names[ROLES_MAX]; /* sorted, without duplicates */

@@ -63,9 +63,9 @@ struct subject_entry {
 };
 
 enum { SUBJECT_AT_MAX = (1 << 23) - 1 };
-_Static_assert(SUBJECT_ENTRIES_MAX *(PROPERTY_KEY_BYTES_MAX + PROPERTY_VALUE_BYTES_MAX) <
-                   SUBJECT_AT_MAX / 2,
-               "`at` covers the largest block");
+static_assert(SUBJECT_ENTRIES_MAX * (PROPERTY_KEY_BYTES_MAX + PROPERTY_VALUE_BYTES_MAX) <
+                  SUBJECT_AT_MAX / 2,
+              "`at` covers the largest block");
 
 struct subject {
     uint64_t roles;              /* a bit for each role held: subject_role_bit */
@@ -75,10 +75,10 @@ struct subject {
     uint8_t fixed_count;         /* of these, with fixed keys; they come first */
     uint8_t mask;                /* the table's size - 1; the table is at most half full */
     uint8_t fixed_entries[KEYS]; /* entry number of each fixed key, from 1; 0: none */
-    _Alignas(8) uint8_t table[]; /* the same for a client's own keys, by their hash */
+    alignas(8) uint8_t table[];  /* the same for a client's own keys, by their hash */
 };
 
-_Static_assert(offsetof(struct subject, table) % 8 == 0, "entries are aligned");
+static_assert(offsetof(struct subject, table) % 8 == 0, "entries are aligned");
 
 /* Returns the block size for these properties, or 0 if a limit is exceeded. Keys must be unique and
  * is_absent false. Unknown $ keys are omitted. */

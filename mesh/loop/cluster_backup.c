@@ -24,7 +24,7 @@ enum {
     RENEWAL_MS = 100,
 };
 
-_Static_assert((int)BACKUP_RECORD_BYTES_MAX >= (int)MESH_PERSIST_BYTES_MAX, "a block is a record");
+static_assert((int)BACKUP_RECORD_BYTES_MAX >= (int)MESH_PERSIST_BYTES_MAX, "a block is a record");
 
 enum backup_part { PART_BARRIER, PART_TOPICS, PART_TAILS, PART_SESSIONS, PART_DONE };
 

@@ -415,7 +415,7 @@ static const struct condition_type types[] = {
      "reload, and topics.file with a restart.",
      .holds = do_settings_differ, .quiet_ms = NODE_RESTART_MS},
 };
-_Static_assert(sizeof types / sizeof types[0] == STATS_CONDITIONS, "each one has a gauge");
+static_assert(sizeof types / sizeof types[0] == STATS_CONDITIONS, "each one has a gauge");
 
 const char *conditions_name(unsigned number)
 {
@@ -447,7 +447,7 @@ static struct condition *evaluate_condition(struct mesh *mesh, unsigned number,
 /* Evaluates afresh, so that a check right after a change does not pass on the state before it. */
 static void write_conditions(void *owner, struct writer *writer)
 {
-    _Static_assert(STATS_CONDITIONS * (STRBUF_BYTES + 512) <= CONDITIONS_BYTES_MAX, "all fit");
+    static_assert(STATS_CONDITIONS * (STRBUF_BYTES + 512) <= CONDITIONS_BYTES_MAX, "all fit");
     for (unsigned i = 0; i < STATS_CONDITIONS; i++) {
         struct strbuf detail;
         enum condition_state state = evaluate_condition(owner, i, &detail)->state;

@@ -16,7 +16,7 @@ enum {
     KEPT_MS = 5000,
 };
 
-_Static_assert((int)FULL_MESH_MAX <= (int)SURVEY_MEMBERS_MAX, "a report can list all members");
+static_assert((int)FULL_MESH_MAX <= (int)SURVEY_MEMBERS_MAX, "a report can list all members");
 
 struct report {
     uint64_t instance;

@@ -314,7 +314,7 @@ static void fill_memory_stats(const struct memory *memory, struct mesh_stats *st
         [MEMORY_INBOXES] = "inboxes",
         [MEMORY_SUBSCRIPTIONS] = "subscriptions",
     };
-    _Static_assert(sizeof kinds / sizeof kinds[0] == STATS_MEMORY_KINDS, "all kinds are told");
+    static_assert(sizeof kinds / sizeof kinds[0] == STATS_MEMORY_KINDS, "all kinds are told");
     for (int kind = 0; kind < MEMORY_KINDS; kind++)
         stats->memory[kind] = (struct mesh_memory_stats){
             .kind = kinds[kind],

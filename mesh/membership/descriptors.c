@@ -6,8 +6,8 @@
 #include "mesh/mesh_config.h"
 #include "proto/envelope.h"
 
-_Static_assert(DESCRIPTORS_MAX >= SETTING_TOMBSTONES_MAX + 2 * SETTING_MEMBERS_MAX,
-               "tombstones leave space for members and joiners");
+static_assert(DESCRIPTORS_MAX >= SETTING_TOMBSTONES_MAX + 2 * SETTING_MEMBERS_MAX,
+              "tombstones leave space for members and joiners");
 
 void descriptors_init(struct descriptors *store, struct memory *memory, uint64_t salt)
 {

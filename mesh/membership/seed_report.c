@@ -5,7 +5,7 @@
 
 enum { ATTEMPTS_FIRST = 4 };
 
-_Static_assert(MESH_SEEDS_MAX <= 64, "seed_report.unresolved has a bit for each seed");
+static_assert(MESH_SEEDS_MAX <= 64, "seed_report.unresolved has a bit for each seed");
 
 static const char *const reasons[] = {
     [SEED_DIALED] = "no connection: the machine is down or unreachable, or no node runs there",

@@ -14,7 +14,7 @@ enum {
     HALF_LIFE_MS = 3000, /* a node measures a few times per second, and less often if it is slow */
 };
 
-_Static_assert(SAMPLE_MS_MAX < TOLERATED_MS + STEP_MS, "a single stall stretches nothing");
+static_assert(SAMPLE_MS_MAX < TOLERATED_MS + STEP_MS, "a single stall stretches nothing");
 
 /* Interpolates linearly within a half-life, which needs no math library. */
 static uint64_t decay_level(const struct lateness *lateness, uint64_t now_ns)

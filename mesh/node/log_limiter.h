@@ -4,7 +4,6 @@
 #ifndef WEFT_MESH_NODE_LOG_LIMITER_H
 #define WEFT_MESH_NODE_LOG_LIMITER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { LOG_LIMITER_SOURCES = 64 };

@@ -13,8 +13,8 @@ enum {
     ROUNDED_MS = 2,       /* both clocks are truncated to milliseconds */
 };
 
-_Static_assert(RTT_MAX_MS <= SET_UNBEGUN_MS - SET_BEGIN_MS,
-               "a sequencer's clock is known well enough");
+static_assert(RTT_MAX_MS <= SET_UNBEGUN_MS - SET_BEGIN_MS,
+              "a sequencer's clock is known well enough");
 
 static uint64_t now_ms(const struct context *context)
 {

@@ -9,7 +9,6 @@
 #ifndef WEFT_MESH_NODE_SHARED_CLOCK_H
 #define WEFT_MESH_NODE_SHARED_CLOCK_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define SHARED_CLOCK_MAX (UINT64_C(1) << 60) /* no clock is that far; records need room above it */

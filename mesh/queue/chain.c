@@ -27,8 +27,8 @@ struct run {
     uint8_t content[];
 };
 
-_Static_assert(sizeof(struct chain_block) % ALIGN == 0, "runs start aligned");
-_Static_assert(offsetof(struct run, content) % ALIGN == 0, "a run's content is aligned");
+static_assert(sizeof(struct chain_block) % ALIGN == 0, "runs start aligned");
+static_assert(offsetof(struct run, content) % ALIGN == 0, "a run's content is aligned");
 
 void chain_pool_init(struct chain_pool *pool, struct memory *memory, enum memory_kind kind)
 {

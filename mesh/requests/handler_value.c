@@ -16,9 +16,9 @@ enum {
     IDENTITY_BYTES = sizeof WORKER - 1 + IDENTITY_DIGITS + 1
 };
 
-_Static_assert(REGISTRATION_POOL_KEYS_BYTES_MAX + sizeof(SHARED STICKY SLOTS) + SLOTS_DIGITS <=
-                   OWNERSHIP_VALUE_BYTES_MAX,
-               "all but the identity always fits");
+static_assert(REGISTRATION_POOL_KEYS_BYTES_MAX + sizeof(SHARED STICKY SLOTS) + SLOTS_DIGITS <=
+                  OWNERSHIP_VALUE_BYTES_MAX,
+              "all but the identity always fits");
 
 static void encode_number(struct writer *writer, const char *prefix, uint64_t number, int digits)
 {

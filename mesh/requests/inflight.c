@@ -5,8 +5,8 @@
  * (F3) `loads` has the number of requests that each handler session serves; no zeros */
 #include "mesh/requests/inflight.h"
 
-_Static_assert(2 * SETTING_IN_FLIGHT_MAX <= UINT32_MAX / PACK_MESSAGES_MAX,
-               "local and forwarded requests all have a number");
+static_assert(2 * SETTING_IN_FLIGHT_MAX <= UINT32_MAX / PACK_MESSAGES_MAX,
+              "local and forwarded requests all have a number");
 
 enum {
     BUCKETS_MIN = 64,

@@ -148,7 +148,7 @@ void responses_refuse(struct requests *requests, struct session *session, uint64
     sessions_send(requests->env.sessions, session, &message);
 }
 
-_Static_assert(sizeof(struct response) <= FIELD_CACHE_STRUCT_BYTES_MAX, "again_decode can keep it");
+static_assert(sizeof(struct response) <= FIELD_CACHE_STRUCT_BYTES_MAX, "again_decode can keep it");
 
 /* Decodes a response. Returns NULL and sets *error if it is invalid. */
 static const struct response *decode_response(struct requests *requests, struct span fields,

@@ -29,9 +29,9 @@ enum { RENEW_AT_PERMILLE = 700, RENEW_JITTER_PERMILLE = 51 };
 enum { EXPIRIES_AT_ONCE = 32 };
 #define LONGEST_MS UINT64_C(3155760000000) /* 100 years: a sum with now_ns can't overflow */
 
-_Static_assert(((int)PROPERTIES_ALL_MAX + (int)ROLES_MAX) * sizeof(uint64_t) <=
-                   (int)RECORD_GRANT_BYTES_MAX,
-               "a hash for each");
+static_assert(((int)PROPERTIES_ALL_MAX + (int)ROLES_MAX) * sizeof(uint64_t) <=
+                  (int)RECORD_GRANT_BYTES_MAX,
+              "a hash for each");
 
 /* ---- grants ---- */
 

@@ -11,8 +11,8 @@ enum {
     HEAD_BYTES = 12,
 };
 
-_Static_assert((HEAD_BYTES + PROPERTY_KEY_BYTES_MAX) * OVERRIDES_MAX <= UINT16_MAX,
-               "they fit into a record");
+static_assert((HEAD_BYTES + PROPERTY_KEY_BYTES_MAX) * OVERRIDES_MAX <= UINT16_MAX,
+              "they fit into a record");
 
 struct override {
     struct span key;

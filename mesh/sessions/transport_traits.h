@@ -2,7 +2,6 @@
 #ifndef WEFT_MESH_SESSIONS_TRANSPORT_TRAITS_H
 #define WEFT_MESH_SESSIONS_TRANSPORT_TRAITS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "mesh/transport.h"

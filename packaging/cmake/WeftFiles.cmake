@@ -34,11 +34,10 @@ if(CMAKE_SCRIPT_MODE_FILE)
   set(rows "")
   set(number 0)
   foreach(file IN LISTS FILES)
-    file(READ "${ROOT}/${file}" bytes HEX)
-    string(REGEX REPLACE "(..)" "0x\\1," bytes "${bytes}")
     file(SHA256 "${ROOT}/${file}" hash)
     string(SUBSTRING "${hash}" 0 16 hash)
-    string(APPEND arrays "static const unsigned char file_${number}[] = {${bytes}};\n")
+    string(APPEND arrays "static const unsigned char file_${number}[] = {\n"
+      "#embed \"${ROOT}/${file}\"\n};\n")
     file(ARCHIVE_CREATE OUTPUT "${packed}" PATHS "${ROOT}/${file}" FORMAT raw COMPRESSION GZip)
     file(READ "${packed}" bytes HEX)
     # Without the time in its header, so that the same sources make the same program.

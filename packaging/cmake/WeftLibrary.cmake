@@ -14,11 +14,6 @@ endif()
 
 # Its own prefix, and GLOBAL: another project may look for libzmq too, and links weft::weft.
 find_package(PkgConfig REQUIRED)
-# CMake 3.25 orders libzmq's include folders differently when it takes them from its cache. Without
-# this, the second configuration of a folder would build all files again.
-foreach(package WEFT_ZMQ CZMQ CURL)
-  unset(${package}_FOUND CACHE)
-endforeach()
 pkg_check_modules(WEFT_ZMQ REQUIRED IMPORTED_TARGET GLOBAL libzmq)
 
 # proto: bytes <-> structs; sees no more than ISO C. keys: key files, for nodes and for clients.

@@ -1,16 +1,24 @@
 # weft_options: the interface library that every target of ours links. It carries the language,
 # the include root, the warnings and what the profile asks for (hardening or a sanitizer).
 
+if(CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_C_COMPILER_VERSION VERSION_LESS 16)
+  message(FATAL_ERROR "weft needs GCC 16 or later, but ${CMAKE_C_COMPILER} is "
+    "${CMAKE_C_COMPILER_VERSION}; see docs/install.md#requirements.")
+endif()
+
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)
 set(CMAKE_C_VISIBILITY_PRESET hidden)
 
 add_library(weft_options INTERFACE)
-target_compile_features(weft_options INTERFACE c_std_17)
+target_compile_features(weft_options INTERFACE c_std_23)
+# Without this, `= {0}` clears only the first member of a union, also of one inside a struct.
+target_compile_options(weft_options INTERFACE
+  $<$<C_COMPILER_ID:GNU>:-fzero-init-padding-bits=unions>)
 target_include_directories(weft_options INTERFACE "${PROJECT_SOURCE_DIR}")
 target_compile_definitions(weft_options INTERFACE WEFT_VERSION="${PROJECT_VERSION}")
 
 # What only programs and the outer rooms may see of libc. proto and mesh are built without it: a
-# plain -std=c17 hides POSIX from them.
+# plain -std=c23 hides POSIX from them.
 add_library(weft_posix INTERFACE)
 target_compile_definitions(weft_posix INTERFACE "_GNU_SOURCE=")
 
@@ -75,13 +83,6 @@ if(WEFT_WERROR)
   target_compile_options(weft_options INTERFACE -Werror)
 endif()
 
-# gcc 11 has neither the third level of _FORTIFY_SOURCE nor the attribute `uninitialized`.
-set(fortify 3)
-if(CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_C_COMPILER_VERSION VERSION_LESS 12)
-  set(fortify 2)
-  target_compile_options(weft_options INTERFACE -Wno-attributes)
-endif()
-
 # No -DNDEBUG anywhere: what is asserted stays asserted, in release too.
 set(CMAKE_C_FLAGS_RELEASE "-O2 -g")
 set(CMAKE_C_FLAGS_DEBUG "-O1 -g -fno-omit-frame-pointer")
@@ -89,7 +90,7 @@ set(CMAKE_C_FLAGS_DEBUG "-O1 -g -fno-omit-frame-pointer")
 if(WEFT_PROFILE STREQUAL "release")
   set(build_type Release)
   # _FORTIFY_SOURCE first undefined: distributions predefine it, and redefining it warns.
-  target_compile_options(weft_options INTERFACE -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=${fortify})
+  target_compile_options(weft_options INTERFACE -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3)
   weft_add_compile_flags(
     -fstack-protector-strong -fstack-clash-protection -fcf-protection=full
     -fno-delete-null-pointer-checks -fno-strict-overflow -fno-strict-aliasing

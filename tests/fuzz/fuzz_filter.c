@@ -15,7 +15,7 @@ enum { SUBJECTS = 3, SUBJECT_BYTES = 1024 };
 static struct memory memory;
 static struct filter_engine *engine;
 static struct diagnostics complaints;
-static _Alignas(8) uint8_t subjects[SUBJECTS][SUBJECT_BYTES];
+static alignas(8) uint8_t subjects[SUBJECTS][SUBJECT_BYTES];
 
 static void need(bool holds)
 {
@@ -104,7 +104,7 @@ static void need_same(const struct filter *filter)
 static void need_adapted(const struct filter *filter, struct span text)
 {
     static struct memory scratch_memory = {.limit = {[MEMORY_QUEUES] = 16 << 20}};
-    static _Alignas(8) uint8_t block[SUBJECT_BYTES];
+    static alignas(8) uint8_t block[SUBJECT_BYTES];
     static const char *const addresses[] = {"10.1.4.17:80", "10.1.4.1", "[::1]:80", "2001:db8::1"};
     struct subject *subject = (struct subject *)(void *)block;
     struct arena scratch;

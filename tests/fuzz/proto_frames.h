@@ -5,8 +5,6 @@
 #ifndef WEFT_TESTS_FUZZ_PROTO_FRAMES_H
 #define WEFT_TESTS_FUZZ_PROTO_FRAMES_H
 
-#include <stdalign.h>
-
 #include "proto/authentication.h"
 #include "proto/command.h"
 #include "proto/directory_entry.h"

@@ -74,7 +74,7 @@ chmod +x pkg-config
 # The project notes its variables, and all its targets, before weft comes and afterwards.
 mkdir fetched
 cat >fetched/CMakeLists.txt <<'END'
-cmake_minimum_required(VERSION 3.18)
+cmake_minimum_required(VERSION 4.4)
 project(fetched LANGUAGES C)
 include(CTest)
 include(FetchContent)

@@ -81,7 +81,7 @@ rm -r build
 fake cmake 'echo cmake version 3.16.3' && mv bin/cmake .
 fake apt-get "case \$* in *install*) $(type -P mv) cmake bin/ ;; esac"
 case_of "what apt installs is too old" 2 "$update"$'\n'"$apt_install cmake" \
-    "needs cmake 3.22 or later, but this system has 3.16.3" cmake
+    "needs cmake 4.4 or later, but this system has 3.16.3" cmake
 fake apt-get ''
 
 fake id 'echo 1000'
@@ -103,8 +103,10 @@ case_of "apt's failure is told" 1 "$update" "apt is broken" lib-a
 
 # From here on, apt-get exists but does not manage the system.
 rm "$place/bin/dpkg-query"
-fake cc ''
-fake cmake 'echo cmake version 3.22.1'
+fake cc 'echo 14'
+case_of "the compiler is too old" 2 "" "needs cc 16 or later, but this system has 14" gcc
+fake cc 'echo 16.2.0'
+fake cmake 'echo cmake version 4.4.0'
 fake pkg-config 'case $2 in openssl) echo 3.0.2 ;; libcurl) echo 7.9.8 ;; *) exit 1 ;; esac'
 case_of "all is present without dpkg" 0 "" "" gcc cmake libc6-dev libssl-dev node-llhttp sed
 case_of "a library is too old" 2 "" "needs libcurl 7.81 or later, but this system has 7.9.8" \

@@ -89,7 +89,7 @@ def lay_out_archive(tree: pathlib.Path) -> pathlib.Path:
     shutil.copy(loader, tree / "lib")
     for words in (["-static-pie", f'-DLOADER="{loader.name}"', "launcher.c", f"-o{tree}/launcher"],
                   ["-shared", "-fPIC", "preload.c", f"-o{tree}/lib/libweft-preload.so"]):
-        subprocess.run(["cc", "-std=c17", "-D_GNU_SOURCE", "-O2", *words], check=True,
+        subprocess.run(["cc", "-std=c23", "-D_GNU_SOURCE", "-O2", *words], check=True,
                        cwd=PACKAGING / "archive")
     for program in COMPILED:
         os.link(tree / "launcher", tree / "bin" / program)

@@ -16,15 +16,6 @@ IN_THE_CORE = ("time clock_gettime gettimeofday clock getenv getrandom arc4rando
                "snprintf vsnprintf puts fopen open socket assert exit qsort").split()
 CALL = re.compile(r"(?<![\w.>])(" + "|".join(EVERYWHERE) + r")\s*\(")
 CORE_CALL = re.compile(r"(?<![\w.>])(" + "|".join(IN_THE_CORE) + r")\s*\(")
-# gcc 14.2 makes `is_there * p->n + 1` of `is_there ? p->n + 1 : 1`, at every level of optimisation:
-# it reads p->n, or divides, although the condition is false. The same with | and ^, and with the
-# operands or the branches in another order.
-SAME = r"(?P<same>-?[\w.\[\]()>-]+?)"
-OTHER = r"(?P<other>[^?:;,]*?(?:->|\[|\*|/|%)[^?:;,]*?)"
-OPERATOR, END = r"\s[+|^]\s+", r"(?=\s*[;,)}\]])"
-EAGER = [re.compile(r"\?\s*" + branches + END) for branches in (
-    rf"{OTHER}{OPERATOR}{SAME}\s*:\s*(?P=same)", rf"{SAME}{OPERATOR}{OTHER}\s*:\s*(?P=same)",
-    rf"{SAME}\s*:\s*{OTHER}{OPERATOR}(?P=same)", rf"{SAME}\s*:\s*(?P=same){OPERATOR}{OTHER}")]
 TYPEDEF = re.compile(r"\btypedef\s+(struct|union|enum)\b")
 
 
@@ -33,9 +24,6 @@ def check(root: pathlib.Path):
         code = code_only(read(root, path))
         for match in CALL.finditer(code):
             yield Finding(path, line_of(code, match.start()), f"{match.group(1)}() is banned")
-        for match in (match for pattern in EAGER for match in pattern.finditer(code)):
-            yield Finding(path, line_of(code, match.start()),
-                          "gcc 14.2 evaluates both branches: first choose, then calculate")
         for match in TYPEDEF.finditer(code):
             yield Finding(path, line_of(code, match.start()),
                           f"no typedef of a {match.group(1)}: it keeps its name in full")

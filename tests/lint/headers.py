@@ -1,4 +1,5 @@
-"""Every header compiles alone, and twice; the public one also as C++.
+"""Every header compiles alone, and twice; the public ones also as C17 and C++11, because
+existing programs include them.
 
 The core's headers are compiled without POSIX, as the core is.
 """
@@ -38,12 +39,14 @@ def check(root: pathlib.Path):
     for path in sources(root):
         if not path.endswith(".h"):
             continue
-        command = [cc, "-std=c17", "-x", "c", *FLAGS]
+        command = [cc, "-std=c23", "-x", "c", *FLAGS]
         if path.split("/")[0] not in ("proto", "mesh"):
             command.append("-D_GNU_SOURCE=")
         if path.startswith("examples/"):  # they include <weft.h>, as users' programs do
             command += ["-I", str(root / "client")]
         jobs.append((path, command + packages))
+        if path in PUBLIC_HEADERS:
+            jobs.append((path, [cc, "-std=c17", "-x", "c", *FLAGS]))
         if path in PUBLIC_HEADERS and shutil.which("c++"):
             flags = [flag for flag in FLAGS if flag != "-Wstrict-prototypes"]
             jobs.append((path, ["c++", "-x", "c++", "-std=c++11", *flags]))

@@ -25,7 +25,7 @@ IS_FULL_SIZE = os.environ.get("WEFT_SIZE") == "full"
 # Tests are full of the framework's macros; the compilers' warnings are enough for them.
 JUDGED = ("proto", "common", "mesh", "daemon", "client", "bench", "examples", "tests/sim",
           "packaging/archive")
-TIDY = ["clang-tidy", "--quiet", "--extra-arg=-Wno-unknown-warning-option",
+TIDY = ["clang-tidy-22", "--quiet", "--extra-arg=-Wno-unknown-warning-option",
         "--extra-arg=-Wno-ignored-optimization-argument"]
 # The analyzer gives up on a function after so many program states, and spends most of its time in
 # the few functions that reach this limit. It tries unvisited blocks first, so a lower limit mainly
@@ -110,9 +110,9 @@ CHECKS = {"format": check_format, "tidy": check_tidy, "analyzer": check_analyzer
           "cppcheck": check_cppcheck}
 
 # The layout differs between versions of clang-format, and each version of the others has new
-# checks. Those of Debian 12 decide.
-DECIDES = {"format": ("clang-format", "14."), "tidy": ("clang-tidy", "14."),
-           "analyzer": ("clang-tidy", "14."), "cppcheck": ("cppcheck", "2.10")}
+# checks. These versions, which Debian 12 has, decide.
+DECIDES = {"format": ("clang-format", "14."), "tidy": ("clang-tidy-22", "22."),
+           "analyzer": ("clang-tidy-22", "22."), "cppcheck": ("cppcheck", "2.10")}
 
 
 def skip_others(tool):

@@ -5,7 +5,6 @@
 #ifndef WEFT_TESTS_MODEL_VIEWS_H
 #define WEFT_TESTS_MODEL_VIEWS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #ifdef SMALL /* A smaller state makes the exhaustive search faster. */

@@ -25,9 +25,10 @@ SOURCE = HERE.parents[1]
 OPTIONS = ("-G", "Ninja", "-DWEFT_TESTS=OFF", "-DWEFT_LTO=OFF", "-DWEFT_LINES_ONLY=OFF",
            "-DCMAKE_BUILD_TYPE=None", "-DWEFT_HAS_fno_strict_aliasing=OFF",
            f"-DCMAKE_PROJECT_INCLUDE={HERE / 'no_debug_info.cmake'}")
+ZERO_UNIONS = "-fzero-init-padding-bits=unions"  # as the compilers of those releases did
 # -Og compiles in half the time of -O2, and is fast enough for tests under load. The library has all
 # of its debug information, as the check of its binary interface reads it.
-FULL_FLAGS, FILES_FLAGS = "-Og -g", "-O0 -w -pipe"
+FULL_FLAGS, FILES_FLAGS = f"-Og -g {ZERO_UNIONS}", f"-O0 -w -pipe {ZERO_UNIONS}"
 # Each target, with the first release that has it.
 TARGETS = {"weftd": "0.1.0", "weftctl": "0.1.0", "weftbench": "0.1.0", "weft_shared": "0.1.0",
            "weft-hooks": "0.3.0"}

@@ -480,7 +480,7 @@ enum weft_error weft_log_lines(struct weft_client *client, const char *node, uin
 
 /* ---- shared configuration ---- */
 
-_Static_assert((int)WEFT_CONFIG_VERSIONS_MAX == (int)SHARED_CURRENT_MAX, "the same limit");
+static_assert((int)WEFT_CONFIG_VERSIONS_MAX == (int)SHARED_CURRENT_MAX, "the same limit");
 
 size_t weft_config_versions(const struct weft_client *client,
                             uint64_t versions[WEFT_CONFIG_VERSIONS_MAX])

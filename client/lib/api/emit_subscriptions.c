@@ -30,9 +30,9 @@
 #include "proto/hash.h"
 #include "proto/selector.h"
 
-_Static_assert((int)WEFT_REPLAY_IF_NEW == (int)TOPIC_REPLAY_IF_NEW &&
-                   (int)WEFT_REPLAY_NEVER == (int)TOPIC_REPLAY_NEVER,
-               "the public numbers are those of the wire");
+static_assert((int)WEFT_REPLAY_IF_NEW == (int)TOPIC_REPLAY_IF_NEW &&
+                  (int)WEFT_REPLAY_NEVER == (int)TOPIC_REPLAY_NEVER,
+              "the public numbers are those of the wire");
 
 enum {
     RETAINED_MAX = 100000, /* paths that a subscription remembers */

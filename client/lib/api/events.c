@@ -13,16 +13,16 @@
 
 /* The public numbers are those of the wire. */
 #define LISTEN_SAME(name)                                                                          \
-    _Static_assert((int)WEFT_MEMBER_##name == (int)EVENT_MEMBER_##name, #name " differs")
+    static_assert((int)WEFT_MEMBER_##name == (int)EVENT_MEMBER_##name, #name " differs")
 LISTEN_SAME(JOINED);
 LISTEN_SAME(SUSPECTED);
 LISTEN_SAME(REFUTED);
 LISTEN_SAME(FAILED);
 LISTEN_SAME(REPLACED);
-_Static_assert((int)WEFT_MEMBER_GONE == (int)EVENT_MEMBER_LEFT, "LEFT differs");
+static_assert((int)WEFT_MEMBER_GONE == (int)EVENT_MEMBER_LEFT, "LEFT differs");
 
 #define SESSION_SAME(public, name)                                                                 \
-    _Static_assert((int)WEFT_SESSION_##public == (int)EVENT_SESSION_##name, #name " differs")
+    static_assert((int)WEFT_SESSION_##public == (int)EVENT_SESSION_##name, #name " differs")
 SESSION_SAME(OPENED, OPENED);
 SESSION_SAME(UPDATED, UPDATED);
 SESSION_SAME(WENT_AWAY, DISCONNECTED);

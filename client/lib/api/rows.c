@@ -30,9 +30,9 @@ bool weft_next_node(struct weft_rows *nodes, struct weft_node_answer *answer)
     return true;
 }
 
-_Static_assert(sizeof(struct weft_session_row) ==
-                   offsetof(struct weft_session_row, lag_ms) + _Alignof(struct weft_session_row),
-               "programs built against 0.1.0 give a row no more room than that");
+static_assert(sizeof(struct weft_session_row) ==
+                  offsetof(struct weft_session_row, lag_ms) + alignof(struct weft_session_row),
+              "programs built against 0.1.0 give a row no more room than that");
 
 enum { KIB_MAX = UINT16_MAX };
 
@@ -116,9 +116,9 @@ bool weft_find_property(struct weft_rows properties, const char *key, struct wef
     return is_found;
 }
 
-_Static_assert(sizeof(struct weft_member_row) ==
-                   offsetof(struct weft_member_row, is_self) + _Alignof(struct weft_member_row),
-               "programs built against 0.1.0 give a row no more room than that");
+static_assert(sizeof(struct weft_member_row) ==
+                  offsetof(struct weft_member_row, is_self) + alignof(struct weft_member_row),
+              "programs built against 0.1.0 give a row no more room than that");
 
 bool weft_next_member(struct weft_rows *rows, struct weft_member_row *member)
 {

@@ -23,7 +23,7 @@
 #include "proto/selector.h"
 
 #define REASON_SAME(name)                                                                          \
-    _Static_assert((int)WEFT_UNSUBSCRIBED_##name == (int)UNSUBSCRIBED_##name, #name " differs")
+    static_assert((int)WEFT_UNSUBSCRIBED_##name == (int)UNSUBSCRIBED_##name, #name " differs")
 REASON_SAME(REQUESTED);
 REASON_SAME(AUTHORIZATION);
 REASON_SAME(BACK_PRESSURE);

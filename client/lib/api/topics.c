@@ -17,14 +17,14 @@
 
 /* The public numbers are those of the wire. */
 #define POLICY_SAME(name)                                                                          \
-    _Static_assert((int)WEFT_POLICY_##name == (int)TOPIC_POLICY_##name, #name " differs")
+    static_assert((int)WEFT_POLICY_##name == (int)TOPIC_POLICY_##name, #name " differs")
 POLICY_SAME(CONFLATE);
 POLICY_SAME(ALWAYS);
 POLICY_SAME(OFF);
 POLICY_SAME(UNSUBSCRIBE);
 
 #define MODE_SAME(name)                                                                            \
-    _Static_assert((int)WEFT_SET_##name == (int)TOPIC_SET_##name, #name " differs")
+    static_assert((int)WEFT_SET_##name == (int)TOPIC_SET_##name, #name " differs")
 MODE_SAME(ANY);
 MODE_SAME(CREATE);
 MODE_SAME(UPDATE);

@@ -13,8 +13,8 @@
 #include "client/lib/core/timer_heap.h"
 #include "proto/value.h"
 
-_Static_assert(sizeof(struct request) <= FIELD_CACHE_STRUCT_BYTES_MAX, "the last request is kept");
-_Static_assert(sizeof(struct response) <= FIELD_CACHE_STRUCT_BYTES_MAX, "and the last response");
+static_assert(sizeof(struct request) <= FIELD_CACHE_STRUCT_BYTES_MAX, "the last request is kept");
+static_assert(sizeof(struct response) <= FIELD_CACHE_STRUCT_BYTES_MAX, "and the last response");
 
 static bool is_value_type(unsigned type)
 {

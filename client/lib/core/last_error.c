@@ -22,7 +22,7 @@ enum weft_error last_error_set(const struct weft_client *client, enum weft_error
 enum weft_error last_error_path(const struct weft_client *client, const char *path)
 {
     static const char rule[] = "segments of 1 to 255 bytes of UTF-8 are joined by '/'";
-    _Static_assert(PATH_SEGMENT_BYTES_MAX == 255, "the rule names the limit");
+    static_assert(PATH_SEGMENT_BYTES_MAX == 255, "the rule names the limit");
     if (path == NULL || !span_is_text(span_text(path)))
         return last_error_set(client, WEFT_INVALID_PATH, "the path is %s: %s",
                               path == NULL ? "NULL" : "not valid UTF-8", rule);

@@ -8,7 +8,6 @@
 #define WEFT_CLIENT_LIB_CORE_OWNERSHIP_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 
 struct weft_context;
 

@@ -8,7 +8,7 @@
 
 /* The public numbers are those of the wire. */
 #define PLAIN_SAME(public_name, wire_name)                                                         \
-    _Static_assert((int)(public_name) == (int)(wire_name), #public_name " differs from the wire")
+    static_assert((int)(public_name) == (int)(wire_name), #public_name " differs from the wire")
 PLAIN_SAME(WEFT_OK, ERROR_OK);
 PLAIN_SAME(WEFT_REJECTED, ERROR_REJECTED);
 PLAIN_SAME(WEFT_HANDLER_ERROR, ERROR_HANDLER_ERROR);

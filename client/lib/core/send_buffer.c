@@ -32,8 +32,8 @@ enum {
     UNACKED_FREE_BYTES = 256 * 1024 + CLIENT_FRAME_BYTES_AIM,
 };
 
-_Static_assert((int)FIELD_CACHE_BYTES_MAX <= (int)PACK_FIELDS_BYTES_MAX,
-               "encoded fields fit into a pack");
+static_assert((int)FIELD_CACHE_BYTES_MAX <= (int)PACK_FIELDS_BYTES_MAX,
+              "encoded fields fit into a pack");
 
 /* The last message of a block, if another one may join it. */
 struct send_tail {

@@ -3,7 +3,6 @@
 #ifndef WEFT_CLIENT_LIB_CORE_TIMER_HEAP_H
 #define WEFT_CLIENT_LIB_CORE_TIMER_HEAP_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -4,7 +4,6 @@
 #ifndef WEFT_CLIENT_LIB_NET_RESOLVER_H
 #define WEFT_CLIENT_LIB_NET_RESOLVER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum {

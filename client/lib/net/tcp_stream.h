@@ -3,7 +3,6 @@
 #ifndef WEFT_CLIENT_LIB_NET_TCP_STREAM_H
 #define WEFT_CLIENT_LIB_NET_TCP_STREAM_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

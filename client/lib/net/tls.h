@@ -3,7 +3,6 @@
 #ifndef WEFT_CLIENT_LIB_NET_TLS_H
 #define WEFT_CLIENT_LIB_NET_TLS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/types.h>
 

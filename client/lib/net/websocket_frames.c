@@ -31,7 +31,7 @@ bool websocket_frames_decode_header(const uint8_t *at, size_t bytes, struct fram
  * reads as an HTTP request. */
 static uint32_t next_mask(void)
 {
-    static _Thread_local uint32_t masks[MASKS], left;
+    static thread_local uint32_t masks[MASKS], left;
     if (left == 0) {
         (void)!getrandom(masks, sizeof masks, 0); /* so few bytes always come */
         left = MASKS;

@@ -19,7 +19,7 @@ enum {
     IDLE_MS = 8000,  /* .. and this long if all have returned */
 };
 
-_Static_assert(RATE_MAX >= (int)SETTING_REBALANCE_RATE_MAX, "every rebalance.rate takes effect");
+static_assert(RATE_MAX >= (int)SETTING_REBALANCE_RATE_MAX, "every rebalance.rate takes effect");
 
 /* The sums over the serving members, as they have published them. */
 struct survey {

@@ -18,10 +18,10 @@ enum {
     RING_KEPT = 8,      /* entries; an empty replica frees a larger ring */
 };
 
-_Static_assert(SPAN_MAX >= SETTING_INBOX_MESSAGES_MAX + 2 * EMIT_POSITIONS_SPAN,
-               "a copy holds the largest inbox, with the positions that a merge adds");
-_Static_assert(SPAN_MAX <= UINT32_MAX / (DURABLE_ENTRY_BYTES + DURABLE_RANGE_BYTES),
-               "the size of a STATE fits into its pieces");
+static_assert(SPAN_MAX >= SETTING_INBOX_MESSAGES_MAX + 2 * EMIT_POSITIONS_SPAN,
+              "a copy holds the largest inbox, with the positions that a merge adds");
+static_assert(SPAN_MAX <= UINT32_MAX / (DURABLE_ENTRY_BYTES + DURABLE_RANGE_BYTES),
+              "the size of a STATE fits into its pieces");
 
 /* Streams hold the messages of large inboxes for a while, even of those that are refused. */
 #define IN_TRANSIT_BYTES (UINT64_C(64) << 20)

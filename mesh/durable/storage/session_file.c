@@ -24,9 +24,9 @@
 
 enum { CLOCK_TOLERANCE_MS = 5000 }; /* above the delay of a member's reading of its clock */
 
-_Static_assert(DURABLE_BLOCK_HEAD_BYTES + MESH_PERSIST_PART_BYTES + DURABLE_OP_BYTES_MAX <=
-                   MESH_PERSIST_BYTES_MAX,
-               "a block has space for one more chunk");
+static_assert(DURABLE_BLOCK_HEAD_BYTES + MESH_PERSIST_PART_BYTES + DURABLE_OP_BYTES_MAX <=
+                  MESH_PERSIST_BYTES_MAX,
+              "a block has space for one more chunk");
 
 static bool is_stored(const struct durable *durable, const struct named *named)
 {

@@ -8,7 +8,7 @@
 
 enum { VALUE_BYTES = 16 };
 
-_Static_assert(RECORD_BUCKETS <= 64, "a bucket is a bit of a u64");
+static_assert(RECORD_BUCKETS <= 64, "a bucket is a bit of a u64");
 
 static uint32_t count_hosts(const struct durable *durable)
 {

@@ -7,7 +7,6 @@
 #ifndef WEFT_MESH_EMIT_SLOW_START_H
 #define WEFT_MESH_EMIT_SLOW_START_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum {

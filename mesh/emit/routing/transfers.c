@@ -14,8 +14,8 @@ enum {
     LINK_BYTES_MAX = EMIT_LINK_BYTES_MAX + 1024 * 1024,
 };
 
-_Static_assert(EMIT_WINDOW_BYTES_MAX / 2 > SETTING_MESSAGE_BYTES_MAX,
-               "a peer's share of the window holds the largest message");
+static_assert(EMIT_WINDOW_BYTES_MAX / 2 > SETTING_MESSAGE_BYTES_MAX,
+              "a peer's share of the window holds the largest message");
 
 void transfers_init_peer(const struct emitter *emitter, struct emit_peer *peer)
 {

@@ -22,9 +22,9 @@ enum {
 #define FIRST_RECEIPT ((uint32_t)TREE_ENTRIES_MAX)
 #define DUMP_END UINT32_MAX
 
-_Static_assert(MESH_PERSIST_BYTES_MAX >=
-                   HEAD_BYTES + MESH_PERSIST_PART_BYTES + TOPIC_ENTRY_BYTES_MAX,
-               "a block has room for one more entry, of any size");
+static_assert(MESH_PERSIST_BYTES_MAX >=
+                  HEAD_BYTES + MESH_PERSIST_PART_BYTES + TOPIC_ENTRY_BYTES_MAX,
+              "a block has room for one more entry, of any size");
 
 static void head_write(const struct topics *topics, struct writer *writer, uint8_t *block)
 {

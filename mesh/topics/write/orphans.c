@@ -27,7 +27,7 @@ enum { SLICE_TOPICS = 2048, SLICE_WRITES = 256, SLICE_BYTES = 128 * 1024 };
 
 /* Adoption goes on without a member that is silent for this long, before others take it over. */
 enum { ANSWER_MS = 2000 };
-_Static_assert(ANSWER_MS < (int)SET_ORPHANS_MS, "the other nodes see progress");
+static_assert(ANSWER_MS < (int)SET_ORPHANS_MS, "the other nodes see progress");
 
 void orphans_init(struct topics *topics)
 {

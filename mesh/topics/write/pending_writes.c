@@ -12,11 +12,10 @@
 #include "mesh/write_timeouts.h"
 #include "proto/kind.h"
 
-_Static_assert(PARKED_BYTES_MAX >= SETTING_MESSAGE_BYTES_MAX + MESSAGE_FIELDS_BYTES_MAX,
-               "the largest write can wait for its sequencer");
+static_assert(PARKED_BYTES_MAX >= SETTING_MESSAGE_BYTES_MAX + MESSAGE_FIELDS_BYTES_MAX,
+              "the largest write can wait for its sequencer");
 
-_Static_assert(OPERATIONS_MAX == 16384 && OPERATIONS_OF_ONE_MAX == 4096,
-               "refusals say the numbers");
+static_assert(OPERATIONS_MAX == 16384 && OPERATIONS_OF_ONE_MAX == 4096, "refusals say the numbers");
 
 const char *const pending_was_not_sent =
     "the topic's sequencer is changing, and nothing was done; try again";

@@ -12,7 +12,7 @@ MEGABYTES = int(os.environ.get("WEFT_DELTAS_MB", "64"))
 
 def start(mesh: Mesh, *words: str) -> Process:
     program = os.path.join(mesh.folder, "deltas")
-    subprocess.run(["cc", "-std=gnu17", "-Wall", "-Wextra", "-Werror", "-o", program,
+    subprocess.run(["cc", "-std=gnu23", "-Wall", "-Wextra", "-Werror", "-o", program,
                     "-I", os.path.join(SOURCE, "client"),
                     os.path.join(SOURCE, "tests", "live", "clients", "_deltas.c"),
                     os.path.join(LIBRARY, "libweft.so")], check=True)

@@ -30,7 +30,7 @@ def history(mesh, node, path):
 
 def pipelined_publishes_survive_lost_replies_and_their_node(mesh):
     program = os.path.join(mesh.folder, "durable")
-    subprocess.run(["cc", "-std=gnu17", "-Wall", "-Wextra", "-Werror", "-o", program,
+    subprocess.run(["cc", "-std=gnu23", "-Wall", "-Wextra", "-Werror", "-o", program,
                     "-I", os.path.join(SOURCE, "client"),
                     os.path.join(SOURCE, "tests", "live", "helpers", "_durable.c"),
                     os.path.join(LIBRARY, "libweft.so")], check=True)

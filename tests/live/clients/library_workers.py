@@ -17,7 +17,7 @@ LIBRARY = os.path.join(os.environ["WEFT_BUILD"], "lib")
 def build_program(mesh, source):
     """Builds a program with libweft. Returns its path."""
     program = os.path.join(mesh.folder, "worker")
-    compiler = ["c++", "-std=c++17"] if source.endswith(".cc") else ["cc", "-std=gnu17"]
+    compiler = ["c++", "-std=c++23"] if source.endswith(".cc") else ["cc", "-std=gnu23"]
     subprocess.run([*compiler, "-Wall", "-Wextra", "-Werror", *SANITIZE, "-o", program,
                     "-I", os.path.join(SOURCE, "client"),
                     os.path.join(SOURCE, "tests", "live", "clients", source),

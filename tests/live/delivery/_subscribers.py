@@ -48,7 +48,7 @@ def command(mesh: Mesh, node: Node, name: str, callback_ms: int) -> list[str]:
             raise Skipped("chromium is not installed")
         return ["node", f"{source}.mjs", *words, style, "chromium"]
     program = os.path.join(mesh.folder, library)
-    subprocess.run(["cc", "-std=gnu17", "-Wall", "-Wextra", "-Werror", "-o", program,
+    subprocess.run(["cc", "-std=gnu23", "-Wall", "-Wextra", "-Werror", "-o", program,
                     "-I", os.path.join(SOURCE, "client"), f"{source}.c",
                     os.path.join(LIBRARY, "libweft.so"), f"-Wl,-rpath,{LIBRARY}"], check=True)
     return [program, *words]

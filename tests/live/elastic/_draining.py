@@ -25,7 +25,7 @@ def guests(mesh, number, nodes):
     """Sessions with properties, handlers and subscriptions."""
     program = os.path.join(mesh.folder, "guests")
     if not os.path.exists(program):
-        subprocess.run(["cc", "-std=gnu17", "-Wall", "-Wextra", "-Werror", *SANITIZE, "-o", program,
+        subprocess.run(["cc", "-std=gnu23", "-Wall", "-Wextra", "-Werror", *SANITIZE, "-o", program,
                         "-I", os.path.join(SOURCE, "client"),
                         os.path.join(SOURCE, "tests", "live", "elastic", "_guests.c"),
                         os.path.join(LIBRARY, "libweft.so")], check=True)

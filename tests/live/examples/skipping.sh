@@ -22,16 +22,16 @@ expect() {
     failed=1
 }
 
-fake node 'echo v18.0.0'
+fake node 'echo v26.0.0'
 fake python 'echo 3.11.0'
 expect 3 ran tests/needs.sh nodejs sh -c 'echo ran; exit 3'
 expect 0 ran tests/needs.sh python3 echo ran
 
 fake node 'echo v12.22.9'
 fake python 'echo 3.10.12'
-expect 77 "needs node 18 or later, but this system has v12.22.9" tests/needs.sh nodejs false
+expect 77 "needs node 26 or later, but this system has v12.22.9" tests/needs.sh nodejs false
 expect 77 "needs python3 3.11 or later, but this system has 3.10.12" tests/needs.sh python3 false
-expect 0 "Warning: the client needs node 18" sh -c '. examples/packages.sh; install_packages nodejs'
+expect 0 "Warning: the client needs node 26" sh -c '. examples/packages.sh; install_packages nodejs'
 
 fake unshare 'echo "Operation not permitted" >&2; exit 1'
 full_disk=a_full_disk_stops_nothing_and_gets_all_later

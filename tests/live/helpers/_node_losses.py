@@ -90,7 +90,7 @@ class Subscriber(Client):
 def programs(mesh, nodes):
     """Returns each client's command and servers, by name."""
     program = os.path.join(mesh.folder, "durable")
-    subprocess.run(["cc", "-std=gnu17", "-Wall", "-Wextra", "-Werror", *SANITIZE, "-o", program,
+    subprocess.run(["cc", "-std=gnu23", "-Wall", "-Wextra", "-Werror", *SANITIZE, "-o", program,
                     "-DINTERVAL_MS=50", "-I", os.path.join(SOURCE, "client"),
                     os.path.join(HERE, "_durable.c"),
                     os.path.join(LIBRARY, "libweft.so"), "-lpthread"], check=True)

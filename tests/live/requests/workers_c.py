@@ -17,7 +17,7 @@ ENVIRONMENT = dict(os.environ, LD_LIBRARY_PATH=LIBRARY)
 def build(mesh, source):
     program = os.path.join(mesh.folder, "worker")
     if not os.path.exists(program):
-        subprocess.run(["cc", "-std=gnu17", "-Wall", "-Wextra", "-Werror", *SANITIZE, "-o", program,
+        subprocess.run(["cc", "-std=gnu23", "-Wall", "-Wextra", "-Werror", *SANITIZE, "-o", program,
                         "-I", os.path.join(SOURCE, "client"), source,
                         os.path.join(LIBRARY, "libweft.so"), "-pthread"], check=True)
     return program

@@ -9,7 +9,6 @@
 /* As Criterion's own: its macros are exempt from our warnings. */
 #pragma GCC system_header
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>

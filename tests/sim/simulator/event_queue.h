@@ -4,7 +4,6 @@
 #ifndef WEFT_TESTS_SIM_SIMULATOR_EVENT_QUEUE_H
 #define WEFT_TESTS_SIM_SIMULATOR_EVENT_QUEUE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

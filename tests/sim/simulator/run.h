@@ -5,7 +5,6 @@
 #ifndef WEFT_TESTS_SIM_SIMULATOR_RUN_H
 #define WEFT_TESTS_SIM_SIMULATOR_RUN_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "tests/sim/simulator/faults.h"

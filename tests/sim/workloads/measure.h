@@ -3,7 +3,6 @@
 #ifndef WEFT_TESTS_SIM_WORKLOADS_MEASURE_H
 #define WEFT_TESTS_SIM_WORKLOADS_MEASURE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define MEASURE_NAMES                                                                              \

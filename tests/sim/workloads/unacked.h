@@ -4,8 +4,6 @@
 #ifndef WEFT_TESTS_SIM_WORKLOADS_UNACKED_H
 #define WEFT_TESTS_SIM_WORKLOADS_UNACKED_H
 
-#include <stdbool.h>
-
 #include "proto/span.h"
 
 struct unacked_message {

@@ -4,7 +4,6 @@
 #include <dlfcn.h>
 #include <netdb.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <string.h>
 #include <unistd.h>

@@ -4,8 +4,6 @@
 #ifndef WEFT_TESTS_PROTO_MESSAGES_H
 #define WEFT_TESTS_PROTO_MESSAGES_H
 
-#include <stdalign.h>
-
 #include "proto/schema.h"
 
 enum { STRUCT_BYTES_MAX = 512, ENCODED_BYTES_MAX = 1 << 20 };
