@@ -11,7 +11,20 @@ export function makeKey(kid) {
     return { ...privateKey.export({ format: 'jwk' }), kid };
 }
 
+const records = new Map();
+
+/** Stores one kind of record for all instances, so that logins survive a change of keys. */
+const adapter = kind => ({
+    upsert: async (id, record) => void records.set(`${kind}:${id}`, record),
+    find: async id => records.get(`${kind}:${id}`),
+    findByUid: async uid =>
+        [...records.values()].find(record => record.kind === kind && record.uid === uid),
+    consume: async id => void (records.get(`${kind}:${id}`).consumed = Date.now() / 1000),
+    destroy: async id => void records.delete(`${kind}:${id}`),
+});
+
 const configuration = (site, keys) => ({
+    adapter,
     jwks: { keys },
     cookies: { keys: [COOKIE_KEY] },
     clients: [{
