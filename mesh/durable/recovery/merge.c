@@ -237,7 +237,8 @@ static bool inherit_positions(struct emitter *emitter, struct recipient *recipie
         if (entry == NULL || entry->level != EMIT_EXACTLY_ONCE)
             continue;
         if (at < inbox->next) {
-            is_taken |= inbox_at(inbox, at) != NULL && !inbox_at(inbox, at)->was_sent;
+            const struct inbox_entry *own = inbox_at(inbox, at);
+            is_taken |= own != NULL && !own->was_sent;
             continue;
         }
         inbox_skip_to(&emitter->store, inbox, at);

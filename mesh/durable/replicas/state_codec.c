@@ -283,9 +283,10 @@ static size_t write_ranges(const struct inbox *inbox, struct writer *writer)
     uint32_t left = inbox->count, stubs = inbox->stubs;
     size_t ranges = 0;
     for (uint64_t at = inbox->first; left > 0; ranges++) {
-        while (inbox_at(inbox, at) == NULL)
+        const struct inbox_entry *first;
+        while ((first = inbox_at(inbox, at)) == NULL)
             at++;
-        bool are_stubs = inbox_at(inbox, at)->message == NULL;
+        bool are_stubs = first->message == NULL;
         uint32_t count = stubs == 0 && inbox->next - at == left ? left : 1;
         const struct inbox_entry *next;
         while ((next = inbox_at(inbox, at + count)) != NULL && (next->message == NULL) == are_stubs)
