@@ -8,6 +8,7 @@ reading what they say. A test waits for something to become true, never for time
 
 Every process is ended, by its id, when the block ends; on a failure all their logs are shown."""
 
+import contextlib
 import json
 import os
 import random
@@ -147,6 +148,7 @@ class Process:
                                             stderr=log, **options)
         self.pid = self.process.pid
         self.is_paused = False
+        self.is_stopping = False
 
     def out(self):
         with open(self.out_path, errors="replace") as file:
@@ -159,6 +161,7 @@ class Process:
     def signal(self, number):
         if number in (signal.SIGSTOP, signal.SIGCONT):
             self.is_paused = number == signal.SIGSTOP
+        self.is_stopping |= number in (signal.SIGTERM, signal.SIGINT)
         self.process.send_signal(number)
 
     def kill(self):
@@ -207,6 +210,11 @@ class Mesh:
             kind = error = None
         faults = []
         for process in self.processes:
+            # A second signal can interrupt the leak check at a program's exit, which then warns.
+            # Nodes block signals, so nothing interrupts theirs.
+            if process.is_stopping and not isinstance(process, Node):
+                with contextlib.suppress(subprocess.TimeoutExpired):
+                    process.process.wait(5)
             if process.process.poll() is None:
                 # CONT takes back a STOP on its way: the one that the search for leaks waits for.
                 if process.is_paused:
