@@ -213,7 +213,6 @@ request/reply and presence.")
 set(CPACK_DEBIAN_LIBRARY_PACKAGE_SECTION libs)
 # For wss:// alone: it is loaded at run time. The name is that of Debian 13, then of 12.
 set(CPACK_DEBIAN_LIBRARY_PACKAGE_RECOMMENDS "libssl3t64 | libssl3, ca-certificates")
-set(CPACK_DEBIAN_LIBRARY_PACKAGE_CONTROL_EXTRA "${CMAKE_CURRENT_SOURCE_DIR}/debian/triggers")
 set(CPACK_COMPONENT_LIBRARY_DESCRIPTION "client library of weft, for C and C++
 libweft connects programs to any node of a weft cluster, for pub/sub,
 request/reply and presence. This package has the shared library.")

@@ -222,7 +222,7 @@ TEXT_CASES = [
     (documents, {"tests/README.md": "", "tests/unit/proto/test_a_more.c": "",
                  "proto/README.md": "", "proto/a.c": ""}, ""),
     (headers, {"mesh/a.h": "uint8_t f(void);\n"}, "mesh/a.h:1: does not compile"),
-    (headers, {"daemon/a.h": "struct a { int b; };\n"}, "redefinition of"),
+    (headers, {"daemon/a.h": "static const int a = 1;\n"}, "redefinition of"),
     (headers, {"daemon/a.h": "#ifndef A\n#define A\nstruct a { int b; };\n#endif\n"}, ""),
     (headers, {"client/weft.h": "#ifndef A\n#define A\nint f(int new);\n#endif\n"}, "weft.h:1"),
     (_plant, bug_table("-b;", "+b(PLANTED);"), ""),

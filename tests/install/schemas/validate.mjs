@@ -25,7 +25,8 @@ function unknownFields(value, path, read) {
 
 function schemaModule({ apiVersion, kind }) {
     if (apiVersion === 'monitoring.coreos.com/v1') {
-        return `@kubernetes-models/prometheus-operator/_schemas/MonitoringCoreosComV1${kind}`;
+        return '@kubernetes-models/prometheus-operator/_schemas/'
+            + `ComGithubPrometheusOperatorPrometheusOperatorPkgApisMonitoringV1${kind}`;
     }
     const parts = apiVersion.includes('/') ? apiVersion.split('/') : ['core', apiVersion];
     const names = parts.map((part) => part[0].toUpperCase() + part.split('.')[0].slice(1));
@@ -33,7 +34,7 @@ function schemaModule({ apiVersion, kind }) {
 }
 
 async function errorsOf(object) {
-    const { validate } = await import(`./node_modules/${schemaModule(object)}.mjs`);
+    const { validate } = await import(`./node_modules/${schemaModule(object)}.js`);
     const read = new Set();
     if (validate(recording(object, '', read))) return unknownFields(object, '', read);
     return validate.errors.map(({ instancePath, keyword, params }) =>
