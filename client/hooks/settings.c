@@ -107,7 +107,7 @@ static bool read_hook_option(struct parser *parser, const char *key, const cJSON
         double number = cJSON_IsNumber(item) ? item->valuedouble : 0;
         if (hook->kind != HOOK_REQUEST && hook->kind != HOOK_LOGIN)
             return fail(parser, key, "only request and login hooks have 'concurrency'");
-        if (number < 1 || number > SETTINGS_CONCURRENCY_MAX || number > (uint16_t)number)
+        if (number < 1 || number > (double)SETTINGS_CONCURRENCY_MAX || number > (uint16_t)number)
             return fail(parser, key, "'concurrency' must be an integer from 1 to %d",
                         SETTINGS_CONCURRENCY_MAX);
         hook->concurrency = (uint16_t)number;
