@@ -12,8 +12,8 @@
 # because weft builds and runs without the clients in those languages.
 
 # shellcheck disable=SC2034 # for the scripts that source this one
-PACKAGES_TO_BUILD="gcc cmake make pkg-config libc6-dev libzmq3-dev libczmq-dev libcjson-dev
-    libsodium-dev libssl-dev libpcre2-dev libsmartcols-dev node-llhttp"
+PACKAGES_TO_BUILD="gcc binutils cmake make pkg-config libc6-dev libzmq3-dev libczmq-dev
+    libcjson-dev libsodium-dev libssl-dev libpcre2-dev libsmartcols-dev node-llhttp"
 
 # Each row has a dependency's name for apt, how packages_probe finds it (KIND:NAME[:MINIMUM]), and
 # its names for dnf, zypper and pacman. "=" repeats the previous name, and "-" means no package. Of

@@ -37,7 +37,7 @@ esac
 
 started=$SECONDS
 . examples/packages.sh
-packages="$PACKAGES_TO_BUILD ninja-build binutils git libcurl4-openssl-dev python3
+packages="$PACKAGES_TO_BUILD ninja-build git libcurl4-openssl-dev python3
     python3-zmq python3-jwt python3-cryptography python3-jsonschema nodejs node-ws php-cli curl
     ca-certificates openssl procps iproute2 nftables util-linux"
 ! packages_in_dpkg apt || packages="$packages libcriterion-dev" # tests/runner replaces it elsewhere
