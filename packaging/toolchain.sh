@@ -25,7 +25,10 @@ micromamba create -q -y -p "$packages" --override-channels -c conda-forge \
 # Programs must link with the system's libraries and run without this folder. The packaged specs
 # would add it to their rpath, and would not search Debian's multiarch directories.
 for directory in "$packages/lib/gcc/$target"/*/; do
-    printf '*multilib:\n.:../lib:%s-linux-gnu ;\n\n' "$processor" >"${directory}specs"
+    rm -f "${directory}specs"
+    specs=$("$packages/bin/$target-gcc" -dumpspecs)
+    printf '%s\n\n*multilib:\n.:../lib:%s-linux-gnu ;\n\n' "$specs" "$processor" \
+        >"${directory}specs"
 done
 for name in cc gcc c++ g++; do
     printf '#!/bin/sh\nexec "%s" --sysroot=/ "$@"\n' "$packages/bin/$target-$name" \
