@@ -32,6 +32,7 @@ TIDY = ["clang-tidy-22", "--quiet", "--extra-arg=-Wno-unknown-warning-option",
 # omits further combinations of branches. The full size is Clang's default.
 ANALYZER_STATES_MAX = 225000 if IS_FULL_SIZE else 20000
 ANALYZER = [*TIDY, "--checks=-bugprone-*,-cert-*,-misc-*,-readability-*",  # check_tidy runs those
+            "--extra-arg=-D__builtin_c23_va_start=__builtin_va_start",  # it knows only the latter
             "--extra-arg=-Xclang", "--extra-arg=-analyzer-config",
             "--extra-arg=-Xclang", f"--extra-arg=max-nodes={ANALYZER_STATES_MAX}"]
 CPPCHECK = ["cppcheck", "--quiet", "--std=c11", "--enable=warning,performance,portability",

@@ -229,7 +229,7 @@ bool tcp_stream_dial(struct tcp_stream *stream, const char *address, int epoll, 
     *stream = (struct tcp_stream){.fd = -1, .epoll = epoll, .owner = owner, .tls = tls};
     struct addrinfo *to = parse_address(address);
     bool is_open = tcp_stream_buffer_reserve(&stream->out, first_bytes);
-    if (is_open) {
+    if (is_open && first_bytes > 0) {
         memcpy(stream->out.data, first, first_bytes);
         stream->out.end = first_bytes;
     }
