@@ -163,14 +163,14 @@ assemble() {
 # shellcheck source=examples/packages.sh
 . examples/packages.sh
 packages_need_debian || exit 2
-install_packages patchelf cmake ninja-build pkg-config || exit 2
+install_packages binutils patchelf cmake ninja-build pkg-config || exit 2
 
-if [ ! -e "$sysroot/complete" ]; then
+if [ ! -e "$work/complete" ]; then
     rm -rf "$work"
     download_packages
     unpack_sysroot
     unpack_compiler
-    touch "$sysroot/complete"
+    touch "$work/complete"
 fi
 rm -rf "$tree"
 mkdir -p "$tree"/{bin,lib,licenses} "$out"
