@@ -24,6 +24,7 @@ struct lineage_process {
     uint64_t alone_ns;              /* when it last had no serving peer to confirm its writes */
     uint64_t rules_ns;              /* when it first received a retention rule; UINT64_MAX: never */
     uint64_t unruled_ns; /* when it became ready, if no node on its side had a rule; or 0 */
+    struct lineage_index copies;
     struct lineage_process *previous; /* on the same node */
 };
 
@@ -150,7 +151,8 @@ static struct lineage_write *find_current(const struct world *world, uint32_t no
     const struct durability *durability = world->durability;
     const struct topic_version version = inspect_version(core_mesh(world->nodes[node].core), path);
     struct lineage_write *value = lineage_find(&durability->lineage, path, &version, false);
-    return value != NULL && lineage_was_held(value, durability->nodes[node].process, UINT32_MAX)
+    return value != NULL &&
+                   lineage_was_held(value, &durability->nodes[node].process->copies, UINT32_MAX)
                ? value
                : lineage_find(&durability->lineage, path, &version, true);
 }
@@ -226,7 +228,7 @@ static void on_merge(void *state, const struct topic_entry *entry)
         describe_writer(world, process->node, &fields);
         write = lineage_add(lineage, entry->path, &fields);
     }
-    lineage_add_copy(lineage, write, process, world->now_ns);
+    lineage_add_copy(lineage, write, process, &process->copies, world->now_ns);
     if (world->trace != NULL)
         world_note(world, "n%u %s %.*s at %" PRIu64 ".%" PRIu64 ", entry type %u", process->node,
                    write->writer == process ? "writes" : "merges", (int)entry->path.bytes,
@@ -252,6 +254,7 @@ void durability_destroy(struct durability **durability)
             previous = process->previous;
             if (process->ended_ns == UINT64_MAX)
                 inspect_merges(core_mesh(process->world->nodes[node].core), NULL, NULL);
+            lineage_index_clear(&process->copies);
             free(process);
         }
     }
@@ -351,7 +354,7 @@ static enum waiver copies_waiver(const struct world *world, const struct lineage
 /* Returns whether the later write's sequencer lacked the earlier one, which another side held. */
 static bool was_hidden(const struct lineage_write *earlier, const struct lineage_write *later)
 {
-    if (lineage_was_held(earlier, later->writer, later->number))
+    if (lineage_was_held(earlier, &later->writer->copies, later->number))
         return false;
     for (const struct lineage_copy *copy = earlier->copies; copy != NULL; copy = copy->next)
         if (copy->next_number <= later->number &&
@@ -385,14 +388,19 @@ static enum waiver partition_waiver(const struct world *world)
 }
 
 /* Returns a waiver if a node's current value descends from a higher version whose sequencer could
- * not know the write. */
+ * not know the write. Nearly all nodes have the same value, whose ancestors are searched once. */
 static enum waiver conflict_waiver(const struct world *world, struct span path,
                                    const struct lineage_write *write)
 {
+    const struct lineage_write *searched = NULL;
     for (uint32_t node = 0; node < world->nodes_count; node++) {
         if (!world_is_running(world, node))
             continue;
-        for (const struct lineage_write *rival = find_current(world, node, path);
+        const struct lineage_write *current = find_current(world, node, path);
+        if (current == searched)
+            continue;
+        searched = current;
+        for (const struct lineage_write *rival = current;
              rival != NULL && topic_version_compare(&rival->version, &write->version) >= 0;
              rival = rival->base) {
             if (rival->number < write->number ? was_hidden(rival, write) : was_hidden(write, rival))

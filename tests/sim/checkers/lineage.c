@@ -1,6 +1,7 @@
 #include "tests/sim/checkers/lineage.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "mesh/base/require.h"
 #include "proto/hash.h"
@@ -56,22 +57,39 @@ struct lineage_write *lineage_add(struct lineage *lineage, struct span path,
     return write;
 }
 
-bool lineage_was_held(const struct lineage_write *write, const struct lineage_process *process,
+bool lineage_was_held(const struct lineage_write *write, const struct lineage_index *index,
                       uint32_t number)
 {
-    for (const struct lineage_copy *copy = write->copies; copy != NULL; copy = copy->next)
-        if (copy->process == process)
-            return copy->next_number <= number;
-    return false;
+    uint32_t next_number = write->number < index->capacity ? index->next_numbers[write->number] : 0;
+    return next_number != 0 && next_number <= number;
+}
+
+static void grow_index(struct lineage_index *index, uint32_t capacity)
+{
+    index->next_numbers = realloc(index->next_numbers, capacity * sizeof *index->next_numbers);
+    require(index->next_numbers != NULL);
+    memset(index->next_numbers + index->capacity, 0,
+           (capacity - index->capacity) * sizeof *index->next_numbers);
+    index->capacity = capacity;
 }
 
 void lineage_add_copy(const struct lineage *lineage, struct lineage_write *write,
-                      const struct lineage_process *process, uint64_t now_ns)
+                      const struct lineage_process *process, struct lineage_index *index,
+                      uint64_t now_ns)
 {
-    for (; write != NULL && !lineage_was_held(write, process, UINT32_MAX); write = write->base) {
+    if (index->capacity < lineage->count)
+        grow_index(index, 2 * lineage->count);
+    for (; write != NULL && !lineage_was_held(write, index, UINT32_MAX); write = write->base) {
         struct lineage_copy *copy = malloc(sizeof *copy);
         require(copy != NULL);
         *copy = (struct lineage_copy){process, now_ns, lineage->count, write->copies};
         write->copies = copy;
+        index->next_numbers[write->number] = copy->next_number;
     }
+}
+
+void lineage_index_clear(struct lineage_index *index)
+{
+    free(index->next_numbers);
+    *index = (struct lineage_index){0};
 }

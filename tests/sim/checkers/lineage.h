@@ -16,6 +16,13 @@ struct lineage_copy {
     struct lineage_copy *next;
 };
 
+/* Indexes one process's copies by the number of their write. In a large cluster, searching a write's
+ * list of copies instead would take most of a run's time. It begins zeroed. */
+struct lineage_index {
+    uint32_t *next_numbers; /* as in the copy; 0: the process has none */
+    uint32_t capacity;
+};
+
 struct lineage_write {
     uint32_t number; /* orders all writes, because a waking node makes many at the same time */
     uint64_t path_hash;
@@ -47,12 +54,16 @@ struct lineage_write *lineage_find(const struct lineage *lineage, struct span pa
 struct lineage_write *lineage_add(struct lineage *lineage, struct span path,
                                   const struct lineage_write *fields);
 
-/* Records that the process holds the write and its ancestors. */
+/* Records that the process holds the write and its ancestors, also in the process's index. */
 void lineage_add_copy(const struct lineage *lineage, struct lineage_write *write,
-                      const struct lineage_process *process, uint64_t now_ns);
+                      const struct lineage_process *process, struct lineage_index *index,
+                      uint64_t now_ns);
 
-/* Returns whether the process had received the write before the one with that number was made. */
-bool lineage_was_held(const struct lineage_write *write, const struct lineage_process *process,
+/* Returns whether the index's process had received the write before the one with that number was
+ * made. */
+bool lineage_was_held(const struct lineage_write *write, const struct lineage_index *index,
                       uint32_t number);
+
+void lineage_index_clear(struct lineage_index *index);
 
 #endif
