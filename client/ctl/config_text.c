@@ -317,8 +317,11 @@ static void write_joined(FILE *out, const struct weft_config_row *configs,
     const struct shared_line *found[WEFT_CONFIG_VERSIONS_MAX];
     char printed[SHARED_VERSION_PRINTED_BYTES];
     bool is_same = from == 0;
+    found[from] = line;
     for (size_t i = 0; i < count; i++) {
-        found[i] = i == from ? line : lines_find(&texts[i], line);
+        if (i == from)
+            continue;
+        found[i] = lines_find(&texts[i], line);
         if (i < from && found[i] != NULL)
             return;
         is_same = is_same && found[i] != NULL && span_equal(found[i]->whole, line->whole);
