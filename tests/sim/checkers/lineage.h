@@ -16,8 +16,8 @@ struct lineage_copy {
     struct lineage_copy *next;
 };
 
-/* Indexes one process's copies by the number of their write. In a large cluster, searching a write's
- * list of copies instead would take most of a run's time. It begins zeroed. */
+/* Indexes one process's copies by the number of their write. In a large cluster, searching a
+ * write's list of copies instead would take most of a run's time. It begins zeroed. */
 struct lineage_index {
     uint32_t *next_numbers; /* as in the copy; 0: the process has none */
     uint32_t capacity;
