@@ -3,7 +3,7 @@
 # the folder is a library, so that unit tests can link it.
 
 cmake_minimum_required(VERSION 4.4)
-project(weft VERSION 0.8.0 DESCRIPTION "A leaderless session mesh" LANGUAGES C)
+project(weft VERSION 0.9.0 DESCRIPTION "A leaderless session mesh" LANGUAGES C)
 
 set(CMAKE_C_STANDARD 23)
 set(CMAKE_C_STANDARD_REQUIRED ON)

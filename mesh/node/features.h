@@ -53,7 +53,7 @@ enum feature {
 };
 
 /* This build's release. Later ones count as this one, because it knows no later feature. */
-enum { FEATURES_RELEASE = 8 };
+enum { FEATURES_RELEASE = 9 };
 
 struct features {
     uint32_t own_release;    /* below FEATURES_RELEASE when a test runs this node as an older one */

@@ -6,7 +6,7 @@ from __future__ import annotations
 from enum import IntEnum
 from typing import TypeVar
 
-VERSION = "0.8.0"
+VERSION = "0.9.0"
 
 
 class Number(IntEnum):
