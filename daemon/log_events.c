@@ -59,7 +59,6 @@ static const struct notice_form forms[] = {
     .texts = {"principal", "address", "why"}, .values = {NULL, NULL, "messages"},                  \
     .is_rate_limited = true
 #define NOTICES_COMMAND_FORGOTTEN .texts = {"why"}, .is_rate_limited = true
-#define NOTICES_FILTER_NOT_REWRITTEN .texts = {"name", "filter"}, .is_rate_limited = true
 #define NOTICES_SCAN_REFUSED NOTICES_COMMAND_FORGOTTEN
 #define NOTICES_COMMAND_REFUSED NOTICES_OVER_LIMIT
 #define NOTICES_MESSAGE_TOO_LARGE .texts = {"principal", "address", "why"}, .is_rate_limited = true

@@ -287,7 +287,6 @@ X(fetches_refused, "Fetches refused at the limit of concurrent fetches.")       
     X(filter_indexes_built, "Property indexes built for filters.")                                 \
     X(filter_indexes_refused, "Scans whose key got no index because of the limits on indexes.")    \
     X(filter_matches_limited, "Pattern matches in filters that exceeded their work limit.")        \
-    X(filter_rewrites_skipped, "Filters with too many addresses to rewrite for older nodes.")      \
     X(filter_scan_ms, "Time that filters and listings have spent scanning, in milliseconds.") \
     X(filter_scans_delayed, "Commands and requests that waited for their turn to scan.") \
     X(filter_scans_expired, "Waiting scans that were given up before their timeout.") \

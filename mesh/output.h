@@ -225,11 +225,6 @@ static inline const char *mesh_denial_text(uint64_t denial)
     /* texts: principal, address, why; values: id */                                               \
     X(COMMAND_REFUSED, info, "command-refused", "principal address why session name",              \
       "Too many commands were waiting for other nodes. At most 20 lines per minute.", "")          \
-    /* texts: the member, the filter */                                                            \
-    X(FILTER_NOT_REWRITTEN, warn, "filter-not-rewritten", "name filter",                           \
-      "A filter has too many addresses to be rewritten for a member before 0.8.0. At most 20 "     \
-      "lines per minute.",                                                                         \
-      "that node compares $ClientIP including the port; upgrade it, or use fewer addresses")       \
     /* texts: why; values: id */                                                                   \
     X(SCAN_REFUSED, warn, "scan-refused", "why session principal name address",                    \
       "A command or request that has to scan the sessions did not get its turn, and did nothing "  \

@@ -31,11 +31,11 @@ enum { PAUSE_MS_MAX = 100 }; /* between rounds or attempts; a handover takes a f
 /* What a member has reported in the rounds so far. */
 struct member_part {
     struct tracked_node tracked;
-    uint64_t arrivals; /* 0: it runs a release without follow-up rounds */
+    uint64_t arrivals; /* where its next round begins */
     uint32_t matched, applied, failed, removed;
     bool has_changed_replicas;
     uint8_t reason_bytes;
-    char reason[UINT8_MAX]; /* why sessions failed; the texts of all releases fit */
+    char reason[UINT8_MAX]; /* why sessions failed */
 };
 
 bool command_gather_init(struct commands *commands)
@@ -316,36 +316,21 @@ static void run_locally(struct commands *commands, struct pending_command *pendi
         record_reply(commands, pending, node, &own.result, own.rows);
 }
 
-/* The other verbs ignore a filter, so nothing has validated theirs. */
-static bool has_valid_filter(const struct command *command)
-{
-    return command->filter.bytes > 0 &&
-           (command_apply_is_change(command->verb) || command->verb == COMMAND_LIST_SESSIONS ||
-            (command->verb >= COMMAND_TRACE && command->verb <= COMMAND_SUBSCRIBERS));
-}
-
 /* Sends the command to all nodes of the first round. */
 static void send_to_nodes(struct commands *commands, struct pending_command *pending,
                           const struct command *command, const struct message *message)
 {
     const struct tracked_node *tracked = NULL;
-    struct older_filter older = {0};
     while ((tracked = reply_tracker_next(&pending->replies, tracked)) != NULL) {
         const struct node *node = peers_find(commands->env.peers, tracked->instance);
         struct command forwarded;
         commands_prepare(commands, pending, command, &forwarded);
-        if (has_valid_filter(command))
-            forwarded.filter = caller_filter_for_member(&commands->env, tracked->instance,
-                                                        command->filter, &older);
-        command_page_prepare(&pending->page, commands->env.context, tracked->instance, &forwarded);
+        command_page_prepare(&pending->page, &forwarded);
         if (pending->is_follow_up) {
             forwarded.arrived_after = ((const struct member_part *)tracked)->arrivals;
             forwarded.dry_run = pending->expect_max > 0; /* only counted sessions may change */
         }
-        if (pending->is_follow_up && forwarded.arrived_after == 0)
-            fail_node(commands, pending, node,
-                      "runs a release before 0.5.0, which can miss sessions that change nodes");
-        else if (tracked->instance == commands->env.context->instance)
+        if (tracked->instance == commands->env.context->instance)
             run_locally(commands, pending, node, &forwarded, message);
         else if (!commands_forward(commands, pending, node, &forwarded, message->body))
             fail_node(commands, pending, node, "can't be reached now");
@@ -539,7 +524,7 @@ static bool append_gap(struct commands *commands, struct pending_command *pendin
 }
 
 /* Returns how many of the failed sessions are known to have ended. A member gives a reason if one
- * has not, unless it is older than 0.5.0. */
+ * has not. */
 static uint32_t count_ended(const struct pending_command *pending)
 {
     struct span rest = span_of(pending->rows, pending->rows_bytes);

@@ -3,9 +3,6 @@
 #include "mesh/commands/command_page.h"
 
 #include "mesh/base/heapsort.h"
-#include "mesh/node/features.h"
-
-enum { ID_DIGITS = 32, CURSOR_FILTER_BYTES_MAX = 64 + 12 * ID_DIGITS };
 
 /* A row of a node's answer. */
 struct row {
@@ -29,49 +26,10 @@ struct command_page command_page_make(const struct command *command)
                                      command->limit == 0 ? QUERY_LIMIT_DEFAULT : command->limit};
 }
 
-/* Writes a filter that also requires an ID above the cursor: at each position, the ID has a higher
- * digit, or the same digit and a higher rest. */
-static void write_cursor_filter(struct writer *writer, const struct command *command)
+void command_page_prepare(const struct command_page *page, struct command *forwarded)
 {
-    static const char digits[] = "0123456789abcdef";
-    writer_span(writer, span_text("("));
-    writer_span(writer, command->filter);
-    writer_span(writer, span_text(") and $SessionId matches '"));
-    for (unsigned i = 0; i < ID_DIGITS; i++) {
-        uint64_t half = i < ID_DIGITS / 2 ? command->after.instance : command->after.serial;
-        const struct span digit = span_of(&digits[half >> (60 - 4 * (i % 16)) & 15], 1);
-        writer_span(writer, span_text(i == ID_DIGITS / 2 ? "-(?:[^ -" : "(?:[^ -"));
-        writer_span(writer, digit);
-        writer_span(writer, span_text("]|"));
-        writer_span(writer, digit);
-    }
-    writer_span(writer, span_text("(?!)"));
-    for (unsigned i = 0; i < ID_DIGITS; i++)
-        writer_span(writer, span_text(")"));
-    writer_span(writer, span_text(".*'"));
-}
-
-void command_page_prepare(struct command_page *page, struct context *context, uint64_t instance,
-                          struct command *forwarded)
-{
-    if (page->limit == 0)
-        return;
-    forwarded->sort = subject_key_text(KEY_SESSION_ID);
-    if (features_of_peer(&context->features, instance, FEATURE_PAGES))
-        return;
-    /* Nodes up to 0.4.0 know no cursor, but the filter can express it. */
-    struct writer writer;
-    size_t bytes = forwarded->filter.bytes + CURSOR_FILTER_BYTES_MAX;
-    uint8_t *text = bytes > FILTER_BYTES_MAX ? NULL : arena_new(&context->scratch, bytes);
-    forwarded->is_paged = false;
-    if (text == NULL) {
-        page->is_refused = true;
-        return;
-    }
-    writer_init(&writer, text, bytes);
-    write_cursor_filter(&writer, forwarded);
-    require(!writer.is_bad);
-    forwarded->filter = span_of(text, bytes - writer.left);
+    if (page->limit > 0)
+        forwarded->sort = subject_key_text(KEY_SESSION_ID);
 }
 
 void command_page_skip(const struct command *command, struct matching *matching)

@@ -3,7 +3,7 @@
  * Pages are ranges of session IDs, because a session keeps its ID when it moves, and because no
  * node then needs state between pages. Every node returns its first sessions after the cursor, and
  * the coordinator keeps the range for which it has all nodes' sessions.
- * Memory: temporary MEMORY_QUEUES, and scratch for filters. */
+ * Memory: temporary MEMORY_QUEUES. */
 #ifndef WEFT_MESH_COMMANDS_COMMAND_PAGE_H
 #define WEFT_MESH_COMMANDS_COMMAND_PAGE_H
 
@@ -22,8 +22,7 @@ struct command_page {
 struct command_page command_page_make(const struct command *command);
 
 /* Turns the client's command into the one for a node, which may be this one. */
-void command_page_prepare(struct command_page *page, struct context *context, uint64_t instance,
-                          struct command *forwarded);
+void command_page_prepare(const struct command_page *page, struct command *forwarded);
 
 /* Removes the local matches up to and including the cursor. */
 void command_page_skip(const struct command *command, struct matching *matching);

@@ -115,10 +115,7 @@ static void send_listen(struct event_service *events, struct event_feed *feed)
         .most = capacity > 0 ? capacity : 1,
     };
     if (feed->slice == 0) {
-        struct older_filter older = {0};
-        listen.filter = caller_filter_for_member(
-            &events->env, feed->instance, span_of(subscription->text, subscription->filter_bytes),
-            &older);
+        listen.filter = span_of(subscription->text, subscription->filter_bytes);
         listen.keys =
             span_of(subscription->text + subscription->filter_bytes, subscription->keys_bytes);
     }

@@ -598,13 +598,8 @@ void scatter_from_session(struct requests *requests, struct session *session,
     scatter->window = SCATTER_WINDOW_FIRST / 2;
     wake_at(requests, scatter, end_of(scatter));
     struct scatter_node *part = NULL;
-    const struct span filter = request->filter;
-    struct older_filter older = {0};
-    while ((part = reply_tracker_next(&scatter->replies, part)) != NULL) {
-        request->filter =
-            caller_filter_for_member(&requests->env, part->tracked.instance, filter, &older);
+    while ((part = reply_tracker_next(&scatter->replies, part)) != NULL)
         send_to_node(requests, scatter, part, request, payload);
-    }
     start_if_counted(requests, scatter);
 }
 

@@ -1,17 +1,10 @@
-/* caller_filter.h - checks a caller's filter on its own node, and adapts it for all members. */
+/* caller_filter.h - checks a caller's filter on its own node, before it is forwarded. */
 #ifndef WEFT_MESH_SERVICE_BASE_CALLER_FILTER_H
 #define WEFT_MESH_SERVICE_BASE_CALLER_FILTER_H
 
-#include "mesh/filter/rewrite.h"
 #include "mesh/service_base/service_env.h"
 
 enum filter_use { FILTER_USE_READ, FILTER_USE_CHANGE };
-
-/* Caches a filter's text for older members while it is being sent to all. Initially zeroed. */
-struct older_filter {
-    enum { OLDER_FILTER_UNKNOWN, OLDER_FILTER_READY, OLDER_FILTER_IMPOSSIBLE } state;
-    struct rewrite rewrite;
-};
 
 /* Validates a local session's filter before it is forwarded. That of a change must not negate a
  * misspelled fixed key. On ERROR_INVALID_FILTER the session has received the diagnostic; other
@@ -23,11 +16,5 @@ enum error caller_filter_validate(struct service_env *env, struct session *sessi
 /* Narrows a filter as caller_filter_validate does. Returns false without memory. */
 bool caller_filter_narrow(struct service_env *env, const struct session *session,
                           struct span *text);
-
-/* Returns the text in which a member is sent a validated filter; it is valid until the pull
- * ends. An older member gets the original, with a warning in the log, if it would refuse the
- * rewritten one. */
-struct span caller_filter_for_member(struct service_env *env, uint64_t instance, struct span text,
-                                     struct older_filter *older);
 
 #endif
