@@ -12,7 +12,7 @@ static const struct {
 } reasons[STAY_REASONS] = {
     [STAY_NAMED] = {"named or MQTT",
                     "Run " REBALANCE " or set rebalance.auto to true, which makes them reconnect."},
-    [STAY_ONE_NODE] = {"with one address or a library before 0.8.0",
+    [STAY_ONE_NODE] = {"that know only one node",
                        "Give the clients several addresses, run " REBALANCE
                        ", or set rebalance.auto to true."},
     [STAY_NOT_RESUMABLE] = {"whose sessions end with their connections",
@@ -96,9 +96,6 @@ static const char *explain_spread(const struct mesh *mesh, const struct client_s
         return add_cause(why, "a round is running", "Wait for its end.");
     if (!config->rebalances && !config->rebalances_by_default)
         return add_cause(why, "rebalance.auto is false", "Run " REBALANCE ".");
-    if (!config->rebalances && !features_of_all(&mesh->context.features, FEATURE_OPTIONAL_MOVES))
-        return add_cause(why, "default rounds require 0.8.0 on all members",
-                         "Upgrade them, or run " REBALANCE ".");
     if (!config->rebalances && is_zone_even)
         return add_cause(why, "default rounds stay within a zone",
                          "Run " REBALANCE " to move clients between zones, or set "

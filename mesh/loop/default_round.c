@@ -274,8 +274,7 @@ static void finish_stalled(struct mesh *mesh, bool has_excess)
 
 static bool may_run(const struct mesh *mesh)
 {
-    return mesh->context.config->rebalances_by_default && !mesh->context.config->rebalances &&
-           features_of_all(&mesh->context.features, FEATURE_OPTIONAL_MOVES);
+    return mesh->context.config->rebalances_by_default && !mesh->context.config->rebalances;
 }
 
 /* Returns whether this node is serving, and nothing else is moving clients. */

@@ -295,8 +295,7 @@ static void answer_ask(struct mesh *mesh, const struct survey_origin *origin, st
     uint8_t list[LINK_SURVEY_WITNESSES * sizeof(uint64_t)];
     struct link_survey verdict = {.op = SURVEY_VERDICT};
     struct writer writer;
-    if (!is_serving(mesh) || !features_of_all(&mesh->context.features, FEATURE_LINK_CHECKS) ||
-        mesh->services->peers.count > FULL_MESH_MAX ||
+    if (!is_serving(mesh) || mesh->services->peers.count > FULL_MESH_MAX ||
         2 * (reached.bytes / sizeof(uint64_t)) + 1 >= topics_serving_members(mesh->topics) ||
         !prepare_table(mesh))
         return;

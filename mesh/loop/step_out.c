@@ -118,8 +118,7 @@ static bool may_step_out(const struct mesh *mesh)
 {
     const struct context *context = &mesh->context;
     return context->config->steps_out && mesh->stage >= MESH_SYNCING && mesh->stage <= MESH_READY &&
-           context->withdrawal == WITHDRAWAL_NONE &&
-           features_of_all(&context->features, FEATURE_LINK_CHECKS);
+           context->withdrawal == WITHDRAWAL_NONE;
 }
 
 /* Members that this node has declared dead may only be out of its reach. The deputy knows. */
@@ -289,8 +288,7 @@ static void review_trial(struct mesh *mesh)
 
 static bool may_retreat(const struct mesh *mesh)
 {
-    return !mesh->step_out.trial.is_needed && mesh->context.config->steps_out &&
-           features_of_all(&mesh->context.features, FEATURE_LINK_CHECKS);
+    return !mesh->step_out.trial.is_needed && mesh->context.config->steps_out;
 }
 
 /* Gossip through a single member revives all others, so it is no proof of a repair. */

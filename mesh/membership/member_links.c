@@ -44,9 +44,7 @@ static void dial_both_channels(struct membership *membership, uint32_t slot)
     if (link == NULL)
         return;
     const struct descriptor *descriptor = members_descriptor(&membership->members, slot);
-    link->progress.is_enabled =
-        features_of_self(&membership->context->features, FEATURE_LINK_CHECKS) &&
-        features_of_version(descriptor->version, FEATURE_LINK_CHECKS);
+    link->progress.is_enabled = true;
     (void)links_open_forward(membership->context->links, link,
                              span_text(descriptor->forward_address));
 }

@@ -11,7 +11,7 @@
 #include "mesh/queue/send_queue.h"
 
 struct link_progress {
-    bool is_enabled; /* both nodes have FEATURE_LINK_CHECKS */
+    bool is_enabled; /* the link belongs to a member */
     bool is_stalled; /* a connection has stalled, and no later one has carried a full-sized frame */
     uint8_t doublings;             /* of the allowed silence */
     uint32_t received, connection; /* the peer's last forward frame, and where it came; 0: none */

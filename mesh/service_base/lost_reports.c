@@ -141,7 +141,7 @@ struct tally {
 static void tally_reports(const struct service_env *env, struct tally tallies[LOST_NODES_MAX])
 {
     struct lost_report report;
-    bool is_shared, has_evidence = features_of_all(&env->context->features, FEATURE_LINK_CHECKS);
+    bool is_shared;
     for (const struct handler *at = first_entry(env); at != NULL;
          at = handler_index_next_name(at)) {
         if (!read_entry(env, at, &report, &is_shared))
@@ -156,19 +156,18 @@ static void tally_reports(const struct service_env *env, struct tally tallies[LO
              (lost_node_is_presumed_crashed(lost) && report.evidence == LOST_SILENT));
         tally->listers += at->shard->writer < env->context->instance &&
                           report.state == lost->state && report.incarnation >= lost->incarnation &&
-                          (!has_evidence || report.evidence >= lost->evidence);
+                          report.evidence >= lost->evidence;
     }
 }
 
 static bool must_list(const struct service_env *env, const struct lost_node *lost,
                       struct tally tally, bool has_absent)
 {
-    bool has_evidence = features_of_all(&env->context->features, FEATURE_LINK_CHECKS);
     /* A joiner's results wait for a node that may still run, and later name it (lost_names.h). */
     bool may_run = lost_nodes_is_silent(env, lost) ||
                    (lost_node_is_presumed_running(lost) && lost_nodes_is_expected(env, lost));
     bool is_needed = lost->state == LOST_REMOVED || lost->has_stranded ||
-                     (has_evidence && may_run && last_join_ns(env) >= lost->lost_ns) ||
+                     (may_run && last_join_ns(env) >= lost->lost_ns) ||
                      (env->lost_nodes->is_shared && (lost_nodes_is_expected(env, lost) ||
                                                      (lost->state == LOST_ENDED && has_absent)));
     return (is_needed || tally.needs_correction) && tally.listers < LISTERS &&

@@ -8,7 +8,6 @@
  * (SC3) a current document goes only when another replaces it, never to make room */
 #include "mesh/shared_config/shared_config.h"
 
-#include "mesh/node/features.h"
 #include "mesh/node/retry.h"
 #include "mesh/shared_config/shared_merge.h"
 #include "mesh/shared_config/shared_versions.h"
@@ -165,9 +164,7 @@ static uint32_t count_turns_before(const struct shared_config *config)
     const struct shared_member *member = NULL;
     uint32_t turns = 0;
     while (turns < MERGE_TURNS_MAX && (member = records_next(config->members, member)) != NULL)
-        turns +=
-            member->instance < config->context->instance && !member->is_unsupported &&
-            features_of_peer(&config->context->features, member->instance, FEATURE_SHARED_MERGE);
+        turns += member->instance < config->context->instance && !member->is_unsupported;
     return turns;
 }
 
@@ -177,8 +174,6 @@ static void merge_documents(struct shared_config *config, uint32_t turns)
     struct context *context = config->context;
     struct shared_held *merged;
     bool is_forced;
-    if (!features_of_peer(&context->features, context->instance, FEATURE_SHARED_MERGE))
-        return; /* a test runs this node as an older release */
     while ((merged = shared_merge_next(context, &config->documents, &is_forced)) != NULL) {
         if (turns > 0) {
             shared_documents_free(&context->memory, &merged);

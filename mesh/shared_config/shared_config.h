@@ -4,7 +4,7 @@
  *                                        <- applied, or rejected with a reason
  *                                        <- persisted
  *
- * A node that does not participate (config.is_shared) responds like an older version.
+ * A node that does not participate (config.is_shared) responds with VERSION_MISMATCH.
  * Memory: see shared_documents.h, plus fixed tables. */
 #ifndef WEFT_MESH_SHARED_CONFIG_SHARED_CONFIG_H
 #define WEFT_MESH_SHARED_CONFIG_SHARED_CONFIG_H
@@ -22,7 +22,7 @@ struct shared_member {
     struct record record;
     uint64_t instance;
     bool has_answered;   /* it has reported its versions, or that it cannot */
-    bool is_unsupported; /* it is older, or does not participate */
+    bool is_unsupported; /* it does not participate */
     bool is_refused;     /* it could not apply its documents */
     uint8_t versions[SHARED_VERSIONS_BYTES_MAX];
     uint8_t versions_bytes;

@@ -244,68 +244,6 @@ static void push_begin(struct shared_config *config, struct session *session, ui
     }
 }
 
-/* Returns a live member that would keep its previous permissions if a document had one that it does
- * not know, or NULL. Later releases drop only the unknown entries. */
-static const struct member *find_strict_member(const struct shared_config *config)
-{
-    const struct member *member = NULL;
-    while ((member = membership_next(config->membership, member)) != NULL) {
-        bool is_live = member->state == MEMBER_ALIVE || member->state == MEMBER_SUSPECT;
-        if (is_live && !features_of_version(member->version, FEATURE_LENIENT_ACL))
-            return member;
-    }
-    return NULL;
-}
-
-/* Returns whether a valid entry has a variable: in no other does a brace follow a star. */
-static bool has_variable_segment(struct span entry)
-{
-    for (size_t i = 1; i < entry.bytes; i++) {
-        if (entry.data[i - 1] == '*' && entry.data[i] == '{')
-            return true;
-    }
-    return false;
-}
-
-static bool names_permission(struct span entry, enum permission permission)
-{
-    struct span name = span_text(permissions_name(permission));
-    return entry.bytes >= name.bytes && span_equal(span_of(entry.data, name.bytes), name);
-}
-
-/* Refuses a text with variables or newer permissions while such a member is live, because the broad
- * permissions that the push is meant to replace would remain there. */
-static bool validate_for_members(const struct shared_config *config, struct span text,
-                                 struct shared_error *error)
-{
-    const struct member *member = find_strict_member(config);
-    struct shared_line line = {0};
-    while (member != NULL && shared_text_next(&text, &line)) {
-        struct span words = line.rest, entry;
-        while (line.kind == SHARED_LINE_ROLE && (entry = shared_text_word(&words)).bytes > 0) {
-            bool is_publish_as = names_permission(entry, PERMISSION_PUBLISH_AS);
-            bool is_trace = names_permission(entry, PERMISSION_TRACE);
-            if (!is_publish_as && !is_trace && !has_variable_segment(entry) &&
-                !names_permission(entry, PERMISSION_VIEW_STATS) &&
-                !names_permission(entry, PERMISSION_MODIFY_GRANTS))
-                continue;
-            error->line = line.number;
-            strbuf_start(&error->message, "node ");
-            strbuf_add(&error->message, member->name);
-            strbuf_add(&error->message, " runs version ");
-            strbuf_add(&error->message, member->version);
-            strbuf_add(&error->message, ", which does not know ");
-            strbuf_add(&error->message, is_publish_as ? "publish_as"
-                                        : is_trace    ? "trace"
-                                                      : "variables and modify_grants");
-            strbuf_add(&error->message,
-                       " and would keep its previous permissions; upgrade or stop it first");
-            return false;
-        }
-    }
-    return true;
-}
-
 static void handle_push(struct shared_config *config, struct session *session, uint64_t correlation,
                         const struct command *command, struct span text)
 {
@@ -331,7 +269,6 @@ static void handle_push(struct shared_config *config, struct session *session, u
     for (size_t i = 0; i < draft.replaced_count; i++)
         replaced[i] = draft.replaced[i]->document.text;
     if (!shared_text_validate(&context->memory, text, &text_error) ||
-        !validate_for_members(config, text, &text_error) ||
         !shared_text_hashes_fill(&context->memory, text, replaced, draft.replaced_count,
                                  former == NULL ? span_text("") : former->document.text, &filled,
                                  &text_error)) {
@@ -420,7 +357,7 @@ static struct node_answer answer_of(const struct shared_config *config,
         errmsg = "dead";
     } else if (member->is_unsupported) {
         answer.code = ERROR_VERSION_MISMATCH;
-        errmsg = "older version, or no shared.file";
+        errmsg = "no shared.file";
     } else if ((member->confirmed & push_bit(push)) == 0) {
         answer.code = ERROR_CLUSTER_ROUTING;
         errmsg = "silent";
