@@ -42,7 +42,7 @@ struct decision {
     uint64_t lasts_ms;  /* ALLOW: lifetime of the login, plus 1; 0: it does not expire */
     struct span claims; /* ALLOW: groups of struct property; a list repeats its key */
     uint8_t retry;      /* DENY: enum decision_retry */
-    /* Between nodes with FEATURE_HAND_BACK: */
+    /* Between nodes: */
     bool is_returned;     /* LOST: the handler is full, and has not seen the login */
     uint16_t window;      /* how many logins the receiver should have there; 0: no report */
     uint16_t concurrency; /* as registered */

@@ -220,9 +220,7 @@ static bool hand_over(struct auth *auth, struct login *login, struct span name,
     login->handed_ns = context->now_ns;
     if (!send_to_chosen(auth, login, name, choice))
         return false;
-    /* A node up to 0.7.0 reports no window, so its handlers get every login. */
-    if (choice->is_local || features_of_peer(&context->features, login->node, FEATURE_HAND_BACK))
-        login->window = handler_queue_open_window(&auth->windows, login, context);
+    login->window = handler_queue_open_window(&auth->windows, login, context);
     if (login->window != NULL)
         login->window->sent++;
     set_step_deadline(auth, login);

@@ -250,9 +250,7 @@ struct auth_request *login_slots_submit(struct auth *auth, uint64_t origin, uint
     request->slots = slots;
     request->local_handler = slots->registration;
     record_origin(slots, origin, context->now_ns);
-    /* A node up to 0.7.0 would take a returned login for a lost one. */
-    bool may_hold = origin == 0 || features_of_peer(&context->features, origin, FEATURE_HAND_BACK);
-    if (may_hold && login_slots_is_full(auth, slots, request->ends_ns)
+    if (login_slots_is_full(auth, slots, request->ends_ns)
             ? hold_request(auth, request, login, properties)
             : send_request(auth, request, login, properties))
         return request;

@@ -31,15 +31,14 @@ static void begin_round(void *self)
 
 /* Handlers of paths are placed on purpose, for redundancy and for local requests, and a round would
  * gather them on the new node. Direct handlers only make a client addressable. They can move if the
- * session keeps its ID, and if requests to filters follow it. */
+ * session keeps its ID, by which requests to filters follow it. */
 bool client_moves_has_fixed_handler(const struct mesh *mesh, const struct session *session,
                                     bool keeps_id)
 {
     const struct local_handlers *handlers = mesh->services->requests.local_handlers;
     const struct local_handler *at = NULL;
-    bool is_followed = keeps_id && features_of_all(&mesh->context.features, FEATURE_FOLLOWED_PARTS);
     while ((at = local_handlers_next_of(handlers, session->slot, at)) != NULL) {
-        if (at->kind != HANDLER_DIRECT || !is_followed)
+        if (at->kind != HANDLER_DIRECT || !keeps_id)
             return true;
     }
     return false;

@@ -64,10 +64,7 @@ static bool deliver_forwarded(struct requests *requests, struct inflight *inflig
 {
     struct context *context = requests->env.context;
     uint64_t fallback = handler_select_fallback(requests, local_handler, payload->path);
-    /* An older node routes around this one, and would miss a parent's handler here. */
-    if (fallback != 0 &&
-        (fallback != context->instance ||
-         features_of_peer(&context->features, inflight->caller_key, FEATURE_HAND_BACK))) {
+    if (fallback != 0) {
         hand_back(requests, inflight, payload, HAND_BACK_AWAY);
         return false;
     }
@@ -75,14 +72,9 @@ static bool deliver_forwarded(struct requests *requests, struct inflight *inflig
         return false;
     local_handlers_add_forwarder(local_handler, inflight->caller_key, context->now_ns);
     inflight->selection.is_limited = local_handler->concurrency > 0;
-    enum slot_verdict verdict = local_handler->concurrency == 0
-                                    ? SLOT_GRANTED
-                                    : handler_slots_admit(requests, local_handler, inflight, offer);
-    if (verdict == SLOT_HAND_BACK)
+    if (local_handler->concurrency > 0 &&
+        !handler_slots_admit(requests, local_handler, inflight, offer))
         hand_back(requests, inflight, payload, HAND_BACK_BUSY);
-    else if (verdict == SLOT_REFUSED)
-        requests_shed(requests, inflight, local_handlers_path(local_handler),
-                      REQUEST_QUEUES_TOO_LATE);
     else if (dispatch_to_handler(requests, inflight, payload, local_handler) != ERROR_OK)
         end_handler_full(requests, inflight);
     else

@@ -118,30 +118,10 @@ static struct reservation *reserve_slot(struct requests *requests, struct local_
     return reservation;
 }
 
-/* An older node cannot queue its request, so it waits in the worker's library, unless the work
- * ahead of it would take more than half of its time. */
-static enum slot_verdict admit_older(const struct requests *requests,
-                                     const struct local_handler *handler,
-                                     const struct inflight *inflight)
-{
-    uint64_t rounds = (handler->in_flight + handler->reserved) / handler->concurrency;
-    uint64_t wait_ns = rounds * handler->service.mean_us * 1000;
-    return requests->env.context->now_ns + 2 * wait_ns <= inflight->deadline.at_ns ? SLOT_GRANTED
-                                                                                   : SLOT_REFUSED;
-}
-
-static bool takes_offers(const struct requests *requests, const struct node *node)
-{
-    return node->instance != 0 &&
-           features_of_peer(&requests->env.context->features, node->instance, FEATURE_HAND_BACK);
-}
-
-enum slot_verdict handler_slots_admit(struct requests *requests, struct local_handler *handler,
-                                      const struct inflight *inflight, uint16_t offer)
+bool handler_slots_admit(struct requests *requests, struct local_handler *handler,
+                         const struct inflight *inflight, uint16_t offer)
 {
     uint32_t node = inflight->ends[INFLIGHT_CALLER].slot;
-    if (!takes_offers(requests, &requests->env.peers->slots[node]))
-        return admit_older(requests, handler, inflight);
     struct reservation *reservation =
         keyed_find(&requests->reservations, key_of_offer(handler, node, offer));
     /* A disconnected handler frees no slots, and its requests wait as any other handler's do. */
@@ -152,7 +132,7 @@ enum slot_verdict handler_slots_admit(struct requests *requests, struct local_ha
     /* A node that has taken an offer expects the next one, even if this one had expired. */
     if (!is_granted || offer != 0)
         add_turn(requests, handler, node);
-    return is_granted ? SLOT_GRANTED : SLOT_HAND_BACK;
+    return is_granted;
 }
 
 /* Returns the slot of the next waiting node, or 0 for this one, which is part of every round. */
@@ -183,7 +163,7 @@ bool handler_slots_offer(struct requests *requests, struct local_handler *handle
                                      .schema = &offer_schema,
                                      .fields = &offer};
     struct reservation *reservation =
-        takes_offers(requests, node) && peers_send(requests->env.peers, node, &message)
+        node->instance != 0 && peers_send(requests->env.peers, node, &message)
             ? reserve_slot(requests, handler, key_of_offer(handler, slot, handler->last_offer),
                            OFFER_NS)
             : NULL;

@@ -21,12 +21,6 @@
 
 #include "mesh/requests/requests.h"
 
-enum slot_verdict {
-    SLOT_GRANTED,
-    SLOT_HAND_BACK, /* the node will get an offer */
-    SLOT_REFUSED,   /* an older node's request, which could not finish in time */
-};
-
 void handler_slots_init(struct requests *requests);
 void handler_slots_clear(struct requests *requests);
 
@@ -42,8 +36,8 @@ static inline bool handler_slots_is_open(const struct local_handler *handler)
 }
 
 /* Decides on another node's request, which has that offer or 0. */
-enum slot_verdict handler_slots_admit(struct requests *requests, struct local_handler *handler,
-                                      const struct inflight *inflight, uint16_t offer);
+bool handler_slots_admit(struct requests *requests, struct local_handler *handler,
+                         const struct inflight *inflight, uint16_t offer);
 
 /* Offers a free slot to the node whose turn it is. Returns false if that is this node. */
 bool handler_slots_offer(struct requests *requests, struct local_handler *handler);

@@ -555,13 +555,6 @@ static bool return_notice(struct requests *requests, const struct node *node,
     return queue != NULL && send_notice(queue, &notice, (struct span){0}) == ERROR_OK;
 }
 
-/* An older node would mistake a returned notice for a new one. */
-static bool accepts_returns(const struct requests *requests, const struct node *node)
-{
-    return features_of_peer(&requests->env.context->features, node->instance,
-                            FEATURE_RETURNED_NOTICES);
-}
-
 /* Finds the node to which a subscriber's notice can be returned; *origin NULL: this one. */
 static bool find_origin(const struct requests *requests, struct session_id subscriber,
                         const struct node **origin)
@@ -571,7 +564,7 @@ static bool find_origin(const struct requests *requests, struct session_id subsc
         return true;
     *origin = peers_find(requests->env.peers, directory_find_session(requests->env.directory,
                                                                      subscriber, &(bool){false}));
-    return *origin != NULL && accepts_returns(requests, *origin);
+    return *origin != NULL;
 }
 
 /* Returns the last coalesced notice of a selector. It names no handler, so that it pauses none. */
@@ -846,13 +839,11 @@ enum error missing_topics_from_node(struct requests *requests, const struct node
         /* The handler may have moved while the notice was in transit. */
         bool is_served = find_move(requests, selector) != NULL ||
                          has_other_handler(requests, (struct session_id){0}, selector);
-        if (!is_served || !accepts_returns(requests, node) ||
-            !return_notice(requests, node, notice))
+        if (!is_served || !return_notice(requests, node, notice))
             count(requests->env.context, COUNTER_missing_topics_unheard);
         return ERROR_OK;
     }
-    if (accepts_returns(requests, node) && !admit_notice(requests, choice.session, selector) &&
-        return_notice(requests, node, notice))
+    if (!admit_notice(requests, choice.session, selector) && return_notice(requests, node, notice))
         return ERROR_OK;
     strbuf_start(&nodes, "");
     strbuf_add_span(&nodes, notice.nodes);

@@ -49,8 +49,7 @@ static bool outlives_node(const struct service_env *env, const struct handler *e
 {
     return entry != NULL && entry->shard->is_gone &&
            (entry->kind == KIND_MOVING_DIRECT || entry->kind == OWNERSHIP_KIND_RETURNED) &&
-           env->context->now_ns - entry->shard->lost_ns < HANDLER_RETURN_MS * MS_NS &&
-           features_of_all(&env->context->features, FEATURE_LATE_RETURNS);
+           env->context->now_ns - entry->shard->lost_ns < HANDLER_RETURN_MS * MS_NS;
 }
 
 static bool is_in_force(const struct service_env *env, const struct handler *entry)
@@ -286,8 +285,7 @@ static void announce_direct_as(struct moving_handlers *moving, struct session *s
 
 void moving_handlers_announce_direct(struct moving_handlers *moving, struct session *session)
 {
-    if (!session->leaving.is_direct_announced &&
-        features_of_all(&moving->env->context->features, FEATURE_DIRECT_MOVES))
+    if (!session->leaving.is_direct_announced)
         announce_direct_as(moving, session, session->id);
 }
 
@@ -363,8 +361,7 @@ void moving_handlers_disconnected(struct moving_handlers *moving, struct session
         if (session_id_equal(own->session, session->id))
             end_within(moving, own, may_return ? HANDLER_RETURN_MS : 0);
     }
-    if (!keeps_id && session->terms != NULL && (is_sent_away || is_drained) &&
-        features_of_all(&moving->env->context->features, FEATURE_FOLLOWED_PARTS))
+    if (!keeps_id && session->terms != NULL && (is_sent_away || is_drained))
         announce_direct_as(moving, session, alias_of(session));
 }
 

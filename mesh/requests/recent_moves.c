@@ -78,7 +78,7 @@ static void add_departure(struct recent_moves *moves, const struct session *sess
     const struct subject *subject = session->properties.subject;
     struct departed_session *departure = NULL;
     part_names_add_session(&moves->names, session);
-    if (subject == NULL || !features_of_all(&context->features, FEATURE_FOLLOWED_PARTS)) {
+    if (subject == NULL) {
         note_unlisted(moves, context->now_ns, false);
         return;
     }
@@ -270,8 +270,6 @@ bool recent_moves_match(const struct recent_moves *moves, const struct filter *f
 {
     struct service_env env = *moves->env;
     struct move_report found = {.moves = moves, .scope = scope, .spread = spread};
-    if (!features_of_all(&env.context->features, FEATURE_FOLLOWED_PARTS))
-        return session_match_find(&env, filter, matching, reply);
     spread->listed_ms = may_have_rivals(&env) ? 0 : age_of(moves, moves->unlisted_ns);
     note_missed(spread, age_of(moves, moves->missed_ns));
     list_departures(&found, &moves->pending, filter);

@@ -6,7 +6,7 @@
  * A member's list does not suffice if its count takes too long, if more sessions move than fit,
  * or during a failover or a partition and shortly after the latter. The request is then
  * incomplete if any session with handlers has left that member during the count, or if a match
- * moves before its turn. The same rule applies while a member runs a release before 0.7.0.
+ * moves before its turn.
  * Memory: a departure takes about 500 bytes of MEMORY_QUEUES, and all at most a sixteenth of it. */
 #ifndef WEFT_MESH_REQUESTS_RECENT_MOVES_H
 #define WEFT_MESH_REQUESTS_RECENT_MOVES_H

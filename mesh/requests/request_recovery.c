@@ -312,10 +312,7 @@ static bool may_requeue(void *user, const struct message *message)
         inflight == NULL
             ? NULL
             : local_handlers_of_number(requests->local_handlers, inflight->local_handler);
-    return handler != NULL && handler->kind == HANDLER_REQUEST && handler->concurrency > 0 &&
-           (inflight->ends[INFLIGHT_CALLER].end_type == INFLIGHT_AT_SESSION ||
-            features_of_peer(&requests->env.context->features, inflight->caller_key,
-                             FEATURE_HAND_BACK));
+    return handler != NULL && handler->kind == HANDLER_REQUEST && handler->concurrency > 0;
 }
 
 void request_recovery_returned(struct requests *requests, struct session *session)

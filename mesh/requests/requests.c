@@ -160,8 +160,7 @@ static bool hold_if_moving(struct requests *requests, struct inflight *inflight,
 
 bool requests_await_offer(struct requests *requests, const struct choice *choice)
 {
-    if (choice->is_local || choice->concurrency == 0 ||
-        !features_of_peer(&requests->env.context->features, choice->instance, FEATURE_HAND_BACK))
+    if (choice->is_local || choice->concurrency == 0)
         return false;
     const struct request_lane *lane = request_queues_find(requests, choice->path, choice->session);
     return (lane == NULL || lane->offer == 0) &&

@@ -48,9 +48,8 @@ void scatter_follow_collect(struct requests *requests, struct scatter *scatter, 
     uint64_t relevant_ms = (context->now_ns - scatter->started_ns) / MS_NS * 2 + 1;
     struct reader reader;
     scatter->gaps |= spread->gaps;
-    if (scatter->follows == FOLLOW_NONE || spread->listed_ms <= relevant_ms) {
-        if (scatter->follows == FOLLOW_ALL)
-            scatter->follows = FOLLOW_LISTED;
+    if (spread->listed_ms <= relevant_ms) {
+        scatter->follows = FOLLOW_LISTED;
         /* A session that has left meanwhile may have reached a node after its count. */
         if (spread->departed_ms != 0 && spread->departed_ms <= relevant_ms &&
             instance != context->instance)
@@ -58,7 +57,7 @@ void scatter_follow_collect(struct requests *requests, struct scatter *scatter, 
     }
     part_names_decode(&requests->recent.names, spread->movers);
     reader_init(&reader, report);
-    while (scatter->follows != FOLLOW_NONE && reader.left >= SPREAD_MOVE_BYTES) {
+    while (reader.left >= SPREAD_MOVE_BYTES) {
         struct session_id id = {.instance = reader_u64(&reader)};
         id.serial = reader_u64(&reader);
         uint32_t age_ms = reader_u32(&reader);

@@ -287,7 +287,7 @@ static bool continues_elsewhere(const struct requests *requests, const struct pa
     const struct service_env *env = &requests->env;
     bool is_undelivered = part->outcome == ERROR_NO_SUCH_SESSION ||
                           part->outcome == ERROR_UNHANDLED || part->outcome == ERROR_OFFLINE;
-    if (!is_undelivered || !features_of_all(&env->context->features, FEATURE_FOLLOWED_PARTS))
+    if (!is_undelivered)
         return false;
     struct session_location host = directory_locate(env->directory, part->session);
     return host.instance != 0 && !host.is_host_down &&

@@ -136,9 +136,6 @@ static const char *find_session_limit(const struct requests *requests, uint32_t 
     }
     if (held < PER_SESSION_MIN)
         return NULL;
-    if (!features_of_all(&context->features, FEATURE_FOLLOWED_PARTS))
-        return "too many filter requests are in flight for this session: 16, until all members "
-               "run 0.7.0";
     if (held >= smaller(config->requests_in_flight_max / 64, PER_SESSION_MAX) ||
         held >= config->session_queue_messages / 8)
         return "too many filter requests are in flight for this session (requests.in_flight, "
@@ -164,7 +161,6 @@ static bool copy_content(struct requests *requests, struct scatter *scatter,
     struct memory *memory = &requests->env.context->memory;
     size_t bytes = payload->path.bytes + scatter->value_bytes;
     scatter->has_copy =
-        scatter->follows != FOLLOW_NONE &&
         requests->scatter_bytes + bytes <= memory->limit[MEMORY_QUEUES] / INFLIGHT_COPIES_SHARE;
     scatter->content_bytes = scatter->has_copy ? bytes : payload->path.bytes;
     requests->scatter_bytes += scatter->content_bytes;
@@ -192,11 +188,10 @@ struct scatter *scatter_table_alloc(struct requests *requests, const struct sess
         quotas_take_share(context, session, &share, 1) ? records_take(requests->scatters) : NULL;
     if (scatter == NULL)
         return NULL;
-    bool can_follow = features_of_all(&context->features, FEATURE_FOLLOWED_PARTS);
     part_names_retain(&requests->recent.names);
     *scatter = (struct scatter){
         .record = scatter->record,
-        .follows = can_follow ? FOLLOW_ALL : FOLLOW_NONE,
+        .follows = FOLLOW_ALL,
         .requester = session->slot,
         .next_of_caller = requests->first_scatter[session->slot],
         .value_bytes = payload_bytes(payload) - payload->path.bytes,

@@ -31,7 +31,6 @@ enum scatter_phase { SCATTER_COUNTING, SCATTER_RECOUNTING, SCATTER_SENDING };
 
 /* The moving sessions that a request addresses by ID (scatter_follow.h). */
 enum scatter_follows {
-    FOLLOW_NONE,   /* a member runs an older release */
     FOLLOW_LISTED, /* those in the members' reports, of which one was incomplete */
     FOLLOW_ALL,    /* also those that members return */
 };
