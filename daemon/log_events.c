@@ -62,7 +62,6 @@ static const struct notice_form forms[] = {
 #define NOTICES_SCAN_REFUSED NOTICES_COMMAND_FORGOTTEN
 #define NOTICES_COMMAND_REFUSED NOTICES_OVER_LIMIT
 #define NOTICES_MESSAGE_TOO_LARGE .texts = {"principal", "address", "why"}, .is_rate_limited = true
-#define NOTICES_VALUE_WITHHELD .texts = {"node", "path"}, .is_rate_limited = true
 #define NOTICES_QUEUE_CONGESTED .texts = {"principal", "address", "why"}, .is_rate_limited = true
 #define NOTICES_HANDLER_UNRESPONSIVE .texts = {"node", "path", "why"}, .is_rate_limited = true
 #define NOTICES_HANDLER_FAILING NOTICES_HANDLER_UNRESPONSIVE

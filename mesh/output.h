@@ -242,11 +242,7 @@ static inline const char *mesh_denial_text(uint64_t denial)
     /* texts: principal, address, why; values: id */                                               \
     X(MESSAGE_TOO_LARGE, warn, "message-too-large", "principal address why session name",          \
       "A message above 1 MiB was refused, or withheld from a client that cannot take it.",         \
-      "set messages.max_bytes alike on all nodes, and upgrade older nodes and clients")            \
-    /* texts: node, path */                                                                        \
-    X(VALUE_WITHHELD, warn, "value-withheld", "node path",                                         \
-      "A value or message above 1 MiB was not sent to a node of an older release.",                \
-      "upgrade that node; its clients get no value or an older one, and lose such messages")       \
+      "set messages.max_bytes alike on all nodes, and use a client that takes large messages")            \
     /* texts: principal, address, why; values: id */                                               \
     X(QUEUE_CONGESTED, info, "queue-congested", "principal address why session name",              \
       "Requests, results or notices did not fit into a session's queue; the session stays open. "  \

@@ -524,14 +524,11 @@ static struct session *apply_rate_limit(struct mesh *mesh, const struct mesh_inp
                                     : reject_over_limit(mesh, session, input->connection, message);
 }
 
-/* Returns the lowest messages.max_bytes among the live members. A record that came through an older
- * release lacks the limit. Ignoring it is safe, because nodes accept any size from their peers. */
+/* Returns the lowest messages.max_bytes among the live members. */
 static uint32_t find_message_limit(const struct mesh *mesh)
 {
     uint32_t limit = mesh->context.config->message_bytes_max;
     const struct member *member = NULL;
-    if (!features_of_all(&mesh->context.features, FEATURE_LARGE_MESSAGES))
-        return CLIENT_MESSAGE_BYTES_MAX;
     while ((member = membership_next(mesh->membership, member)) != NULL) {
         if (member->state < MEMBER_DEAD && member->message_bytes_max != 0 &&
             member->message_bytes_max < limit)

@@ -67,11 +67,3 @@ void context_clear(struct context *context)
     for (enum memory_kind kind = 0; kind < MEMORY_KINDS; kind++)
         require(context->memory.used[kind] == 0);
 }
-
-void context_note_withheld(struct context *context, uint64_t peer, struct span path)
-{
-    const struct link *link = links_of_instance(context->links, peer);
-    const struct span texts[3] = {span_text(link == NULL ? "?" : link->name), path};
-    count(context, COUNTER_messages_too_large);
-    outbox_notice(context->outbox, NOTICE_VALUE_WITHHELD, (uint64_t[4]){0}, texts);
-}

@@ -282,9 +282,8 @@ static void push_to_all(struct log *log, const struct log_entries *entries, stru
     log->lagging_bytes = 0;
     while ((link = links_next(log->context->links, link)) != NULL) {
         /* Copying a large value for all peers at once would delay probes, so the rest pull it. */
-        bool is_due = body.bytes <= CLIENT_MESSAGE_BYTES_MAX ||
-                      (pushed_bytes < LARGE_MESSAGE_BYTES_MAX &&
-                       context_peer_takes(log->context, link->instance, body.bytes));
+        bool is_due =
+            body.bytes <= CLIENT_MESSAGE_BYTES_MAX || pushed_bytes < LARGE_MESSAGE_BYTES_MAX;
         is_due = is_due && !followers_at(log, link)->is_pulling && link_accepts(log, link);
         if (is_due && body.bytes > FORWARD_FRAME_BYTES_AIM)
             send_notice(log, link->instance, entries->first - 1, body.bytes);
@@ -433,13 +432,9 @@ bool log_serve_pull(struct log *log, const struct ring *ring, uint64_t peer, uin
     }
     if (pull->have < ring_floor(ring) || pull->cursor.bytes > 0)
         return false;
-    if (!context_peer_takes(log->context, peer, ring_entry_bytes(ring, pull->have + 1)))
-        return false; /* only a snapshot can omit an entry */
     struct log_entries entries;
     struct span body;
     size_t bytes_max = followers_begin_answer(log, peer, false);
-    if (!context_peer_takes(log->context, peer, bytes_max))
-        bytes_max = CLIENT_MESSAGE_BYTES_MAX; /* so that no later entry is too large either */
     if (bytes_max == 0 ||
         !entries_gather(log, ring, pull->writer, pull->have, bytes_max, &entries, &body))
         return true;

@@ -50,13 +50,6 @@ void large_messages_report(struct sessions *sessions, const struct session *sess
     log_message(sessions, session, describe_limit(session));
 }
 
-void large_messages_report_withheld(struct sessions *sessions, const struct session *session)
-{
-    log_message(sessions, session,
-                "an older node cannot hold a queued message above 1 MiB, which is lost if the "
-                "session moves there");
-}
-
 /* A message of a history moves the client's cursor, so that it is not replayed again. */
 static struct topic_missed missed_of(const struct outgoing *message)
 {

@@ -26,9 +26,6 @@ const char *large_messages_check(struct sessions *sessions, const struct session
 /* Counts and logs a message that the session cannot receive. */
 void large_messages_report(struct sessions *sessions, const struct session *session);
 
-/* Does the same for one that is left out of the session's copy for an older node. */
-void large_messages_report_withheld(struct sessions *sessions, const struct session *session);
-
 struct large_substitute {
     struct outgoing message;
     struct topic_missed missed;

@@ -72,12 +72,6 @@ static struct topic_entry entry_of(const struct topics *topics, const struct top
                     : topic_merge_entry_of(topic);
 }
 
-static bool is_withheld(const struct topics *topics, uint64_t peer, const struct topic *topic)
-{
-    return topic->rest_bytes > TOPIC_VALUE_BYTES_MAX &&
-           !context_peer_takes(topics->context, peer, topic_tree_value(topic).bytes);
-}
-
 /* Extends the chunk while the answer's *bytes stay within bytes_max. The answer's first position is
  * included even if it is larger. Returns whether the log has nothing more. */
 static bool plan_chunk(const struct topics *topics, struct log_chunk *chunk, uint8_t reads,
@@ -96,7 +90,7 @@ static bool plan_chunk(const struct topics *topics, struct log_chunk *chunk, uin
         if (is_entry) {
             uint8_t parts[TOPIC_MERGE_TTL_BYTES] MEMORY_UNINITIALIZED;
             struct topic_entry entry = entry_of(topics, at.topic, chunk, parts);
-            more = is_withheld(topics, chunk->peer, at.topic) ? 0 : topic_entry_measure(&entry);
+            more = topic_entry_measure(&entry);
         } else {
             struct topic_receipt fields = receipts_fields_of(topics, at.receipt);
             more = GROUP_LENGTH_BYTES + schema_measure(&topic_receipt_schema, &fields);
@@ -129,7 +123,6 @@ bool log_chunk_plan(struct topics *topics, uint64_t peer, const struct log_pull 
         return false;
     *is_last = true;
     for (struct log_chunk *chunk = chunks; chunk < chunks + count && *is_last; chunk++) {
-        chunk->peer = is_of_all ? 0 : peer;
         chunk->receiver = sent_prefixes_receiver(peer, pull);
         chunk->omits_copies = pull->has_copies;
         *is_last = chunk->log == NULL || plan_chunk(topics, chunk, reads, bytes_max, &bytes);
@@ -143,10 +136,7 @@ void log_chunk_encode(struct topics *topics, const struct log_chunk *chunk, stru
     for (; at.topic != chunk->end.topic; at.topic = at.topic->newer) {
         uint8_t parts[TOPIC_MERGE_TTL_BYTES] MEMORY_UNINITIALIZED;
         struct topic_entry entry = entry_of(topics, at.topic, chunk, parts);
-        if (is_withheld(topics, chunk->peer, at.topic))
-            context_note_withheld(topics->context, chunk->peer, entry.path);
-        else
-            topic_entry_encode(&entry, writer);
+        topic_entry_encode(&entry, writer);
         sent_prefixes_record(topics, chunk->receiver, at.topic);
     }
     for (; at.receipt != chunk->end.receipt; at.receipt = receipts_next_in_log(at.receipt)) {

@@ -17,9 +17,8 @@ struct log_chunk {
     struct log_writer *log; /* NULL: the chunk stays empty */
     uint64_t after;         /* the position that it follows */
     struct chunk_cursor begin, end;
-    uint64_t peer;     /* values that its release cannot take are omitted; 0: it has this release */
-    uint64_t receiver; /* see sent_prefixes.h */
-    uint64_t last;     /* its highest position; 0: it is empty */
+    uint64_t receiver;              /* see sent_prefixes.h */
+    uint64_t last;                  /* its highest position; 0: it is empty */
     uint32_t bytes, receipts_bytes; /* in total, and of the receipts at its end */
     bool with_ttls;                 /* the peer supports them */
     bool omits_copies;              /* the peer probably has the values that the log has adopted */

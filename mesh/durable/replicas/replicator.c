@@ -37,14 +37,7 @@ struct eligibility {
     const struct durable *durable;
     const struct named *named; /* a full member must hold it already; NULL: none counts as full */
     bool is_for_hints, is_leaving;
-    uint32_t message_bytes; /* that its release must accept */
 };
-
-static bool takes_hints(const struct durable *durable, const struct durable_peer *peer)
-{
-    return durable_now_ns(durable) >= peer->out.hints_full_ns &&
-           features_of_peer(&durable->env.context->features, peer->instance, FEATURE_HINTS);
-}
 
 static bool is_small(const struct durable *durable, const struct named *named)
 {
@@ -72,8 +65,7 @@ static bool is_eligible(const void *self, uint64_t instance)
     if (peer == NULL || !is_usable(peer))
         return false;
     bool takes_contents =
-        (!rule->is_for_hints || takes_hints(rule->durable, peer)) &&
-        context_peer_takes(rule->durable->env.context, instance, rule->message_bytes);
+        !rule->is_for_hints || durable_now_ns(rule->durable) >= peer->out.hints_full_ns;
     return takes_contents && rule->is_leaving != member_status_is_staying(peer) &&
            can_hold(rule->durable, peer, rule->named);
 }
@@ -82,16 +74,9 @@ static bool is_eligible(const void *self, uint64_t instance)
 static uint32_t rank_eligible(struct eligibility rule, uint8_t bucket, uint64_t *instances,
                               uint32_t limit)
 {
-    uint32_t count = 0;
     require(limit <= TARGETS_OF_BUCKET_MAX);
-    /* A replica on an older release would lack the messages above 1 MiB. */
-    rule.message_bytes = rule.durable->env.context->config->message_bytes_max;
-    if (rule.message_bytes > CLIENT_MESSAGE_BYTES_MAX &&
-        placement_spread(rule.durable->env.peers, bucket, is_eligible, &rule, instances, limit) ==
-            limit)
-        return limit;
-    rule.message_bytes = 0;
-    count = placement_spread(rule.durable->env.peers, bucket, is_eligible, &rule, instances, limit);
+    uint32_t count =
+        placement_spread(rule.durable->env.peers, bucket, is_eligible, &rule, instances, limit);
     rule.is_leaving = true;
     if (count == 0 || count < rule.durable->quorum.replicas)
         count += placement_spread(rule.durable->env.peers, bucket, is_eligible, &rule,

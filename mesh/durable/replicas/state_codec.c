@@ -244,7 +244,6 @@ static void write_marks(const struct marks *marks, uint64_t since, struct writer
 struct span state_codec_write_entries(struct durable *durable, struct named *named, uint64_t from,
                                       uint64_t end, struct op_writer *stream, struct writer *writer)
 {
-    const struct session *session = named->session;
     const struct inbox *inbox = named_inbox(durable, named);
     const struct writer before = *writer;
     for (uint64_t position = from; position < end; position++) {
@@ -253,14 +252,6 @@ struct span state_codec_write_entries(struct durable *durable, struct named *nam
         if (entry == NULL)
             continue;
         if (entry->message != NULL) {
-            struct context *context = durable->env.context;
-            if (!context_peer_takes(context, stream->peer,
-                                    emit_message_value(entry->message).bytes)) {
-                context_note_withheld(context, stream->peer, emit_message_path(entry->message));
-                if (session != NULL)
-                    large_messages_report_withheld(durable->env.sessions, session);
-                continue; /* or that node would refuse the whole session */
-            }
             id.instance = entry->message->origin;
             id.serial = id.instance != 0 ? entry->message->seq : durable_new_handle(durable);
             op_stream_define(stream, id, entry->message, durable_now_ns(durable));

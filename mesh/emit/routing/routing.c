@@ -169,8 +169,7 @@ void routing_send_to_returned(struct emitter *emitter, const struct emit_message
                               .encoded = emit_message_encoded(message)};
     for (uint32_t slot = 1; slot < emitter->env.peers->used; slot++) {
         struct emit_peer *peer = &emitter->tables.peers[slot];
-        if (peer->instance != 0 && peer->returned_ns > since_ns &&
-            context_peer_takes(emitter->env.context, peer->instance, arrival.value.bytes))
+        if (peer->instance != 0 && peer->returned_ns > since_ns)
             forward_once(emitter, peer, &arrival, NULL);
     }
     arrival_clear(&arrival);

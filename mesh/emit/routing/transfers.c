@@ -110,21 +110,6 @@ struct emit_target transfers_describe(const struct target *target)
                                 .is_repeat = target->is_repeat && target->seq != 0};
 }
 
-/* Replaces a message that the peer's release would reject, which would stop the link for good, by
- * one without a value and without receivers. */
-static void withhold_value(struct emitter *emitter, const struct emit_peer *peer,
-                           const struct emit_message *message, struct emit_forward *forward,
-                           struct span *body)
-{
-    struct writer writer;
-    writer_init(&writer, emitter->tables.scratch, EMIT_SCRATCH_BYTES);
-    message_forward(KIND_DELIVER, 0, 0, emit_message_fields(message), 0, &writer);
-    *body = span_of(emitter->tables.scratch, EMIT_SCRATCH_BYTES - writer.left);
-    forward->is_addressed = true;
-    forward->targets = (struct span){0};
-    context_note_withheld(emitter->env.context, peer->instance, emit_message_path(message));
-}
-
 static bool send_transfer(struct emitter *emitter, const struct emit_peer *peer, struct link *link,
                           const struct transfer *transfer)
 {
@@ -152,9 +137,6 @@ static bool send_transfer(struct emitter *emitter, const struct emit_peer *peer,
                                .is_copied = true};
     if (link->forward.bytes >= LINK_BYTES_MAX || !emit_admit_copy(emitter, transfer->message))
         return false;
-    if (!context_peer_takes(emitter->env.context, peer->instance,
-                            emit_message_value(transfer->message).bytes))
-        withhold_value(emitter, peer, transfer->message, &forward, &message.body);
     return send_queue_send(&link->forward, &message) == ERROR_OK;
 }
 
