@@ -38,7 +38,7 @@ struct pending_grants {
     struct writer check, stale;
     uint64_t members_hash; /* of the current round */
     struct reply_tracker replies;
-    uint32_t enforcing, older; /* members that have confirmed with the records; that were skipped */
+    uint32_t enforcing; /* members that have confirmed with the records */
 };
 
 bool grant_confirm_init(struct grants *grants)
@@ -213,11 +213,7 @@ static bool begin_round(struct grants *grants, struct pending_grants *pending)
     (void)reply_tracker_end(&pending->replies, context->instance, ERROR_OK);
     records_renumber(pending);
     pending->members_hash = hash_members(grants);
-    pending->enforcing = pending->older = 0;
-    for (const struct tracked_node *at = NULL; (at = next_awaited(pending, at)) != NULL;) {
-        if (!features_of_peer(&context->features, at->instance, FEATURE_GRANTS))
-            pending->older += reply_tracker_end(&pending->replies, at->instance, ERROR_OK);
-    }
+    pending->enforcing = 0;
     pending->attempts = 0;
     return true;
 }
@@ -249,7 +245,7 @@ static bool is_confirmed(const struct grants *grants, const struct pending_grant
     const struct topics *topics = grants->env.topics;
     if (pending->replies.waiting > 0)
         return false;
-    return 1 + pending->enforcing + pending->older >= grants->env.context->config->min_members &&
+    return 1 + pending->enforcing >= grants->env.context->config->min_members &&
            !grant_log_is_collecting(topics) && !grant_store_is_suspended(topics) &&
            (pending->enforcing > 0 || grant_log_is_replicated(topics, pending->head));
 }

@@ -9,8 +9,8 @@
  * that no confirming node still replicates to a node that the writer did not ask.
  *
  * A member that is still joining confirms at once, because it collects before it admits clients.
- * Members up to 0.3.0 grant nothing by records and are not asked. If no other member confirms, the
- * write waits until one of them has the log, as a topic write does.
+ * If no other member confirms, the write waits until one of them has the log, as a topic write
+ * does.
  * Memory: a fixed table of MEMORY_TABLES; each pending write has blocks of MEMORY_QUEUES. */
 #ifndef WEFT_MESH_GRANTS_GRANT_CONFIRM_H
 #define WEFT_MESH_GRANTS_GRANT_CONFIRM_H

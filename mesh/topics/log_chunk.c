@@ -62,26 +62,22 @@ static struct topic_entry entry_of(const struct topics *topics, const struct top
                                    uint8_t parts[TOPIC_MERGE_TTL_BYTES])
 {
     struct topic_entry suffix;
-    bool with_ttl = chunk->with_ttls;
     bool is_copy = topic->version.instance != chunk->log->instance;
     if (chunk->omits_copies && is_copy && references_make(topics, topic, parts, &suffix))
         return suffix;
     if (sent_prefixes_make_suffix(topics, chunk->receiver, topic, parts, &suffix))
         return suffix;
-    return with_ttl ? topic_merge_entry_with_ttl(topics, topic, parts)
-                    : topic_merge_entry_of(topic);
+    return topic_merge_entry_with_ttl(topics, topic, parts);
 }
 
 /* Extends the chunk while the answer's *bytes stay within bytes_max. The answer's first position is
  * included even if it is larger. Returns whether the log has nothing more. */
-static bool plan_chunk(const struct topics *topics, struct log_chunk *chunk, uint8_t reads,
-                       size_t bytes_max, size_t *bytes)
+static bool plan_chunk(const struct topics *topics, struct log_chunk *chunk, size_t bytes_max,
+                       size_t *bytes)
 {
-    struct chunk_cursor at = {.topic = first_above(topics, chunk->log, chunk->after)};
-    if (reads >= TOPIC_ENTRY_STUB)
-        at.receipt = receipts_first_above(chunk->log, chunk->after);
+    struct chunk_cursor at = {.topic = first_above(topics, chunk->log, chunk->after),
+                              .receipt = receipts_first_above(chunk->log, chunk->after)};
     chunk->begin = at;
-    chunk->with_ttls = reads >= TOPIC_ENTRY_AMENDMENT;
     while (at.topic != NULL || at.receipt != NULL) {
         bool is_entry =
             at.receipt == NULL || (at.topic != NULL && at.topic->position <= at.receipt->position);
@@ -117,7 +113,6 @@ bool log_chunk_plan(struct topics *topics, uint64_t peer, const struct log_pull 
                     struct log_chunk *chunks, uint32_t count, bool *is_last)
 {
     bool is_of_all = pull->scope == LOG_SCOPE_ALL;
-    uint8_t reads = is_of_all ? topics->log.reads : pull->reads;
     size_t bytes = 0, bytes_max = followers_begin_answer(&topics->log, peer, is_of_all);
     if (bytes_max == 0)
         return false;
@@ -125,7 +120,7 @@ bool log_chunk_plan(struct topics *topics, uint64_t peer, const struct log_pull 
     for (struct log_chunk *chunk = chunks; chunk < chunks + count && *is_last; chunk++) {
         chunk->receiver = sent_prefixes_receiver(peer, pull);
         chunk->omits_copies = pull->has_copies;
-        *is_last = chunk->log == NULL || plan_chunk(topics, chunk, reads, bytes_max, &bytes);
+        *is_last = chunk->log == NULL || plan_chunk(topics, chunk, bytes_max, &bytes);
     }
     return true;
 }

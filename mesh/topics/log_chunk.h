@@ -20,7 +20,6 @@ struct log_chunk {
     uint64_t receiver;              /* see sent_prefixes.h */
     uint64_t last;                  /* its highest position; 0: it is empty */
     uint32_t bytes, receipts_bytes; /* in total, and of the receipts at its end */
-    bool with_ttls;                 /* the peer supports them */
     bool omits_copies;              /* the peer probably has the values that the log has adopted */
 };
 

@@ -51,20 +51,13 @@ bool retained_values_redefines(const struct topics *topics, const struct retaine
     return !topic_tree_has_value(topic) || topic->value_type != value->type;
 }
 
-const char *retained_values_admit(struct topics *topics, const struct retained_value *value,
-                                  bool clears, enum error *code)
+const char *retained_values_admit(struct topics *topics, struct span path)
 {
-    const struct topic *topic = topic_tree_find(&topics->tree, TOPIC_ENTRY_SET, value->path);
-    const struct history *history = history_at(topic);
-    *code = ERROR_TOPIC_EXISTS_MISMATCH;
-    if (history != NULL && history_exists(history))
-        return "the path has published messages, so it cannot retain a value; remove it first";
-    if (clears)
-        return NULL;
-    *code = ERROR_VERSION_MISMATCH;
-    if (value->ttl_ms != 0 && !topics_have_receipts(topics))
-        return sequencer_unsupported;
-    return NULL;
+    const struct history *history =
+        history_at(topic_tree_find(&topics->tree, TOPIC_ENTRY_SET, path));
+    return history != NULL && history_exists(history)
+               ? "the path has published messages, so it cannot retain a value; remove it first"
+               : NULL;
 }
 
 const char *retained_values_check_space(struct topics *topics, struct span path, size_t bytes)

@@ -25,10 +25,8 @@ bool retained_values_is_subscribed(struct topics *topics, const struct session *
 /* Returns whether the value would create its topic or change its type. */
 bool retained_values_redefines(const struct topics *topics, const struct retained_value *value);
 
-/* Checks a write, or with `clears` a removal, against this node's topics. Returns NULL, or an
- * error message and *code. */
-const char *retained_values_admit(struct topics *topics, const struct retained_value *value,
-                                  bool clears, enum error *code);
+/* Returns NULL if the path can retain a value, or a message for TOPIC_EXISTS_MISMATCH. */
+const char *retained_values_admit(struct topics *topics, struct span path);
 
 /* Returns NULL if the topic store has space for the value, or a message for LIMIT_REACHED. */
 const char *retained_values_check_space(struct topics *topics, struct span path, size_t bytes);

@@ -260,8 +260,7 @@ enum error topic_log_pull_received(struct topics *topics, uint64_t peer,
     uint64_t head = replica == NULL ? log_head(&topics->log) : replica->have;
     uint64_t after = pull.cursor.bytes == 0 ? pull.have : position_read(pull.cursor);
     struct log_snapshot snapshot = {.writer = pull.writer, .stream = LOG_TOPICS, .head = head};
-    if (pull.scope == LOG_SCOPE_OFFER &&
-        features_of_peer(&topics->context->features, peer, FEATURE_VIEWS)) {
+    if (pull.scope == LOG_SCOPE_OFFER) {
         snapshot.scope = LOG_SCOPE_OFFER;
         log_respond_chunk(&topics->log, peer, message->correlation, &snapshot, (struct span){0});
         return ERROR_OK;

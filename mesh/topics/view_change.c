@@ -55,9 +55,7 @@ static bool do_peers_use_views(const struct topics *topics)
 {
     const struct log_writer *peer;
     for (uint32_t number = 0; (peer = log_writers_next(topics, &number)) != NULL;) {
-        if (log_writers_is_serving(peer) &&
-            (peer->view.min_members == 1 ||
-             !features_of_peer(&topics->context->features, peer->instance, FEATURE_VIEWS)))
+        if (log_writers_is_serving(peer) && peer->view.min_members == 1)
             return false;
     }
     return true;
@@ -68,8 +66,7 @@ static void update_mode(struct topics *topics)
     struct views *views = &topics->views;
     struct context *context = topics->context;
     uint32_t min_members = context->config->min_members;
-    bool is_wanted =
-        min_members > 1 && features_of_peer(&context->features, context->instance, FEATURE_VIEWS);
+    bool is_wanted = min_members > 1;
     bool was_enabled = views->is_enabled;
     views->is_enabled = is_wanted && do_peers_use_views(topics);
     topics->log.scope = is_wanted ? LOG_SCOPE_OFFER : LOG_SCOPE_ONE;

@@ -96,9 +96,8 @@ static enum error check_retained(struct emitter *emitter, const struct session *
     if ((emit->clears || retained_values_redefines(topics, &retained)) &&
         !is_permitted(emitter, session, PERMISSION_MODIFY_TOPIC, emit->path))
         return deny(emitter, session, PERMISSION_MODIFY_TOPIC, emit->path, text);
-    enum error code;
-    const char *errmsg = retained_values_admit(topics, &retained, emit->clears, &code);
-    return errmsg == NULL ? ERROR_OK : refuse(text, code, errmsg);
+    const char *errmsg = retained_values_admit(topics, emit->path);
+    return errmsg == NULL ? ERROR_OK : refuse(text, ERROR_TOPIC_EXISTS_MISMATCH, errmsg);
 }
 
 /* Refuses a retained message that the topic store has no space for, before its delivery. */

@@ -77,7 +77,6 @@ void expiry_index_add(struct topics *topics, struct topic *topic, uint64_t ttl_m
     topic->expires_ns =
         topics->context->now_ns + (ttl_ms < TOPIC_TTL_MS_MAX ? ttl_ms : TOPIC_TTL_MS_MAX) * MS_NS;
     expiry->awaited += topic->expires_ns <= expiry->awaited_ns ? 1 : 0;
-    expiry->was_downgraded = expiry->was_downgraded || !topics_have_receipts(topics);
     sift_item(expiry, expiry->count++,
               (struct expiry_item){.check_ns = topic->expires_ns, .topic = topic});
     if (topic->expiry_at == 0)

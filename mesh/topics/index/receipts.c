@@ -347,7 +347,7 @@ const struct receipt *receipts_take_unpersisted(struct topics *topics, uint64_t 
 
 uint64_t receipts_gapless_ms(const struct topics *topics)
 {
-    return topics_have_receipts(topics) ? age_of(topics, topics->receipts.gap_ms) : 0;
+    return age_of(topics, topics->receipts.gap_ms);
 }
 
 uint64_t receipts_complete_ms(const struct topics *topics)

@@ -176,8 +176,7 @@ void views_send(struct topics *topics, const struct log_writer *peer, struct log
     struct context *context = topics->context;
     const struct view_record *newest = views_newest(topics);
     const struct link *link = links_of_instance(context->links, peer->instance);
-    if (link == NULL || !link->forward_up || !peer->is_live ||
-        !features_of_peer(&context->features, peer->instance, FEATURE_VIEWS))
+    if (link == NULL || !link->forward_up || !peer->is_live)
         return;
     fields.min_members = context->config->min_members;
     fields.era = eras_current(topics);

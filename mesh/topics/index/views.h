@@ -77,7 +77,7 @@ void views_prepare_use(struct topics *topics, const struct topic *topic);
 /* Returns whether the coordinator is dead, or has been silent for VIEW_SILENCE_MS. */
 bool views_has_lost_coordinator(struct topics *topics);
 
-/* Sends LOG_VIEW with this node's state, unless the peer is unreachable or of an older release. */
+/* Sends LOG_VIEW with this node's state, unless the peer is unreachable. */
 void views_send(struct topics *topics, const struct log_writer *peer, struct log_view fields,
                 struct span body);
 

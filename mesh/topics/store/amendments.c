@@ -37,7 +37,7 @@ void amendments_prepare(struct topics *topics, const struct history *history,
     parts->amends_instance = set->instance;
     parts->amends_n = set->n;
     parts->is_erased = set->is_erased;
-    parts->is_uncounted = features_of_all(&context->features, FEATURE_UNCOUNTED_EDITS);
+    parts->is_uncounted = true;
     topics->has_logged_parts = true; /* joiners must not get the original from the ring */
     if (history == NULL || history->uncounted < HISTORY_UNCOUNTED_MAX)
         return;

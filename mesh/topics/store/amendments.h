@@ -9,8 +9,7 @@
  * outlives the target, and applies again if an old file or another log brings the original.
  *
  * Whether an amendment counts toward `last` is recorded in its entry, because all nodes must trim
- * alike. Releases before 0.5.0 count each one. If a newer node did not count theirs, it could keep
- * a message, or restore it from a file, whose erasure they have already trimmed.
+ * alike. A new one does not count, but a file can hold amendments that do.
  * Memory: 32 to 64 bytes of MEMORY_TABLES per target. */
 #ifndef WEFT_MESH_TOPICS_STORE_AMENDMENTS_H
 #define WEFT_MESH_TOPICS_STORE_AMENDMENTS_H

@@ -437,7 +437,7 @@ void persist_joined(struct topics *topics)
     if (topics->persist.writer == 0 || file == NULL)
         return;
     file->died_ns = topics->context->now_ns; /* the sequencers adopt its topics first */
-    if (file->receipts.count == 0 || !topics->sequencers.knows_age || !topics_have_receipts(topics))
+    if (file->receipts.count == 0 || !topics->sequencers.knows_age)
         return;
     log_receipts(topics, file);
     file->died_ns -= SET_ORPHANS_MS * MS_NS; /* no delay, since retries of those writes are due */

@@ -238,9 +238,8 @@ static void move_to_log(const struct topics *topics, struct topic *topic,
         log_writer->unpersisted = unpersisted;
 }
 
-/* Merges another copy of a current entry. It may have a TTL that an older member did not relay, or
- * be erased. Of two deadlines, the later one holds: the other may come from a file and a wrong
- * wall clock. */
+/* Merges another copy of a current entry, which may be erased. Of two deadlines, the later one
+ * holds: the other may come from a file and a wrong wall clock. */
 static enum error merge_copy(struct topics *topics, struct topic *topic,
                              struct log_writer *log_writer, const struct topic_entry *entry)
 {
@@ -835,9 +834,7 @@ enum error topic_merge_write_parts(struct topics *topics, struct topic_entry *en
 static enum error write_again(struct topics *topics, const struct topic *topic, bool is_renewed)
 {
     uint8_t parts[TOPIC_MERGE_TTL_BYTES] MEMORY_UNINITIALIZED;
-    bool has_ttl =
-        (expiry_index_has(topic) || (topic_tree_has_value(topic) && topic->is_emitted)) &&
-        topics_have_receipts(topics);
+    bool has_ttl = expiry_index_has(topic) || (topic_tree_has_value(topic) && topic->is_emitted);
     struct topic_entry entry =
         has_ttl ? topic_merge_entry_with_ttl(topics, topic, parts) : topic_merge_entry_of(topic);
     topics->has_logged_parts = topics->has_logged_parts || has_ttl;

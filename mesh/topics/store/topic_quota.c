@@ -1,19 +1,13 @@
-/* topic_quota.c - accounting, including the allowance for members of release 0.1. */
+/* topic_quota.c - accounts for the topics' sizes, and applies the members' smallest limits. */
 #include "mesh/topics/store/topic_quota.h"
 
 #include "mesh/topics/index/log_writers.h"
-#include "mesh/topics/index/receipts.h"
 #include "mesh/topics/store/prefix_quota.h"
 
 /* A topic's overhead besides path and value: 128 bytes for its record, 11 on average for skip list
  * links, 3 before the value. If too small, nodes exceed memory.topics; if too large, they refuse
  * what would fit. */
 enum { TOPIC_BYTES = 142 };
-
-/* A 0.1 member accepts until its memory is full and then stops merging, so the others leave it
- * 1/RESERVED of the limits: 64 KiB at the smallest memory.topics, many times what it accepts during
- * one push. Half may not absorb a burst of large values; twice noticeably shrinks the quota. */
-enum { RESERVED = 16 };
 
 #define LOG_INTERVAL_NS (UINT64_C(60) * 1000 * 1000 * 1000)
 
@@ -71,22 +65,20 @@ void topic_quota_limits_received(struct topics *topics, struct log_writer *log_w
     topic_quota_members_changed(topics);
 }
 
-/* Empties the ring if it has entries that a release up to 0.2.0 would reject. Lagging peers then
- * get a snapshot. Every joiner does, which also gives it the true age of the receipts. */
+/* Empties the ring if it has entries with parts, so that lagging peers get a snapshot. Unlike the
+ * ring, that has the true ages of receipts and TTLs, and no text that has been erased since. */
 static void drop_logged_parts(struct topics *topics)
 {
     if (!topics->has_logged_parts)
         return;
     log_empty_ring(&topics->log);
-    topics->has_logged_parts = topics->has_logged_references = false;
+    topics->has_logged_parts = false;
 }
 
 void topic_quota_member_joined(struct topics *topics, const struct log_writer *log_writer)
 {
     topic_quota_members_changed(topics);
-    if (!log_writer->has_joined || topics->expiry.count > 0 ||
-        (topics->has_logged_references &&
-         !features_of_all(&topics->context->features, FEATURE_REFERENCES)))
+    if (!log_writer->has_joined || topics->expiry.count > 0)
         drop_logged_parts(topics);
 }
 
@@ -99,22 +91,12 @@ void topic_quota_pull_received(struct topics *topics, uint64_t peer)
 
 void topic_quota_members_changed(struct topics *topics)
 {
-    struct topic_quota *quota = &topics->quota;
     struct topic_limits smallest = topic_quota_own(topics);
     const struct log_writer *log_writer;
     uint32_t number = 0;
-    const struct features *features = &topics->context->features;
-    if (quota->has_receipts_gap)
-        receipts_note_gap(topics, 0);
-    quota->has_receipts_gap = !topics_have_receipts(topics);
-    quota->lacks_limits = quota->peer_stores_messages = false;
     while ((log_writer = log_writers_next(topics, &number)) != NULL) {
         if (!log_writer->is_live || log_writer->replica.have == 0)
             continue;
-        if (features_of_peer(features, log_writer->instance, FEATURE_HISTORIES))
-            quota->peer_stores_messages = true;
-        if (!features_of_peer(features, log_writer->instance, FEATURE_TOPIC_LIMITS))
-            quota->lacks_limits = true;
         if (log_writer->limits.bytes == 0 || log_writer->limits.count == 0)
             continue;
         if (log_writer->limits.bytes < smallest.bytes)
@@ -122,36 +104,16 @@ void topic_quota_members_changed(struct topics *topics)
         if (log_writer->limits.count < smallest.count)
             smallest.count = log_writer->limits.count;
     }
-    if (quota->lacks_limits) {
-        smallest.bytes -= smallest.bytes / RESERVED;
-        smallest.count -= smallest.count / RESERVED;
-    }
-    quota->limits = smallest;
-    if (!topics_have_receipts(topics) && topics->expiry.count > 0)
-        topics->expiry.was_downgraded = true;
-    if (!features_of_all(features, FEATURE_PIECES))
-        drop_logged_parts(topics);
+    topics->quota.limits = smallest;
 }
 
-/* Returns the usage. A 0.1 member announces no limits and refuses entries when its memory is full,
- * tombstones included. While one serves, all members count as it does. */
+/* Returns the usage. Only topics count, but not histories, tombstones or grants. */
 static struct topic_limits used(const struct topics *topics)
 {
-    uint64_t bytes = topics->context->memory.used[MEMORY_TOPICS];
-    uint32_t of_histories = topics->histories.count + topics->histories.entries;
-    struct topic_limits used = {.bytes = topics->quota.bytes,
-                                .count =
-                                    topics->tree.count - of_histories - topics->tombstones.count};
-    if (!topics->quota.lacks_limits) {
-        used.count -= topics->grants.count;
-        return used;
-    }
-    /* It has the last message of each path. */
-    used.count = topics->tree.count - of_histories + topics->histories.count;
-    bytes -= topics->histories.bytes < bytes ? topics->histories.bytes : bytes;
-    if (used.bytes < bytes)
-        used.bytes = bytes;
-    return used;
+    uint32_t others = topics->histories.count + topics->histories.entries +
+                      topics->tombstones.count + topics->grants.count;
+    return (struct topic_limits){.bytes = topics->quota.bytes,
+                                 .count = topics->tree.count - others};
 }
 
 /* Counts a refused SET, and logs at most once a minute. */

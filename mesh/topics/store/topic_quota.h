@@ -35,8 +35,8 @@ void topic_quota_limits_received(struct topics *topics, struct log_writer *log_w
  * O(members). */
 void topic_quota_members_changed(struct topics *topics);
 
-/* Call before serving a LOG_PULL. A peer that is no member yet may be of any release, so it gets a
- * snapshot instead of entries that it might reject. */
+/* Call before serving a LOG_PULL. A peer that is no member here yet is joining, so it catches up
+ * by snapshot too. */
 void topic_quota_pull_received(struct topics *topics, uint64_t peer);
 
 /* Returns NULL if a value of that size fits. Otherwise counts the refusal and returns a static

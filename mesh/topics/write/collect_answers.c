@@ -7,7 +7,6 @@
 #include "mesh/topics/store/persist.h"
 #include "mesh/topics/store/topic_quota.h"
 #include "mesh/topics/write/sequencer_takeover.h"
-#include "mesh/write_timeouts.h"
 
 static void send_heads(struct topics *topics, const struct log_writer *member)
 {
@@ -40,7 +39,6 @@ static void answer_if_possible(struct topics *topics, struct log_writer *member)
     if (held->fields.term == 0 && persist_is_in_doubt(topics, held->fields.forgotten))
         return; /* this node's own collection decides first */
     list_remove(&topics->held_collects, &held->in_held);
-    retry_sent(&held->answered, topics->context, SET_COLLECT_RETRY_MS);
     sequencer_takeover_request_received(topics, member, &held->fields);
     send_heads(topics, member);
 }
@@ -56,12 +54,6 @@ enum error collect_answers_request_received(struct topics *topics, uint64_t peer
     if (member == NULL || !member->is_live)
         return ERROR_OK; /* it asks again when this node has connected to it */
     struct held_collect *held = &member->held;
-    if (message->correlation != held->correlation)
-        retry_reset(&held->answered);
-    /* A node up to 0.6.0 repeats its request every 50 ms, also while the answer is on its way. */
-    if (!features_of_peer(&topics->context->features, peer, FEATURE_COLLECTOR) &&
-        !retry_is_due(&held->answered, topics->context))
-        return ERROR_OK;
     topic_quota_limits_received(topics, member, fields.bytes_max, fields.entries_max);
     held->fields = fields;
     held->correlation = message->correlation;

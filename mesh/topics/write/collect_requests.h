@@ -3,7 +3,7 @@
  *
  *     BATCHING --> DELEGATED --result--> DIRECT
  *         \             \--two silent collectors--> DIRECT
- *          \--a small cluster, an older member, or this node is the collector--> DIRECT
+ *          \--a small cluster, or this node is the collector--> DIRECT
  *
  * A member has one request outstanding, even if the collection restarts meanwhile. */
 #ifndef WEFT_MESH_TOPICS_WRITE_COLLECT_REQUESTS_H

@@ -26,8 +26,7 @@ void collector_clear(struct topics *topics)
 
 bool collector_is_used(const struct topics *topics)
 {
-    return topics->sequencers.count > topics->context->config->direct_collect_max &&
-           features_of_all(&topics->context->features, FEATURE_COLLECTOR);
+    return topics->sequencers.count > topics->context->config->direct_collect_max;
 }
 
 bool collector_send(struct topics *topics, const struct log_writer *peer, uint64_t correlation,

@@ -16,9 +16,6 @@ enum {
     FINGERPRINT_FIELDS_BYTES = PATH_BYTES_MAX + PRINCIPAL_BYTES_MAX + 128,
 };
 
-const char *const dedup_unsupported =
-    "retries and idempotency keys need every member of the cluster at 0.4.0 or later";
-
 static struct session_id derive_producer(const struct topic_set *set, struct span principal)
 {
     uint8_t head[1 + 2 + 16];
@@ -173,7 +170,7 @@ static bool may_be_lost(const struct topics *topics, const struct topic_set *set
            topic->version.instance != receipt->version.instance;
 }
 
-bool dedup_admit(struct topics *topics, struct topic_set *set, struct topic_result *result)
+bool dedup_admit(struct topics *topics, const struct topic_set *set, struct topic_result *result)
 {
     const struct receipt *receipt = find_receipt(topics, set, set->seq);
     if (receipt != NULL && may_be_lost(topics, set, receipt))
@@ -184,10 +181,6 @@ bool dedup_admit(struct topics *topics, struct topic_set *set, struct topic_resu
         count(topics->context, COUNTER_writes_deduplicated);
         replay_result(receipt, result);
         return false;
-    }
-    if (!topics_have_receipts(topics)) {
-        set->producer = (struct session_id){0};
-        return !dedup_is_required(set) || refuse(result, ERROR_VERSION_MISMATCH, dedup_unsupported);
     }
     if (set->key.bytes > 0 && receipts_have_producer(topics, set->producer) &&
         receipts_find(topics, set->producer, set->seq) == NULL)

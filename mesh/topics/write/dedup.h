@@ -6,8 +6,6 @@
  *
  *     the write has a receipt                  the original result, or OUTCOME_UNKNOWN if another
  *                                              sequencer may have continued without its entry
- *     a member is older than 0.4.0             executed without identity; a retry or a write with a
- *                                              key gets VERSION_MISMATCH
  *     its key has another fingerprint          INVALID_ARGUMENT
  *     it is settled, or a retry that is older
  *     than the horizon or was overtaken        OUTCOME_UNKNOWN
@@ -17,8 +15,6 @@
 #define WEFT_MESH_TOPICS_WRITE_DEDUP_H
 
 #include "mesh/topics/internal.h"
-
-extern const char *const dedup_unsupported; /* the text of VERSION_MISMATCH */
 
 static inline bool dedup_is_identified(const struct topic_set *set)
 {
@@ -36,9 +32,8 @@ static inline bool dedup_is_required(const struct topic_set *set)
 const char *dedup_bind(struct topic_set *set, struct span principal, struct span body,
                        enum error *code);
 
-/* Returns whether the sequencer may execute an identified write. Otherwise `result` is the reply.
- * Removes the identity while a member does not support it. */
-bool dedup_admit(struct topics *topics, struct topic_set *set, struct topic_result *result);
+/* Returns whether the sequencer may execute an identified write. Otherwise `result` is the reply. */
+bool dedup_admit(struct topics *topics, const struct topic_set *set, struct topic_result *result);
 
 /* Records the result of an admitted write. `head` is that of this node's log before it. */
 void dedup_record(struct topics *topics, const struct topic_set *set,

@@ -1,9 +1,5 @@
 /* expiry.c - a node that is not the sequencer keeps checking an overdue value until the removal
- * arrives, so a failover needs no scan.
- *
- * Members older than 0.4.0 receive values without their TTL, and relay them that way. A sequencer
- * may therefore lack a deadline that others have; they send the value again, with the same
- * version. */
+ * arrives, so a failover needs no scan. */
 #include "mesh/topics/write/expiry.h"
 
 #include "mesh/topics/index/expiry_index.h"
@@ -45,11 +41,8 @@ bool expiry_has_caught_up(const struct topics *topics)
 static bool should_resend(const struct topics *topics, const struct topic *topic)
 {
     /* Running members do not pull a joiner's file, and may have forgotten the value's removal. */
-    if (!topic->log_writer->is_live && topic->expires_ns <= topics->expiry.awaited_ns &&
-        topics->context->now_ns >= topics->expiry.progress_ns + RECHECK_NS)
-        return topics_have_receipts(topics);
-    return topics->expiry.was_downgraded && topics_have_receipts(topics) &&
-           topics->context->now_ns - topic->expires_ns >= PATIENCE_NS;
+    return !topic->log_writer->is_live && topic->expires_ns <= topics->expiry.awaited_ns &&
+           topics->context->now_ns >= topics->expiry.progress_ns + RECHECK_NS;
 }
 
 /* Removes an overdue value, or postpones its check. Returns the work done. */

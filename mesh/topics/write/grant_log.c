@@ -49,7 +49,7 @@ void grant_log_confirmed(struct topics *topics)
     if (topics->context->config->min_members <= 1)
         return;
     while ((log_writer = log_writers_next(topics, &number)) != NULL) {
-        if (log_writer->is_live || log_writer->ignores_grants || log_writer == &topics->own)
+        if (log_writer->is_live || log_writer == &topics->own)
             continue;
         log_writer->may_lack_grants = true;
         grant_log_warn_member(topics, log_writer->instance); /* its link may still carry entries */

@@ -118,10 +118,9 @@ static enum error adopt_entry(struct topics *topics, const struct topic *topic)
     struct topic_entry reference;
     count(topics->context, COUNTER_topics_adopted);
     if ((!topics->orphans.uses_references && topic->rest_bytes < SLICE_BYTES) ||
-        !features_of_all(&topics->context->features, FEATURE_REFERENCES) ||
         !references_make(topics, topic, parts, &reference))
         return topic_merge_write_copy(topics, topic);
-    topics->has_logged_parts = topics->has_logged_references = true;
+    topics->has_logged_parts = true;
     views_prepare_use(topics, topic);
     return topic_merge_write(topics, &reference);
 }

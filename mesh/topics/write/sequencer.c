@@ -23,9 +23,6 @@ enum {
     REBASED_BYTES_MIN = 4096,
 };
 
-const char *const sequencer_unsupported =
-    "TTLs, erase and replace need every member of the cluster at 0.4.0 or later";
-
 static struct span value_in(const struct topic_set *set, struct span body)
 {
     return span_of(body.data + set->expected_bytes, body.bytes - set->expected_bytes);
@@ -64,7 +61,7 @@ const char *sequencer_validate(const struct topic_set *set, struct span body, en
     if (set->expected_bytes > body.bytes ||
         (set->expected_bytes > 0 && set->constraint != TOPIC_CONSTRAINT_VALUE_IS))
         return "expected_bytes requires constraint 2, and counts bytes of the body";
-    const char *errmsg = sequencer_needs_upgrade(set) || set->is_erased
+    const char *errmsg = set->ttl_ms != 0 || set->amends || set->is_erased
                              ? validate_ttl_and_amendment(set, body)
                              : NULL;
     if (errmsg != NULL)
@@ -227,28 +224,23 @@ static struct session_id owner_after(const struct topic *topic, const struct top
     return owner;
 }
 
-/* Returns whether the delta alone can be logged. Every member must support that, and releases up to
- * 0.6.0 need its base value in the same term. */
-static bool can_log_delta(const struct topics *topics, const struct topic *topic,
-                          const struct topic_entry *entry)
+/* Returns whether the delta alone can be logged. One that begins a term has to name its base
+ * version, which pays only for a large value. */
+static bool can_log_delta(const struct topic *topic, const struct topic_entry *entry)
 {
     const struct session_id no_session = {0};
     struct session_id owner = topic->owner == NULL ? no_session : topic->owner->session;
-    bool has_pieces = features_of_all(&topics->context->features, FEATURE_PIECES);
-    bool has_base =
-        entry->n > 1 || (topic->rest_bytes >= REBASED_BYTES_MIN &&
-                         features_of_all(&topics->context->features, FEATURE_REFERENCES));
-    return has_pieces && has_base && session_id_equal(owner, entry->creator);
+    bool has_base = entry->n > 1 || topic->rest_bytes >= REBASED_BYTES_MIN;
+    return has_base && session_id_equal(owner, entry->creator);
 }
 
 static enum error write_entry(struct topics *topics, struct topic_entry *entry,
                               const struct topic_set *set, uint64_t ttl_ms)
 {
-    bool is_emitted = set->is_emitted && topics_have_receipts(topics);
-    if (!dedup_is_identified(set) && ttl_ms == 0 && !is_emitted)
+    if (!dedup_is_identified(set) && ttl_ms == 0 && !set->is_emitted)
         return topic_merge_write(topics, entry);
     struct topic_parts parts = {.ttl_ms = ttl_ms};
-    if (is_emitted) {
+    if (set->is_emitted) {
         parts.is_emitted = true;
         parts.delivery = set->delivery;
         parts.headers = set->headers;
@@ -262,20 +254,6 @@ static enum error write_entry(struct topics *topics, struct topic_entry *entry,
     return topic_merge_write_parts(topics, entry, &parts);
 }
 
-/* Writes a whole value in place of the topic's, and keeps its deadline. While an older member
- * reads this log, the entry has no TTL, and only this node keeps it. */
-static enum error write_keeping_ttl(struct topics *topics, struct topic_entry *entry,
-                                    const struct topic_set *set, uint64_t left_ms)
-{
-    if (left_ms == 0 || topics_have_receipts(topics))
-        return write_entry(topics, entry, set, left_ms);
-    enum error error = write_entry(topics, entry, set, 0);
-    if (error == ERROR_OK)
-        expiry_index_add(topics, topic_tree_find(&topics->tree, TOPIC_ENTRY_SET, set->path),
-                         left_ms);
-    return error;
-}
-
 /* Appends entry->value to the topic, logging either the delta or the full value. */
 static enum error write_append(struct topics *topics, const struct topic *topic,
                                struct topic_entry *entry, const struct topic_set *set)
@@ -283,13 +261,12 @@ static enum error write_append(struct topics *topics, const struct topic *topic,
     struct span before = topic_tree_value(topic), delta = entry->value;
     struct topic_parts parts = {.from = (uint32_t)before.bytes};
     struct writer writer;
-    if (can_log_delta(topics, topic, entry)) {
+    if (can_log_delta(topic, entry)) {
         entry->type = TOPIC_ENTRY_PIECE;
         if (entry->n == 1) {
             parts.amends_term = topic->version.term;
             parts.amends_instance = topic->version.instance;
             parts.amends_n = topic->version.n;
-            topics->has_logged_references = true;
         }
         topics->has_logged_parts = true;
         topic_entry_identify(&parts, set);
@@ -303,7 +280,7 @@ static enum error write_append(struct topics *topics, const struct topic *topic,
     writer_span(&writer, before);
     writer_span(&writer, delta);
     entry->value = span_of(whole, bytes);
-    return write_keeping_ttl(topics, entry, set, expiry_index_left_ms(topics, topic));
+    return write_entry(topics, entry, set, expiry_index_left_ms(topics, topic));
 }
 
 /* A file that predates a forgotten removal is recognized by its term, but sequencer_expire may
@@ -385,10 +362,6 @@ static void execute_set(struct topics *topics, const struct topic_set *set, stru
         refuse(result, code, errmsg);
         return;
     }
-    if (!topics_have_receipts(topics) && sequencer_needs_upgrade(set)) {
-        refuse(result, ERROR_VERSION_MISMATCH, sequencer_unsupported);
-        return;
-    }
     if (set->mode == TOPIC_SET_MESSAGE) {
         history_merge_publish(topics, set, body, result);
         return;
@@ -423,12 +396,11 @@ void sequencer_set(struct topics *topics, const struct topic_set *set, struct sp
         execute_set(topics, set, body, result);
         return;
     }
-    struct topic_set admitted = *set;
     uint64_t head = log_head(&topics->log);
-    if (!dedup_admit(topics, &admitted, result))
+    if (!dedup_admit(topics, set, result))
         return;
-    execute_set(topics, &admitted, body, result);
-    dedup_record(topics, &admitted, result, head);
+    execute_set(topics, set, body, result);
+    dedup_record(topics, set, result, head);
 }
 
 void sequencer_clear_owner(struct topics *topics, const struct topic *topic)
@@ -447,7 +419,7 @@ void sequencer_clear_owner(struct topics *topics, const struct topic *topic)
         .remove_with_session = true,
         .rights = TOPIC_PERMISSION_UPDATE | TOPIC_PERMISSION_MODIFY,
         .era = eras_current(topics),
-        .ttl_ms = topics_have_receipts(topics) ? expiry_index_left_ms(topics, topic) : 0,
+        .ttl_ms = expiry_index_left_ms(topics, topic),
     };
     struct topic_result result;
     if (target == topics->own.instance) {
@@ -497,8 +469,7 @@ enum error sequencer_expire(struct topics *topics, const struct topic *topic)
     const struct topic_version *version = &topic->version;
     bool is_latest =
         version->instance == topics->own.instance && !eras_has_begun_since(topics, version->term);
-    if (is_latest || version->n == UINT64_MAX ||
-        !features_of_all(&topics->context->features, FEATURE_EXACT_EXPIRY))
+    if (is_latest || version->n == UINT64_MAX)
         return sequencer_remove(topics, topic_tree_path(topic));
     if (sequencer_map_must_wait(topics, topic->path_hash))
         return ERROR_CLUSTER_REPARTITION;

@@ -5,15 +5,6 @@
 
 #include "mesh/topics/internal.h"
 
-/* The message for a SET that sequencer_needs_upgrade, while a member is older. */
-extern const char *const sequencer_unsupported;
-
-/* Returns whether a SET uses a TTL or an amendment, which releases before 0.4.0 lack. */
-static inline bool sequencer_needs_upgrade(const struct topic_set *set)
-{
-    return set->ttl_ms != 0 || set->amends;
-}
-
 /* Validates a SET without regard to its topic. Returns NULL, or an error message and *code. */
 const char *sequencer_validate(const struct topic_set *set, struct span body, enum error *code);
 

@@ -59,8 +59,7 @@ void sequencer_handover_seal(struct topics *topics)
         log_push(&topics->log);
     struct span heads = collector_encode_heads(topics);
     for (uint32_t number = 0; (member = log_writers_next(topics, &number)) != NULL;) {
-        if (log_writers_is_serving(member) &&
-            features_of_peer(&topics->context->features, member->instance, FEATURE_COLLECTOR))
+        if (log_writers_is_serving(member))
             (void)collector_send(topics, member, 0, final, heads); /* otherwise it asks others */
     }
 }

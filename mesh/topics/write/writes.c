@@ -120,12 +120,6 @@ static void forward_set(struct topics *topics, struct pending_write *operation, 
                         const struct topic_set *set, struct span body)
 {
     const struct context *context = topics->context;
-    if ((sequencer_needs_upgrade(set) || dedup_is_required(set)) &&
-        !features_of_peer(&context->features, target, FEATURE_RECEIPTS)) {
-        finish_code(topics, operation, ERROR_VERSION_MISMATCH,
-                    sequencer_needs_upgrade(set) ? sequencer_unsupported : dedup_unsupported);
-        return;
-    }
     struct topic_set timed = *set;
     timed.until_ms = peer_clock_until_ms(context, links_of_instance(context->links, target),
                                          set->until_ms * MS_NS);
@@ -137,7 +131,7 @@ static void forward_set(struct topics *topics, struct pending_write *operation, 
                                 .is_copied = set->is_emitted,
                                 .body = body};
     operation->until_ms = set->until_ms;
-    operation->is_identified = dedup_is_identified(set) && topics_have_receipts(topics);
+    operation->is_identified = dedup_is_identified(set);
     if (pending_writes_forward(topics, operation, target, &outgoing, set->path)) {
         /* A link may lose the write or its reply. A library then needs time for its retry. */
         if (operation->is_identified && set->key.bytes == 0)
