@@ -350,8 +350,7 @@ static void reach_stranded(struct commands *commands, struct job_start *start,
     if (command->verb == COMMAND_CHANGE_ROLES)
         stranded.roles = command->remove_roles;
     start->replicas.arrived_after = command->arrived_after;
-    if (!only_counts && command->verb != COMMAND_CLOSE &&
-        features_of_all(&commands->env.context->features, FEATURE_REPLICA_EDITS))
+    if (!only_counts && command->verb != COMMAND_CLOSE)
         stranded.to_edit = &start->replicas;
     failover_match_stranded(commands->failover, &stranded);
     if (command->verb == COMMAND_DISCONNECT) /* their connections have ended with their node */

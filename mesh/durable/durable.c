@@ -316,7 +316,7 @@ uint32_t durable_sessions_due(const struct durable *durable)
     const struct durable_peer *peer;
     bool has_peer = false;
     for (uint32_t slot = 0; !has_peer && (peer = slots_next(&durable->peers.all, &slot)) != NULL;)
-        has_peer = peer->is_member && peer->has_streams;
+        has_peer = peer->is_member;
     bool can_replicate = has_peer && durable_replicas_wanted(durable) > 0;
     bool is_counting =
         durable->replicator.hosted_scan.is_running || durable->adoption.replica_scan.is_running;
@@ -379,7 +379,7 @@ static void review_peers(struct durable *durable)
         if (!peer->is_member) {
             if (peer->in.replicas == 0 && durable_now_ns(durable) - peer->lost_ns > kept_ms * MS_NS)
                 peer_stream_destroy(durable, peer);
-        } else if (peer->has_streams && durable->sync.phase != SYNC_PROBING &&
+        } else if (peer->was_member && durable->sync.phase != SYNC_PROBING &&
                    peer_stream_has_timed_out(durable, peer)) {
             report_silent_replica(durable->env.context, peer);
             replicator_drop_peer(durable, peer, 0);
@@ -436,9 +436,8 @@ void durable_node_joined(struct durable *durable, uint64_t instance)
     member_status_load(durable, peer);
     rebalance_members_changed(durable);
     peer->was_linked = peer->was_linked || durable_is_reachable(durable, peer);
-    if (!peer->has_streams &&
-        features_of_peer(&durable->env.context->features, instance, FEATURE_EMIT)) {
-        peer->has_streams = true;
+    if (!peer->was_member) {
+        peer->was_member = true;
         replicator_peers_changed(&durable->replicator);
         peer_stream_activate(durable, peer);
     }

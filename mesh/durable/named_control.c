@@ -119,7 +119,7 @@ const uint8_t *named_control_proof(const struct durable *durable, const struct s
 bool named_control_fence(struct durable *durable, uint64_t instance)
 {
     struct durable_peer *peer = durable_peer_of(durable, instance);
-    if (peer == NULL || !peer->is_member || !peer->has_streams || peer->out.has_failed)
+    if (peer == NULL || !peer->is_member || peer->out.has_failed)
         return false;
     const struct op_chunk *last = peer->out.ops.last;
     if (last == NULL || peer->out.ops.is_sealed || last->ticket == 0)

@@ -43,7 +43,7 @@ const uint8_t *named_control_proof(const struct durable *durable, const struct s
 bool named_control_changed(struct durable *durable, const struct session *session);
 
 /* Makes the current ticket wait until a member has read all that this node has sent it so far.
- * Returns false for a member that is known to be silent, or that runs a release before 0.4.0. */
+ * Returns false for a member that is known to be silent. */
 bool named_control_fence(struct durable *durable, uint64_t instance);
 
 /* Returns the current ticket, and makes sure that an input follows when it has committed. */

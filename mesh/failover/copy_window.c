@@ -2,7 +2,6 @@
  * a fast link, so that its latency does not limit the rate. */
 #include "mesh/failover/copy_window.h"
 
-#include "mesh/node/features.h"
 #include "mesh/node/links.h"
 #include "mesh/node/retry.h"
 #include "proto/kind.h"
@@ -33,7 +32,7 @@ bool copy_window_admit(const struct peers *peers, uint64_t instance)
 {
     const struct context *context = peers->context;
     struct node *node = peers_find(peers, instance);
-    if (node == NULL || !features_of_peer(&context->features, instance, FEATURE_COPY_WINDOW))
+    if (node == NULL)
         return true;
     struct copy_window *window = &node->copies;
     uint64_t silent_ns = context->now_ns - window->active_ns;

@@ -4,7 +4,7 @@
  *                                                             <-  an empty COPY; the window opens
  *
  * The length of a link's queue cannot do that, because libzmq and the kernel buffer megabytes
- * behind it, and requests would wait for all of them. Releases before 0.7.0 are not paced.
+ * behind it, and requests would wait for all of them.
  * Memory: in struct node. */
 #ifndef WEFT_MESH_FAILOVER_COPY_WINDOW_H
 #define WEFT_MESH_FAILOVER_COPY_WINDOW_H

@@ -202,8 +202,7 @@ static bool add_replica(struct session_replicas *replicas, uint64_t from,
  * message is lost, the results of those commands were incomplete or presumed the owner crashed. */
 static void return_edits(struct context *context, const struct session_replica *replica)
 {
-    if (!replica->is_edited ||
-        !features_of_peer(&context->features, replica->from, FEATURE_REPLICA_EDITS))
+    if (!replica->is_edited)
         return;
     const struct record_copy fields = {.bucket = session_replicas_bucket(replica->session)};
     const struct outgoing message = {
@@ -527,8 +526,7 @@ static void match_stranded(struct failover *failover, struct session_replica *re
     else if (is_newest && !is_late)
         command->gaps |= RESULT_GAP_STRANDED;
     /* Dropping it would give the client a new session, without the changes of earlier commands. */
-    bool is_kept = is_newest && !is_closed &&
-                   features_of_all(&failover->env.context->features, FEATURE_REPLICA_EDITS);
+    bool is_kept = is_newest && !is_closed;
     if (is_late || (!is_kept && session_snapshot_is_revoked(&record, command)))
         drop_replica(failover->replicas, replica);
 }

@@ -342,14 +342,12 @@ static void request_due_moves(struct mesh *mesh)
     }
 }
 
-/* Returns the next staying member in turn, or 0. A member of an earlier release would refuse the
- * client of a session that has moved without it, so there are no offers beside one. */
+/* Returns the next staying member in turn, or 0. */
 static uint64_t next_receiver(struct mesh *mesh)
 {
     const struct durable *durable = mesh->services->durable;
     const struct durable_peer *peer;
-    if (!features_of_all(&mesh->context.features, FEATURE_OFFERS) ||
-        !departure_has_staying_member(durable))
+    if (!departure_has_staying_member(durable))
         return 0;
     do {
         if ((peer = slots_next(&durable->peers.all, &mesh->drain.receiver_slot)) == NULL)

@@ -12,11 +12,10 @@
 void clock_jump_note_login(struct durable *durable, uint64_t instance, uint64_t number)
 {
     struct context *context = durable->env.context;
-    /* Members of release 0.5.0 and files convey their clocks only in these numbers. Others are
-     * asked for theirs, because a jump to the number would fall short by the age of that login. */
+    /* Files convey their clocks only in these numbers. Members are asked for theirs, because a jump
+     * to the number would fall short by the age of that login. */
     if (number <= shared_clock_ms(context) + SHARED_CLOCK_STEP_MS_MAX ||
-        context->clock.issued_ms == 0 || instance == context->instance ||
-        !features_of_peer(&context->features, instance, FEATURE_TOMBSTONES))
+        context->clock.issued_ms == 0 || instance == context->instance)
         shared_clock_advance(context, number);
     else if (durable->sync.phase != SYNC_PROBING)
         peer_sync_begin(durable, false);

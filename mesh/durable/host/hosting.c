@@ -224,7 +224,7 @@ static void report_overrides(struct durable *durable, const struct named *named)
     for (uint32_t slot = 0; (peer = slots_next(&durable->peers.all, &slot)) != NULL;) {
         bool may_have_copy = peer->out.has_failed || peer->instance == host->adopted_from ||
                              (holders.has_same_session && peer->instance == holders.live.instance);
-        if (!may_have_copy || peer->is_gone || !peer->has_streams)
+        if (!may_have_copy || peer->is_gone || !peer->was_member)
             continue;
         if (peer->out.ousts.bytes > REPORTED_BYTES_MAX / durable->peers.all.count) {
             log_unreported(durable->env.context, named->id);
@@ -436,7 +436,7 @@ static bool has_silent_member(const struct durable *durable)
 {
     const struct durable_peer *peer;
     for (uint32_t slot = 0; (peer = slots_next(&durable->peers.all, &slot)) != NULL;) {
-        if (peer->is_member && peer->has_streams && peer->was_linked &&
+        if (peer->is_member && peer->was_linked &&
             peer_stream_is_silent(durable, peer, TAKEOVER_SILENT_MS))
             return true;
     }

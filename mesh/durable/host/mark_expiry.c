@@ -135,8 +135,8 @@ static void pin_intent(struct durable *durable, uint64_t origin)
 
 /* ---- the sweep ---- */
 
-/* Older members pin nothing. After a restart of the whole cluster, neither do the nodes that have
- * yet to start, whose files may hold unanswered messages. */
+/* After a restart of the whole cluster, the nodes that have yet to start pin nothing, although
+ * their files may hold unanswered messages. */
 static bool knows_all_pins(const struct durable *durable)
 {
     const struct context *context = durable->env.context;
@@ -144,7 +144,7 @@ static bool knows_all_pins(const struct durable *durable)
                         durable_now_ns(durable) - durable->node.restored_ns <
                             context->config->topics_wait_ms * MS_NS;
     return durable->node.stage != DURABLE_STARTING && durable->sync.phase == SYNC_DONE &&
-           !awaits_files && features_of_all(&context->features, FEATURE_ORIGIN_PINS);
+           !awaits_files;
 }
 
 /* If a former host of the session returns, its inbox is merged by these marks. They therefore

@@ -22,8 +22,7 @@ static struct directory_entry entry_of(const struct named_login *login,
 
 static bool is_honored_by_all(const struct durable *durable)
 {
-    return features_of_all(&durable->env.context->features, FEATURE_RESERVATIONS) &&
-           lost_nodes_first_expected(&durable->env) == 0;
+    return lost_nodes_first_expected(&durable->env) == 0;
 }
 
 void name_reservation_make(struct durable *durable, struct named_login *login, uint64_t number)

@@ -76,7 +76,7 @@ static void report_to_absent(struct durable *durable, const struct named *named)
     /* Clients that share a retained will share its path too, so they are probably one device. */
     bool is_retained = decode(named->session, &emit) && emit.retain;
     for (uint32_t slot = 0; (peer = slots_next(&durable->peers.all, &slot)) != NULL;) {
-        if (peer->is_member || peer->is_gone || !peer->has_streams)
+        if (peer->is_member || peer->is_gone || !peer->was_member)
             continue;
         /* The other half is left to the changes of controllers, which matter more. */
         if (peer->out.ousts.bytes > REPORTED_BYTES_MAX / 2 / durable->peers.all.count) {

@@ -11,8 +11,6 @@ void quorum_configure(struct durable *durable)
     uint32_t others = context->config->min_members - 1;
     uint32_t wanted = mesh_config_session_replicas(context->config);
     uint32_t required = wanted < others ? wanted : others;
-    if (!features_of_all(&context->features, FEATURE_BALLOTS))
-        required = 0;
     bool is_majority = required > 0 && required == others;
     if (required == durable->quorum.replicas && is_majority == durable->quorum.is_majority)
         return;

@@ -140,8 +140,7 @@ static bool is_needed_for_quorum(const struct durable *durable, struct named *na
     /* The host drops this replica as soon as a staying member has the one that replaces it. */
     const struct durable_peer *host = named->replica.source;
     return named->replica.state == REPLICA_FOLLOWING && host != NULL &&
-           member_status_is_staying(host) && member_status_is_supported(durable, host) &&
-           durable_replicas_wanted(durable) <= replicas;
+           member_status_is_staying(host) && durable_replicas_wanted(durable) <= replicas;
 }
 
 /* Returns whether a hosted session's replicas would repeat what is still on its way to other nodes,
@@ -182,7 +181,7 @@ static bool has_handed_over(const struct durable *durable, uint32_t staying)
     for (uint32_t slot = 0; (peer = slots_next(&durable->peers.all, &slot)) != NULL;) {
         bool has_other_holder = staying > (member_status_is_staying(peer) ? 1U : 0U) &&
                                 staying > durable->quorum.replicas;
-        if (peer->in.replicas > 0 && has_other_holder && member_status_is_supported(durable, peer))
+        if (peer->in.replicas > 0 && has_other_holder && peer->is_member)
             return false;
     }
     for (uint32_t slot = 0; durable->table.by_key.count > 0 &&
@@ -232,7 +231,7 @@ static bool poll_members(struct durable *durable, bool syncs, bool *is_saved)
             continue;
         bool has_answered = peer->departure.confirmed == departure->request;
         *is_saved = *is_saved && has_answered && peer->departure.has_file;
-        if (has_answered || !member_status_is_supported(durable, peer))
+        if (has_answered)
             continue;
         is_answered = false;
         if (is_due)

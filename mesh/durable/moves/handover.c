@@ -178,7 +178,7 @@ void handover_refused(struct durable *durable, struct durable_peer *peer,
 bool handover_refuse(struct durable *durable, struct durable_peer *peer,
                      const struct durable_op *state)
 {
-    if (!member_status_is_supported(durable, peer))
+    if (!peer->is_member)
         return false;
     peer->in.refusals += state->transfer == DURABLE_STAYS;
     peer_stream_send(durable, peer->instance,
@@ -201,7 +201,7 @@ static bool awaits_oust(struct durable *durable, struct named *named)
         return false;
     durable_arm(durable, &named->timer, durable_now_ns(durable) + 100 * MS_NS);
     for (uint32_t slot = 0; (peer = slots_next(&durable->peers.all, &slot)) != NULL;) {
-        if (peer->has_streams && !peer->is_gone && !peer_sync_is_current(durable, peer))
+        if (peer->was_member && !peer->is_gone && !peer_sync_is_current(durable, peer))
             return true;
     }
     return false;

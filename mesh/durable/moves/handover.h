@@ -38,7 +38,7 @@ void handover_released(struct durable *durable, uint64_t instance, const struct 
 void handover_refused(struct durable *durable, struct durable_peer *peer,
                       const struct durable_op *op);
 
-/* Answers a STATE that this node does not keep. Returns false if the peer would not understand. */
+/* Answers a STATE that this node does not keep. Returns false if the peer is no member. */
 bool handover_refuse(struct durable *durable, struct durable_peer *peer,
                      const struct durable_op *state);
 

@@ -138,7 +138,7 @@ void member_status_load(struct durable *durable, const struct durable_peer *peer
 
 bool member_status_is_staying(const struct durable_peer *peer)
 {
-    return peer->is_member && peer->has_streams && peer->status.state != STATUS_LEAVING;
+    return peer->is_member && peer->status.state != STATUS_LEAVING;
 }
 
 const struct durable_peer *member_status_next_adopter(const struct durable *durable, uint32_t *slot)
@@ -147,10 +147,4 @@ const struct durable_peer *member_status_next_adopter(const struct durable *dura
     while (peer != NULL && !(peer->is_member && peer->status.is_adopting))
         peer = slots_next(&durable->peers.all, slot);
     return peer;
-}
-
-bool member_status_is_supported(const struct durable *durable, const struct durable_peer *peer)
-{
-    return peer->is_member &&
-           features_of_peer(&durable->env.context->features, peer->instance, FEATURE_MIGRATION);
 }

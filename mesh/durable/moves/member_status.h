@@ -89,7 +89,4 @@ bool member_status_is_staying(const struct durable_peer *peer);
 const struct durable_peer *member_status_next_adopter(const struct durable *durable,
                                                       uint32_t *slot);
 
-/* Returns whether the peer is a member whose release publishes a status. */
-bool member_status_is_supported(const struct durable *durable, const struct durable_peer *peer);
-
 #endif

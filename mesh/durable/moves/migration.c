@@ -78,26 +78,21 @@ static bool can_receive(const struct durable *durable, const struct durable_peer
         !durable_is_reachable(durable, peer) ||
         durable_now_ns(durable) < peer->push.refused_until_ns)
         return false;
-    /* The load of an older member is unknown, and it cannot refuse. */
     if (peer->status.state != STATUS_SERVING)
-        return reason == PUSH_DRAIN && !member_status_is_supported(durable, peer);
+        return false;
     if (reason == PUSH_REBALANCE)
         return peer->push.quota > 0 && load_of(durable, peer) < HIGH_PPM;
     return reason != PUSH_SHED ||
            (peer->push.is_shed_to && load_of(durable, peer) + GAP_STOP_PPM < own_load(durable));
 }
 
-/* Returns the emptiest member that can receive, or NULL. Older members come last, because they do
- * not keep a controller's changes across logins. */
+/* Returns the emptiest member that can receive, or NULL. */
 static struct durable_peer *find_emptiest(const struct durable *durable, enum push_reason reason)
 {
     struct durable_peer *peer, *best = NULL;
     for (uint32_t slot = 0; (peer = slots_next(&durable->peers.all, &slot)) != NULL;) {
-        if (!can_receive(durable, peer, reason))
-            continue;
-        if (best == NULL || (peer->status.state == best->status.state
-                                 ? load_of(durable, peer) < load_of(durable, best)
-                                 : peer->status.state == STATUS_SERVING))
+        if (can_receive(durable, peer, reason) &&
+            (best == NULL || load_of(durable, peer) < load_of(durable, best)))
             best = peer;
     }
     return best;
@@ -109,8 +104,7 @@ static struct durable_peer *choose_receiver(const struct durable *durable,
 {
     for (uint32_t i = 0; i < named->host.holder_count; i++) {
         struct durable_peer *peer = named->host.holders[i].peer;
-        if (can_receive(durable, peer, reason) && load_of(durable, peer) < HIGH_PPM &&
-            (peer->status.state == STATUS_SERVING || !session_overrides_exist(named->session)))
+        if (can_receive(durable, peer, reason) && load_of(durable, peer) < HIGH_PPM)
             return peer;
     }
     struct durable_peer *peer;

@@ -190,7 +190,7 @@ static const struct member_status *next_serving(const struct durable *durable, u
     if (*cursor == UINT32_MAX)
         return NULL;
     while ((peer = next_partner(durable, cursor)) != NULL) {
-        if (member_status_is_supported(durable, peer) && peer->status.state == STATUS_SERVING)
+        if (peer->is_member && peer->status.state == STATUS_SERVING)
             return &peer->status;
     }
     *cursor = UINT32_MAX;
@@ -215,7 +215,7 @@ static void survey_members(const struct durable *durable, struct survey *survey)
         if (node->is_suspected || member_status_is_stopping(&peer->status) ||
             (peer->status.is_busy && peer->status.round == round))
             survey->is_paused = true;
-        if (member_status_is_supported(durable, peer) && peer->status.round != round)
+        if (peer->is_member && peer->status.round != round)
             survey->is_incomplete = true;
     }
 }

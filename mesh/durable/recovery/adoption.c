@@ -393,14 +393,14 @@ void adoption_fail_login(struct durable *durable, const struct named *named)
 }
 
 /* Hosts a session that was handed over. A node that is leaving or full takes only those that a
- * client waits for, and those of older members, which would not understand the refusal. */
+ * client waits for, and those of a host that is no member, which could not be refused. */
 static bool accept_handover(struct durable *durable, struct named *named)
 {
     bool takes_pushes = durable->status.own.state != STATUS_LEAVING &&
                         !durable_is_disk_stalled(durable) &&
                         session_capacity_has_room(durable->env.sessions);
     if (!takes_pushes && named_find_login(durable, &named->key) == NULL &&
-        member_status_is_supported(durable, named->replica.source))
+        named->replica.source->is_member)
         return false;
     if (adopt(durable, named, true))
         return true;

@@ -60,7 +60,7 @@ uint64_t census_view(const struct durable *durable)
     /* A member that does not acknowledge this node's stream may keep replicas that were dropped
      * here, and would adopt them if this node were lost. One that has asked for a pause is fine. */
     for (uint32_t slot = 0; (peer = slots_next(&durable->peers.all, &slot)) != NULL;) {
-        if (peer->is_member && peer->has_streams && durable_now_ns(durable) >= peer->out.pause_ns &&
+        if (peer->is_member && durable_now_ns(durable) >= peer->out.pause_ns &&
             peer_stream_is_silent(durable, peer, CENSUS_SILENT_MS))
             return CENSUS_INCOMPLETE;
     }
@@ -104,7 +104,7 @@ static void count_answers(struct durable *durable)
     const struct durable_peer *peer;
     bool is_unanimous = true;
     for (uint32_t slot = 0; (peer = slots_next(&durable->peers.all, &slot)) != NULL;) {
-        if (!peer->is_member || !peer->has_streams)
+        if (!peer->is_member)
             continue;
         if (!peer_sync_is_current(durable, peer)) {
             census->due_ns = durable_poll_ns(durable, census->started_ns);

@@ -54,7 +54,7 @@ static bool has_contact(const struct durable *durable)
     if (has_recent_input(durable))
         return true;
     for (uint32_t slot = 0; (peer = slots_next(&durable->peers.all, &slot)) != NULL;) {
-        if (peer->is_member && peer->has_streams && peer->sync.answered == peer->sync.probe)
+        if (peer->is_member && peer->sync.answered == peer->sync.probe)
             return true;
     }
     return false;
@@ -191,7 +191,7 @@ static bool awaits_member(const struct durable *durable)
     if (durable_now_ns(durable) >= durable->isolation.rejoin_ns)
         return false;
     for (uint32_t slot = 0; (peer = slots_next(&durable->peers.all, &slot)) != NULL;) {
-        if (peer->is_member && peer->has_streams && !peer_sync_is_current(durable, peer))
+        if (peer->is_member && !peer_sync_is_current(durable, peer))
             return true;
     }
     return false;
@@ -228,7 +228,7 @@ bool isolation_holds_wills(const struct durable *durable)
         return false;
     /* Clients prove nothing if the network came back before this node noticed its loss. */
     for (uint32_t slot = 0; (peer = slots_next(&durable->peers.all, &slot)) != NULL;) {
-        if (!peer->is_member || !peer->has_streams)
+        if (!peer->is_member)
             continue;
         if (!peer->out.has_failed)
             return false;

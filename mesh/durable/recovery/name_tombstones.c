@@ -184,8 +184,7 @@ static bool is_first_heir(const struct durable *durable)
     const struct durable_peer *peer;
     for (uint32_t slot = 0; (peer = slots_next(&durable->peers.all, &slot)) != NULL;) {
         if (member_status_is_staying(peer) && peer->instance < durable->env.context->instance &&
-            durable_is_reachable(durable, peer) && !peer->out.has_failed &&
-            features_of_peer(&durable->env.context->features, peer->instance, FEATURE_TOMBSTONES))
+            durable_is_reachable(durable, peer) && !peer->out.has_failed)
             return false;
     }
     return true;

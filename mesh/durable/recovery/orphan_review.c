@@ -242,8 +242,7 @@ static bool has_undecided_survivor(const struct durable *durable, const struct r
 {
     const struct durable_peer *peer;
     for (uint32_t slot = 0; (peer = slots_next(&durable->peers.all, &slot)) != NULL;) {
-        if (peer->is_member && peer->has_streams &&
-            (peer->sync.is_busy || !peer_sync_is_current(durable, peer)) &&
+        if (peer->is_member && (peer->sync.is_busy || !peer_sync_is_current(durable, peer)) &&
             survivors_include(durable, review->orphan, &review->record, peer->instance))
             return true;
     }
@@ -309,8 +308,8 @@ static enum orphan_verdict decide_file(struct durable *durable, const struct rev
  * marks for all its messages.
  *
  * After an ordinary restart, a file must repeat nothing, although marks may have expired since it
- * was written. Its offer is therefore cautious, which release 0.5.0 does not understand. Beyond the
- * hint window, the session no longer knows which subscriptions its client has ended. */
+ * was written. Its offer is therefore cautious. Beyond the hint window, the session no longer knows
+ * which subscriptions its client has ended. */
 static enum durable_offer choose_offer(const struct durable *durable, const struct review *review)
 {
     const struct context *context = durable->env.context;
@@ -322,10 +321,7 @@ static enum durable_offer choose_offer(const struct durable *durable, const stru
     if (named->replica.source != NULL ||
         (age_ms < ORPHAN_RECENT_FILE_MS && !survivors_include(durable, named, &review->record, 0)))
         return DURABLE_OFFER;
-    return age_ms < context->config->hint_window_ms &&
-                   features_of_all(&context->features, FEATURE_TOMBSTONES)
-               ? DURABLE_CAUTIOUS_OFFER
-               : DURABLE_NO_OFFER;
+    return age_ms < context->config->hint_window_ms ? DURABLE_CAUTIOUS_OFFER : DURABLE_NO_OFFER;
 }
 
 /* Returns the verdict for an orphan that would otherwise give way to a running session. */
@@ -344,9 +340,7 @@ static enum orphan_verdict compare_contents(struct durable *durable, const struc
         return offer == DURABLE_OFFER ? ORPHAN_IS_OFFERED : ORPHAN_IS_OFFERED_CAUTIOUSLY;
     /* Only its host can tell whether a session with another id has absorbed this one. It dismisses
      * a cautious offer otherwise. */
-    bool may_be_absorbed = live->name.is_durable &&
-                           features_of_all(&durable->env.context->features, FEATURE_TOMBSTONES);
-    return may_be_absorbed ? ORPHAN_IS_OFFERED_CAUTIOUSLY : otherwise;
+    return live->name.is_durable ? ORPHAN_IS_OFFERED_CAUTIOUSLY : otherwise;
 }
 
 /* Returns whether the member that lists the session has yet to answer this node. Gossip introduces
@@ -354,7 +348,7 @@ static enum orphan_verdict compare_contents(struct durable *durable, const struc
 static bool awaits_host(const struct durable *durable, const struct review *review)
 {
     const struct durable_peer *host = durable_peer_of(durable, review->holders.live.instance);
-    return review->holders.has_same_session && host != NULL && host->has_streams &&
+    return review->holders.has_same_session && host != NULL && host->was_member &&
            !peer_sync_is_current(durable, host);
 }
 

@@ -23,7 +23,7 @@ void peer_sync_begin(struct durable *durable, bool may_be_dead)
     durable->sync.began_ns = durable_now_ns(durable);
     durable_request_update(durable);
     for (uint32_t slot = 0; (peer = slots_next(&durable->peers.all, &slot)) != NULL;) {
-        if (!peer->is_member || !peer->has_streams)
+        if (!peer->is_member)
             continue;
         peer->sync.is_awaited = true;
         peer->out.progress_ns = durable->sync.began_ns; /* it is not to blame for a stall here */
@@ -37,7 +37,7 @@ static void rejoin(struct durable *durable)
     peer_sync_begin(durable, true);
     durable->sync.rejoined_ns = durable_now_ns(durable);
     for (uint32_t slot = 0; (peer = slots_next(&durable->peers.all, &slot)) != NULL;) {
-        if (!peer->is_member && peer->has_streams && durable->table.by_key.count > 0)
+        if (!peer->is_member && durable->table.by_key.count > 0)
             peer->sync.is_awaited = true; /* it is probed when it joins */
     }
 }
@@ -109,7 +109,7 @@ void peer_sync_probe_members(struct durable *durable)
 {
     struct durable_peer *peer;
     for (uint32_t slot = 0; (peer = slots_next(&durable->peers.all, &slot)) != NULL;) {
-        if (peer->is_member && peer->has_streams)
+        if (peer->is_member)
             peer_sync_probe(durable, peer);
     }
 }
@@ -147,8 +147,7 @@ void peer_sync_count_answers(struct durable *durable)
     const struct durable_peer *peer;
     uint32_t members = 1;
     for (uint32_t slot = 0; (peer = slots_next(&durable->peers.all, &slot)) != NULL;)
-        members +=
-            peer->is_member && (!peer->has_streams || peer->sync.answered == peer->sync.probe);
+        members += peer->is_member && peer->sync.answered == peer->sync.probe;
     durable->sync.lacks_answers = members < durable->env.context->config->min_members;
 }
 
@@ -159,8 +158,7 @@ static bool awaits_file_of(const struct durable *durable, const struct durable_p
 {
     const struct mesh_config *config = durable->env.context->config;
     bool starts_from_file = config->persists_topics && durable->status.own.state == STATUS_STARTING;
-    bool is_peer_starting = peer->is_member && member_status_is_supported(durable, peer) &&
-                            peer->status.state == STATUS_STARTING;
+    bool is_peer_starting = peer->is_member && peer->status.state == STATUS_STARTING;
     return starts_from_file && is_peer_starting &&
            durable_now_ns(durable) - durable->node.restored_ns < config->topics_wait_ms * MS_NS;
 }

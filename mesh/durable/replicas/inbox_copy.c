@@ -173,8 +173,7 @@ static bool advance_copy(struct durable *durable, struct inbox_copy *copy,
 static bool prepare_copy(struct durable *durable, struct named *named, struct durable_peer *peer,
                          enum copy_kind kind)
 {
-    if (durable_fits_step(durable, named_inbox(durable, named), 0) ||
-        !features_of_peer(&durable->env.context->features, peer->instance, FEATURE_INBOX_SLICES))
+    if (durable_fits_step(durable, named_inbox(durable, named), 0))
         return true;
     struct inbox_copy *copy = find_copy(named, peer, kind);
     if (copy == NULL)

@@ -23,7 +23,7 @@ struct durable_peer {
     uint64_t instance;
     uint32_t slot;
     bool is_member;
-    bool has_streams;  /* FEATURE_EMIT; kept while it is not a member */
+    bool was_member;   /* now or earlier; a peer can also be known only from its frames */
     bool was_linked;   /* before that it gets no replicas, which would stall every commit */
     bool had_replicas; /* here, when it was lost */
     bool is_gone;      /* it never returns */

@@ -454,10 +454,9 @@ void peer_stream_flush(struct durable *durable)
     for (struct list_node *at = durable->peers.active.first; at != NULL; at = next) {
         struct durable_peer *peer = CONTAINER_OF(at, struct durable_peer, in_active);
         next = at->next;
-        /* Members of earlier releases get none of these messages. */
-        if (peer->is_member && peer->has_streams)
+        if (peer->is_member)
             flush_peer(durable, peer);
-        if (!peer->is_member || !peer->has_streams || !awaits_answer(peer))
+        if (!peer->is_member || !awaits_answer(peer))
             list_remove(&durable->peers.active, at);
     }
     if (durable->peers.active.count > 0)

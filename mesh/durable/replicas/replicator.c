@@ -22,7 +22,7 @@ static const struct state_cursor nothing;
 
 static bool is_usable(const struct durable_peer *peer)
 {
-    return peer->is_member && peer->has_streams && peer->was_linked && !peer->out.has_failed;
+    return peer->is_member && peer->was_linked && !peer->out.has_failed;
 }
 
 static uint32_t find_holder(const struct named *named, const struct durable_peer *peer)
@@ -424,8 +424,7 @@ static void write_changes(struct durable *durable, struct named *named)
         list_remove(host->dirty, &host->in_dirty);
     host->dirty = NULL;
     bool has_record = host->replicated.record != named->record_count;
-    if (has_record && host->replicated.record != 0 && named->session->is_durable &&
-        features_of_all(&durable->env.context->features, FEATURE_RECORD_DELTAS))
+    if (has_record && host->replicated.record != 0 && named->session->is_durable)
         host->replicated.kept_bytes = named_recipient(durable, named)->kept_bytes;
     for (uint32_t rank = 0; rank < host->holder_count; rank++) {
         struct holder *holder = &host->holders[rank];

@@ -164,9 +164,7 @@ void system_events_update(struct emitter *emitter, struct session *session)
     put_level(&writer, properties_fixed(&session->properties, KEY_NAME));
     writer_span(&writer, span_text(is_connected ? "/connected" : "/disconnected"));
     struct span path = span_of(bytes, sizeof bytes - writer.left);
-    /* An older member would deliver it to anybody with read_topic. */
-    if (features_of_all(&context->features, FEATURE_SYSTEM_EVENTS) &&
-        path_parse(path, &path) == ERROR_OK && interest_index_match(&emitter->index, path) != NULL)
+    if (path_parse(path, &path) == ERROR_OK && interest_index_match(&emitter->index, path) != NULL)
         emit_event(emitter, session, path);
     if (!is_connected)
         session->connected_event_ms = 0;

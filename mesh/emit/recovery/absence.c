@@ -119,15 +119,14 @@ void absence_node_joined(struct emitter *emitter, struct emit_peer *peer)
 {
     const struct service_env *env = &emitter->env;
     struct emit_barrier *fields = &peer->report.fields;
-    bool confirms = features_of_peer(&env->context->features, peer->instance, FEATURE_HINTS);
     emitter->absence.silent -=
         emitter->absence.silent > 0 && is_silent(env, lost_nodes_find(env, peer->instance));
     fields->was_absent = directory_has_lost_interest(env->directory, peer->instance);
-    fields->was_dead = confirms && (lost_nodes_may_return(env, peer->instance) ||
-                                    lost_nodes_is_removed(env, peer->instance));
+    fields->was_dead =
+        lost_nodes_may_return(env, peer->instance) || lost_nodes_is_removed(env, peer->instance);
     if (fields->was_absent)
         emitter->absence.returned_ns = peer->returned_ns = emit_now_ns(emitter);
-    peer->report.id = confirms ? emit_now_ns(emitter) : 0;
+    peer->report.id = emit_now_ns(emitter);
     peer->report.is_due = fields->was_absent || fields->was_dead;
     absence_report(emitter, peer);
     if (peer->report.is_due)

@@ -60,8 +60,7 @@ static bool is_survey_complete(const struct emitter *emitter)
 {
     for (uint32_t slot = 1; slot < emitter->env.peers->used; slot++) {
         const struct emit_peer *peer = &emitter->tables.peers[slot];
-        if (peer->instance != 0 && !peer->survey.is_surveyed &&
-            features_of_peer(&emitter->env.context->features, peer->instance, FEATURE_EMIT))
+        if (peer->instance != 0 && !peer->survey.is_surveyed)
             return false;
     }
     return true;

@@ -24,8 +24,7 @@ static void start_barrier(struct emitter *emitter)
     count(emitter->env.context, COUNTER_emit_barriers);
     for (uint32_t slot = 1; slot < emitter->env.peers->used; slot++) {
         struct emit_peer *peer = &emitter->tables.peers[slot];
-        if (peer->instance == 0 ||
-            !features_of_peer(&emitter->env.context->features, peer->instance, FEATURE_EMIT))
+        if (peer->instance == 0)
             continue;
         barrier_ask(emitter, peer);
         peer->barrier.has_answered = peer->barrier.is_busy = false;

@@ -10,11 +10,9 @@ uint64_t barrier_request(struct emitter *emitter)
     return emitter->barrier.wanted = emitter->barrier.started + 1;
 }
 
-static bool owes_answer(const struct emitter *emitter, const struct emit_peer *peer,
-                        uint64_t number)
+static bool owes_answer(const struct emit_peer *peer, uint64_t number)
 {
-    return peer->instance != 0 && peer->barrier.confirmed < number &&
-           features_of_peer(&emitter->env.context->features, peer->instance, FEATURE_EMIT);
+    return peer->instance != 0 && peer->barrier.confirmed < number;
 }
 
 bool barrier_is_confirmed(const struct emitter *emitter, uint64_t number)
@@ -23,7 +21,7 @@ bool barrier_is_confirmed(const struct emitter *emitter, uint64_t number)
         emit_now_ns(emitter) < emitter->barrier.held_until_ns)
         return false;
     for (uint32_t slot = 1; slot < emitter->env.peers->used; slot++) {
-        if (owes_answer(emitter, &emitter->tables.peers[slot], number))
+        if (owes_answer(&emitter->tables.peers[slot], number))
             return false;
     }
     return true;
@@ -51,7 +49,7 @@ void barrier_remind(struct emitter *emitter, uint64_t number)
 {
     for (uint32_t slot = 1; slot < emitter->env.peers->used && number <= emitter->barrier.started;
          slot++) {
-        if (owes_answer(emitter, &emitter->tables.peers[slot], number))
+        if (owes_answer(&emitter->tables.peers[slot], number))
             barrier_ask(emitter, &emitter->tables.peers[slot]);
     }
 }

@@ -23,14 +23,11 @@ enum {
     LINGER_MS = 5000,        /* a page reload then changes nothing in the directory */
     WITHDRAWN_AT_ONCE = 512, /* per millisecond */
     OF_NODE_MAX = 2000000,
-    /* Earlier releases stop replicating a node that has more than 262,144 registrations. */
-    REGISTRATIONS_OF_OLDER_MAX = 200000,
     VALUE_BYTES_MAX = 48,
 };
 
 static const char *const cannot_register =
-    "this node has no memory for the subscription, or it has 200,000 of them while a member is "
-    "older than 0.4.0; try another node";
+    "this node has no memory for the subscription; try another node";
 
 void emit_subscriptions_init(struct emitter *emitter)
 {
@@ -43,12 +40,6 @@ void emit_subscriptions_init(struct emitter *emitter)
 }
 
 /* -- directory entries -- */
-
-static bool may_register(const struct emitter *emitter)
-{
-    return features_of_all(&emitter->env.context->features, FEATURE_EMIT) ||
-           directory_registrations(emitter->env.directory) < REGISTRATIONS_OF_OLDER_MAX;
-}
 
 static struct directory_entry node_entry_of(const struct emitter *emitter,
                                             const struct local_selector *selector)
@@ -119,8 +110,7 @@ static void withdraw_session(struct emitter *emitter, const struct emit_subscrip
 static bool hold_node_interest(struct emitter *emitter, struct local_selector *selector)
 {
     const struct directory_entry entry = node_entry_of(emitter, selector);
-    if (!selector->is_registered &&
-        (!may_register(emitter) || directory_put(emitter->env.directory, &entry) != ERROR_OK))
+    if (!selector->is_registered && directory_put(emitter->env.directory, &entry) != ERROR_OK)
         return false;
     selector->is_registered = true;
     selector->node_references++;
@@ -303,7 +293,7 @@ static bool apply_options(struct emitter *emitter, struct emit_subscription *sub
         return !is_new || hold_node_interest(emitter, subscription->selector);
     if (subscription->is_suspended) {
         withdraw_session(emitter, subscription);
-    } else if ((is_new && !may_register(emitter)) || !register_session(emitter, subscription)) {
+    } else if (!register_session(emitter, subscription)) {
         *subscription = before;
         return false;
     }
@@ -495,7 +485,7 @@ bool emit_subscriptions_list_unhosted(struct emitter *emitter, struct session_id
                                                .skip_own = fields.skip_own};
         if (!is_listed)
             directory_delete(emitter->env.directory, &entry);
-        else if (!may_register(emitter) || !put_interest(emitter, entry, &value))
+        else if (!put_interest(emitter, entry, &value))
             return false;
     }
     return true;
