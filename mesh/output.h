@@ -540,8 +540,9 @@ static inline const char *mesh_denial_text(uint64_t denial)
       "made to reconnect. At most once per minute.", "")                                           \
     /* stopped: texts: by, why */                                                                  \
     X(MESH_REFUSED, error, "refused", "by why",                                                    \
-      "A live node has this name, or all seeds refuse this node. It exits with code 4.",           \
-      "cannot join; check the node name, cluster name and seeds")
+      "A live node has this name, all seeds refuse this node, or the cluster has a node whose "    \
+      "release is too old. It exits with code 4.",                                                 \
+      "cannot join; check the node name, cluster name, seeds and versions")
 /* clang-format on */
 
 enum mesh_notice_code {

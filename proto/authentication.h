@@ -28,7 +28,7 @@ enum decision_code {
     DECISION_LOST = 4, /* between nodes: no handler is available here, or it was lost */
 };
 
-/* Qualifies DECISION_DENY, so that nodes up to 0.5.0, which skip the field, deny the login. */
+/* Qualifies DECISION_DENY, so a node that skips the field denies the login. */
 enum decision_retry {
     DECISION_RETRY_NEVER = 0,
     DECISION_RETRY_LATER = 1,  /* the handler cannot decide now */

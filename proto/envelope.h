@@ -39,10 +39,10 @@ struct envelope {
     uint64_t mesh;     /* envelope_mesh_name_hash of the cluster's name; from here on, peers only */
     uint64_t sender;   /* instance id of the sender: random per start, never 0 */
     uint64_t receiver; /* instance id; 0 only while the sender does not know it (JOIN) */
-    /* Counts frames from 1: those of a link, on the forward channel between nodes from 0.7.0 on,
-     * and otherwise those of a connection. A gap shows lost frames. */
+    /* Counts frames from 1: those of a link, on the forward channel between nodes, and otherwise
+     * those of a connection. A gap shows lost frames. */
     uint32_t sequence;
-    uint32_t confirmed; /* since 0.7.0: the last forward `sequence` read from the receiver, or 0 */
+    uint32_t confirmed; /* the last forward `sequence` read from the receiver, or 0 */
 };
 
 /* Returns the length of the envelope on a channel. */

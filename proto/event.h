@@ -107,7 +107,7 @@ struct session_item {
     uint8_t event;          /* enum event_session */
     uint8_t state;          /* enum session_state */
     uint8_t reason;         /* closed: enum close_reason */
-    uint32_t hosts;         /* the session's epoch + 1; 0: unknown, from a node up to 0.4.0 */
+    uint32_t hosts;         /* the session's epoch + 1; 0: unknown */
     struct span properties; /* groups of struct property: fixed keys, then own, sorted */
 };
 

@@ -29,7 +29,7 @@ struct session_record {
     bool is_conflated;      /* the session's conflation switch */
     struct span properties; /* groups of struct property, $Principal and $Roles among them */
     struct span selectors;  /* groups of struct subscription */
-    struct span emitted;    /* likewise, with `emitted`, which earlier releases would ignore */
+    struct span emitted;    /* likewise, with `emitted` */
     struct span overrides;  /* what controllers have changed, as in struct durable_record */
     /* one bit per property, from the lowest bit of the first byte: an authentication handler
      * granted it, so it ends with the principal */

@@ -142,8 +142,8 @@ bool topic_entry_receipt(const struct topic_entry *entry, struct topic_receipt *
  * false if it has none. */
 bool topic_entry_stored_parts(struct span rest, size_t value_at, struct topic_parts *parts);
 
-/* Copies a decoded entry's `rest` without the identity and TTL of a SET, which are stored elsewhere
- * and which releases up to 0.2.0 reject. `copy` must have topic_entry_stored_bytes. */
+/* Copies a decoded entry's `rest` without the identity and TTL of a SET, which are stored
+ * elsewhere. `copy` must have topic_entry_stored_bytes. */
 void topic_entry_store(const struct topic_entry *entry, uint8_t *copy);
 
 static inline size_t topic_entry_stored_bytes(const struct topic_entry *entry)

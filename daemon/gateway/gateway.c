@@ -24,7 +24,7 @@ enum {
 
 /* -- the ports -- */
 
-/* Such an entry is harmless, and earlier versions accepted it silently. */
+/* Such an entry is harmless, so it is no error. */
 static void gateway_warn_origins(struct config *config)
 {
     const char *bad = access_find_invalid_origin(config->web_origins);
@@ -67,7 +67,7 @@ static bool gateway_has_local_proxy(const struct trusted_proxies *proxies)
 
 /* A node on loopback is reachable from elsewhere only through a proxy, and without auth and
  * permissions all its clients may do everything. This is allowed, because a shared document may
- * define them, and because release 0.2.0 starts with such a configuration. */
+ * define them. */
 static void gateway_warn_open(struct config *config, const struct trusted_proxies *proxies)
 {
     if (config_accepts_web_sessions(config) && config_is_open(config) &&

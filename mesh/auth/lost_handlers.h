@@ -45,8 +45,7 @@ void lost_handlers_update(struct lost_handlers *lost);
 /* Returns whether any live node remembers a lost handler of that name. */
 bool lost_handlers_has(const struct lost_handlers *lost, struct span name);
 
-/* Returns whether such a handler, or a registered one that is not anonymous, has this principal.
- * Nodes up to 0.4.0 do not publish principals, so any matches a handler that was lost there. */
+/* Returns whether such a handler, or a registered one that is not anonymous, has this principal. */
 bool lost_handlers_has_principal(const struct lost_handlers *lost, struct span name,
                                  struct span principal);
 

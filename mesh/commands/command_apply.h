@@ -55,8 +55,7 @@ size_t command_apply_weight(const struct command_effect *effect, const struct se
 bool command_apply_previous(struct commands *commands, const struct command_effect *effect,
                             const struct session *session, struct span *previous);
 
-/* The issuer of a command. Its principal is empty if it is anonymous, has ended, or is on a node of
- * an earlier version. */
+/* The issuer of a command. Its principal is empty if it is anonymous or has ended. */
 struct command_author {
     struct session_id session;
     struct span principal;

@@ -30,7 +30,7 @@ static inline struct span name_key_span(const struct name_key *key)
 /* Converts a directory path. Returns false if it is not a name. */
 bool name_index_parse(struct span path, struct name_key *key);
 
-/* Makes and recognizes the key of a hint queue, which earlier releases skip as malformed. */
+/* Makes and recognizes the key of a hint queue. */
 struct name_key name_index_queue_key(struct session_id id);
 
 static inline bool name_index_is_queue(const struct name_key *key)

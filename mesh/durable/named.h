@@ -105,8 +105,8 @@ void named_restart_walks(struct named *named);
 void named_store(struct durable *durable, struct named *named);
 
 /* Records that a lost or silent node has a copy of a hosted session, which may therefore diverge.
- * Replicas and files are then merged instead of dropped (orphan_review.h), and hosts of release
- * 0.5.0 postpone the expiry. Only one node is kept, and a lost one is not replaced. */
+ * Replicas and files are then merged instead of dropped (orphan_review.h). Only one node is kept,
+ * and a lost one is not replaced. */
 void named_note_absent_copy(const struct durable *durable, struct named *named, uint64_t instance);
 
 /* Forgets that node if it has left the cluster. */

@@ -4,8 +4,8 @@
  *
  * Only the newest record may be used. The owner guarantees that with a lease of some seconds per
  * bucket. If it is lost within the lease, its replicas stay valid until their clients can no longer
- * return. Version 0.2.0 sends no leases: its replicas count while this node ranks as a replica
- * node.
+ * return. If a lease is missing, for lack of memory or because its message was lost, the replicas
+ * count while this node ranks as a replica node.
  *
  * While the owner is lost, commands by filter edit its replicas. A command goes to every member, so
  * after a complete one it does not matter which replica a failover uses. An owner that returns
@@ -549,7 +549,7 @@ void session_replicas_match_stranded(struct failover *failover, struct stranded_
         if (failover->replicas->members_only_at[i] == failover->env.peers->departures)
             continue; /* otherwise each revocation would cost O(replicas) */
         if (!command->revokes && !has_lost_lease(failover, i, command))
-            continue; /* a revocation must also find the replicas from 0.2.0, which have no lease */
+            continue; /* a revocation must also find replicas whose lease is missing */
         struct session_replica *next, *replica = replica_of(failover->replicas->buckets[i].first);
         bool has_stranded = false;
         for (; replica != NULL && (visits_all || command->gaps == 0); replica = next) {

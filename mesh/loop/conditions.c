@@ -8,6 +8,7 @@
 #include "mesh/emit/delivery/inbox_watch.h"
 #include "mesh/emit/recovery/lost_hosts.h"
 #include "mesh/loop/core.h"
+#include "mesh/membership/old_nodes.h"
 #include "mesh/sessions/session_table.h"
 #include "mesh/sessions/session_terms.h"
 #include "proto/gossip.h"
@@ -302,6 +303,14 @@ static bool do_settings_differ(struct mesh *mesh, struct strbuf *detail)
     return detail->bytes > 0;
 }
 
+static bool is_node_too_old(struct mesh *mesh, struct strbuf *detail)
+{
+    const struct old_nodes *old = old_nodes_running(mesh->membership);
+    if (old != NULL)
+        strbuf_add_span(detail, strbuf_span(&old->reason));
+    return old != NULL;
+}
+
 /* ---- logins ---- */
 
 /* Unlike a login's selection of a handler, this starts no trial of an unresponsive one. */
@@ -414,6 +423,9 @@ static const struct condition_type types[] = {
      "Give all nodes the same settings. writes.min_members and sessions.safety take effect with a "
      "reload, and topics.file with a restart.",
      .holds = do_settings_differ, .quiet_ms = NODE_RESTART_MS},
+    {"node-too-old", "A node's release is too old for this cluster",
+     "Stop that node, or upgrade it. It may be serving clients apart from this node.",
+     .holds = is_node_too_old},
 };
 static_assert(sizeof types / sizeof types[0] == STATS_CONDITIONS, "each one has a gauge");
 

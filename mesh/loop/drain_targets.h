@@ -4,8 +4,8 @@
  *     any other client                         all targets
  *
  * The targets are the members in this node's zone that accept clients, or else those of all zones.
- * MOVE names them. Libraries before 0.8.0 ignore the names, but try the addresses of members that
- * MOVE omits last, so a shorter list steers them too.
+ * MOVE names them. A client that ignores the names still tries the addresses that MOVE omits last,
+ * so a shorter list steers it too.
  * Memory: struct drain_targets is fixed-size; the lists are in scratch memory. */
 #ifndef WEFT_MESH_LOOP_DRAIN_TARGETS_H
 #define WEFT_MESH_LOOP_DRAIN_TARGETS_H

@@ -64,7 +64,8 @@ static void dispatch_member_event(struct mesh *mesh, const struct member_event *
     case MEMBER_EVENT_JOINED:
         if (member == NULL)
             break; /* one frame reported both its join and its replacement: REPLACED is next */
-        features_member_joined(&mesh->context.features, event->instance, member->version);
+        features_member_joined(&mesh->context.features, event->instance,
+                               span_text(member->version));
         directory_member_joined(mesh->directory, event->instance);
         topics_member_joined(mesh->topics, event->instance);
         services_node_joined(mesh->services, event->instance, span_text(member->name),

@@ -24,6 +24,7 @@
 #include "mesh/membership/member_state.h"
 #include "mesh/membership/members.h"
 #include "mesh/membership/membership.h"
+#include "mesh/membership/old_nodes.h"
 #include "mesh/membership/probe.h"
 #include "mesh/membership/roll_call.h"
 #include "mesh/membership/seed_report.h"
@@ -78,6 +79,7 @@ struct membership {
     struct seed_report seed_report;
     struct join join;
     struct refusal refusal;
+    struct old_nodes old_nodes;
     struct log_limiter log_limiter;
     struct anti_entropy anti_entropy;
     struct leave leave;

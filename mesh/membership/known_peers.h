@@ -1,6 +1,6 @@
 /* known_peers.h - the gossip addresses that a node with a disk remembers across restarts.
  * As text, each address is a line. The cluster's lineage follows as a decimal number without a
- * newline, which earlier releases ignore. A restore writes only the number 1.
+ * newline. A restore writes only the number 1.
  * Memory: fixed size; the addresses point into the caller's text. */
 #ifndef WEFT_MESH_MEMBERSHIP_KNOWN_PEERS_H
 #define WEFT_MESH_MEMBERSHIP_KNOWN_PEERS_H

@@ -397,6 +397,8 @@ enum error member_state_apply(struct membership *membership, const struct member
 {
     if (!is_valid_record(record))
         return ERROR_INVALID_MESSAGE;
+    if (old_nodes_exclude(membership, record))
+        return ERROR_OK;
     if (!member_events_has_space(&membership->events))
         return ERROR_LIMIT_REACHED;
     if (record->instance == membership->context->instance ||

@@ -39,7 +39,7 @@ bool context_init(struct context *context, const struct mesh_config *config)
     context->instance = instance_draw(config->random_seed);
     context->mesh_hash = envelope_mesh_name_hash(span_text(config->cluster));
     limits_set(&context->memory, config);
-    features_init(&context->features, &context->memory, config->version, context->instance);
+    features_init(&context->features, &context->memory, context->instance);
     arena_init(&context->scratch, &context->memory);
     random_init(&context->random, config->random_seed, CONTEXT_STREAM_CORE);
     context->deadlines = memory_new(&context->memory, MEMORY_TABLES, timer_wheel_bytes());

@@ -6,8 +6,8 @@
  *   sender     until_ms = peer_clock_until_ms(its own deadline)        in the receiver's clock
  *   receiver   left = peer_clock_left_ms(the message's timeout, until_ms)     0: it refuses
  *
- * Clients and older nodes send no `until_ms`. For their messages the receiver only knows the delay
- * that its own stalls may have added: `late_ns` in the context.
+ * Clients send no `until_ms`, nor do nodes before they know the offset. For their messages the
+ * receiver only knows the delay that its own stalls may have added: `late_ns` in the context.
  * Offsets come from SWIM probes, whose pings and acks carry `now_ms`. Until the first ack a node
  * uses pings alone, so that its messages have a deadline even if the link fails then. Such
  * deadlines are early by the transit time of the pings. */

@@ -13,7 +13,7 @@ enum {
     ROUND_TRIPS_MAX = 10,
     QUICK_MS = 50, /* a chunk of the usual size that takes less holds up nothing for long */
     SLOW_MS = 200, /* beyond the round trips, this shows that the link is the limit */
-    ROUND_TRIP_MS_MAX = 125, /* chunks stay well within the 2 s that older releases wait */
+    ROUND_TRIP_MS_MAX = 125, /* chunks stay well within the timeout of a pull */
     /* A pull that is not answered costs a timeout, so only a link that has stalled refuses one. */
     BACKLOG_BYTES_MAX = 8 * 1024 * 1024,
 };

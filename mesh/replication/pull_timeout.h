@@ -1,7 +1,7 @@
 /* pull_timeout.h - decides when the answer to a pull is overdue. libzmq delivers only whole frames,
  * so a large answer on a slow link looks like silence. The sender announces such an answer, and the
  * timeout grows with its size. It also doubles with each repeat, and for a source whose answers
- * turn out to be late. That covers older releases, and answers that wait behind other data.
+ * turn out to be late. That covers answers that wait behind other data.
  * Memory: the state is part of the link to the source. */
 #ifndef WEFT_MESH_REPLICATION_PULL_TIMEOUT_H
 #define WEFT_MESH_REPLICATION_PULL_TIMEOUT_H

@@ -3,7 +3,7 @@
  *
  *     [$Shared,][$Sticky,][$Slots=4 hex digits,][$Worker=16 hex digits,]keys
  *
- * Older nodes read an option that they do not know as the key of a property that no session has. */
+ * A node reads an option that it does not know as the key of a property that no session has. */
 #ifndef WEFT_MESH_REQUESTS_HANDLER_VALUE_H
 #define WEFT_MESH_REQUESTS_HANDLER_VALUE_H
 

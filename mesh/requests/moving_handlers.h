@@ -10,7 +10,7 @@
  *
  * An announcement ends HANDLER_RETURN_MS after the connection at the latest, and at once if the
  * client itself goes away or unregisters. It also ends with its node, so a draining node stays
- * until its announcements have ended. Nodes up to 0.5.0 store announcements, but do not wait.
+ * until its announcements have ended.
  *
  * Direct handlers, which serve requests to a session's ID, are not in the directory, because each
  * of a million clients may have some. Callers could thus not see one return, so the node where it

@@ -6,7 +6,7 @@
 #include "mesh/requests/requests.h"
 
 /* An authentication handler's value is this prefix and its session's principal, by which other
- * nodes recognize its program after this node is lost. Older nodes ignore the value. */
+ * nodes recognize its program after this node is lost. */
 #define REGISTRATIONS_PRINCIPAL "$Principal="
 
 /* Handles REGISTER or UNREGISTER from a local session, and replies DONE or ERROR. */

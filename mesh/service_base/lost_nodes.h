@@ -30,7 +30,7 @@ enum lost_state { LOST_EXPECTED = 1, LOST_REMOVED = 2, LOST_ENDED = 3 };
 /* What the witnesses of a loss have seen. For one absence, it only rises. These numbers are in
  * directory entries. */
 enum lost_evidence {
-    LOST_UNJUDGED = 0, /* it is known only from a file, or from a release before 0.7.0 */
+    LOST_UNJUDGED = 0, /* it is known only from a file */
     LOST_SILENT = 1,   /* no answer: the node may be paused or cut off */
     LOST_REFUSING = 2, /* its host refuses connections: a crash, or a firewall that rejects them */
 };
@@ -42,7 +42,7 @@ enum lost_source {
     /* A file may be outdated, so the rest is not reported to members. See lost_nodes_settle. */
     LOST_FILE_ABSENT, /* the sessions file lists the node as absent */
     LOST_FILE_MEMBER, /* it lists the node as a member, which it probably still is */
-    LOST_UNNAMED,     /* an earlier release has recorded only the instance, which serves as name */
+    LOST_UNNAMED,     /* a file has recorded only the instance, which serves as name */
 };
 
 /* What nodes exchange about one absence. */

@@ -4,9 +4,9 @@
  * In the directory, a report is the value of an entry with the kind of names, which earlier
  * releases store without reading. All reports have one path, so that a review finds them, and
  * differ in their pseudo-session. Only the shards of members count. The evidence (u8) follows the
- * row there, and releases before 0.7.0 ignore it. Its bit UNSHARED marks a report from a cluster
- * that has had no named sessions. Such a cluster does not depend on wall clocks, so except in a
- * removal, the time is the age of the loss at the last join.
+ * row there. Its bit UNSHARED marks a report from a cluster that has had no named sessions. Such a
+ * cluster does not depend on wall clocks, so except in a removal, the time is the age of the loss
+ * at the last join.
  *
  * An ENDED record is listed while any node is absent, because that one has missed the end and will
  * expect it. It is also listed while a member lists the node as expected. For example, a node that

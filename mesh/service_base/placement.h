@@ -1,5 +1,5 @@
 /* placement.h - chooses the nodes that hold the replicas of a bucket of sessions, by rendezvous
- * hashing. All releases rank alike, so a node finds replicas without asking who holds them. */
+ * hashing. All nodes rank alike, so a node finds replicas without asking who holds them. */
 #ifndef WEFT_MESH_SERVICE_BASE_PLACEMENT_H
 #define WEFT_MESH_SERVICE_BASE_PLACEMENT_H
 

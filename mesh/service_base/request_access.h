@@ -20,8 +20,8 @@ bool request_access_may_receive(const struct service_env *env, const struct sess
                                 struct span path);
 
 /* Returns the *scope* of a request: its path if the caller may learn only of sessions that may read
- * that, and otherwise an empty span. `caller` has the caller's properties as groups, which nodes of
- * all releases forward. Without them the caller counts as unprivileged. O(roles + users). */
+ * that, and otherwise an empty span. `caller` has the caller's properties as groups, which its node
+ * forwards. Without them the caller counts as unprivileged. O(roles + users). */
 struct span request_access_scope(const struct service_env *env, struct span path,
                                  struct span caller);
 

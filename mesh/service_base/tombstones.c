@@ -1,5 +1,5 @@
 /* tombstones.c - an entry has the kind of names. Its path is a letter and the session id, and its
- * value the proof and the controller's text. Nodes up to 0.4.0 replicate it without using it. */
+ * value the proof and the controller's text. */
 #include "mesh/service_base/tombstones.h"
 
 #include "mesh/node/fixed_limits.h"

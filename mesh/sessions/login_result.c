@@ -136,8 +136,8 @@ static enum error apply_properties(struct sessions *sessions, struct session *se
     return ERROR_OK;
 }
 
-/* Makes the changes replace $Claims in full, whatever the previous login had: a node up to 0.3.0
- * may have dropped the property meanwhile. Returns false if there is no space. */
+/* Makes the changes replace $Claims in full, whatever the previous login had. Returns false if
+ * there is no space. */
 static bool replace_claims(struct property_set *changes, const struct login_result *login)
 {
     const struct property claims = {.key = subject_key_text(KEY_CLAIMS),

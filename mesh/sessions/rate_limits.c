@@ -81,7 +81,7 @@ static uint64_t calls_ready_ns(const struct session_rate *rate, const struct dem
 }
 
 /* Returns when any byte allowance is available. Setups keep the burst that an import takes from
- * calls, because a record may count too few of them: it can lag, or come from an older release. */
+ * calls, because a record may count too few of them if it lags. */
 static uint64_t bytes_ready_ns(const struct session_rate *rate, const struct demand *demand)
 {
     uint64_t tat_ns = rate->limit.bytes == 0 ? 0 : rate->tat_ns[RATE_BYTES];

@@ -77,7 +77,7 @@ static void check_hello(const struct sessions *sessions, const struct client_hel
         !client_lists_node(hello->nodes, span_text(sessions->context->config->name)))
         set_refusal(refusal, ERROR_MOVED, "the client was sent to another node");
     if (refusal->code == ERROR_OK && !sessions->is_ready)
-        /* older clients know only NOT_READY */
+        /* clients that cannot move know only NOT_READY */
         set_refusal(refusal,
                     sessions->was_ready && hello->can_move ? ERROR_LEAVING : ERROR_NOT_READY,
                     "this node is not serving clients: it is joining or leaving the cluster; try "

@@ -1,7 +1,7 @@
 /* shared_merge.h - merges two concurrent shared documents line by line.
  *
  * The documents' common ancestor is not stored. Instead, their change logs show which of them has
- * changed a line since they diverged. All releases write those logs, so their documents merge too.
+ * changed a line since they diverged.
  *
  * A forced merge ends a conflict that has grown too large to keep. Where both documents have
  * changed a line, one with only a name wins, so that bans hold. Otherwise the higher version's

@@ -40,8 +40,8 @@ struct shared_line {
 
 /* Parses a retention directive, such as
  *     #+ keep chat/+ last=1000 age=1d authors
- * It is a comment because nodes up to 0.2.0 reject unknown lines. Returns false if the line is not
- * such a directive. *error describes what is wrong with it, or is NULL. */
+ * It has the form of a comment. Returns false if the line is not such a directive. *error describes
+ * what is wrong with it, or is NULL. */
 struct topic_rule;
 bool shared_text_rule(struct span line, struct topic_rule *rule, const char **error);
 
@@ -108,8 +108,7 @@ enum { SHARED_TEXT_KEY_SHOWN = 5 };
 /* Writes a diff by name, ignoring comments and line order: removed lines after `-`, added ones
  * after `+`, separated by newlines. Hashes appear as `=`, so a new password is two equal-looking
  * lines, and keys as five characters and `..`. Directives come last, unabridged, after a line with
- * a single dot: weftctl up to 0.3.0 cannot revert them, and refuses a change with such a line. If
- * space or memory (MEMORY_QUEUES) runs out, the last line is `..`. O(bytes). */
+ * a single dot. If space or memory (MEMORY_QUEUES) runs out, the last line is `..`. O(bytes). */
 struct span shared_text_diff(struct memory *memory, struct span from, struct span to,
                              char lines[SHARED_LINES_BYTES_MAX]);
 

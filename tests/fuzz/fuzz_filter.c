@@ -6,7 +6,6 @@
 #include <stdlib.h>
 
 #include "mesh/filter/advice.h"
-#include "mesh/filter/rewrite.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -100,32 +99,13 @@ static void need_same(const struct filter *filter)
     filter_destroy(&again);
 }
 
-/* The advice is text, and the form for older nodes gives the same answers. */
-static void need_adapted(const struct filter *filter, struct span text)
+static void need_advice_as_text(struct span text)
 {
-    static struct memory scratch_memory = {.limit = {[MEMORY_QUEUES] = 16 << 20}};
-    static alignas(8) uint8_t block[SUBJECT_BYTES];
-    static const char *const addresses[] = {"10.1.4.17:80", "10.1.4.1", "[::1]:80", "2001:db8::1"};
-    struct subject *subject = (struct subject *)(void *)block;
-    struct arena scratch;
-    struct rewrite rewrite;
-    struct filter *older;
     bool is_refused = advice_find_negated_typo(text, &complaints);
     advice_list_warnings(text, &complaints);
     need(!is_refused || complaints.count > 0);
     for (uint32_t i = 0; i < complaints.count; i++)
         need(span_is_text(strbuf_span(&complaints.items[i].message)));
-    arena_init(&scratch, &scratch_memory);
-    if (rewrite_client_ip(engine, &scratch, text, &rewrite) && rewrite.text.data != text.data) {
-        need(filter_parse(engine, rewrite.text, &older, &complaints) == ERROR_OK);
-        for (size_t i = 0; i < sizeof addresses / sizeof addresses[0]; i++) {
-            const struct property address = property("$ClientIP", addresses[i]);
-            subject_write(subject, &address, 1);
-            need(matches(filter, subject) == matches(older, subject));
-        }
-        filter_destroy(&older);
-    }
-    arena_clear(&scratch);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -141,7 +121,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
              span_is_text(strbuf_span(&complaints.items[i].message)));
     if (filter != NULL) {
         need_same(filter);
-        need_adapted(filter, span_of(data, size));
+        need_advice_as_text(span_of(data, size));
     }
     filter_destroy(&filter);
     return 0;

@@ -1,5 +1,5 @@
-/* member_status.c - the entry has the kind of names, which earlier releases store without reading.
- * Its path is a letter and the node's instance. */
+/* member_status.c - the entry has the kind of names. Its path is a letter and the node's
+ * instance. */
 #include "mesh/durable/moves/member_status.h"
 
 #include "mesh/durable/durable_state.h"

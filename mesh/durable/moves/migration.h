@@ -1,6 +1,5 @@
 /* migration.h - pushes offline durable sessions to other members. A push is a handover (handover.h)
- * for which no client waits, so nodes of 0.4.0 can receive it. The first reason that applies
- * decides how many sessions go where:
+ * for which no client waits. The first reason that applies decides how many sessions go where:
  *
  *     this node drains             all, to staying members
  *     it exceeds sessions.max      the excess, to any member with room

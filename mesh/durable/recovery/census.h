@@ -35,7 +35,7 @@ uint64_t census_request(struct durable *durable);
 bool census_has_passed(const struct durable *durable, uint64_t number);
 
 /* Returns this node's answer: an odd digest of the members, or CENSUS_INCOMPLETE while it expects
- * an absent node or a member is silent. An earlier release answers with 0. O(members). */
+ * an absent node or a member is silent. O(members). */
 enum { CENSUS_INCOMPLETE = 2 };
 uint64_t census_view(const struct durable *durable);
 

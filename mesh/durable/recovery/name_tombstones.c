@@ -1,5 +1,5 @@
-/* name_tombstones.c - an entry has the kind of names, which earlier releases store without reading.
- * Its path is a letter and the name's digest, and its value the login's number as a u64. */
+/* name_tombstones.c - an entry has the kind of names. Its path is a letter and the name's digest,
+ * and its value the login's number as a u64. */
 #include "mesh/durable/recovery/name_tombstones.h"
 
 #include "mesh/durable/host/will.h"

@@ -20,8 +20,8 @@ struct inbox_copies {
     struct list running; /* the oldest first */
 };
 
-/* Returns whether little enough is left to send the whole session now, as it always is for an
- * older release. Otherwise starts or continues a copy, and the caller asks again. */
+/* Returns whether little enough is left to send the whole session now. Otherwise starts or
+ * continues a copy, and the caller asks again. */
 bool inbox_copy_prepare(struct durable *durable, struct named *named, struct durable_peer *peer);
 
 /* Does the same for the stage that this node keeps when it hands the session to the peer. */

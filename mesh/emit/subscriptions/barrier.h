@@ -6,8 +6,7 @@
  *     BARRIER_DONE, with its heads
  *       we wait until our replicas reach them
  *
- * Unreachable members and those of earlier releases are skipped. A silent one is awaited once, for
- * BARRIER_WAIT_MS. */
+ * Unreachable members are skipped. A silent one is awaited once, for BARRIER_WAIT_MS. */
 #ifndef WEFT_MESH_EMIT_SUBSCRIPTIONS_BARRIER_H
 #define WEFT_MESH_EMIT_SUBSCRIPTIONS_BARRIER_H
 

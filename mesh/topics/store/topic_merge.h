@@ -32,7 +32,7 @@ void topic_merge_next_version(struct topics *topics, const struct topic *topic,
                               struct topic_entry *entry);
 
 /* Returns the topic as a log entry with the full value, but without a TTL or the options of an
- * EMIT, which older releases reject. The result points into the topic. */
+ * EMIT. The result points into the topic. */
 struct topic_entry topic_merge_entry_of(const struct topic *topic);
 
 /* The same with both, which it encodes in `parts`. */

@@ -1,5 +1,5 @@
 /* expiry.h - removes values whose TTL has run out. Every node tracks every deadline, and the
- * path's sequencer writes an ordinary removal, which all releases understand.
+ * path's sequencer writes an ordinary removal.
  *
  * A value from an earlier era may have been refreshed where this node cannot see it. Its expiry
  * therefore starts no term, but takes the version (term, instance, n + 1), and a value of that

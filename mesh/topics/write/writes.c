@@ -185,7 +185,7 @@ static void route_set(struct topics *topics, struct session *session, const stru
 }
 
 /* Counts and logs malformed values, which break subscribers in other languages. libweft rejects
- * them, but older clients send them and must keep working. To bound the cost, at most one value per
+ * them, but the protocol lets other clients send them. To bound the cost, at most one value per
  * millisecond is checked. */
 static void sample_value(struct topics *topics, const struct session *session,
                          const struct topic_set *set, struct span value)

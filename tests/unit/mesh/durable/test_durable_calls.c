@@ -206,28 +206,6 @@ Test(moving_calls, the_wait_after_a_stop_ends_if_the_client_stays_away)
     cr_assert_eq(cluster_count(2, COUNTER_handler_move_timeouts), 2);
 }
 
-Test(moving_calls, nothing_waits_after_a_stop_beside_a_member_that_would_not_answer)
-{
-    features_member_joined(&cluster_nodes[1].mesh->context.features,
-                           mesh_instance(cluster_nodes[2].mesh), "0.7.0");
-    features_member_joined(&cluster_nodes[2].mesh->context.features,
-                           mesh_instance(cluster_nodes[1].mesh), "0.7.0");
-    stop_by_default();
-    await_failover();
-    pump = devices_resume(1, DURABLE());
-    call_by_id(office, 1, "valve", "open");
-    cr_assert_eq(cluster_outcome(office, 1), ERROR_UNHANDLED);
-}
-
-Test(moving_calls, a_request_to_a_filter_reports_the_move)
-{
-    features_member_joined(&cluster_nodes[2].mesh->context.features, /* so it does not wait */
-                           mesh_instance(cluster_nodes[1].mesh), "0.6.0");
-    disconnect();
-    call_by_filter(1);
-    cr_assert_eq(outcome_of_part(1), ERROR_CLUSTER_ROUTING);
-}
-
 Test(moving_calls, a_queued_request_by_id_follows_an_unnamed_session)
 {
     struct returner worker = returners_open(0, "fx");

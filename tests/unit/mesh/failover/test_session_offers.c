@@ -204,15 +204,6 @@ Test(session_offers, a_close_by_filter_waits_for_a_session_that_the_drain_has_cl
     cr_assert(result.applied == 1 || !result.is_complete);
 }
 
-Test(session_offers, there_are_none_beside_an_earlier_release)
-{
-    struct mesh *mesh = cluster_nodes[0].mesh;
-    features_member_joined(&mesh->context.features, cluster_nodes[2].mesh->context.instance,
-                           "0.5.0");
-    leave_and_drain();
-    returners_move(&client, 2);
-}
-
 Test(session_offers, full_members_take_sessions_with_and_without_their_clients)
 {
     struct returner connected = returners_open(0, "bonds");

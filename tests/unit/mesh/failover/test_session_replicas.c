@@ -574,42 +574,6 @@ Test(session_replicas, wait_for_a_node_that_may_be_dead)
     cr_assert_eq(cluster_count(1, COUNTER_sessions_failed_over), CLIENTS);
 }
 
-/* With an older member, replicas are not edited. A session that waits for its failover is then lost
- * to a command that would take something from it. */
-Test(session_replicas, end_only_by_a_command_that_takes_something_from_them)
-{
-    enum { CLOSE, REMOVE_HELD, REMOVE_OTHER, CHANGES };
-    for (uint32_t i = 0; i < 2 * CHANGES; i++) {
-        uint32_t change = i / 2, expect_max = i % 2;
-        uint8_t group[64];
-        struct writer writer;
-        writer_init(&writer, group, sizeof group);
-        schema_group_encode(&role_schema,
-                            &(struct role){span_text(change == REMOVE_HELD ? "trader" : "other")},
-                            &writer);
-        const struct command command = {
-            .verb = change == CLOSE ? COMMAND_CLOSE : COMMAND_CHANGE_ROLES,
-            .remove_roles = span_of(group, change == CLOSE ? 0 : sizeof group - writer.left),
-            .filter = span_text("has desk"),
-            .expect_max = expect_max};
-        cluster_end();
-        three();
-        for (uint32_t node = 1; node < CLUSTER_NODES; node++)
-            features_member_joined(&cluster_nodes[node].mesh->context.features, 1, "0.6.0");
-        cluster_crash(0);
-        cluster_wait_ms(10000);
-        const struct result result = cluster_command(cluster_open(1, NULL, NULL), &command, 1);
-        cr_assert_not(result.is_complete, "story %u", i);
-        returners_hello(&client, 2);
-        cluster_wait_ms(3000);
-        cr_assert_eq(returners_answer(&client),
-                     expect_max > 0 || change == REMOVE_OTHER ? ERROR_OK : ERROR_NO_SUCH_SESSION,
-                     "story %u", i);
-        if (expect_max > 0)
-            cr_assert_eq(result.code, ERROR_CLUSTER_ROUTING, "story %u", i);
-    }
-}
-
 static void request_matching(uint32_t caller, uint64_t correlation, const char *filter)
 {
     const struct request request = {
@@ -629,24 +593,6 @@ Test(session_replicas, that_wait_for_their_client_make_only_matching_requests_in
     request_matching(caller, 1, "has desk");
     cr_assert_eq(cluster_outcome(caller, 1), ERROR_CLUSTER_ROUTING);
     request_matching(caller, 2, "has nothing");
-    cr_assert_eq(cluster_outcome(caller, 2), ERROR_OK);
-}
-
-Test(session_replicas, a_handler_that_slips_between_two_nodes_makes_a_request_incomplete)
-{
-    uint32_t caller = cluster_open(2, NULL, NULL);
-    features_member_joined(&cluster_nodes[2].mesh->context.features, /* so it is not followed */
-                           mesh_instance(cluster_nodes[1].mesh), "0.6.0");
-    cluster_register(client.connection, "work");
-    cluster_hold(2, 0, CHANNEL_FORWARD);
-    request_matching(caller, 1, "has desk");
-    returners_move(&client, 1);
-    cluster_wait_ms(100);
-    cluster_nodes[2].waits_to[0] = 0;
-    cluster_release();
-    cluster_wait_ms(100);
-    cr_assert_eq(cluster_outcome(caller, 1), ERROR_CLUSTER_ROUTING);
-    request_matching(caller, 2, "has desk");
     cr_assert_eq(cluster_outcome(caller, 2), ERROR_OK);
 }
 

@@ -55,16 +55,6 @@ Test(link_health, a_large_frame_gets_more_time)
     cr_assert_eq(cluster_letters(handler, KIND_REQUEST), 0);
 }
 
-Test(link_health, a_link_to_an_older_release_is_never_replaced)
-{
-    cluster_nodes[1].config.version = "0.6.0";
-    devices_start(2);
-    cluster_hold(0, 1, CHANNEL_FORWARD);
-    (void)emitters_open(0);
-    cluster_wait_ms(60000);
-    cr_assert_eq(devices_total(COUNTER_links_replaced), 0);
-}
-
 static enum error reset_return_link(bool loses_reply)
 {
     uint32_t handler = start_handler(), caller = cluster_open(0, NULL, NULL);

@@ -300,14 +300,6 @@ Test(step_out, not_below_min_members)
     expect_all_to_stay();
 }
 
-Test(step_out, not_beside_an_older_release)
-{
-    cluster_nodes[3].config.version = "0.6.0";
-    devices_start(4);
-    block_port(BAD);
-    expect_all_to_stay();
-}
-
 Test(step_out, not_for_a_majority_of_joiners)
 {
     devices_start(3);

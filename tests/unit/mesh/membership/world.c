@@ -340,7 +340,8 @@ void world_start(struct world *world, uint32_t n)
     node->config.name = node->name;
     node->config.cluster = node->cluster;
     node->config.zone = node->zone;
-    node->config.version = "0.1.0";
+    if (node->config.version == NULL || node->config.version[0] == '\0')
+        node->config.version = WEFT_VERSION;
     node->config.client_address = node->client;
     node->config.gossip_address = node->gossip;
     node->config.forward_address = node->forward;
@@ -375,7 +376,7 @@ struct member_record world_record(struct world *world, uint32_t of, enum member_
     record.forward_address = span_text(node->forward);
     record.client_address = span_text(node->client);
     record.zone = span_text(node->zone);
-    record.version = span_text("0.1.0");
+    record.version = span_text(WEFT_VERSION);
     return record;
 }
 

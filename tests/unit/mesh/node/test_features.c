@@ -1,34 +1,22 @@
-/* test_features.c - what members support follows from their versions. */
+/* test_features.c - tests which releases can be members, and whether all run this one. */
+#include "mesh/node/features.h"
+
 #include <criterion/criterion.h>
 #include <stdio.h>
 
-#include "mesh/node/features.h"
-
-Test(features, each_release_has_those_of_the_earlier_ones)
+Test(features, only_releases_before_the_previous_one_are_too_old)
 {
-    cr_assert_not(features_of_version("0.1.0", FEATURE_TOPIC_LIMITS));
-    cr_assert(features_of_version("0.2.7", FEATURE_TOPIC_LIMITS));
-    cr_assert_not(features_of_version("0.2.7", FEATURE_HISTORIES));
-    cr_assert(features_of_version("0.3.0-rc1", FEATURE_TOPIC_LIMITS));
-    cr_assert(features_of_version("0.3.0-rc1", FEATURE_HISTORIES));
-    cr_assert_not(features_of_version("0.3.0-rc1", FEATURE_EMIT));
-    cr_assert(features_of_version("0.4.0", FEATURE_EMIT));
-    cr_assert_not(features_of_version("0.6.0", FEATURE_LINK_CHECKS));
-    cr_assert(features_of_version("0.7.0", FEATURE_LINK_CHECKS));
+    static const char *const old[] = {"0.0.1", "0.1.0", "0.3.0-rc1", "0.7.0", "0.7.12"};
+    static const char *const others[] = {
+        WEFT_VERSION, "0.8.0", "0.8.3", "0.10.0", "0.99999999999.0", "1.0.0", "",
+        "0",          "0.",    "0..",   "0.7",    "simulated"};
+    for (size_t i = 0; i < sizeof old / sizeof old[0]; i++)
+        cr_expect(features_is_too_old(span_text(old[i])), "%s", old[i]);
+    for (size_t i = 0; i < sizeof others / sizeof others[0]; i++)
+        cr_expect_not(features_is_too_old(span_text(others[i])), "%s", others[i]);
 }
 
-Test(features, this_and_later_and_unreadable_versions_have_all)
-{
-    const char *versions[] = {
-        WEFT_VERSION, "",       "0",      "0.",    "0..",
-        "0.1x",       "0.10.0", "0.31.0", "1.1.0", "0.18446744073709551617.0"};
-    for (size_t i = 0; i < sizeof versions / sizeof versions[0]; i++)
-        cr_assert(features_of_version(versions[i], (enum feature)FEATURES_RELEASE), "%s",
-                  versions[i]);
-}
-
-/* Otherwise the features of this release would be assumed of the previous one. */
-Test(features, the_release_is_that_of_the_version)
+Test(features, the_release_is_that_of_this_build)
 {
     char prefix[16];
     (void)snprintf(prefix, sizeof prefix, "0.%d.", FEATURES_RELEASE);
@@ -36,43 +24,21 @@ Test(features, the_release_is_that_of_the_version)
                  "set FEATURES_RELEASE for version " WEFT_VERSION);
 }
 
-Test(features, an_older_member_counts_even_without_memory_to_record_it)
+Test(features, all_are_current_once_the_last_member_of_the_previous_release_is_gone)
 {
-    struct memory memory = {0};
+    struct memory memory = {.limit = {[MEMORY_TABLES] = 1 << 20}};
     struct features features;
-    features_init(&features, &memory, WEFT_VERSION, 7);
-    features_member_joined(&features, 1, "0.3.0");
-    cr_assert_not(features_of_peer(&features, 1, FEATURE_EMIT));
-    cr_assert_not(features_of_all(&features, FEATURE_EMIT));
-    cr_assert(features_of_all(&features, FEATURE_HISTORIES));
-}
-
-Test(features, return_when_the_last_older_member_is_gone)
-{
-    struct memory memory = {.limit = {[MEMORY_TABLES] = UINT64_MAX}};
-    struct features features;
-    features_init(&features, &memory, WEFT_VERSION, 7);
-    features_member_joined(&features, 1, "0.2.0");
-    features_member_joined(&features, 2, "0.3.0");
-    features_member_joined(&features, 2, "0.3.0");
-    cr_assert_not(features_of_peer(&features, 1, FEATURE_HISTORIES));
-    cr_assert(features_of_peer(&features, 2, FEATURE_HISTORIES));
-    cr_assert_not(features_of_all(&features, FEATURE_HISTORIES));
-    features_member_gone(&features, 1);
-    features_member_gone(&features, 1); /* it fails, and is then replaced */
-    cr_assert(features_of_all(&features, FEATURE_HISTORIES));
-    cr_assert_not(features_of_all(&features, FEATURE_EMIT));
-    features_member_gone(&features, 2);
-    cr_assert(features_of_all(&features, FEATURE_EMIT));
+    features_init(&features, &memory, 7);
+    features_member_joined(&features, 1, span_text(WEFT_VERSION));
+    features_member_joined(&features, 2, span_text("1.0.0"));
+    cr_assert(features_are_all_current(&features));
+    features_member_joined(&features, 3, span_text("0.8.0"));
+    features_member_joined(&features, 4, span_text("0.8.1"));
+    features_member_joined(&features, 4, span_text("0.8.1"));
+    features_member_gone(&features, 3);
+    features_member_gone(&features, 3); /* it fails, and is then replaced */
+    cr_assert_not(features_are_all_current(&features));
+    features_member_gone(&features, 4);
+    cr_assert(features_are_all_current(&features));
     features_clear(&features);
-}
-
-Test(features, a_node_that_runs_as_an_older_release_uses_no_later_ones)
-{
-    struct memory memory = {0};
-    struct features features;
-    features_init(&features, &memory, "0.3.0", 7);
-    features_member_joined(&features, 1, WEFT_VERSION);
-    cr_assert_not(features_of_peer(&features, 1, FEATURE_EMIT));
-    cr_assert_not(features_of_all(&features, FEATURE_EMIT));
 }

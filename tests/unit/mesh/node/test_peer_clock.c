@@ -48,7 +48,7 @@ Test(peer_clock, is_not_said_to_a_peer_whose_clock_is_not_known)
     peer_clock_on_ack(&context, &link_, 0, 100 * S);
     peer_clock_on_ack(&context, NULL, 5000 * S, 100 * S);
     peer_clock_observe(&context, NULL, 5000 * S);
-    cr_assert_eq(until_ms(101 * S), 0, "an older node's ack does not tell it");
+    cr_assert_eq(until_ms(101 * S), 0, "the ack had no time");
 }
 
 Test(peer_clock, is_said_by_the_peers_clock_and_never_too_early)

@@ -35,7 +35,7 @@ Test(shared_clock, ignores_an_earlier_or_impossible_time)
     context.wall_ms = 1;
     shared_clock_advance(&context, START_MS - 1);
     shared_clock_advance(&context, UINT64_MAX);
-    cr_assert_not(shared_clock_join(&context, 0)); /* from a member of release 0.5.0 */
+    cr_assert_not(shared_clock_join(&context, 0));
     cr_assert_eq(read_after(5), 5);
 }
 

@@ -416,7 +416,7 @@ static void forget_clocks(void)
         link->clock = (struct peer_clock){0};
 }
 
-Test(requests_late, order_23_an_older_nodes_request_unread_by_a_node_that_stood_is_refused)
+Test(requests_late, order_23_a_request_without_a_deadline_unread_by_a_node_that_stood_is_refused)
 {
     cluster_stop(1);
     forget_clocks();
@@ -428,7 +428,7 @@ Test(requests_late, order_23_an_older_nodes_request_unread_by_a_node_that_stood_
     cr_assert_eq(cluster_count(1, COUNTER_requests_handed_over), 0);
 }
 
-Test(requests_late, order_24_an_older_nodes_request_comes_out_of_a_cut_as_before)
+Test(requests_late, order_24_a_request_without_a_deadline_comes_out_of_a_cut_as_before)
 {
     cut();
     forget_clocks();

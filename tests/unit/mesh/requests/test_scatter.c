@@ -272,45 +272,6 @@ Test(scatter, take_a_session_that_closes_for_lost_or_for_none)
     cr_assert_eq(end_of(caller, 9).outcome, ERROR_OK);
 }
 
-/* A member runs 0.6.0, so the request cannot follow the session (test_scatter_follow.c). */
-static void move_after_the_count(bool drains)
-{
-    const struct registration chat = {.kind = HANDLER_DIRECT, .path = span_text("chat")};
-    returners_cluster(3, 1);
-    for (uint32_t i = 0; i < 2; i++)
-        features_member_joined(&cluster_nodes[i].mesh->context.features,
-                               mesh_instance(cluster_nodes[2].mesh), "0.6.0");
-    cluster_nodes[1].config.drain_limit_ms = 10000;
-    struct returner mover = returners_open(1, "a");
-    uint32_t caller = cluster_open(0, NULL, NULL);
-    uint32_t former = mover.connection;
-    cluster_say(former, KIND_REGISTER, 7001, &registration_schema, &chat, (struct span){0});
-    cluster_wait_ms(500);
-    if (drains)
-        cluster_tell(cluster_connect(1), MESH_DRAIN);
-    cluster_wait_ms(100);
-    cluster_hold(2, 0, CHANNEL_FORWARD); /* its count, so that no session gets the request yet */
-    ask(caller, 9, "desk is 'a'", 5000);
-    returners_move(&mover, 2);
-    cluster_wait_ms(100);
-    cluster_nodes[2].waits_to[0] = 0;
-    cluster_release();
-    cluster_wait_ms(100);
-    cr_assert_eq(cluster_letters(former, KIND_REQUEST), 0);
-    cr_assert_eq(cluster_letters(caller, KIND_PART), 0);
-    cr_assert_eq(end_of(caller, 9).outcome, ERROR_HANDLER_LOST);
-}
-
-Test(scatter, do_not_report_a_session_that_has_moved_as_closed)
-{
-    move_after_the_count(false);
-}
-
-Test(scatter, do_not_ask_a_session_at_the_draining_node_that_it_has_left)
-{
-    move_after_the_count(true);
-}
-
 Test(scatter, whose_frames_come_twice_ask_once_and_tell_once)
 {
     cluster_pair();

@@ -512,28 +512,6 @@ Test(shared_config, pushes_of_different_lines_merge_after_a_partition)
     }
 }
 
-Test(shared_config, variables_are_not_pushed_while_a_member_would_keep_its_old_permissions)
-{
-    static const char *const texts[] = {"role a read:x\nrole b read:teams/*{claim.team}/**",
-                                        "role a read:x\nrole b modify_grants"};
-    uint32_t sessions[CLUSTER_NODES];
-    cluster_nodes[1].config.version = "0.3.0";
-    cluster_nodes[2].config.version = "0.2.0";
-    start(3, sessions);
-    for (size_t i = 0; i < 2; i++) {
-        push(sessions[0], NULL, 0, texts[i]);
-        struct client_error error = error_of(sessions[0]);
-        cr_assert(error.code == ERROR_INVALID_ARGUMENT && error.line == 2);
-        cr_assert(span_equal(span_of(error.text.data, 25), span_text("node c runs version 0.2.0")));
-    }
-    uint64_t version = replace(sessions[0], 0, "role a read:{x}/$Principal/**");
-    cluster_crash(2);
-    cluster_wait_ms(30000);
-    push(sessions[0], &version, 1, texts[0]);
-    cluster_wait_ms(1500);
-    cr_assert_neq(shared_versions_at(result_of(sessions[0], PUSH).versions, 0), version);
-}
-
 Test(shared_config, a_push_is_confirmed_when_every_session_has_its_permissions)
 {
     uint32_t sessions[2];

@@ -512,16 +512,12 @@ Test(topic_log, may_create_again_what_was_removed)
     cr_assert_eq(session->operations, 0);
 }
 
-/* A node of the first release tells no limits, and merges nothing beyond its own. */
-Test(topic_log, that_tell_no_limits_are_left_some_room)
+Test(topic_log, the_smallest_limits_of_the_serving_members_apply)
 {
     const struct topic_limits *limits = &topics->quota.limits;
     uint64_t all = config.topic_memory_max;
-    features_member_joined(&context.features, PEER, "0.1.0");
-    cr_assert_eq(limits->bytes, all);
     cr_assert_eq(push_entry(1, entry(1, "", 0, 0)), ERROR_OK);
-    cr_assert_eq(limits->bytes, all - all / 16);
-    features_member_joined(&context.features, PEER, "0.2.0");
+    cr_assert_eq(limits->bytes, all);
     struct log_collect collect = {
         .stream = LOG_TOPICS, .head = 1, .bytes_max = all / 2, .entries_max = 10};
     struct message message = {.kind = KIND_LOG_COLLECT, .correlation = 1};

@@ -253,14 +253,12 @@ Test(transfers, a_takeover_does_not_wait_for_a_joiner_that_is_loading)
     cr_assert(!sequencer_map_is_collecting(cluster_nodes[A].mesh->topics));
 }
 
-/* The joiner counts as release 0.6.0, so that the copies are whole. */
+/* The values are too small for references, so the copies are whole. */
 static void begin_adoption(void)
 {
-    fill(1, B, 200, VALUE_BYTES);
+    fill(1, B, 8000, 120);
     begin_join();
     finish_join(SIZE_MAX);
-    features_member_joined(&cluster_nodes[A].mesh->context.features,
-                           mesh_instance(cluster_nodes[JOINER].mesh), "0.6.0");
     cluster_crash(B);
     for (int ms = 0; cluster_count(A, COUNTER_topics_adopted) == 0; ms++, cluster_wait_ms(1))
         cr_assert_lt(ms, 20 * SECOND);
@@ -516,16 +514,6 @@ Test(transfers, a_member_that_lacks_the_base_of_that_piece_gets_the_value)
                      log_writers_find(lacking, mesh_instance(cluster_nodes[A].mesh))->oldest);
     append_in_new_view();
     expect_agreement(2 * VALUE_BYTES);
-}
-
-Test(transfers, an_older_member_gets_the_first_append_of_a_view_whole)
-{
-    fill_three(2, 10, VALUE_BYTES);
-    for (uint32_t node = A; node <= JOINER; node += 2)
-        features_member_joined(&cluster_nodes[node].mesh->context.features,
-                               mesh_instance(cluster_nodes[B].mesh), "0.6.0");
-    append_in_new_view();
-    cr_assert_geq(sent[B], topics * VALUE_BYTES);
 }
 
 static bool warns_while_awaiting(uint64_t announced_bytes, size_t written_bytes)

@@ -66,18 +66,6 @@ struct span writers_save(uint32_t node)
     return span_of(files[node], bytes);
 }
 
-void writers_treat_as_older(uint32_t node)
-{
-    uint64_t older = mesh_instance(cluster_nodes[node].mesh);
-    for (uint32_t i = 0; i < CLUSTER_NODES; i++) {
-        struct topics *topics = cluster_nodes[i].mesh->topics;
-        if (i == node)
-            continue;
-        features_member_joined(&topics->context->features, older, "0.3.0");
-        topic_quota_members_changed(topics);
-    }
-}
-
 void writers_restart(uint32_t node)
 {
     writers_restart_with(node, (struct span){0});

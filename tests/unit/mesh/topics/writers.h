@@ -35,9 +35,6 @@ void writers_restart_with(uint32_t node, struct span file);
 /* Crashes all nodes, starts them together with their files, and waits until they are ready. */
 void writers_restart_all(void);
 
-/* Makes the other nodes treat that one as release 0.3.0, until it next pulls or collects. */
-void writers_treat_as_older(uint32_t node);
-
 /* Requires that each running node has this value. */
 void writers_expect_value(struct span path, const char *value);
 

@@ -26,15 +26,6 @@ Test(mark_expiry, a_dead_node_keeps_its_mark_until_it_is_replaced)
     cr_assert_not(devices_have_mark(0, origin));
 }
 
-Test(mark_expiry, nothing_expires_while_a_member_cannot_pin)
-{
-    cluster_nodes[1].config.version = "0.4.0";
-    uint64_t origin = emit_and_crash();
-    devices_restart(1, 0);
-    cluster_wait_ms(120000);
-    cr_assert(devices_have_mark(0, origin));
-}
-
 Test(mark_expiry, a_late_retry_at_level_2_is_still_recognized)
 {
     const struct device source = DURABLE(.name = "source");

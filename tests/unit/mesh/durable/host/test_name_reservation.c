@@ -98,12 +98,3 @@ Test(name_reservation, ends_with_its_connection_or_with_an_incomplete_barrier)
     cr_assert_eq(listed_sessions(2), 0);
     cluster_release_all();
 }
-
-Test(name_reservation, is_not_used_while_a_member_would_ignore_it)
-{
-    cluster_nodes[2].config.version = "0.6.0";
-    devices_start(3);
-    uint64_t before = cluster_count(0, COUNTER_emit_barriers);
-    (void)devices_open(0, DURABLE());
-    cr_assert_eq(cluster_count(0, COUNTER_emit_barriers) - before, 2);
-}

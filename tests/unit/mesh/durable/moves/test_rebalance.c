@@ -123,19 +123,6 @@ Test(rebalance, a_named_session_that_is_changed_after_it_was_chosen_stays)
     cr_assert_eq(devices_closed(client), CLOSE_REASON_NONE);
 }
 
-Test(rebalance, direct_handlers_stay_beside_an_older_member)
-{
-    begin();
-    features_member_joined(&cluster_nodes[0].mesh->context.features,
-                           mesh_instance(cluster_nodes[1].mesh), "0.6.0");
-    uint32_t page = serve_directly(open_named("page", DEVICES_HOUR_S));
-    uint32_t plain = open_named("plain", 0);
-    start_round();
-    cluster_wait_ms(3000);
-    cr_assert_eq(cluster_letters(page, KIND_MOVE), 0);
-    cr_assert_eq(cluster_letters(plain, KIND_MOVE), 1);
-}
-
 /* Sends a request to the client's session, and returns the number under which it has arrived. */
 static uint64_t call_directly(uint32_t client, uint64_t correlation)
 {

@@ -178,7 +178,7 @@ Test(default_round, clients_that_have_not_agreed_or_would_lose_something_stay)
     uint32_t device = devices_open(0, DURABLE());
     run_s(50);
     cr_assert(count_moves() == 0 && guests_at(0) == 25 && devices_closed(device) == 0);
-    expect_cause(0, "1 named or MQTT, 20 with one address or a library before 0.8.0, 1 that handle "
+    expect_cause(0, "1 named or MQTT, 20 that know only one node, 1 that handle "
                     "paths, 1 that could miss emitted messages, 1 that could miss events, 2 that "
                     "match rebalance.exclude");
     cr_assert(cluster_heard(1, NOTICE_CLIENTS_UNEVEN), "the empty node logs it too");
@@ -228,17 +228,6 @@ Test(default_round, does_not_run_with_an_explicit_false)
     run_s(50);
     cr_assert_eq(count_moves(), 0);
     expect_cause(0, "rebalance.auto is false");
-}
-
-Test(default_round, does_not_run_beside_an_older_member)
-{
-    devices_start(2);
-    features_member_joined(&cluster_nodes[0].mesh->context.features,
-                           mesh_instance(cluster_nodes[1].mesh), "0.7.0");
-    (void)open_guests(0, 30, "eu");
-    run_s(50);
-    cr_assert_eq(count_moves(), 0);
-    expect_cause(0, "require 0.8.0");
 }
 
 Test(default_round, can_be_stopped)

@@ -155,8 +155,6 @@ Test(amendments, invalid_ones_are_refused)
     cr_assert_eq(amend(T, b, NULL).code, ERROR_ACCESS_DENIED);
     cr_assert_eq(keep_last(clients[X], "**", 0), ERROR_OK);
     cr_assert_eq(amend(X, post("c"), NULL).code, ERROR_NO_SUCH_TOPIC);
-    writers_treat_as_older(T);
-    cr_assert_eq(amend(X, b, NULL).code, ERROR_VERSION_MISMATCH);
 }
 
 Test(amendments, a_retried_erasure_gets_its_original_result)
@@ -296,21 +294,6 @@ Test(amendments, notify_reaches_subscribers_without_a_retained_target)
     EXPECT(reader, "a b =secret -");
     expect_history(path, "b");
     expect_in_no_file("secret");
-}
-
-Test(amendments, they_count_toward_last_on_all_nodes_if_the_sequencer_sees_an_older_member)
-{
-    features_member_joined(&cluster_nodes[S].mesh->topics->context->features,
-                           mesh_instance(cluster_nodes[T].mesh), "0.4.0");
-    cr_assert_eq(keep_last(clients[X], "**", 3), ERROR_OK);
-    (void)post("a");
-    struct topic_result b = post("b");
-    (void)post("c");
-    cr_assert_eq(amend(X, b, "B").code, ERROR_OK);
-    expect_history(path, "Bc");
-    publish(path, "def");
-    expect_history(path, "def");
-    cr_assert_eq(cluster_nodes[T].mesh->topics->histories.amendments.count, 0);
 }
 
 /* Returns a block with only the entry of that version. */

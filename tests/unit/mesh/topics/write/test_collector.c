@@ -105,15 +105,6 @@ Test(collector, that_is_silent_is_replaced_by_the_direct_exchange)
     cr_assert_gt(sent[requester][member][KIND_LOG_COLLECT], 0);
 }
 
-Test(collector, is_not_used_while_a_member_is_older)
-{
-    start(1);
-    features_member_joined(&topics_at(requester)->context->features, instance_of(member), "0.6.0");
-    collect(20);
-    cr_assert_not(is_collecting(requester));
-    cr_assert_eq(sent[requester][collector][KIND_LOG_GATHER], 0);
-}
-
 Test(collector, does_not_answer_for_a_member_that_considers_the_requester_dead)
 {
     start(1);
@@ -180,15 +171,4 @@ Test(collector, a_member_holds_a_request_until_it_can_answer)
     cluster_hold(requester, member, CHANNEL_FORWARD);
     cluster_mend_forward(member, requester);
     cr_assert_not(is_collecting(requester));
-}
-
-Test(collector, a_member_merges_the_repeats_of_an_older_release)
-{
-    start(8);
-    features_member_joined(&topics_at(member)->context->features, instance_of(requester), "0.6.0");
-    cluster_hold(requester, member, CHANNEL_FORWARD);
-    collect(900);
-    pubsub_release(requester, member);
-    cr_assert_gt(sent[requester][member][KIND_LOG_COLLECT], 1);
-    cr_assert_eq(sent[member][requester][KIND_LOG_COLLECTED], 1);
 }

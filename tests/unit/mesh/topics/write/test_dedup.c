@@ -337,25 +337,6 @@ Test(dedup, inconsistent_identities_are_refused)
         cr_assert_eq(write_at(X, sets[i], "v").code, ERROR_INVALID_ARGUMENT, "%zu", i);
 }
 
-Test(dedup, an_older_member_disables_retries_until_it_has_left)
-{
-    writers_treat_as_older(T);
-    cr_assert_eq(write_at(X, attempt(TOPIC_SET_MESSAGE, 2), "m").code, ERROR_OK);
-    cr_assert_eq(topics_of(X)->receipts.slots.count, 0);
-    struct topic_set set = retry(attempt(TOPIC_SET_MESSAGE, 2));
-    cr_assert_eq(write_at(X, set, "m").code, ERROR_VERSION_MISMATCH);
-    cr_assert_eq(write_as(log_in(X, "ann"), keyed(TOPIC_SET_MESSAGE), "m").code,
-                 ERROR_VERSION_MISMATCH);
-    set.path = span_text(pubsub_path_of(T, ALL, 0));
-    uint64_t forwarded = cluster_count(X, COUNTER_topic_updates_forwarded);
-    cr_assert_eq(write_at(X, set, "m").code, ERROR_VERSION_MISMATCH);
-    cr_assert_eq(cluster_count(X, COUNTER_topic_updates_forwarded), forwarded);
-    writers_kill(T);
-    cr_assert_eq(write_at(X, retry(attempt(TOPIC_SET_MESSAGE, 2)), "m").code,
-                 ERROR_OUTCOME_UNKNOWN);
-    expect_messages("m");
-}
-
 /* Entries in the ring would give it receipts without their age, and messages that are erased. */
 Test(dedup, a_joiner_cannot_replay_the_ring)
 {

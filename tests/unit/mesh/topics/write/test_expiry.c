@@ -244,25 +244,6 @@ Test(expiry, a_minority_with_min_members_removes_nothing)
     cr_assert_lt(row_at(S).ttl_ms, HOUR - 39 * SECOND, "the partition does not extend the TTL");
 }
 
-Test(expiry, an_older_member_disables_ttls_and_its_copies_get_theirs_back)
-{
-    uint64_t began_ns = cluster_now_ns;
-    set_value("v", 20 * SECOND);
-    writers_treat_as_older(S);
-    cr_assert_eq(write_at(X, TOPIC_SET_ANY, "w", SECOND), ERROR_VERSION_MISMATCH);
-    const struct topic_set own = {
-        .path = span_text(pubsub_path_of(X, ALL, 0)), .type = VALUE_STRING, .ttl_ms = SECOND};
-    cr_assert_eq(pubsub_set_as(clients[X], &own, "w").code, ERROR_VERSION_MISMATCH);
-    /* As if T had received the value from the older member. */
-    struct topics *topics = cluster_nodes[T].mesh->topics;
-    expiry_index_remove(topics, topic_tree_find(&topics->tree, TOPIC_ENTRY_SET, path));
-    writers_kill(S);
-    cluster_wait_ms(20 * SECOND - ms_since(began_ns));
-    writers_expect_value(path, "v");
-    cluster_wait_ms(3 * SECOND);
-    cr_assert(row_at(X).term == 0 && row_at(T).term == 0);
-}
-
 Test(expiry, values_expire_in_the_order_of_their_deadlines)
 {
     char name[16], value[64];
