@@ -489,11 +489,8 @@ enum error auth_handlers_from_node(struct auth *auth, struct node *node,
     uint64_t number = message->correlation;
     if (auth_requests_of_origin(auth->pending, node->instance, number) != NULL)
         return ERROR_OK; /* a duplicate frame */
-    /* Nodes up to 0.3.0 forward whatever the client offered. */
-    struct span properties = sanitize_properties(auth, message->body);
-    if (properties.data == NULL || !select_local(auth, &decoded) ||
-        login_slots_submit(auth, node->instance, number, &decoded, properties, expire_request) ==
-            NULL)
+    if (!select_local(auth, &decoded) || login_slots_submit(auth, node->instance, number, &decoded,
+                                                            message->body, expire_request) == NULL)
         reply_to_node(auth, node->instance, number, lost, (struct span){0});
     return ERROR_OK;
 }

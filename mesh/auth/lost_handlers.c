@@ -227,9 +227,10 @@ static bool is_announced(const struct lost_handlers *lost, struct span name,
     for (uint32_t i = 0; i < path->count; i++) {
         const struct handler *at = path->at[i];
         if (at->shard->visibility == SHARD_LIVE &&
-            (principal == NULL || at->value_bytes < skipped ||
-             span_equal(*principal, span_of(handler_index_value(at).data + skipped,
-                                            at->value_bytes - skipped))))
+            (principal == NULL ||
+             (at->value_bytes >= skipped &&
+              span_equal(*principal, span_of(handler_index_value(at).data + skipped,
+                                             at->value_bytes - skipped)))))
             return true;
     }
     return false;

@@ -47,7 +47,7 @@ void peer_clock_on_ack(const struct context *context, struct link *link, uint64_
                        uint64_t sent_ms)
 {
     if (link == NULL || peer_ms == 0)
-        return; /* an older node does not send it */
+        return;
     struct peer_clock *clock = &link->clock;
     uint64_t rtt_ms = now_ms(context) - sent_ms;
     if (rtt_ms > RTT_MAX_MS && clock->measured_ms != 0 && rtt_ms > clock->rtt_ms)

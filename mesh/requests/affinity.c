@@ -59,15 +59,13 @@ uint64_t affinity_find(const struct directory *directory, struct span path, uint
     return best;
 }
 
-/* An announcement's value is the session ID, and then the identity. Nodes up to 0.7.0 omit that,
- * and their workers are identified by their IDs. */
+/* An announcement's value is the session ID, and then the identity. */
 static uint64_t identity_of_announcement(struct span value)
 {
     struct reader reader;
     reader_init(&reader, value);
-    struct session_id id = {.instance = reader_u64(&reader)};
-    id.serial = reader_u64(&reader);
-    return reader.left > 0 ? reader_u64(&reader) : identity_of_id(id);
+    (void)reader_span(&reader, sizeof(struct session_id));
+    return reader_u64(&reader);
 }
 
 bool affinity_is_moving(const struct directory *directory, struct span path, uint64_t hash,

@@ -234,8 +234,7 @@ bool requests_send(struct requests *requests, struct inflight *inflight,
     if (choice->affinity != 0 && payload->affinity.bytes == 0) {
         keyed = *payload;
         keyed.affinity = affinity_default_key(inflight->sender, &requests->default_key);
-        /* An older node returns a request without its key, which must not become another one. */
-        payload = affinity_hash(keyed.affinity) == choice->affinity ? &keyed : payload;
+        payload = &keyed;
     }
     inflight->selection = (struct selection){.affinity = choice->affinity,
                                              .path_key = choice->path_key,

@@ -369,7 +369,8 @@ enum error responses_from_node(struct requests *requests, struct node *node,
                               .headers = response->headers,
                               .affinity = response->affinity};
     bool is_moved = response->outcome == ERROR_MOVED;
-    if (is_moved && path_parse(response->message, &payload.path) != ERROR_OK)
+    if (!has_valid_headers(response) ||
+        (is_moved && path_parse(response->message, &payload.path) != ERROR_OK))
         return ERROR_INVALID_MESSAGE;
     struct inflight *inflight =
         split_answered(requests, INFLIGHT_AT_NODE, node->slot, message->correlation);
@@ -389,13 +390,6 @@ enum error responses_from_node(struct requests *requests, struct node *node,
         responses_end(requests, inflight, ERROR_HANDLER_LOST, response->message);
         return ERROR_OK;
     }
-    if (has_valid_headers(response)) {
-        relay_response(requests, inflight, message, response);
-        return ERROR_OK;
-    }
-    struct response plain = *response; /* an older node passes headers on without a check */
-    plain.headers = (struct span){0};
-    relay_response(requests, inflight,
-                   &(struct message){.kind = message->kind, .body = message->body}, &plain);
+    relay_response(requests, inflight, message, response);
     return ERROR_OK;
 }

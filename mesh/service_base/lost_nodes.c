@@ -316,13 +316,13 @@ void lost_nodes_settle(const struct service_env *env, bool is_file_outdated)
     }
 }
 
-static void add_unnamed(const struct service_env *env, uint64_t instance, uint64_t ago_ms)
+static void add_unnamed(const struct service_env *env, uint64_t instance)
 {
     char name[2 * sizeof instance + 1] = "";
     for (size_t i = 0; i < sizeof name - 1; i++)
         name[i] = "0123456789abcdef"[instance >> (60 - 4 * i) & 15];
     const struct lost_report report = {.instance = instance,
-                                       .lost_ms = shared_clock_ms(env->context) - ago_ms,
+                                       .lost_ms = shared_clock_ms(env->context),
                                        .state = LOST_EXPECTED,
                                        .name = span_text(name)};
     if (instance != 0 && lost_nodes_find(env, instance) == NULL)
@@ -332,7 +332,7 @@ static void add_unnamed(const struct service_env *env, uint64_t instance, uint64
 void lost_nodes_restore(const struct service_env *env, uint64_t instance)
 {
     if (!env->lost_nodes->has_file_list)
-        add_unnamed(env, instance, 0);
+        add_unnamed(env, instance);
 }
 
 void lost_nodes_forget_restored(const struct service_env *env, uint64_t instance)
@@ -340,13 +340,6 @@ void lost_nodes_forget_restored(const struct service_env *env, uint64_t instance
     struct lost_node *lost = lost_nodes_find(env, instance);
     if (lost != NULL && lost->source == LOST_UNNAMED)
         delete_record(env, lost);
-}
-
-void lost_nodes_report(const struct service_env *env, uint64_t instance, uint64_t left_ms)
-{
-    uint64_t window_ms = env->context->config->hint_window_ms;
-    if (left_ms > 0)
-        add_unnamed(env, instance, left_ms < window_ms ? window_ms - left_ms : 0);
 }
 
 /* ---- queries ---- */

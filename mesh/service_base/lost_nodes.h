@@ -123,9 +123,6 @@ void lost_nodes_restore(const struct service_env *env, uint64_t instance);
 /* Forgets such a node, whose replacement membership would never report. */
 void lost_nodes_forget_restored(const struct service_env *env, uint64_t instance);
 
-/* Records that a session of an earlier release still expects a node. */
-void lost_nodes_report(const struct service_env *env, uint64_t instance, uint64_t left_ms);
-
 /* Declares the lost nodes of that name ended, unless is_dry. Returns whether there is one, even if
  * it was removed before. *is_changed: it was not. */
 bool lost_nodes_remove(const struct service_env *env, struct span name, bool is_dry,

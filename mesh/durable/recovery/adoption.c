@@ -201,12 +201,8 @@ static void start_timers(struct durable *durable, struct hosted_part *host,
 }
 
 static void note_absent_copies(struct durable *durable, struct named *named,
-                               const struct durable_record *record, bool is_replica)
+                               const struct durable_record *record)
 {
-    /* A host of release 0.5.0 names the node that it expects only in its records. A file's absent
-     * node is not reported, because it may be long gone. */
-    if (is_replica && durable_peer_of(durable, record->absent_copy) == NULL)
-        lost_nodes_report(&durable->env, record->absent_copy, record->absent_ms);
     named_note_absent_copy(durable, named, record->absent_copy);
     named_note_absent_copy(durable, named, named->host.adopted_from);
 }
@@ -324,7 +320,7 @@ static bool adopt(struct durable *durable, struct named *named, bool is_handover
     marks_open_gaps(&recipient->inbox.marks);
     if (!is_handover)
         marks_list_gaps(&recipient->inbox.marks, durable->env.context);
-    note_absent_copies(durable, named, &record, source != NULL);
+    note_absent_copies(durable, named, &record);
     (void)name_index_register(durable, named,
                               &named->host.name); /* without memory, logins open another session */
     named_changed(durable, named, RECIPIENT_CHANGED_RECORD | RECIPIENT_CHANGED_LAZILY);

@@ -1,5 +1,3 @@
-/* census.c - a member of an earlier release answers the probe without a view. Its directory log and
- * its orphans still count, but a node that only it has lost goes unnoticed. */
 #include "mesh/durable/recovery/census.h"
 
 #include "mesh/durable/durable_state.h"
@@ -110,7 +108,7 @@ static void count_answers(struct durable *durable)
             census->due_ns = durable_poll_ns(durable, census->started_ns);
             return;
         }
-        if (peer->sync.is_busy || (peer->sync.view != 0 && peer->sync.view != census->view))
+        if (peer->sync.is_busy || peer->sync.view != census->view)
             is_unanimous = false;
     }
     /* In a longer census, a member could have been declared dead after the others had answered, and

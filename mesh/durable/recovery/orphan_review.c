@@ -43,13 +43,12 @@ static bool supersedes(const struct name_entry *host, const struct named *named,
 }
 
 /* Only an adoption from the orphan's own host and epoch proves that a node has all that the orphan
- * has. Two nodes that adopt one session while they are apart can claim the same epoch. A member of
- * release 0.5.0 does not name the host, so its epoch has to suffice. */
+ * has. Two nodes that adopt one session while they are apart can claim the same epoch. */
 static void note_successor(const struct name_entry *host, struct named *named,
                            const struct durable_record *record)
 {
     if (supersedes(host, named, record) && host->name.base_epoch == record->epoch &&
-        (host->name.base_host == 0 || host->name.base_host == state_codec_host(record)))
+        host->name.base_host == state_codec_host(record))
         named->replica.is_continued = true;
     /* The file of a holder, whose host has had the session ever since. */
     if (host->instance != 0 && host->instance == state_codec_host(record) &&
