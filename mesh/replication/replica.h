@@ -36,7 +36,6 @@ struct replica {
     enum replica_state state;
     bool is_complete;                 /* was received once up to the head that was known first */
     bool writer_can_reply;            /* the writer's link to this node was up, so it can reply */
-    bool writer_has_answered;         /* a pull, since it was last followed */
     struct list_node link;            /* PULLING: in the list log->pulling */
     uint64_t source, correlation;     /* peer and correlation of the last pull */
     uint64_t pulled_ns, pulled_after; /* when it was sent, and its `have` */
@@ -47,7 +46,7 @@ struct replica {
     uint32_t write_rate; /* as the writer has last reported it */
     uint64_t write_rate_ns;
     bool has_orphans;       /* as the writer has last reported it */
-    struct rate pushed;     /* the writes of a writer that reports none */
+    struct rate pushed;     /* its writes, for the statistics while it reports no rate */
     uint32_t attempts;      /* pulls in a row that brought nothing */
     bool in_snapshot;       /* the last chunk of a snapshot has not come yet */
     uint64_t snapshot_head; /* the lowest head that came with a chunk */

@@ -371,27 +371,3 @@ Test(replica, of_a_dead_writer_asks_for_nothing)
     replica_follow(&replica, &own);
     expect_pull(WRITER, 10);
 }
-
-Test(replica, a_writer_gets_one_pull_even_if_its_log_has_come_through_another_peer)
-{
-    uint64_t skip;
-    own.reads = 1;
-    link_to(OTHER, "other:1");
-    replica_follow(&replica, &own);
-    wait_ms(300);
-    expect_pull(OTHER, 0);
-    cr_assert_eq(entries(OTHER, replica.correlation, 1, 3, 3, &skip), REPLICA_APPLY);
-    applied(1, 3);
-    link_to(WRITER, "writer:1");
-    replica_link_up(&replica, &own);
-    wait_ms(1000);
-    cr_assert(no_pull());
-
-    cr_assert_eq(entries(WRITER, 0, 4, 3, 3, &skip), REPLICA_IGNORE); /* its link is up */
-    expect_pull(WRITER, 3);
-    cr_assert_eq(entries(WRITER, replica.correlation, 4, 3, 3, &skip), REPLICA_IGNORE);
-    cr_assert_eq(entries(WRITER, 0, 4, 3, 3, &skip), REPLICA_IGNORE);
-    wait_ms(5000);
-    cr_assert(no_pull());
-    cr_assert_eq(replica.state, REPLICA_CURRENT);
-}
