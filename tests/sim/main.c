@@ -40,7 +40,6 @@ enum option_key {
     KEY_CONTROL,
     KEY_SPLITS,
     KEY_TOPIC_MEMORY,
-    KEY_OLDER,
     KEY_MAJORITY,
     KEY_SAFETY,
     KEY_FLAP,
@@ -74,8 +73,6 @@ static const struct argp_option options[] = {
      "each node's memory of topics, which clients fill on several nodes at once (default: 32 to "
      "128 in one of seven seeds, else it is never full)",
      0},
-    {"older", KEY_OLDER, "VERSION", 0,
-     "every second node runs with the feature set of that release, such as 0.4.0", 0},
     {"renew-topic", KEY_SUBJECT + SUBJECT_RENEW_TOPIC, NULL, 0,
      "clients create and remove one topic in turn; when a SET ends unknown, they set it once more",
      0},
@@ -188,13 +185,6 @@ static error_t choose_control(struct run_options *run)
     run->subject = SUBJECT_MQTT;
     run->has_controllers = true;
     return 0;
-}
-
-static const char *release(struct argp_state *state, const char *text)
-{
-    if (strlen(text) > 16 || strncmp(text, "0.", 2) != 0 || strchr(text + 2, '.') == NULL)
-        argp_error(state, "--older takes a release such as 0.4.0, not '%s'", text);
-    return text;
 }
 
 static uint64_t minutes(struct argp_state *state, const char *text)
@@ -358,9 +348,6 @@ static error_t parse(int key, char *text, struct argp_state *state)
     case KEY_ASKS:
         arguments->run.asks = (uint32_t)number(state, text, "asks", 1, 1000);
         return 0;
-    case KEY_OLDER:
-        arguments->run.older = release(state, text);
-        return 0;
     case KEY_TOPIC_MEMORY:
         arguments->run.topic_kib = (uint32_t)number(state, text, "topic-memory", 16, 1000000);
         return 0;
@@ -419,11 +406,9 @@ static void print_switches(char *line, size_t bytes, const struct run_options *r
 
 static void print_replay(char *line, size_t bytes, const struct arguments *arguments)
 {
-    char bug[64] = "", asks[32] = "", memory[32] = "", subject[32] = "", older[32] = "";
+    char bug[64] = "", asks[32] = "", memory[32] = "", subject[32] = "";
     char switches[80];
     print_switches(switches, sizeof switches, &arguments->run);
-    if (arguments->run.older != NULL)
-        snprintf(older, sizeof older, " --older %s", arguments->run.older);
     if (arguments->bug != NULL)
         snprintf(bug, sizeof bug, " --bug %s", arguments->bug);
     if (arguments->run.asks > 1)
@@ -437,9 +422,9 @@ static void print_replay(char *line, size_t bytes, const struct arguments *argum
                                                 : subject_name(arguments->run.subject));
     snprintf(line, bytes,
              "replay: weftsim --seed %" PRIu64 " --nodes %" PRIu32
-             " --minutes %g --faults %s%s%s%s%s%s%s   # commit " WEFT_COMMIT "\n",
+             " --minutes %g --faults %s%s%s%s%s%s   # commit " WEFT_COMMIT "\n",
              arguments->run.seed, arguments->run.nodes, (double)arguments->run.ms / 60000,
-             arguments->faults, asks, memory, subject, switches, older, bug);
+             arguments->faults, asks, memory, subject, switches, bug);
 }
 
 static void prepare_last_words(const struct arguments *arguments)

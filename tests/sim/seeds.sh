@@ -64,7 +64,6 @@ simulate --seed 1 --runs 100 --minutes 0.5 --limits
 simulate --seed 1 --runs 60 --minutes 0.5 --bursts
 simulate --seed 1 --runs 100 --minutes 0.5 --workers
 simulate --seed 1 --runs 40 --minutes 0.5 --workers --nodes 3 --faults none
-simulate --seed 1 --runs 20 --minutes 0.5 --workers --older 0.7.0
 simulate --seed 1 --runs 20 --minutes 0.5 --traces
 simulate --seed 1 --runs 40 --minutes 0.5 --tenants
 simulate --seed 1 --runs 100 --minutes 0.5 --retries
@@ -72,7 +71,7 @@ simulate --seed 1 --runs 30 --minutes 0.5 --retries --nodes 2 --faults none
 simulate --seed 1 --runs 30 --minutes 0.5 --retries --nodes 3 --faults none
 simulate --seed 1 --runs 45 --minutes 0.5 --retries --nodes 3 --fsync --faults none
 simulate --seed 1 --runs 15 --minutes 0.5 --retries --nodes 3 --fsync --majority
-for workload in '' --retries '--retries --nodes 3' --texts --expiry '--older 0.4.0'; do
+for workload in '' --retries '--retries --nodes 3' --texts --expiry; do
     simulate --seed 1 --runs 20 --minutes 0.5 --majority $workload
 done
 simulate --seed 1 --runs 20 --minutes 0.5 --grants
@@ -96,12 +95,6 @@ for nodes in 2 3 5; do
     simulate --seed 1 --runs "$devices" --minutes 0.5 --mqtt --nodes "$nodes"
     simulate --seed 1 --runs 10 --minutes 0.5 --control --nodes "$nodes"
 done
-for older in 0.3.0 0.4.0; do
-    for workload in '' --movers --shared --messages; do
-        simulate --seed 1 --runs 10 --minutes 0.5 --older "$older" $workload
-    done
-done
-simulate --seed 1 --runs 3 --minutes 0.5 --older 0.4.0 --mqtt
 simulate --seed 1 --runs 30 --minutes 0.5 --splits
 for workload in '--mqtt --nodes 3' --mqtt '--splits --nodes 3'; do
     simulate --seed 1 --runs $((devices / 5 + 1)) --minutes 0.5 --safety $workload

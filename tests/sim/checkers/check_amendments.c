@@ -49,8 +49,7 @@ void check_amendments_keep(struct check_amendments *check, struct world *world, 
     const struct topic_rule rule = {.selector = span_text("chat/**"), .last = RETAINED};
     const struct topic_rule full = {.selector = span_text("chat/+/+/full"), .last = FULL_MESSAGES};
     check->has_rule = false;
-    if (world->older == NULL) /* older releases count amendments */
-        say(check, world, client, KIND_KEEP, 0, &topic_rule_schema, &full);
+    say(check, world, client, KIND_KEEP, 0, &topic_rule_schema, &full);
     say(check, world, client, KIND_KEEP, 1, &topic_rule_schema, &rule);
 }
 

@@ -63,12 +63,6 @@ static struct span encode_headers(const struct job *job, enum kind kind,
     return span_of(bytes, HEADERS_BYTES - writer.left);
 }
 
-/* Returns whether a field has arrived unchanged. An older node may drop it. */
-static bool is_intact(const struct job *job, struct span sent, struct span received)
-{
-    return span_equal(sent, received) || (job->has_older_node && received.bytes == 0);
-}
-
 /* ---- the parent path -------------------------------------------------------------------------*/
 
 /* Returns whether the client has a confirmed registration, on a node that keeps its sessions. */
@@ -131,8 +125,7 @@ void check_jobs_send(struct check_jobs *check, struct world *world, uint32_t cli
                                 .is_idempotent = options.is_idempotent},
                         .key = options.key,
                         .headers = options.headers,
-                        .sent_ns = world->now_ns,
-                        .has_older_node = check_jobs_is_older(world, caller->node)};
+                        .sent_ns = world->now_ns};
     job->own = job->parent = find_known_worker(check, world, caller->node, options.path);
     if (options.path == JOB_PATH_POOL)
         job->parent = find_known_worker(check, world, caller->node, JOB_PATH_PARENT);
@@ -184,14 +177,14 @@ void check_jobs_answer(struct check_jobs *check, struct world *world, uint32_t c
 
 /* ---- at the worker ---------------------------------------------------------------------------*/
 
-/* I144. An older node knows neither keys nor sticky paths. */
+/* I144 */
 static void check_owner(struct check_jobs *check, struct world *world, const struct job *job,
                         uint32_t client)
 {
     bool is_sticky = job->ask.path == JOB_PATH_STICKY && job->key == 0;
     bool is_keyed = job->ask.path == JOB_PATH_POOL && job->key != 0;
     if (check->stable_from == 0 || number_of(check, job) < check->stable_from ||
-        (!is_sticky && !is_keyed) || check_jobs_is_older(world, job->ask.caller_node))
+        (!is_sticky && !is_keyed))
         return;
     uint32_t *owner = &check->owners[is_keyed ? job->key - 1 : JOB_KEYS + job->ask.caller];
     if (*owner != 0 && *owner != client)
@@ -207,8 +200,8 @@ static bool has_own_fields(const struct job *job, const struct request *request)
     char key[KEY_BYTES];
     bool may_have_default_key = job->ask.path == JOB_PATH_STICKY && job->key == 0;
     return span_equal(request->path, span_text(sim_clients_paths[job->ask.path])) &&
-           is_intact(job, encode_headers(job, KIND_REQUEST, headers), request->headers) &&
-           (may_have_default_key || is_intact(job, encode_key(job, key), request->affinity_used));
+           span_equal(encode_headers(job, KIND_REQUEST, headers), request->headers) &&
+           (may_have_default_key || span_equal(encode_key(job, key), request->affinity_used));
 }
 
 static void receive_request(struct check_jobs *check, struct world *world, uint32_t client,
@@ -226,7 +219,6 @@ static void receive_request(struct check_jobs *check, struct world *world, uint3
     const char *fault = NULL;
     world_note(world, "job %u: client %u at %s receives it", number, client,
                world->nodes[worker->node].name);
-    job->has_older_node |= check_jobs_is_older(world, worker->node);
     job->ask.handler = client;
     if (++job->ask.handed > 1 && !job->ask.is_idempotent)
         fault = "a second time";
@@ -254,7 +246,7 @@ static bool is_authentic(const struct check_jobs *check, const struct job *job,
     if (response->outcome > ERROR_HANDLER_ERROR)
         return response->headers.bytes == 0 && body.bytes == 0;
     return (job->ask.answers >> response->outcome & 1) != 0 &&
-           is_intact(job, encode_headers(job, KIND_RESPONSE, headers), response->headers) &&
+           span_equal(encode_headers(job, KIND_RESPONSE, headers), response->headers) &&
            (response->outcome != ERROR_OK || decode_value(body) == number_of(check, job));
 }
 

@@ -33,7 +33,6 @@ struct job {
     uint32_t key, headers;
     struct known_worker own, parent; /* of its path and of the parent path, when it was sent */
     uint64_t sent_ns;
-    bool has_older_node; /* of the caller, or of a worker that has received it */
 };
 
 struct check_jobs {
@@ -70,10 +69,5 @@ void check_jobs_forget_keys(struct check_jobs *check);
 
 /* Fails the world if an outcome is overdue, and updates `settled`. */
 void check_jobs_look(struct check_jobs *check, struct world *world);
-
-static inline bool check_jobs_is_older(const struct world *world, uint32_t node)
-{
-    return world->older != NULL && node % 2 == 1;
-}
 
 #endif

@@ -108,15 +108,13 @@ static void gather_workers(struct probe *probe)
     world_run_ms(probe->world, KNOWN_MS);
 }
 
-/* Waits for the requests after the first `from`, which must all be answered by workers. An older
- * node refuses keys, and its requests to a busy worker may be refused. */
+/* Waits for the requests after the first `from`, which must all be answered by workers. */
 static void await_answers(struct probe *probe, uint32_t from)
 {
     await_idle(probe);
     for (uint32_t i = from; i < probe->jobs->count; i++) {
         const struct job *job = &probe->jobs->jobs[i];
-        bool may_be_refused = job->ask.timeout_ms < PATIENT_MS ||
-                              check_jobs_is_older(probe->world, job->ask.caller_node);
+        bool may_be_refused = job->ask.timeout_ms < PATIENT_MS;
         if (job->ask.outcome > ERROR_HANDLER_ERROR && !may_be_refused)
             world_fail(probe->world, "pools", "in quiet, job %u ends with %s", i + 1,
                        error_name(job->ask.outcome));
@@ -245,8 +243,6 @@ static void fail_one_worker(struct probe *probe)
 {
     enum { PAUSE_MS = 30, REQUESTS = 100, FAILURES_MAX = 10 };
     uint32_t caller = draw_caller(probe), failures = 0;
-    if (check_jobs_is_older(probe->world, probe->clients->all[caller].node))
-        return;
     send_jobs(probe, caller, 1, JOB_PATH_POOL, 0);
     await_answers(probe, probe->jobs->count - 1);
     struct worker *worker =
@@ -335,7 +331,7 @@ void check_pools_probe(struct sim_workers *workers, struct world *world, bool ha
     jobs->is_calm = true;
     jobs->stable_from = jobs->count + 1;
     use_keys(&probe);
-    if (world->older == NULL && !world_has_failed(world)) { /* older nodes ignore concurrency */
+    if (!world_has_failed(world)) {
         use_all_slots(&probe, had_faults);
         overload_pool(&probe);
         flood_pool(&probe);
@@ -345,7 +341,7 @@ void check_pools_probe(struct sim_workers *workers, struct world *world, bool ha
         fail_one_worker(&probe);
     else if (choice == 1)
         drain_node(&probe);
-    else if (choice == 2 && return_at_once && world->older == NULL)
+    else if (choice == 2 && return_at_once)
         end_pool(&probe);
     jobs->stable_from = 0;
     jobs->is_calm = false;

@@ -32,8 +32,6 @@ static void judge_step_out(struct check_step_outs *check, struct world *world, u
     const char *name = world->nodes[node].name;
     uint32_t all = ((1U << world->nodes_count) - 1) & ~(1U << node), others = all & ~check->out;
     uint32_t clique = find_largest_clique(check, others);
-    if (world->older != NULL)
-        world_fail(world, "stepping", "%s steps out beside an older release", name);
     /* It cannot know of a node that has stepped out a moment before. */
     if (2 * count_bits(check->broken[node] & others) <= count_bits(others) &&
         2 * count_bits(check->broken[node]) <= count_bits(all))

@@ -366,7 +366,7 @@ void check_takeovers_probe(struct check_takeovers *check, struct world *world)
     node = draw_node(world, node);
     die(check, world, node);
     start_again(world, node);
-    if (!world_has_failed(world) && world->older == NULL) /* earlier releases take no offers */
+    if (!world_has_failed(world))
         drain_while_away(check, world);
     if (!world_has_failed(world))
         close_one(check, world);

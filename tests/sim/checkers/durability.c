@@ -46,7 +46,7 @@ struct durability {
 
 bool durability_has_majority(const struct world *world)
 {
-    return world->min_members > 1 && world->older == NULL;
+    return world->min_members > 1;
 }
 
 static bool has_synced_files(const struct world *world)

@@ -15,7 +15,7 @@ struct event_queue_event;
 struct disks *disks_new(uint32_t nodes);
 void disks_destroy(struct disks **disks);
 
-/* Returns whether the node takes part. One in four is older and does not. */
+/* Returns whether the node takes part. One in four has no shared.file, and does not. */
 bool disks_is_shared(const struct world *world, uint32_t node);
 
 /* Configures a node that is about to start: with what its disk has. */

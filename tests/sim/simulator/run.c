@@ -241,7 +241,6 @@ static struct world *world_of(const struct run_options *options)
     world->ignores_wall = options->ignores_wall;
     world->has_controllers = options->has_controllers;
     world->asks_in_a_row = options->asks;
-    world->older = options->older;
     world->is_strict = options->is_strict;
     world->flaps = options->flaps;
     world->drains_briefly = options->drains_briefly;

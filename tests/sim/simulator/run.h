@@ -20,7 +20,6 @@ struct run_options {
     bool flaps;          /* as in struct world */
     bool syncs_always;   /* as in struct world */
     bool is_strict;      /* as in struct world */
-    const char *older;   /* as in struct world */
     uint32_t faults;     /* a bit for each kind that may be on */
     bool has_controllers;
     enum world_subject subject;

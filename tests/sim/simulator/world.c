@@ -22,8 +22,6 @@
 static const uint64_t MS = 1000000;
 static const uint64_t QUICK_NS = 1000; /* for each input of a node that is no longer slow */
 
-static const char *const version = "simulated";
-
 /* Every session may do everything, but one path needs a role, which all sessions have at first. */
 static const struct mesh_permission permissions[] = {
     {"*", "register_handler"},
@@ -253,8 +251,7 @@ static void configure(struct world *world, struct world_node *n)
     n->config.name = n->name;
     n->config.cluster = "sim";
     n->config.zone = world->has_zones ? zones[(n - world->nodes) % 3] : "";
-    n->config.version =
-        world->older != NULL && (n - world->nodes) % 2 == 1 ? world->older : version;
+    n->config.version = "simulated";
     n->config.anonymous_roles = WORLD_ROLE;
     n->config.auth_chain = world->auth_chain;
     n->config.auth_timeout_abstains = world->auth_silence_abstains;

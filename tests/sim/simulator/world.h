@@ -219,7 +219,6 @@ struct world {
     bool syncs_always;       /* --fsync: nodes that have files wait for them */
     bool is_strict;          /* --strict: see checkers/devices/promises.h */
     bool has_zones;          /* the nodes are in three zones, by their numbers */
-    const char *older;       /* the release of the nodes with odd numbers; NULL: this one */
     uint64_t topic_memory;   /* of each node, in bytes; 0: the default, which is never full */
     enum world_subject subject;
     bool has_controllers; /* SUBJECT_MQTT: see checkers/devices/check_control.h */

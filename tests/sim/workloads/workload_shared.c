@@ -230,9 +230,7 @@ static void ban_at_once(struct shared_work *work, struct world *world, uint32_t 
 {
     struct random *random = &world->random[STREAM_SHARED];
     const struct shared_life *life = &work->check.lives[witness];
-    bool had_conflict = life->versions[1] != 0, has_merger = world->older == NULL;
-    for (uint32_t node = 0; node < world->nodes_count; node += 2) /* the odd ones are older */
-        has_merger = has_merger || takes_part(work, world, node);
+    bool had_conflict = life->versions[1] != 0;
     work->is_banning = true;
     for (uint32_t round = 0; round < BAN_ROUNDS; round++) {
         for (uint32_t node = 0; node < world->nodes_count; node++) {
@@ -244,7 +242,7 @@ static void ban_at_once(struct shared_work *work, struct world *world, uint32_t 
     world_run_ms(world, TOLD_MS);
     agree(work, world, TOLD_MS, "concurrent bans");
     check_bans(work, world);
-    if (has_merger && !had_conflict && life->versions[1] != 0 && !world_has_failed(world))
+    if (!had_conflict && life->versions[1] != 0 && !world_has_failed(world))
         world_fail(world, "shared", "bans of different users conflict");
     work->is_banning = random_below(random, 2) == 0;
 }

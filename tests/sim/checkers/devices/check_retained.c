@@ -139,8 +139,7 @@ void check_retained_heard(struct fleet *fleet, uint32_t observer, const struct m
 
 static bool has_majority_writes(const struct world *world)
 {
-    return world->min_members > (world->nodes_count - (world->spare != UINT32_MAX)) / 2 &&
-           world->older == NULL;
+    return world->min_members > (world->nodes_count - (world->spare != UINT32_MAX)) / 2;
 }
 
 /* Returns whether a majority has restarted without its data before the cluster was repaired. */
@@ -215,13 +214,13 @@ static bool is_withdrawn_will(const struct fleet *fleet, const struct entry *lat
 }
 
 /* Returns whether the latest message must prevail over the stored one although a split was between
- * them. That requires its time, which neither a clear nor a node of an earlier release records. */
+ * them. That requires its time, which a clear does not record. */
 static bool is_ordered_by_time(const struct fleet *fleet, const struct entry *latest,
                                uint32_t value)
 {
     const struct incidents *incidents = &fleet->incidents;
-    if (value == UINT32_MAX || incidents->has_loss || fleet->world->older != NULL ||
-        latest->will != 0 || latest->sent_ns < incidents->sides_ns || latest->acked_ns == 0 ||
+    if (value == UINT32_MAX || incidents->has_loss || latest->will != 0 ||
+        latest->sent_ns < incidents->sides_ns || latest->acked_ns == 0 ||
         latest->acked_ns > incidents->sides_end_ns)
         return false;
     for (uint32_t number = 1; number <= latest->number; number++) {

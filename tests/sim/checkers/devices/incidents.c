@@ -138,8 +138,7 @@ bool incidents_are_repaired(struct world *world)
 /* Majority writes survive a further loss only once the survivors have installed their view. */
 static bool are_views_installed(const struct world *world)
 {
-    bool has_views = world->min_members > 1 && world->older == NULL;
-    for (uint32_t node = 0; has_views && node < world->nodes_count; node++)
+    for (uint32_t node = 0; world->min_members > 1 && node < world->nodes_count; node++)
         if (world->nodes[node].core != NULL &&
             core_counter(world->nodes[node].core, COUNTER_view_quorum) == 0)
             return false;

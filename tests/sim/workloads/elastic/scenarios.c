@@ -185,11 +185,12 @@ static void stop_all(struct stage *stage)
     start_nodes(stage, 4);
 }
 
-static void stop_all_but_older(struct stage *stage)
+/* The last node must take all sessions, although no member is left to hold their replicas. */
+static void stop_all_but_one(struct stage *stage)
 {
-    stage->world->older = "0.4.0";
+    uint32_t first = draw(stage, 2);
     begin(stage, 5, 90, 30);
-    drain_nodes(stage, 0, 5, 2, draw_gap_ms(stage));
+    drain_nodes(stage, first, first + 4, 1, draw_gap_ms(stage));
 }
 
 /* Sessions that were on disk before the drain must be on some disk at any moment of it. */
@@ -452,7 +453,7 @@ void scenarios_run(struct world *world)
 {
     static void (*const scenarios[])(struct stage *) = {
         stop_two_of_five,     stop_seven_of_ten,     stop_all,
-        stop_all_but_older,   cut_power_in_drain,    drain_into_full_nodes,
+        stop_all_but_one,     cut_power_in_drain,    drain_into_full_nodes,
         restart_small_nodes,  overflow_last_node,    restart_with_full_inboxes,
         crash_during_drain,   rebalance_to_new_node, rebalance_with_fixed_addresses,
         disconnect_all,       drain_last_reachable,  lose_zone,

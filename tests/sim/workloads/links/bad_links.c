@@ -87,7 +87,7 @@ static void run_bad_node(struct bad_links *run)
         break_pair(run, bad, (bad + 1 + (first + i) % others) % world->nodes_count,
                    is_uniform ? pattern : draw_pattern(world));
     world_run_ms(world, FAULT_MS);
-    if (others > 1 && world->older == NULL)
+    if (others > 1)
         check_step_outs_service(&run->check, began_ns + RECOVERY_MS * MS_NS, bad);
     repair_links(run);
 }

@@ -155,8 +155,7 @@ void sim_workers_tick(struct sim_workers *workers, struct world *world)
     }
 }
 
-/* I141. The limit applies to one registration and connection, and not to what passes through an
- * older node. */
+/* I141. The limit applies to one registration and connection. */
 static void check_concurrency(const struct sim_workers *workers, struct world *world,
                               const struct worker *worker)
 {
@@ -164,8 +163,7 @@ static void check_concurrency(const struct sim_workers *workers, struct world *w
     uint32_t held = 0;
     for (const struct task *task = worker->tasks; task <= last; task++)
         held += task->line == last->line && task->registration == last->registration &&
-                world->now_ns - task->received_ns < SLOT_KEPT_MS * MS &&
-                !workers->jobs->jobs[task->number - 1].has_older_node;
+                world->now_ns - task->received_ns < SLOT_KEPT_MS * MS;
     if (worker->concurrency != 0 && held > worker->concurrency)
         fail_unless_forged(workers->jobs->faults, world, "concurrency",
                            "with job %u, client %u holds %u requests, but its concurrency is %u",
