@@ -2,8 +2,8 @@
 # run.sh - installs missing packages, builds weft and runs its tests.
 #
 #   tests/run.sh                the quick suite: unit tests, a few seeds, and the main features
-#   tests/run.sh --all          what CI runs: sanitizers, planted bugs, browsers, releases
-#   tests/run.sh --long         the rest of the release gate: all releases, fresh seeds, fuzzers
+#   tests/run.sh --all          what CI runs: sanitizers, planted bugs, browsers, upgrades
+#   tests/run.sh --long         the rest of the release gate: fresh seeds, models, fuzzers
 #   tests/run.sh --all --long   the whole release gate
 #   tests/run.sh --soak K/N     shard K of N of the full sizes and the remaining sanitizer runs
 #   tests/run.sh --benchmarks [REGEX]    times, rates and memory beside their goals

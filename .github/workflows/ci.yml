@@ -21,12 +21,12 @@ jobs:
       image: debian:12
       options: --privileged --init
     steps:
-      # Without git, the checkout would be an archive, from which no release can be built.
+      # Without git, the checkout would be an archive, from which the release cannot be built.
       - name: Install git
         run: apt-get update && apt-get install -y --no-install-recommends git ca-certificates
       - uses: actions/checkout@v4
         with:
-          fetch-depth: 0 # the compatibility tests build each release from the history
+          fetch-depth: 0 # the compatibility tests build the latest release from the history
           persist-credentials: false
       - uses: azure/setup-helm@v4 # Debian has no package of it, and the chart's tests need it
       - uses: mamba-org/setup-micromamba@v2

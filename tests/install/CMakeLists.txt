@@ -22,7 +22,7 @@ if(WEFT_PROFILE STREQUAL "release")
     "${WEFT_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/service_filter.py")
   weft_long_test(install_kubernetes SUITE long LABEL install live
     COMMAND "${WEFT_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/kubernetes.py")
-  weft_needs_fixture(all_releases "^install_kubernetes")
+  weft_needs_fixture(release "^install_kubernetes")
   if(TARGET weft_documents)
     weft_test(install_debian LABEL install TIMEOUT 300
       COMMAND bash "${CMAKE_CURRENT_SOURCE_DIR}/debian.sh")

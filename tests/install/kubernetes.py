@@ -67,7 +67,7 @@ def scale(release):
 
 def the_previous_chart_upgrades_and_scales(mesh):
     folder = pathlib.Path(mesh.folder)
-    old = next(release for release in releases.built() if release.version == "0.4.0")
+    old = releases.latest()
     make_keys(folder)
     run_shell(folder, f"git -C '{SOURCE}' archive {old.commit} packaging/helm | tar -x\n"
                       "for key in cluster server; do weftctl key new $key --folder secret; done")

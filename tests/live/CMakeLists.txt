@@ -7,13 +7,13 @@ endif()
 
 set(common TIMEOUT 300 SUBDIRECTORIES)
 set(heavy bench_emit bench_weftbench clients_browser clients_javascript_emit clients_react
-  cluster_membership compatibility_mesh compatibility_tools control_filter_commands
-  delivery_conflation delivery_fanout delivery_slow_reader elastic_draining examples_chat
-  limits_allocations logins_authentication logins_browser_tokens logins_oidc monitoring_dashboard
-  monitoring_metrics_cost moves_matrix requests_chaos scale_losses security_attack security_hostile
-  security_keys_load sessions_directory sessions_resume storage_round_trip topics_node_losses
-  topics_publishing)
-# Those that mix programs of earlier releases with today's (tests/release/).
+  cluster_membership compatibility_mesh compatibility_stored_clusters compatibility_stored_kinds
+  compatibility_tools control_filter_commands delivery_conflation delivery_fanout
+  delivery_slow_reader elastic_draining examples_chat limits_allocations logins_authentication
+  logins_browser_tokens logins_oidc monitoring_dashboard monitoring_metrics_cost moves_matrix
+  requests_chaos scale_losses security_attack security_hostile security_keys_load sessions_directory
+  sessions_resume storage_round_trip topics_node_losses topics_publishing)
+# Those that mix the latest release's programs with today's, or open stored files (tests/release/).
 file(GLOB released RELATIVE "${CMAKE_CURRENT_SOURCE_DIR}" compatibility/[a-z]*.py)
 list(TRANSFORM released REPLACE "/(.*)[.]py$" "_\\1")
 if(WEFT_PROFILE STREQUAL "release")
@@ -28,18 +28,14 @@ if(WEFT_PROFILE STREQUAL "release")
   set_target_properties(bench_node PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${CMAKE_BINARY_DIR}/tests")
   foreach(name IN LISTS released)
     set_property(TEST live_${name} APPEND PROPERTY LABELS compatibility)
-    set_tests_properties(live_${name} PROPERTIES FIXTURES_REQUIRED releases)
-    # The runs that CI leaves out: those with the releases between the first and the latest.
-    string(REGEX REPLACE "^compatibility_" "compatibility/" script "${name}")
-    weft_test(live_${name}_rest LABEL live compatibility SUITE long TIMEOUT 1800
-      ENVIRONMENT WEFT_RELEASES=rest
-      COMMAND "${WEFT_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/${script}.py")
-    if(name IN_LIST heavy)
-      set_tests_properties(live_${name}_rest PROPERTIES PROCESSORS 2 COST 200)
+    if(NOT name MATCHES "^compatibility_stored_")
+      set_tests_properties(live_${name} PROPERTIES FIXTURES_REQUIRED release)
     endif()
   endforeach()
-  weft_needs_fixture(all_releases "^live_(compatibility_.*_rest|scale_long_upgrade.*)$")
-  set_tests_properties(live_storage_round_trip live_compatibility_storage PROPERTIES TIMEOUT 600)
+  weft_needs_fixture(release "^live_scale_long_upgrade")
+  set_tests_properties(live_storage_round_trip live_compatibility_rollback
+    live_compatibility_stored_databases live_compatibility_stored_kinds
+    live_compatibility_stored_marks PROPERTIES TIMEOUT 600)
   # The chat example runs in a network namespace of its own, where npm cannot download anything.
   if(WEFT_NODE)
     weft_test(chat_packages LABEL live TIMEOUT 600

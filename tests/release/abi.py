@@ -1,6 +1,6 @@
-"""abi.py - whether programs that were linked to an earlier libweft can use another one.
+"""abi.py - whether programs that were linked to the released libweft can use another one.
 
-    abi.py releases    judges this build's library against that of each release
+    abi.py releases    judges this build's library against that of the latest release
     abi.py planted     shows the check one change at a time, and insists on its verdict
 
 abidiff compares what both libraries export and the types that the public headers define. Old
@@ -9,7 +9,6 @@ struct that the library fills in. All else counts, also a struct that grows: pro
 their own memory, with its old size.
 """
 
-import os
 import pathlib
 import re
 import shutil
@@ -19,7 +18,6 @@ import tempfile
 
 import releases
 
-BUILD = pathlib.Path(os.environ.get("WEFT_BUILD", releases.SOURCE / "build" / "release"))
 # Structs that the library fills in. In all others, what a program leaves in the padding is chance.
 FILLED_BY_LIBRARY = re.compile(r"""'struct[ ]weft_(
     \w+_row | node_answer | opened | closed | response | incoming | result | sent | part | end |
@@ -31,7 +29,7 @@ IN_PADDING = re.compile(r"""\ changed:
 ABI_CHANGE = 4  # abidiff's exit code when types differ, and nothing worse
 PROTOTYPE = re.compile(r"WEFT_EXPORT\s([^;]+\))\s*;")
 
-# What is changed in the headers of the first release (a text, and what stands in its place), and
+# What is changed in the headers of the latest release (a text, and what stands in its place), and
 # what abidiff must say of it; "" for what old programs do not notice.
 PLANTED = [
     ("", "", ""),
@@ -96,8 +94,8 @@ def compile_headers(folder, library, private):
 
 
 def check_planted():
-    """The changes are made to the headers of the first release, which stay as they are."""
-    original = releases.built()[0].source / "client"
+    """The changes are made to the headers of the latest release, which stay as they are."""
+    original = releases.latest().source / "client"
     failures = 0
     with tempfile.TemporaryDirectory(prefix="weft-abi-") as name:
         place = pathlib.Path(name)
@@ -123,22 +121,15 @@ def check_planted():
 
 
 def check_releases():
-    new = BUILD / "lib" / "libweft.so"
-    failures = 0
-    built = {release.version: release for release in releases.built()}
-    # The latest release has passed this check against those in between.
-    default = [version for version, release in built.items() if release.is_first_or_latest]
-    for version in releases.select(default, [each for each in built if each not in default]):
-        release = built[version]
-        report = compare(release.library, release.source / "client", new,
-                         releases.SOURCE / "client")
-        if report:
-            failures += 1
-            print(f"FAILED: programs of release {release.version} can't use this libweft:\n"
-                  f"{report}\nKeep what is named as it was; add a function for what is new.")
-        else:
-            print(f"programs of release {release.version} can use this libweft")
-    return failures
+    release = releases.latest()
+    report = compare(release.library, release.source / "client",
+                     releases.BUILD / "lib" / "libweft.so", releases.SOURCE / "client")
+    if report:
+        print(f"FAILED: programs of release {release.version} can't use this libweft:\n"
+              f"{report}\nKeep what is named as it was; add a function for what is new.")
+    else:
+        print(f"programs of release {release.version} can use this libweft")
+    return bool(report)
 
 
 def main():
@@ -147,10 +138,7 @@ def main():
         sys.exit("usage: abi.py releases|planted")
     if shutil.which("abidiff") is None:
         sys.exit("FAILED: abidiff is missing: install Debian's package abigail-tools")
-    try:
-        sys.exit(1 if checks[sys.argv[1]]() else 0)
-    except releases.Missing as why:
-        sys.exit(f"FAILED: {why}")
+    sys.exit(1 if checks[sys.argv[1]]() else 0)
 
 
 if __name__ == "__main__":

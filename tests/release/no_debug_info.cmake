@@ -1,4 +1,4 @@
-# CMake includes this in the build of each release (releases.py). Only the client library's debug
+# CMake includes this in the build of the release (releases.py). Only the client library's debug
 # information is read, and generating it for the daemon would take a fifth of the build's time.
 function(weft_omit_debug_info)
   foreach(part mesh daemon ctl bench hooks)

@@ -1,21 +1,14 @@
-"""Values that grow, in a mesh with older nodes: all have the whole value. Nodes before 0.3.0 refuse
-to append. They tolerate the receipts of retryable appends, in logs and in files."""
+"""Values that grow in a cluster with the latest release: all nodes have the whole value. The
+receipts of retryable appends pass through its logs and files."""
 
 import asyncio
 import signal
 
 from _mesh import check, wait_until
 from _python import weft
-from _releases import for_releases, run_with_releases, start, start_mesh, stored_files
+from _releases import run_with_release, start, start_mesh
 
 PATHS = [f"texts/{number}" for number in range(16)]  # each node orders some of them
-
-
-def append(mesh, node, path, text):
-    """Returns whether the value has grown."""
-    _, said = mesh.ctl(node, "topic", "append", path, text, code=None)
-    check(said == "" or "INVALID_ARGUMENT" in said, f"{path} grows, or is an old node's: {said}")
-    return said == ""
 
 
 def value(mesh, node, path):
@@ -24,19 +17,13 @@ def value(mesh, node, path):
 
 def every_node_has_the_whole_text(mesh, release):
     nodes = start_mesh(mesh, release, ("new", "old", "new"))
-    grown = [path for path in PATHS if append(mesh, nodes[0], path, "one ")]
-    check(0 < len(grown), f"new nodes take pieces: {grown}")
-    if release.is_at_least("0.3.0"):
-        check(grown == PATHS, f"so does the old node: {grown}")
-    for path in grown:
-        check(append(mesh, nodes[2], path, "two "), f"{path} grows from another node, too")
-        check(append(mesh, nodes[0], path, "three"), f"{path} grows again")
-    for path in grown:
+    for path in PATHS:
+        for node, text in zip(nodes, ("one ", "two ", "three")):
+            mesh.ctl(node, "topic", "append", path, text)
+    for path in PATHS:
         for node in nodes:
             wait_until(lambda p=path, n=node: value(mesh, n, p) == "one two three\n",
                        f"{node.name} has all of {path}")
-    for path in set(PATHS) - set(grown):
-        check(value(mesh, nodes[0], path) == "", f"{path}: what was refused changed nothing")
 
 
 async def append_with_retry(node, text):
@@ -49,8 +36,6 @@ async def values(node):
         return [row.value for row in await client.fetch("texts/**")]
 
 
-@for_releases(since="0.4.0")
-@stored_files
 def receipts_from_a_file_reach_an_old_node_and_survive_a_rollback(mesh, release):
     def run(kind, name, *seeds):
         node = start(mesh, release, kind, name, "--set", f"topics.file={mesh.folder}/{name}.topics",
@@ -77,7 +62,7 @@ def receipts_from_a_file_reach_an_old_node_and_survive_a_rollback(mesh, release)
     expect_and_stop("1", a)
     b = run("old", "b")
     a = run("new", "a", b)  # it logs the receipts, because no member has them
-    wait_until(lambda: has_receipt("b"), "the old node stores a receipt as an unknown entry")
+    wait_until(lambda: has_receipt("b"), "the old node stores a receipt")
     wait_until(lambda: asyncio.run(values(b)) == ["1"] * len(PATHS), "it has the values too")
     asyncio.run(append_with_retry(b, "2"))
     expect_and_stop("12", a, b)
@@ -88,5 +73,5 @@ def receipts_from_a_file_reach_an_old_node_and_survive_a_rollback(mesh, release)
 
 
 if __name__ == "__main__":
-    run_with_releases([every_node_has_the_whole_text,
-                       receipts_from_a_file_reach_an_old_node_and_survive_a_rollback])
+    run_with_release([every_node_has_the_whole_text,
+                      receipts_from_a_file_reach_an_old_node_and_survive_a_rollback])

@@ -26,4 +26,4 @@ def requests_pass_and_messages_do_not(mesh, release):
         check(json.loads(caller.out().splitlines()[0])["value"] == "done", caller.out())
 
 
-_releases.run_with_releases([requests_pass_and_messages_do_not])
+_releases.run_with_release([requests_pass_and_messages_do_not])

@@ -1,13 +1,12 @@
-"""Commands to durable and resumable sessions in a cluster with a node of 0.4.0 or later."""
+"""Commands to durable and resumable sessions in a cluster with a node of the latest release."""
 
 import _mqtt
 from _controlled import NAMED, eventually, is_done, listing, wait_count, with_clients
 from _mesh import check
 from _python import LIMIT_S, weft
-from _releases import for_releases, run_with_releases
+from _releases import run_with_release
 
 
-@for_releases(since="0.4.0")
 @with_clients
 async def commands_work_in_both_directions(mesh, connect, release):
     old = _mqtt.start(mesh, "old", programs=release.programs)
@@ -39,4 +38,4 @@ async def commands_work_in_both_directions(mesh, connect, release):
         check(counters["log_rejected"] + counters["peer_strikes"] == 0, "nothing was rejected")
 
 
-run_with_releases([commands_work_in_both_directions])
+run_with_release([commands_work_in_both_directions])

@@ -1,13 +1,11 @@
-"""Releases before 0.5.0 count amendments toward `last`. Nodes of this build retain the same
-messages beside them and from their files, so that nothing which they have trimmed returns."""
+"""Nodes of the latest release and of this build retain the same messages of an amended history."""
 
 import asyncio
-import os
 import signal
 
 from _mesh import check, wait_until
 from _python import LIMIT_S, weft
-from _releases import for_releases, run_with_releases, start, start_mesh, stored_files
+from _releases import run_with_release, start, start_mesh
 
 PATHS = [f"chat/{number}" for number in range(12)]  # each node sequences some of them
 
@@ -37,38 +35,20 @@ def stop(node):
     node.wait_exit()
 
 
-@for_releases(since="0.4.0", before="0.5.0")
 def a_mixed_cluster_retains_alike(mesh, release):
     new, old = start_mesh(mesh, release, ("new", "old"))
     asyncio.run(write(new, author="A"))
     for node in new, old:
-        expect(node, "cD")
-    check(asyncio.run(read(old, "principal")) == {"AA"}, "an older sequencer records the author")
-    said = mesh.ctl(old, "topic", "publish", "--author", "A", "chat/0", "x", code=None)[1]
-    check("0.5.0" in said, f"an older node refuses an author from its own client: {said}")
+        expect(node, "abcD")
+    check(asyncio.run(read(old, "principal")) == {"AAAA"}, "each sequencer records the author")
     stop(old)
     mesh.wait_agreed(new)
-    expect(new, "cD")
-    asyncio.run(write(new))
     late = start(mesh, release, "old", "c", seeds=[new])
     mesh.wait_ready(late)
-    expect(late, "cD")
-    expect(new, "abcD")
-    check(mesh.counters(late)["log_rejected"] == 0, "an older joiner accepts the new entries")
-
-
-@for_releases(since="0.4.0", before="0.5.0")
-@stored_files
-def files_survive_an_upgrade_and_a_rollback(mesh, release):
-    file = os.path.join(mesh.folder, "topics")
-    steps = ("old", ""), ("new", "cD"), ("new", "abcD"), ("old", "cD")
-    for number, (kind, restored) in enumerate(steps):
-        node = start(mesh, release, kind, f"n{number}", "--set", f"topics.file={file}")
-        mesh.wait_ready(node)
-        expect(node, restored)
-        asyncio.run(write(node))
-        stop(node)
+    for node in new, late:
+        expect(node, "abcD")
+    check(mesh.counters(late)["log_rejected"] == 0, "the joiner accepts all entries")
 
 
 if __name__ == "__main__":
-    run_with_releases([a_mixed_cluster_retains_alike, files_survive_an_upgrade_and_a_rollback])
+    run_with_release([a_mixed_cluster_retains_alike])

@@ -1,14 +1,11 @@
-"""Grant records pass through older nodes, which store, adopt and forward them without reading
-them, and which no write waits for in vain."""
+"""Grant records pass through a node of the latest release with their revisions."""
 
 import asyncio
-import os
-import signal
 
 from _grants import record, wait_records, write
 from _mesh import check
 from _python import weft
-from _releases import for_releases, run_with_releases, start, start_mesh, stored_files
+from _releases import run_with_release, start, start_mesh
 
 REVISION = 1797844000123456
 RECORDS = [record("ada", REVISION + 1), record("bob", REVISION, "7", "9")]
@@ -20,18 +17,12 @@ async def write_all(node):
         await write(backend, *RECORDS)
 
 
-@for_releases(before="0.4.0")
 def records_pass_through_an_older_node(mesh, release):
     async def run():
         a, b = start_mesh(mesh, release, ("new", "old"))
         await write_all(a)
         a.kill()  # from here on, only the older node has the records
-        async with weft.Client(b.clients) as backend:
-            try:
-                await backend.set_grants(RECORDS)
-                check(False, "the older node refuses the call")
-            except weft.Error as error:
-                check(error.code == weft.Code.VERSION_MISMATCH, f"as unknown, not with {error}")
+        await wait_records(b, *RECORDS)
         mesh.wait_members(b, {"a": "dead", "b": "alive"})
         c = start(mesh, release, "new", "c", seeds=[b])
         mesh.wait_ready(c)
@@ -44,20 +35,5 @@ def records_pass_through_an_older_node(mesh, release):
     asyncio.run(run())
 
 
-@for_releases(since="0.3.0", before="0.4.0")
-@stored_files
-def records_pass_through_an_older_nodes_file(mesh, release):
-    words = ["--set", f"topics.file={os.path.join(mesh.folder, 'topics')}"]
-    for kind in ("new", "old", "new"):
-        is_first = not mesh.processes
-        node = start(mesh, release, kind, "a", *words)
-        mesh.wait_ready(node)
-        if kind == "new":
-            asyncio.run(write_all(node) if is_first else wait_records(node, *RECORDS))
-        node.signal(signal.SIGTERM)
-        check(node.wait_exit() == 0, f"{node.name} stops")
-
-
 if __name__ == "__main__":
-    run_with_releases([records_pass_through_an_older_node,
-                       records_pass_through_an_older_nodes_file])
+    run_with_release([records_pass_through_an_older_node])

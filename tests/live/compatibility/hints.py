@@ -1,5 +1,4 @@
-"""hints.py - an earlier release receives hints, and starts from a file with hints and
-shards, which 0.4.0 skips."""
+"""The latest release receives hints, and starts from a file with this build's hints and shards."""
 
 import signal
 
@@ -7,7 +6,7 @@ import _mqtt
 import _partitions
 from _machines import Machines, host_of
 from _mesh import check, wait_until
-from _releases import for_releases, run_with_releases, stored_files
+from _releases import run_with_release
 from _hints import count, expect, park_devices
 
 
@@ -21,8 +20,6 @@ def stop(node):
     node.wait_exit()
 
 
-@for_releases(since="0.4.0")
-@stored_files
 def hints_in_a_mixed_cluster_and_a_rollback(mesh, release):
     machines = Machines(mesh)
     new = start(machines, 0)
@@ -42,4 +39,4 @@ def hints_in_a_mixed_cluster_and_a_rollback(mesh, release):
 
 
 _partitions.enter_own_network()
-run_with_releases([hints_in_a_mixed_cluster_and_a_rollback])
+run_with_release([hints_in_a_mixed_cluster_and_a_rollback])

@@ -1,11 +1,11 @@
-"""weft-hooks at nodes of earlier releases, and weft-hooks of an earlier release at today's nodes.
-Its configuration and its secrets work with both."""
+"""weft-hooks at nodes of the latest release, and that release's weft-hooks at today's nodes. Its
+configuration and its secrets work with both."""
 
 import signal
 
 from _hooks import EVERYONE, HOOKS, OPEN, Online, need_hooks, open_shop, serve, write
 from _mesh import check, wait_until
-from _releases import for_releases, run_with_releases, start_mesh, stored_files
+from _releases import run_with_release, start_mesh
 
 
 def a_web_server_answers_at_old_nodes(mesh, release):
@@ -21,22 +21,10 @@ def a_web_server_answers_at_old_nodes(mesh, release):
         mesh.ctl(node, "--user", "eve", "node", "ls", code=1)
     check({post["principal"] for post in shop.posted("/cart")} == {"ada"}, "it hears who asks")
     check(all(post["roles"] == [] and post["claims"] == {} for post in shop.posted("/cart")),
-          "posts have roles and claims at every release")
+          "posts have roles and claims")
     check(hooks.process.poll() is None, "it goes on")
 
 
-@for_releases(before="0.3.0")
-def rooms_need_new_nodes(mesh, release):
-    old, = start_mesh(mesh, release, ("old",), *OPEN)
-    open_shop(mesh).server_close()
-    config = ('{"servers": "%s", "sign_file": "%s/sign",'
-              ' "hooks": {"room online": "http://127.0.0.1:9/"}}' % (old.clients, mesh.folder))
-    hooks = mesh.run("weft-hooks", [HOOKS, write(mesh, "hooks.json", config)])
-    hooks.wait_log("room online: .* can't be watched: INVALID_ARGUMENT")
-
-
-@for_releases(since="0.3.0")
-@stored_files
 def weft_hooks_is_upgraded_with_the_same_files(mesh, release):
     old_hooks = str(release.programs / "weft-hooks")
     new, old = start_mesh(mesh, release, ("new", "old"), "--set", "auth.chain=handler:shop,allow",
@@ -64,5 +52,5 @@ def weft_hooks_is_upgraded_with_the_same_files(mesh, release):
 
 if __name__ == "__main__":
     need_hooks()
-    run_with_releases([a_web_server_answers_at_old_nodes, rooms_need_new_nodes,
-                       weft_hooks_is_upgraded_with_the_same_files])
+    run_with_release([a_web_server_answers_at_old_nodes,
+                      weft_hooks_is_upgraded_with_the_same_files])

@@ -4,7 +4,7 @@ those of new nodes."""
 import _web as web
 from _http import ALLOW, OPEN, Api, Stream
 from _mesh import check, wait_until
-from _releases import run_with_releases, start
+from _releases import run_with_release, start
 
 
 def calls_reach_old_nodes(mesh, release):
@@ -42,4 +42,4 @@ def an_idempotency_key_holds_per_node(mesh, release):
 
 if __name__ == "__main__":
     web.need_port()
-    run_with_releases([calls_reach_old_nodes, an_idempotency_key_holds_per_node])
+    run_with_release([calls_reach_old_nodes, an_idempotency_key_holds_per_node])

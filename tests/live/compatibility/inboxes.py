@@ -1,14 +1,14 @@
-"""A large inbox moves between a release and this build, and the release reads it from the file."""
+"""A large inbox moves between the latest release and this build, and the release reads it from the
+file."""
 
 from typing import Any
 
 from _inboxes import Inbox
 from _mesh import Mesh
 from _partitions import enter_own_network
-from _releases import for_releases, run_with_releases
+from _releases import run_with_release
 
 
-@for_releases(since="0.6.0")
 def both_directions_and_a_rollback(mesh: Mesh, release: Any) -> None:
     inbox = Inbox(mesh, has_files=True)
     first = inbox.start(0)
@@ -26,4 +26,4 @@ def both_directions_and_a_rollback(mesh: Mesh, release: Any) -> None:
 
 
 enter_own_network()
-run_with_releases([both_directions_and_a_rollback])
+run_with_release([both_directions_and_a_rollback])

@@ -1,17 +1,16 @@
-"""Programs that were built for an earlier libweft run with today's, on old and new nodes."""
+"""Programs that were built for the released libweft run with today's, on old and new nodes."""
 
 import json
 import os
-import re
 import subprocess
 
 from _mesh import SOURCE, check, wait_until
-from _releases import VERSION, run_with_releases, start_mesh
+from _releases import VERSION, run_with_release, start_mesh
 
 LIBRARIES = os.path.join(os.environ["WEFT_BUILD"], "lib")
 CHAIN = {"auth": {"chain": ["anonymous", "handler:corporate"], "trust_anonymous": True},
          "permissions": {"*": ["*"]}}
-# The program has one file a subject; it may use only what every release has.
+# The program has one file a subject, and may use only what that release has.
 PROGRAM = os.path.join(SOURCE, "tests", "release", "program")
 
 
@@ -24,13 +23,6 @@ def compile_program(mesh, headers, library):
                           capture_output=True, text=True, check=False)
     check(done.returncode == 0, f"the program can be built: {done.stderr}")
     return path
-
-
-def functions(path, *options):
-    """The functions of libweft that a program uses, or that a library has."""
-    out = subprocess.run(["nm", "-D", *options, str(path)], capture_output=True, text=True,
-                         check=True).stdout
-    return set(re.findall(r" [TU] (weft_\w+)$", out, re.MULTILINE))
 
 
 def run_program(mesh, path, library, *nodes):
@@ -47,9 +39,6 @@ def run_program(mesh, path, library, *nodes):
 
 def an_old_program_runs_with_the_new_library(mesh, release):
     program = compile_program(mesh, release.source, release.library)
-    if release.version == "0.1.0":
-        unused = functions(release.library, "--defined-only") - functions(program)
-        check(not unused, f"it uses every function of the first release, but not {unused}")
     chain = os.path.join(mesh.folder, "chain.json")
     with open(chain, "w") as file:
         json.dump(CHAIN, file)
@@ -66,5 +55,5 @@ def an_old_program_compiles_with_the_new_headers(mesh, release):
 
 
 if __name__ == "__main__":
-    run_with_releases([an_old_program_runs_with_the_new_library,
-                       an_old_program_compiles_with_the_new_headers])
+    run_with_release([an_old_program_runs_with_the_new_library,
+                      an_old_program_compiles_with_the_new_headers])

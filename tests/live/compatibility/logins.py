@@ -1,15 +1,13 @@
-"""Clients and nodes of earlier releases, where logins end: a client that can't renew its login gets
-a new session, and goes on. A session that an old node kept has its grace."""
+"""Clients of the latest release go on at today's node when their logins end."""
 
 import json
 import os
 import shutil
 import subprocess
-import time
 
-from _mesh import check, wait_until
-from _releases import for_releases, run_with_releases, start
-from _renewal import Keeper, User, go_on, keeping
+from _mesh import wait_until
+from _releases import run_with_release
+from _renewal import Keeper, keeping
 
 PAGE = """
 import { connect } from '%s/web/client/weft.js';
@@ -50,7 +48,6 @@ def an_old_client_goes_on_when_its_login_ends(mesh, release):
         goes_on(mesh, a, client, keeper)
 
 
-@for_releases(since="0.2.0")
 def an_old_page_goes_on_when_its_login_ends(mesh, release):
     node = shutil.which("node")
     if node is None or subprocess.run([node, "-e", "import('/usr/share/nodejs/ws/wrapper.mjs')"],
@@ -69,26 +66,6 @@ def an_old_page_goes_on_when_its_login_ends(mesh, release):
         goes_on(mesh, a, client, keeper)
 
 
-@for_releases(since="0.2.0", before="0.3.0")
-def a_session_that_an_old_node_kept_has_its_grace(mesh, release):
-    a = start(mesh, release, "new", "a", *words(mesh, "--set", "auth.grace=3s"))
-    b = start(mesh, release, "old", "b", *words(mesh), seeds=[a])
-    mesh.wait_agreed(a, b)
-    ada = User(a, Keeper(a, 600000), True)  # an old node would not tell for how long
-    session = ada.session
-    time.sleep(1)  # its node needs some time to copy it
-    a.kill()
-    c = start(mesh, release, "new", "c", *words(mesh, "--set", "auth.grace=3s"), seeds=[b])
-    mesh.wait_agreed(b, c)
-    ada.nodes, ada.keeper = [c.clients], Keeper(c, 600000)
-    keeper = ada.keeper
-    go_on((keeper, ada), lambda: keeper.asked, "it is asked to renew its login at once")
-    check(keeper.asked == [(session, f"token-{ada.tokens}")], f"which it does: {keeper.asked}")
-    ada.close()
-    keeper.close()
-
-
 if __name__ == "__main__":
-    run_with_releases([an_old_client_goes_on_when_its_login_ends,
-                       an_old_page_goes_on_when_its_login_ends,
-                       a_session_that_an_old_node_kept_has_its_grace])
+    run_with_release([an_old_client_goes_on_when_its_login_ends,
+                      an_old_page_goes_on_when_its_login_ends])

@@ -7,7 +7,7 @@ from _bans import ban_in_parallel
 from _gated_logins import login, start_gate, words
 from _mesh import check
 from _session_pages import list_with_ctl, list_with_python, open_sessions
-from _releases import for_releases, run_with_releases, start, start_mesh
+from _releases import run_with_release, start, start_mesh
 
 
 def check_no_strikes(mesh, *nodes):
@@ -20,7 +20,6 @@ def a_handler_is_lost_with_an_old_node(mesh, release):
 
     async def run():
         await start_gate(lost)
-        # Early releases confirm a registration before other nodes have it.
         mesh.wait_agreed(new, lost, old)
         check(await login(new, "eve") == "denied", "the new node knows the handler")
         lost.kill()
@@ -35,7 +34,6 @@ def a_handler_is_lost_with_an_old_node(mesh, release):
     check_no_strikes(mesh, new, old)
 
 
-@for_releases(since="0.2.0")
 def a_new_node_merges_the_bans_of_old_ones(mesh, release):
     nodes = []
     for kind, name in zip(["old", "new", "old"], "abc"):
@@ -51,11 +49,9 @@ def pages_include_the_sessions_of_old_nodes(mesh, release):
     ids = sorted(list_with_ctl(mesh, new))
     check(len(ids) == len(set(ids)) == total, f"{total} sessions, not {len(ids)}")
     check(list_with_python(new, 37) == ids, "in small pages")
-    if not release.is_at_least("0.5.0"):
-        out, note = mesh.ctl(old, "-o", "jsonl", "session", "ls", "--keys", "pad")
-        check(0 < out.count("\n") < total and "LIMIT_REACHED" in note, "truncation is reported")
+    check(sorted(list_with_ctl(mesh, old)) == ids, "also through the release's node")
     check_no_strikes(mesh, new, old)
 
 
-run_with_releases([a_handler_is_lost_with_an_old_node, a_new_node_merges_the_bans_of_old_ones,
-                   pages_include_the_sessions_of_old_nodes])
+run_with_release([a_handler_is_lost_with_an_old_node, a_new_node_merges_the_bans_of_old_ones,
+                  pages_include_the_sessions_of_old_nodes])

@@ -1,4 +1,4 @@
-"""Nodes of an earlier release and of this build make one mesh, whichever joins the other."""
+"""Nodes of the latest release and of this build make one mesh, whichever joins the other."""
 
 import collections
 import json
@@ -7,9 +7,9 @@ import signal
 
 from _full_topics import LIMIT_REACHED, MEMORY, Publisher, codes_of, fill, judge_equal
 from _mesh import BIN, check, wait_until
-from _movers import NO_SUCH_SESSION, Mover
+from _movers import Mover
 from _proxy import Proxy
-from _releases import for_releases, run_with_releases, start, start_mesh
+from _releases import run_with_release, start, start_mesh
 from _topics import OK
 
 TOPICS = 8  # so many that nodes of both kinds order some of them
@@ -205,70 +205,31 @@ def a_mesh_is_upgraded_node_by_node(mesh, release):
 
 
 def a_mesh_is_upgraded_under_load_and_back(mesh, release):
-    """An old node can't hand its clients over: what it served ends, and each caller is told."""
+    """No request fails whose caller and handler use the release's library."""
     nodes = start_mesh(mesh, release, ["old", "old", "old"])
     load = mesh.run("weftbench", [
-        os.path.join(BIN, "weftbench"), "req", "-s", ",".join(node.clients for node in nodes),
+        os.path.join(release.programs, "weftbench"), "req", "-s",
+        ",".join(node.clients for node in nodes),
         "--reconnect", "--check", "--json", "-", "-c", "6", "--handlers", "2", "-r", "200",
-        "-d", "20s"])
+        "-d", "1h"])
     wait_until(lambda: mesh.counters(nodes[0])["requests_received"] > 0, "requests come")
     for kind in ("new", "old"):
-        words = ["--set", "drain.limit=10s"] if kind == "new" else []
         for at in (2, 1, 0):
             node, others = nodes[at], [other for other in nodes if other is not nodes[at]]
             node.signal(signal.SIGTERM)
             check(node.wait_exit() == 0, f"{node.node_name} ends well")
-            nodes[at] = start(mesh, release, kind, node.node_name, *words,
-                              port=node.port("clients"), seeds=others)
+            nodes[at] = start(mesh, release, kind, node.node_name, port=node.port("clients"),
+                              seeds=others)
             mesh.wait_agreed(*nodes)
         check_versions(mesh, nodes)
+    load.signal(signal.SIGINT)
     code = load.wait_exit(120)
     report = json.loads(load.out())
-    told = set(report["outcomes"]) - {"OK"}
     print(f"  {report['outcomes']}")
     check(code == 0, f"each request has one outcome: {report['checks']}")
-    check(told <= {"HANDLER_LOST", "NO_HANDLER", "SESSION_CLOSED", "CLUSTER_ROUTING"},
-          f"and those of a node that stopped say so: {told}")
+    check(report["outcomes"] == {"OK": report["sent"]}, f"all are OK: {report['outcomes']}")
 
 
-@for_releases(before="0.2.0")
-def sessions_move_between_new_nodes_only(mesh, release):
-    a, b, c = start_mesh(mesh, release, ["new", "old", "new"])
-    mover, other = Mover("fx"), Mover("bonds")
-    mover.arrive([a.clients])
-    mover.hello(b.clients)
-    check(mover.answer() == NO_SUCH_SESSION, "an old node takes no session over")
-    mover.arrive([c.clients])
-    check(mover.epoch == 1, "a new node does")
-    other.arrive([b.clients])
-    other.hello(a.clients)
-    check(other.answer() == NO_SUCH_SESSION, "an old node gives no session away")
-    other.hello(b.clients)
-    check(other.answer() == 0, "and keeps it")
-
-
-@for_releases(before="0.2.0")
-def sessions_whose_copy_an_old_node_should_have_begin_anew(mesh, release):
-    """It skips copies. After the death of their node these clients are told so."""
-    a, _, c = start_mesh(mesh, release, ["new", "old", "new"])
-    movers = [Mover(f"d{i}") for i in range(40)]
-    for mover in movers:
-        mover.arrive([a.clients])
-    wait_until(lambda: mesh.counters(a)["copies_due"] == 0, "all copies are sent")
-    kept = mesh.counters(c)["copies_held"]
-    check(0 < kept < len(movers), f"both others rank first for some: {kept}")
-    a.signal(signal.SIGKILL)
-    codes = collections.Counter()
-    for mover in movers:
-        code = None
-        while code not in (0, NO_SUCH_SESSION):  # until the node is held dead
-            mover.hello(c.clients)
-            code = mover.answer()
-        codes[code] += 1
-    check(codes == {0: kept, NO_SUCH_SESSION: len(movers) - kept}, f"each is told: {codes}")
-
-
-@for_releases(since="0.2.0")
 def sessions_go_on_at_nodes_of_both_kinds(mesh, release):
     a, b, c = start_mesh(mesh, release, ["new", "old", "new"])
     mover = Mover("fx")
@@ -285,26 +246,9 @@ def sessions_go_on_at_nodes_of_both_kinds(mesh, release):
         check(mover.epoch == 1, "its copy is on one of them")
 
 
-@for_releases(before="0.2.0")
-def an_old_node_says_that_it_does_not_tell_its_settings(mesh, release):
-    old, new = start_mesh(mesh, release, ["old", "new"])
-    for asked, name in ((new, "a"), (old, "b"), (old, "a")):
-        said = mesh.ctl(asked, "node", "config", name, code=1)[1]
-        check("VERSION_MISMATCH: a runs an earlier version" in said, f"{name}: {said}")
-    out, _ = mesh.ctl(old, "node", "stats")
-    check("memory_bytes" in out and "sessions_opened" in out, f"also what one lacks: {out}")
-    said = mesh.ctl(new, "events", "--past", code=4)[1]
-    check("PARTIAL: a: VERSION_MISMATCH" in said, f"who is missing is named: {said}")
-    said = mesh.ctl(old, "events", "--kind", "log", "--count", "1", code=1)[1]
-    check("VERSION_MISMATCH" in said, f"an old node does not know the question: {said}")
-
-
 if __name__ == "__main__":
-    run_with_releases([a_new_node_joins_old_ones, an_old_node_joins_new_ones,
-                       an_old_node_takes_all_topics_that_new_ones_accept,
-                       sessions_resume_on_nodes_of_both_kinds, a_mesh_is_upgraded_node_by_node,
-                       a_mesh_is_upgraded_under_load_and_back,
-                       an_old_node_says_that_it_does_not_tell_its_settings,
-                       sessions_move_between_new_nodes_only,
-                       sessions_whose_copy_an_old_node_should_have_begin_anew,
-                       sessions_go_on_at_nodes_of_both_kinds])
+    run_with_release([a_new_node_joins_old_ones, an_old_node_joins_new_ones,
+                      an_old_node_takes_all_topics_that_new_ones_accept,
+                      sessions_resume_on_nodes_of_both_kinds, a_mesh_is_upgraded_node_by_node,
+                      a_mesh_is_upgraded_under_load_and_back,
+                      sessions_go_on_at_nodes_of_both_kinds])

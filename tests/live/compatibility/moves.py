@@ -6,11 +6,10 @@ from _mesh import check
 from _mqtt import settings
 from _proxy import Forwarder
 from _python import LIMIT_S, until, weft
-from _releases import for_releases, run_with_releases, start_mesh
+from _releases import run_with_release, start_mesh
 from _traffic import running
 
 
-@for_releases(since="0.4.0")
 def a_worker_passes_through_an_older_node(mesh, release):
     a, b, c = start_mesh(mesh, release, ("new", "old", "new"), "--web", *settings(
         "drain.limit=240s", "web.port=0", "web.clients=true"))
@@ -48,4 +47,4 @@ def a_worker_passes_through_an_older_node(mesh, release):
     asyncio.run(run())
 
 
-run_with_releases([a_worker_passes_through_an_older_node])
+run_with_release([a_worker_passes_through_an_older_node])

@@ -1,5 +1,5 @@
 """What subscribers receive when the only node restarts: without a file, after a crash, and after a
-clean stop. The readers are an event stream, and the weftctl of this build and of a release."""
+clean stop. The readers are an event stream, and the weftctl of this build and of the release."""
 
 import json
 import os
@@ -8,7 +8,7 @@ import signal
 
 from _http import OPEN, Api, Stream
 from _mesh import BIN, check, wait_until
-from _releases import for_releases, run_with_releases, stored_files
+from _releases import run_with_release
 from _web import start
 
 PATH = "chat/7"
@@ -83,7 +83,6 @@ def named(prefix, count):
     return [f"{prefix}-{i + 1}" for i in range(count)]
 
 
-@for_releases(since="0.3.0")
 def without_a_file_readers_get_missed_and_all_new_messages(mesh, release):
     chat, story = Chat(mesh, release, has_file=False), named("old", 20)
     chat.publish(*story)
@@ -95,7 +94,6 @@ def without_a_file_readers_get_missed_and_all_new_messages(mesh, release):
         chat.expect(*story)
 
 
-@for_releases(since="0.3.0")
 def after_a_crash_readers_get_missed_once_and_no_number_twice(mesh, release):
     chat, saved, lost = Chat(mesh, release, has_file=True), named("saved", 5), named("lost", 5)
     chat.publish(*saved)
@@ -117,8 +115,6 @@ def after_a_crash_readers_get_missed_once_and_no_number_twice(mesh, release):
     chat.check_numbers_ascend()
 
 
-@for_releases(since="0.3.0")
-@stored_files
 def after_an_upgrade_and_a_clean_restart_nothing_is_missed(mesh, release):
     chat, story = Chat(mesh, release, has_file=True, programs=release.programs), ["one"]
     chat.publish(*story)
@@ -133,6 +129,6 @@ def after_an_upgrade_and_a_clean_restart_nothing_is_missed(mesh, release):
 
 
 if __name__ == "__main__":
-    run_with_releases([without_a_file_readers_get_missed_and_all_new_messages,
-                       after_a_crash_readers_get_missed_once_and_no_number_twice,
-                       after_an_upgrade_and_a_clean_restart_nothing_is_missed])
+    run_with_release([without_a_file_readers_get_missed_and_all_new_messages,
+                      after_a_crash_readers_get_missed_once_and_no_number_twice,
+                      after_an_upgrade_and_a_clean_restart_nothing_is_missed])

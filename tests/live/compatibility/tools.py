@@ -1,5 +1,6 @@
-"""What scripts see stays: weftctl of an earlier release and of this build say the same of nodes of
-both, in every form that scripts read. JSON may have more keys. All flags are still there."""
+"""What scripts see stays: the weftctl of the latest release and of this build print the same about
+nodes of both, in every form that scripts read. JSON may have more keys. All flags are still there.
+_differences.py has the exceptions."""
 
 import csv
 import io
@@ -11,12 +12,12 @@ import signal
 import subprocess
 import sys
 
-from _hooks import write
+from _differences import FLAGS, KEYS, OUTPUT
 from _mesh import BIN, check, wait_until
-from _releases import VERSION, for_releases, run_with_releases, start
+from _releases import VERSION, run_with_release, start
 
 # Run in this order, in each form; ID is a session with the property tier=gold, FILE has sessions.
-COMMANDS = [shlex.split(line) for line in """
+COMMANDS = [line.strip() for line in """
     cluster status
     cluster status --expect 1
     cluster status --expect 2
@@ -79,9 +80,6 @@ COMMANDS = [shlex.split(line) for line in """
     filter check "tier is"
     filter match "tier is 'gold'" --sessions FILE
     no such verb
-""".strip().splitlines()]
-# The same for the verbs that 0.3.0 added.
-COMMANDS_0_3 = [shlex.split(line) for line in """
     topic keep chat/** --last 1 --authors
     topic rules
     topic publish chat/7 one
@@ -93,9 +91,6 @@ COMMANDS_0_3 = [shlex.split(line) for line in """
     room ls
     room users nobody
     room count nobody
-""".strip().splitlines()]
-# The same for what the releases up to 0.7.0 added.
-COMMANDS_0_7 = [shlex.split(line) for line in """
     cluster plan --nodes 3
     check cluster --nodes 1 --strict
     session set -f "tier is 'gold'" --until-complete desk=7
@@ -115,11 +110,6 @@ PATTERNS = [(re.compile(pattern), stand_in) for pattern, stand_in in (
     (r"\b[0-9a-f]{32}\b", "COMMAND"), (r"\b[0-9a-f]{16}\b", "HEX"),
     (r"127\.0\.0\.1:\d+", "ADDRESS"), (r"\b\d{13}\b", "MILLISECONDS"),
     (r"\b\d{4}-\d\d-\d\dT[0-9:.]+Z", "TIME"))]
-
-
-def commands(release):
-    return (COMMANDS + (COMMANDS_0_3 if release.is_at_least("0.3.0") else []) +
-            (COMMANDS_0_7 if release.is_at_least("0.7.0") else []))
 
 
 def plain(text, version):
@@ -144,9 +134,10 @@ def shape(value, key=None, versions=()):
 
 
 def holds_all(old, new):
-    """Whether new has all that old has; an object may have more keys."""
+    """Whether new has all that old has, apart from KEYS; an object may have more keys."""
     if isinstance(old, dict) and isinstance(new, dict):
-        return all(key in new and holds_all(inner, new[key]) for key, inner in old.items())
+        return all(holds_all(inner, new[key]) if key in new else key in KEYS
+                   for key, inner in old.items())
     if isinstance(old, list) and isinstance(new, list):
         return len(old) == len(new) and all(map(holds_all, old, new))
     return old == new
@@ -212,11 +203,12 @@ def scripts_see_the_same(mesh, release):
         for programs in (release.programs, BIN):
             tool = Tool(mesh, programs, node, versions)
             for form in ("json", "jsonl", "csv"):
-                for number, words in enumerate(commands(release)):
-                    now = tool.run(form, words)
-                    before = seen.setdefault((form, number), now)
+                for number, line in enumerate(COMMANDS):
+                    now = tool.run(form, shlex.split(line))
+                    is_exempt = line in OUTPUT and (programs == BIN or node is nodes[1])
+                    before = now if is_exempt else seen.setdefault((form, number), now)
                     check(holds_all(before, now),
-                          f"weftctl of {programs} asks {node.version}: -o {form} {words}: was\n"
+                          f"weftctl of {programs} asks {node.version}: -o {form} {line}: was\n"
                           f"{json.dumps(before)}\nis\n{json.dumps(now)}")
             tool.end()
 
@@ -243,19 +235,19 @@ def subcommands(release):
 
 def all_flags_are_there(_, release):
     verbs = {tuple(words[:1 if words[0] in ("req", "events") else 2])
-             for words in commands(release) if words[0] != "no"}
+             for words in map(shlex.split, COMMANDS) if words[0] != "no"}
     verbs |= {("reply",), ("key", "new"), ("passwd",)}
     calls = [("weftctl", *verb) for verb in sorted(verbs)] + [("weftctl",), ("weftd",)]
     calls += [("weftbench",), ("weftbench", "req"), ("weftbench", "conn"), ("weftbench", "pubsub")]
-    if release.is_at_least("0.3.0"):
-        calls += [("weft-hooks",), ("weftctl", "apikey"), ("weftctl", "topic", "import"),
-                  ("weftctl", "room", "watch"), ("weftctl", "room", "enter")]
-    if release.is_at_least("0.7.0"):
-        calls += [call for call in subcommands(release) if call not in calls]
-    for program, *words in calls:
+    calls += [("weft-hooks",), ("weftctl", "apikey"), ("weftctl", "topic", "import"),
+              ("weftctl", "room", "watch"), ("weftctl", "room", "enter")]
+    gone = {}
+    for program, *words in dict.fromkeys(calls + subcommands(release)):
         old = flags(release.programs / program, *words)
-        gone = old - flags(os.path.join(BIN, program), *words)
-        check(old and not gone, f"{program} {words} still has {gone or 'flags'}")
+        check(old, f"{program} {words} has flags")
+        if missing := old - flags(os.path.join(BIN, program), *words):
+            gone[" ".join([program, *words])] = {long for _, long in missing}
+    check(gone == FLAGS, f"_differences.FLAGS is {gone}, not {FLAGS}")
 
 
 def an_old_python_client_works(mesh, release):
@@ -281,7 +273,6 @@ asyncio.run(main())
 """
 
 
-@for_releases(since="0.3.0")
 def the_old_python_package_works(mesh, release):
     a = mesh.start("a")
     mesh.wait_ready(a)
@@ -292,36 +283,6 @@ def the_old_python_package_works(mesh, release):
     check(json.loads(mesh.ctl(a, "topic", "get", "tea")[0]) == {"eur": 4.2}, "it sets a topic")
 
 
-@for_releases(before="0.4.0")
-def new_subcommands_name_the_version_that_they_need(mesh, release):
-    old = start(mesh, release, "old", "a")
-    mesh.wait_ready(old)
-    version = "1-0000000000000001-1"
-    for line in ("topic set a 1 --ttl 1h", "topic append a 1 --ttl 1h --retry",
-                 f"topic erase a {version}", f"topic replace a {version} x --retry",
-                 "grant set ada a=1", "grant set ada a=1 --revision 1", "grant ls",
-                 "auth can-i read a", "auth can-i read a --as ada --claim a=1"):
-        error = mesh.ctl(old, *line.split(), code=1)[1]
-        check("VERSION_MISMATCH" in error and "needs weft 0.4.0" in error, f"{line}: {error}")
-    check(mesh.json(old, "topic", "ls")["total"] == 0, "no write was executed without its option")
-    stream = mesh.ctl_stream(old, "topic", "sub", "a", "--amendments")
-    mesh.ctl(old, "topic", "set", "a", "plain")
-    wait_until(lambda: "plain" in stream.out(), "a subscription to amendments works without them")
-
-
-@for_releases(before="0.4.0")
-def a_long_token_skips_an_old_node(mesh, release):
-    old, new = (start(mesh, release, kind, kind) for kind in ("old", "new"))
-    mesh.wait_ready(old, new)
-    login = ("--password-file", write(mesh, "token", "x" * 4097))
-    error = mesh.ctl(old, *login, "node", "ls", code=1)[1]
-    check("more than 4 KiB need a node of 0.4.0" in error, error)
-    nodes = mesh.json(f"{old.clients},{new.clients}", *login, "node", "ls")["nodes"]
-    check([node["name"] for node in nodes] == ["new"], f"the next server is used: {nodes}")
-
-
 if __name__ == "__main__":
-    run_with_releases([scripts_see_the_same, all_flags_are_there, an_old_python_client_works,
-                       the_old_python_package_works,
-                       new_subcommands_name_the_version_that_they_need,
-                       a_long_token_skips_an_old_node])
+    run_with_release([scripts_see_the_same, all_flags_are_there, an_old_python_client_works,
+                      the_old_python_package_works])

@@ -7,7 +7,7 @@ import signal
 
 from _mesh import LIMIT_S, check
 from _python import until, weft
-from _releases import for_releases, run_with_releases, start, start_mesh
+from _releases import run_with_release, start, start_mesh
 
 SETTINGS = ["--set", "writes.min_members=2"]
 PATHS = 12
@@ -34,10 +34,6 @@ async def replace_all(mesh, release, nodes):
         nodes.append(await asyncio.to_thread(
             start, mesh, release, kind, f"n{step}", *SETTINGS, seeds=[staying]))
         await asyncio.to_thread(mesh.wait_agreed, *nodes)
-        if step == 0 and not release.is_at_least("0.5.0"):
-            _, warning = await asyncio.to_thread(mesh.ctl, nodes[-1], "check", "cluster",
-                                                 "--nodes", "3")
-            check("majority writes are off" in warning, f"the operator is warned: {warning}")
         wanted = len(acknowledged) + 2 * PATHS
         await until(lambda: len(acknowledged) >= wanted, "writes continue")
         writer.cancel()
@@ -50,28 +46,16 @@ async def replace_all(mesh, release, nodes):
     print(f"  {len(acknowledged)} acknowledged appends")
 
 
-@for_releases(since="0.4.0")
 def upgrade_and_rollback(mesh, release):
     asyncio.run(replace_all(mesh, release, start_mesh(mesh, release, ["old"] * 3, *SETTINGS)))
 
 
-@for_releases(since="0.4.0")
 def check_warns_without_a_majority(mesh, release):
     nodes = start_mesh(mesh, release, ["new", "old", "new"], *SETTINGS)
     mesh.wait_ready(start(mesh, release, "new", "d", *SETTINGS, seeds=nodes[:1]))
     out, errors = mesh.ctl(nodes[0], "-t", f"{LIMIT_S}s", "check", "cluster", "--nodes", "4")
     check("min_members 2 is no majority" in errors, f"the check warns: {errors}")
-    check("min_members" not in out, "scripts get the same output as from earlier releases")
+    check("min_members" not in out, "scripts get the same output as from the release")
 
 
-@for_releases(since="0.5.0")
-def check_notes_that_session_safety_awaits_the_upgrade(mesh, release):
-    nodes = start_mesh(mesh, release, ["old", "old"], *SETTINGS)
-    mesh.wait_ready(start(mesh, release, "new", "c", *SETTINGS, "--set", "sessions.safety=majority",
-                          seeds=nodes[:1]))
-    _, notes = mesh.ctl(nodes[0], "-t", f"{LIMIT_S}s", "check", "cluster", "--nodes", "3")
-    check(("2 of 3 nodes are older than 0.6.0" in notes) != release.is_at_least("0.6.0"), notes)
-
-
-run_with_releases([upgrade_and_rollback, check_warns_without_a_majority,
-                   check_notes_that_session_safety_awaits_the_upgrade])
+run_with_release([upgrade_and_rollback, check_warns_without_a_majority])

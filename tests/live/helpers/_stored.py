@@ -3,17 +3,18 @@
     site = Site(mesh, "always", limit=16 * MIB)
     site.write(); site.stop(); site.verify("a")
 
-Each row is a function that writes its data, and returns another that looks for the data on a
-restarted node. A new kind of persistent data gets a row in KINDS."""
+Each row returns two functions: one writes its data, and the other looks for the data on a
+restarted node. They can run in different processes, because compatibility/stored_kinds.py verifies
+the files that releases have written. A new kind of persistent data gets a row in KINDS."""
 
 import asyncio
 import concurrent.futures
 import ctypes
 import dataclasses
 import functools
+import hashlib
 import mmap
 import os
-import random
 import signal
 import subprocess
 
@@ -45,8 +46,11 @@ class Case:
     def pick(self, small, maximal):
         return maximal if self.is_maximal else small
 
+    def noise(self, size):
+        return noise(self.name, size, self.site.period or size)
+
     def payload(self, overhead=MQTT_MARGIN):
-        return noise(self.name, self.pick(10, self.limit - overhead))
+        return self.noise(self.pick(10, self.limit - overhead))
 
     def park(self, node, options=1):
         """Leaves an offline session that subscribes to the case's name."""
@@ -56,9 +60,9 @@ class Case:
 
 
 @functools.cache
-def noise(name, size):
+def noise(name, size, period):
     """Returns bytes in which a misplaced piece shows. 0xFF keeps them from being text."""
-    return b"\xff" + random.Random(name).randbytes(size - 1)
+    return (b"\xff" + hashlib.shake_128(name.encode()).digest(period) * -(-size // period))[:size]
 
 
 def call(node, action, **options):
@@ -90,53 +94,61 @@ def check_inbox(device, payloads):
 def value(case):
     path = case.pick(case.name, (case.name + ("/" + "p" * 255) * 4)[:KIB])
     data = case.payload(len(path) + VALUE_MARGIN)
-    version = call(case.site.node, lambda client: client.set(path, data, ttl=3600))
+    notes, ttl_s = case.site.notes, case.site.ttl_s
+
+    def write():
+        version = call(case.site.node, lambda client: client.set(path, data, ttl=ttl_s))
+        notes[case.name] = [version.term, version.instance, version.n]
 
     def verify(node):
         rows = call(node, lambda client: client.fetch(path))
-        check_same([(row.version, row.value) for row in rows], [(version, data)])
-        check(0 < rows[0].ttl <= 3600, f"the TTL runs: {rows[0].ttl}")
-    return verify
+        check_same([(row.version, row.value) for row in rows],
+                   [(weft.Version(*notes[case.name]), data)])
+        check(0 < rows[0].ttl <= ttl_s, f"the TTL runs: {rows[0].ttl}")
+    return write, verify
 
 
 def appended_and_removed_values(case):
-    piece = noise(case.name, case.pick(10, MIB // 4 - KIB))
+    piece = case.noise(case.pick(10, MIB // 4 - KIB))
 
-    async def write(client):
+    async def fill(client):
         for _ in range(4):
             await client.append(f"{case.name}/appended", piece)
         await client.set(f"{case.name}/removed", piece)
         await client.remove(f"{case.name}/removed")
 
-    call(case.site.node, write)
+    def write():
+        call(case.site.node, fill)
 
     def verify(node):
         rows = call(node, lambda client: client.fetch(f"{case.name}/**"))
         check_same([row.value for row in rows], [piece * 4])
-    return verify
+    return write, verify
 
 
 def write_with_receipt(case):
     """Every reader of the file must accept the receipt. http/idempotency.py tests its effect."""
-    call(case.site.node, lambda client: client.append(case.name, b"\xff"), retry=True)
+    def write():
+        call(case.site.node, lambda client: client.append(case.name, b"\xff"), retry=True)
 
     def verify(node):
         rows = call(node, lambda client: client.fetch(case.name))
         check_same([row.value for row in rows], [b"\xff"])
-    return verify
+    return write, verify
 
 
 def amended_history(case):
     data = case.payload(len(case.name) + VALUE_MARGIN)
 
-    async def write(client):
+    async def fill(client):
         await client.keep(case.name, last=3, authors=True)
         await client.publish(case.name, "trimmed")
         await client.publish(case.name, data, author="ada")
         await client.replace(case.name, await client.publish(case.name, "draft"), "final")
         await client.erase(case.name, await client.publish(case.name, "secret"))
 
-    call(case.site.node, write)
+    def write():
+        call(case.site.node, fill)
 
     def verify(node):
         entries = call(node, lambda client: client.history(case.name))
@@ -144,37 +156,40 @@ def amended_history(case):
                    [(2, "ada", data), (3, "", "final")])
         rules = {rule.selector: rule.last for rule in call(node, weft.Client.rules)}
         check(rules.get(case.name) == 3, f"the rule is kept: {rules}")
-    return verify
+    return write, verify
 
 
 def long_history(case):
     count = case.pick(2, 10_000)
 
-    async def write(client):
+    async def fill(client):
         await client.keep(case.name, last=count)
         for first in range(0, count, 1000):
             await asyncio.gather(*(client.publish(case.name, number)
                                    for number in range(first, count)[:1000]))
 
-    call(case.site.node, write)
+    def write():
+        call(case.site.node, fill)
 
     def verify(node):
         entries = call(node, lambda client: client.history(case.name, limit=0))
         check_same([entry.value for entry in entries], range(count))
-    return verify
+    return write, verify
 
 
 def retained_message(case):
     headers = [("unit", "u" * case.pick(1, 3 * KIB - 64))]
     data = case.payload(MQTT_MARGIN + 3 * KIB)
-    case.site.writer.publish(case.name, data, 2, retain=True, user=headers)
+
+    def write():
+        case.site.writer.publish(case.name, data, 2, retain=True, user=headers)
 
     def verify(node):
         reader = _mqtt.connect(node)
         reader.subscribe(case.name, 2)
         got, = check_inbox(reader, [data])
         check(got.retain and got.qos == 2 and got.properties["user"] == headers, f"{got!r:.300}")
-    return verify
+    return write, verify
 
 
 def grants(case):
@@ -189,11 +204,12 @@ def grants(case):
             check(why.may_have_run, f"the record is accepted: {why}")
             return False
 
-    wait_until(is_confirmed, "the record is confirmed")
+    def write():
+        wait_until(is_confirmed, "the record is confirmed")
 
     def verify(node):
         check_same(call(node, lambda client: client.grants(case.name)).records, [record])
-    return verify
+    return write, verify
 
 
 def shared_configuration(case):
@@ -202,11 +218,14 @@ def shared_configuration(case):
     case.site.document += f"role {case.name} read:prices/**\n"
     while case.is_maximal and len(case.site.document) <= 256 * KIB - 100:
         case.site.document += f"# {len(case.site.document):097}\n"
-    _shared.push(mesh, case.site.node, case.site.document)
+    document = case.site.document
+
+    def write():
+        _shared.push(mesh, case.site.node, document)
 
     def verify(node):
         check(case.site.document in _shared.pull(mesh, node), "the document is complete")
-    return verify
+    return write, verify
 
 
 # ---- the sessions file ----
@@ -214,12 +233,14 @@ def shared_configuration(case):
 def subscriptions(case):
     """At the limit, the session's record is larger than a message of 1 MiB."""
     filters = [f"{case.name}/{number}/".ljust(104, "f") for number in range(case.pick(2, 9_999))]
-    device = _mqtt.connect(case.site.node, case.name, persistent=True)
-    for first in range(0, len(filters), 1000):
-        codes = device.try_subscribe([(each, 2) for each in filters[first:first + 1000]],
-                                     subscription_id=7)
-        check(set(codes) == {2}, f"the subscriptions are granted: {set(codes)}")
-    device.disconnect()
+
+    def write():
+        device = _mqtt.connect(case.site.node, case.name, persistent=True)
+        for first in range(0, len(filters), 1000):
+            codes = device.try_subscribe([(each, 2) for each in filters[first:first + 1000]],
+                                         subscription_id=7)
+            check(set(codes) == {2}, f"the subscriptions are granted: {set(codes)}")
+        device.disconnect()
 
     def verify(node):
         device = return_to(node, case.name)
@@ -228,21 +249,24 @@ def subscriptions(case):
             check(set(device.unsubscribe(*filters[first:first + 1000])) == {0}, "each one exists")
         got, = check_inbox(device, [b"new"])
         check(got.qos == 2 and got.properties["subscription_id"] == [7], f"with its options: {got}")
-    return verify
+    return write, verify
 
 
 def inbox(case, level):
     headers = [("unit", "u" * case.pick(1, 32 * KIB - 128))]
     payloads = [b"before", case.payload(MQTT_MARGIN + 32 * KIB), b"after"]
-    case.park(case.site.node, level)
-    for payload in payloads:
-        case.site.writer.publish(case.name, payload, level, user=headers, message_expiry=3600)
+
+    def write():
+        case.park(case.site.node, level)
+        for payload in payloads:
+            case.site.writer.publish(case.name, payload, level, user=headers,
+                                     message_expiry=case.site.ttl_s)
 
     def verify(node):
         for got in check_inbox(return_to(node, case.name), payloads):
             check(got.qos == level and got.properties["user"] == headers and
-                  0 < got.properties["message_expiry"] <= 3600, f"{got!r:.300}")
-    return verify
+                  0 < got.properties["message_expiry"] <= case.site.ttl_s, f"{got!r:.300}")
+    return write, verify
 
 
 def inbox_at_level_1(case):
@@ -255,14 +279,16 @@ def inbox_at_level_2(case):
 
 def full_inbox(case):
     payloads = [b"%d" % number for number in range(case.pick(2, 10_000))]
-    case.park(case.site.node)
-    case.site.writer.publish_many([(case.name, payload) for payload in payloads])
+
+    def write():
+        case.park(case.site.node)
+        case.site.writer.publish_many([(case.name, payload) for payload in payloads])
 
     def verify(node):
         device = return_to(node, case.name)
         check_same([device.message().payload for _ in payloads], payloads)
         check_inbox(device, [])
-    return verify
+    return write, verify
 
 
 def unreleased_messages(case):
@@ -275,30 +301,35 @@ def unreleased_messages(case):
         check(all(publisher.expect(_mqtt.PUBREC, id).code < 0x80 for id in ids), "all are accepted")
         publisher.disconnect()
 
-    case.park(case.site.node, 2)
-    send(_mqtt.connect(case.site.node, f"{case.name}-publisher", persistent=True))
+    def write():
+        case.park(case.site.node, 2)
+        send(_mqtt.connect(case.site.node, f"{case.name}-publisher", persistent=True))
 
     def verify(node):
         send(return_to(node, f"{case.name}-publisher"), dup=True)
         check_inbox(return_to(node, case.name), [b"%d" % id for id in ids])
-    return verify
+    return write, verify
 
 
 def will(case):
     """Its delay outlasts the test, so only the end of the restored session can publish it."""
-    data = noise(case.name, case.pick(10, 32 * KIB))
+    data = case.noise(case.pick(10, 32 * KIB))
     headers = [("cause", "c" * case.pick(1, 7 * KIB))]
-    device = _mqtt.connect(case.site.node, case.name, persistent=True, will=_mqtt.Will(
-        case.name, data, properties={"user": headers, "will_delay": 1800}))
+    connected = []
+
+    def write():
+        connected.append(_mqtt.connect(case.site.node, case.name, persistent=True, will=_mqtt.Will(
+            case.name, data, properties={"user": headers, "will_delay": 1800})))
 
     def verify(node):
-        device.close()
+        for device in connected:
+            device.close()
         witness = _mqtt.connect(node)
         witness.subscribe(case.name)
         _mqtt.connect(node, case.name).disconnect()
         got = witness.message()
         check_same([(got.payload, got.properties["user"])], [(data, headers)])
-    return verify
+    return write, verify
 
 
 def controller_changes(case):
@@ -311,14 +342,15 @@ def controller_changes(case):
         check(len(rows) == 1, f"the session exists: {rows}")
         return await client.get_session(rows[0].id, keys="$Roles,*U")
 
-    async def write(client):
+    async def fill(client):
         session = (await find(client)).id
         await client.set_properties(session, properties)
         await client.change_roles(session, add=roles, remove=["guest"])
         await client.set_conflated(session, False)
 
-    case.park(case.site.node)
-    call(case.site.node, write)
+    def write():
+        case.park(case.site.node)
+        call(case.site.node, fill)
 
     def verify(node):
         device = return_to(node, case.name)  # this login would grant the role `guest` again
@@ -327,7 +359,7 @@ def controller_changes(case):
         found = row.properties.pop("$Roles").replace('"', "").split(",")
         check_same(sorted(found), sorted(roles))
         check_same([row.properties, row.is_conflated], [properties, False])
-    return verify
+    return write, verify
 
 
 def closed_session(case):
@@ -336,37 +368,43 @@ def closed_session(case):
         row, = (await client.list_sessions(f"$Name is '{case.name}'")).rows
         await client.close_sessions(row.id, "r" * case.pick(1, 128))
 
-    case.park(case.site.node)
-    call(case.site.node, close)
+    def write():
+        case.park(case.site.node)
+        call(case.site.node, close)
 
     def verify(node):
         rows = call(node, lambda client: client.list_sessions(f"$Name is '{case.name}'")).rows
         check(not rows, f"the session stays closed: {rows}")
-    return verify
+    return write, verify
 
 
 def replica(case):
     data = case.payload()
-    case.park(case.site.peer)
-    case.site.writer.publish(case.name, data)
+
+    def write():
+        case.park(case.site.peer)
+        case.site.writer.publish(case.name, data)
 
     def verify(node):
         check_inbox(return_to(node, case.name), [data])
-    return verify
+    return write, verify
 
 
 def hint(case):
     """Site.lose_sessions has left the only copy of this session on a node that never returns."""
     site, data = case.site, case.payload()
-    before = site.mesh.counters(site.node)["hints"]
-    site.writer.publish(case.name, data)
-    check(site.mesh.counters(site.node)["hints"] == before + 1, "the message becomes a hint")
+
+    def write():
+        before = site.mesh.counters(site.node)["hints"]
+        site.writer.publish(case.name, data)
+        check(site.mesh.counters(site.node)["hints"] == before + 1, "the message becomes a hint")
 
     def verify(node):
         device = _mqtt.connect(node, case.name, persistent=True)
-        wait_until(lambda: device.ping() or device.messages, "the hint is delivered")
-        check_inbox(device, [data])
-    return verify
+        if not site.is_past_hint_window:
+            wait_until(lambda: device.ping() or device.messages, "the hint is delivered")
+        check_inbox(device, [] if site.is_past_hint_window else [data])
+    return write, verify
 
 
 # Each kind, and whether messages.max_bytes is what limits its size.
@@ -385,8 +423,13 @@ class Site:
     limit: messages.max_bytes. Every kind is stored small. With the default limit, every kind is
     also stored at its maximum; with a higher one, those that the limit affects."""
 
-    def __init__(self, mesh, fsync, limit, *settings, programs=BIN):
-        self.mesh, self.limit, self.document, self.rows = mesh, limit, "", []
+    ttl_s = 3600  # of values and queued messages
+    period = 0  # after which payloads repeat; 0: never
+    is_past_hint_window = False
+
+    def __init__(self, mesh, fsync, limit, *settings, programs=BIN, folder=None):
+        self.mesh, self.limit, self.document, self.folder = mesh, limit, "", folder or mesh.folder
+        self.notes = {}  # what a row has learned while writing, as JSON
         self.settings = [f"topics.fsync={fsync}", f"messages.max_bytes={limit}", "topics.wait=1s",
                          'permissions={"*": ["*"]}', "auth.anonymous_roles=guest",
                          "sessions.will_grace=0"]
@@ -395,7 +438,7 @@ class Site:
         self.node = self.peer = self.writer = None
 
     def path(self, name, suffix="topics"):
-        return os.path.join(self.mesh.folder, f"{name}.{suffix}")
+        return os.path.join(self.folder, f"{name}.{suffix}")
 
     def files(self, name):
         return _mqtt.settings(f"topics.file={self.path(name)}",
@@ -405,22 +448,31 @@ class Site:
         return _mqtt.start(self.mesh, name, *self.files(name),
                            *_mqtt.settings(*self.settings, *settings), **options)
 
-    def write(self):
+    @functools.cached_property
+    def rows(self):
+        """Each kind at each size, with its case and its two functions."""
         cases = [(kind, Case(self, f"{kind.__name__}-{size}", size == "maximal", self.limit))
                  for size in ("small", "maximal") for kind, has_payload in KINDS.items()
                  if size == "small" or has_payload or self.limit == MIB]
-        self.lose_sessions([case for kind, case in cases if kind is hint])
+        return [(kind, case, *kind(case)) for kind, case in cases]
+
+    def write_kinds(self, *kinds):
+        for kind, _, write, _ in self.rows:
+            if kind in kinds:
+                write()
+
+    def write(self):
+        self.lose_sessions([case for kind, case, *_ in self.rows if kind is hint])
         self.node = self.start("a", "copies.number=0", *self.own_settings, programs=self.programs)
         self.mesh.wait_ready(self.node)
         self.writer = _mqtt.connect(self.node)
         # The peer joins late, because a topic write gives up on a peer that takes seconds to sync
         # a large value. Hints come last, because a node keeps none during its first 10 s.
-        late = replica, hint
-        self.rows = [(case.name, kind(case)) for kind, case in cases if kind not in late]
+        self.write_kinds(*KINDS.keys() - {replica, hint})
         self.peer = self.start("peer", seeds=[self.node], programs=self.programs)
         self.mesh.wait_agreed(self.node, self.peer)
-        self.rows += [(case.name, kind(case)) for each in late for kind, case in cases
-                      if kind is each]
+        self.write_kinds(replica)
+        self.write_kinds(hint)
 
     def lose_sessions(self, cases):
         """Leaves the subscriptions of a lost node's sessions in the file of `a`. Only if its next
@@ -464,11 +516,11 @@ class Site:
         failures = []
         for node in [self.start(name, programs=programs) for name in names]:
             self.mesh.wait_ready(node)
-            for row, verify in self.rows:
+            for _, case, _, verify in self.rows:
                 try:
                     verify(node)
                 except (Failed, weft.Error) as why:
-                    failures.append(f"{row} on {node.node_name}: {why}")
+                    failures.append(f"{case.name} on {node.node_name}: {why}")
             check("-damaged" not in node.log(), "no file counts as damaged")
         check(not failures, "; ".join(failures))
 

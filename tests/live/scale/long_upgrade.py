@@ -14,7 +14,7 @@ from _releases import releases
 
 
 def rolling_upgrade(mesh: Mesh) -> None:
-    old = os.environ.get("SCALE_OLD_BIN") or str(releases.built()[-1].programs)
+    old = os.environ.get("SCALE_OLD_BIN") or str(releases.latest().programs)
     nodes, sessions = size("NODES", sized(15, 30)), size("SESSIONS", sized(400, 1500))
     with Swarm(weftd(old), hold_s=2) as cluster:
         for number in range(nodes):  # in turn, as many joins at once can overload old nodes

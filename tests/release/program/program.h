@@ -1,8 +1,8 @@
-/* program.h - what the parts of this program share. The program calls every public function that
- * the first release of libweft has, and checks what comes back.
+/* program.h - what the parts of this program share. The program calls the basic functions of
+ * libweft, and checks what comes back.
  *
- * Tests compile it with the headers of a release, link it to that release's library, and run it
- * with today's. So it may use nothing that the first release lacks. */
+ * Tests compile it with the headers of the latest release, link it to that release's library, and
+ * run it with today's. So it may use nothing that the release lacks. */
 #ifndef TESTS_RELEASE_PROGRAM_PROGRAM_H
 #define TESTS_RELEASE_PROGRAM_PROGRAM_H
 

@@ -1,0 +1,18 @@
+"""_differences.py - how this build differs from the latest release on purpose. Whatever a program
+that follows the release's manual can notice also belongs in CHANGELOG.md. A release empties these
+tables."""
+
+from typing import Any
+
+# Settings with another default, as `weftd --print-config` shows them (files.py), such as
+# "drain.limit": ("0", "auto"). None as the second value means that the setting is gone.
+DEFAULTS: dict[str, tuple[Any, Any]] = {}
+
+# Long flags that a help no longer lists (tools.py), such as "weftctl topic set": {"--policy"}.
+FLAGS: dict[str, set[str]] = {}
+
+# Keys of weftctl's JSON output, and counters of `node stats`, that are gone (tools.py).
+KEYS: set[str] = set()
+
+# Lines of COMMANDS in tools.py whose output or exit code differs otherwise, each with the reason.
+OUTPUT: dict[str, str] = {}
