@@ -212,6 +212,15 @@ static bool verify_required(const struct jwt_policy *policy, const cJSON *claims
     return true;
 }
 
+/* A refresh token lasts for weeks, and only its issuer knows whether the user has logged out. */
+static bool verify_type(const struct jwt_policy *policy, const cJSON *header, const cJSON *claims,
+                        struct jwt_verdict *verdict)
+{
+    const char *marker = jwt_claims_refresh_marker(header, claims, span_text(policy->require));
+    return marker == nullptr ||
+           deny(verdict, "%s marks a refresh token; log in with an access token", marker);
+}
+
 static const double time_max_s = 1e11; /* the year 5138 */
 
 /* Computes the milliseconds from now to a claim's time. Returns false if it is not a time. */
@@ -370,7 +379,6 @@ static bool grant_write(const struct jwt_policy *policy, const cJSON *claims, st
         return deny(verdict, "its properties are too long");
     variables_add(policy, claims, &writer, verdict);
     verdict->bytes = sizeof(verdict->groups) - writer.left;
-    verdict->refresh_marker = jwt_claims_refresh_marker(claims);
     return !writer.is_bad || deny(verdict, "its claims for jwt.claims have too many values");
 }
 
@@ -391,7 +399,8 @@ void jwt_verify(const struct jwt_policy *policy, const struct jwt_keys *fetched,
         is_valid = claims != NULL || deny(verdict, "its claims are not a JSON object");
     }
     if (is_valid && verify_audience_and_issuer(policy, claims, verdict) &&
-        verify_required(policy, claims, verdict) && grant_write(policy, claims, claimed, verdict) &&
+        verify_required(policy, claims, verdict) && verify_type(policy, header, claims, verdict) &&
+        grant_write(policy, claims, claimed, verdict) &&
         verify_times(policy, claims, wall_ms, verdict))
         verdict->result = MESH_PASSWORD_VALID;
     cJSON_Delete(header);

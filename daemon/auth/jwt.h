@@ -17,7 +17,6 @@ struct jwt_verdict {
     bool needs_key;                 /* WRONG: a newer key from jwt.jwks_url might verify it */
     bool is_key_known;              /* .. but only if it has replaced the one that was tried */
     char warning[JWT_ERRMSG_BYTES]; /* VALID: which claim has an unusable form; empty: none */
-    const char *refresh_marker;     /* VALID: the claim that marks a refresh token; NULL: none */
     char principal[PRINCIPAL_BYTES_MAX + 1];
     size_t bytes;                     /* of the groups */
     uint8_t groups[JWT_GROUPS_BYTES]; /* VALID: struct property: $Principal, $Roles, and others */

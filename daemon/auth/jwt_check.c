@@ -88,9 +88,6 @@ static int print_login(const struct config *config, const struct jwt_policy *pol
         printf("%-10s claim.%.*s has a value that is not a path segment, and is ignored\n",
                "warning", (int)claims.dropped_name.bytes, (const char *)claims.dropped_name.data);
     print_missing_claims(policy, text);
-    if (verdict->refresh_marker != NULL)
-        printf("%-10s %s marks a refresh token; refuse it with jwt.require\n", "warning",
-               verdict->refresh_marker);
     return CHECK_ACCEPTED;
 }
 

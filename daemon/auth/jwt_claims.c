@@ -174,15 +174,67 @@ bool jwt_claims_meet(const cJSON *claims, struct span condition)
     return state.is_met;
 }
 
-const char *jwt_claims_refresh_marker(const cJSON *claims)
+/* -- refresh tokens -- */
+
+struct marker_search {
+    struct span require, name;
+    bool is_marked, is_required;
+};
+
+static bool skip_word(const char **text, const char *word)
 {
-    static const char *const names[] = {"token_type", "type", "typ", "token_use"};
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
-        const char *text = cJSON_GetStringValue(find_member(claims, span_text(names[i])));
-        if (text != NULL && strncasecmp(text, "refresh", strlen("refresh")) == 0)
-            return names[i];
+    bool has_word = strncasecmp(*text, word, strlen(word)) == 0;
+    *text += has_word ? strlen(word) : 0;
+    return has_word;
+}
+
+/* Accepts Refresh, Offline, refresh_token, refresh+jwt and RFC 8693's URN, but not an application's
+ * own type that merely begins alike, such as offline_shop. */
+static bool is_refresh_type(const char *text)
+{
+    const char *colon = strrchr(text, ':');
+    text = colon == nullptr ? text : colon + 1;
+    if (!skip_word(&text, "refresh") && !skip_word(&text, "offline"))
+        return false;
+    text += strspn(text, "_-+ ");
+    return *text == '\0' || skip_word(&text, "token") || skip_word(&text, "jwt") ||
+           skip_word(&text, "access");
+}
+
+static bool match_marker(void *search_in, const cJSON *value, bool)
+{
+    struct marker_search *search = search_in;
+    const char *text = cJSON_GetStringValue(value);
+    if (text == nullptr || !is_refresh_type(text))
+        return true;
+    search->is_marked = true;
+    for (struct span rest = search->require; rest.bytes > 0;) {
+        struct span allowed = span_split(&rest, ',');
+        search->is_required |= span_equal(span_split(&allowed, '='), search->name) &&
+                               is_allowed(allowed, span_text(text));
     }
-    return NULL;
+    return true;
+}
+
+const char *jwt_claims_refresh_marker(const cJSON *header, const cJSON *claims, struct span require)
+{
+    const struct {
+        const cJSON *object;
+        const char *name;
+    } places[] = {{claims, "token_type"},
+                  {claims, "token_use"},
+                  {claims, "typ"},
+                  {claims, "type"},
+                  {header, "typ"}};
+    struct marker_search search = {.require = require};
+    const char *marker = nullptr;
+    for (size_t i = 0; i < sizeof places / sizeof places[0]; i++) {
+        search.name = span_text(places[i].name);
+        (void)add_values(find_member(places[i].object, search.name), match_marker, &search);
+        if (marker == nullptr && search.is_marked)
+            marker = places[i].name;
+    }
+    return search.is_required ? nullptr : marker;
 }
 
 /* -- settings -- */

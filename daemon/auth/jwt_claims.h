@@ -36,8 +36,10 @@ bool jwt_claims_each(const cJSON *claims, struct span path, jwt_claims_value_fn 
 /* Returns whether the claims meet one condition of jwt.require. */
 bool jwt_claims_meet(const cJSON *claims, struct span condition);
 
-/* Returns the name of a claim that marks a refresh token; NULL: none. */
-const char *jwt_claims_refresh_marker(const cJSON *claims);
+/* Returns the name of a claim or header parameter that marks a refresh or offline token. Returns
+ * NULL if there is none, or if a condition in `require` (jwt.require) names such a mark's value. */
+const char *jwt_claims_refresh_marker(const cJSON *header, const cJSON *claims,
+                                      struct span require);
 
 /* Validates the syntax of jwt.require and jwt.claims. */
 bool jwt_claims_validate_settings(const struct config *config, struct config_error *error);

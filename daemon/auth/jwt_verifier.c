@@ -105,7 +105,6 @@ void jwt_verifier_set(struct jwt_verifier *verifier, struct jwt_policy *policy)
 {
     jwt_policy_release(verifier->policy);
     verifier->policy = policy;
-    verifier->has_logged_refresh = false;
     configure_jwks(verifier);
     verifier->refused.text[0] = '\0';
 }
@@ -254,11 +253,6 @@ static void log_warnings(struct jwt_verifier *verifier, const struct jwt_verdict
         verifier->warning_ns = now_ns + WARNING_NS;
         LOGGER_LOG(verifier->logger, LOGGER_WARN, "token-claim", "principal", verdict->principal,
                    "why", verdict->warning);
-    }
-    if (verdict->refresh_marker != NULL && !verifier->has_logged_refresh) {
-        verifier->has_logged_refresh = true;
-        LOGGER_LOG(verifier->logger, LOGGER_WARN, "token-refresh", "principal", verdict->principal,
-                   "claim", verdict->refresh_marker);
     }
 }
 

@@ -38,7 +38,6 @@ struct jwt_verifier {
     struct jwt_request *waiting[JWT_VERIFIER_WAITING_MAX];
     uint32_t waiting_count;
     uint64_t warning_ns; /* the earliest next warning about a claim */
-    bool has_logged_refresh;
 };
 
 /* Starts the threads: see worker_open. `policy` may be set already. */

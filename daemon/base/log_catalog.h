@@ -133,10 +133,6 @@
     X(warn, "token-keys", "keys shared left_out",                                                  \
       "There is no key to verify JWTs.",                                                           \
       "no token can be verified; add a key to jwt.keys or the shared configuration")               \
-    X(warn, "token-refresh", "principal claim",                                                    \
-      "A token was accepted although `claim` marks it as a refresh token. Logged once per "        \
-      "configuration.",                                                                            \
-      "refresh tokens can log in; refuse them with jwt.require, as in token_type=access")          \
     X(warn, "topics-cut", "file bytes why",                                                        \
       "The end of `topics.file` is incomplete, as after a power failure. All earlier data is "     \
       "used, and the rest is kept as `FILE.cut`.", "")                                             \

@@ -51,7 +51,7 @@ static void read_claims(const char *text)
     cJSON *claims = cJSON_Parse(text + line.bytes);
     (void)jwt_claims_each(claims, line, format_value, NULL);
     need(!jwt_claims_meet(claims, line) || cJSON_IsObject(claims));
-    need(jwt_claims_refresh_marker(claims) == NULL || cJSON_IsObject(claims));
+    need(jwt_claims_refresh_marker(claims, claims, line) == NULL || cJSON_IsObject(claims));
     cJSON_Delete(claims);
 }
 

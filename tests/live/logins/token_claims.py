@@ -24,11 +24,23 @@ def keys(mesh):
     return {"keys": write(mesh, "keys", key_set(KEY.jwk()))}
 
 
-def required_claims_refuse_refresh_tokens(mesh):
+def refresh_tokens_are_denied_unless_required(mesh):
     a = start_node(mesh, keys(mesh))
-    for name in ("ada", "bob"):
-        check(status(a, KEY.token(sub=name, token_type="refresh")) == 200, "the default is lax")
-    a.wait_log(r" warn token-refresh principal=ada claim=token_type ")
+    refresh = KEY.token(token_type="refresh")
+    check(status(a, KEY.token()) == 200, "a token without a type")
+    for token in (refresh, KEY.token(token_use="refresh"), KEY.token(typ="Offline"),
+                  KEY.sign({"sub": "ada", "aud": "live"}, typ="refresh+jwt")):
+        check(status(a, token) == 401 and not login(a, token), token)
+    a.wait_log(" login-denied .*token_type marks a refresh token")
+    code, said = check_token(mesh, configure(mesh, keys(mesh)), refresh)
+    check(code == 1 and "denied: token_type marks a refresh token" in said, said)
+    configure(mesh, {**keys(mesh), "require": ["token_type=access|refresh"]})
+    reload(a)
+    check(status(a, refresh) == 200, "jwt.require asks for it")
+
+
+def tokens_must_meet_every_condition(mesh):
+    a = start_node(mesh, keys(mesh))
     configure(mesh, {**keys(mesh), "require": ["token_type=access", "azp=web|mobile"]})
     reload(a)
     check(status(a, KEY.token(token_type="access", azp="mobile")) == 200, "an access token")
@@ -37,7 +49,6 @@ def required_claims_refuse_refresh_tokens(mesh):
                         ({"token_type": "access"}, "azp=web.mobile, and the claim is missing")):
         check(status(a, KEY.token(**claims)) == 401, f"{claims}")
         a.wait_log(f" login-denied .*jwt.require has {why}")
-    check(a.log().count(" token-refresh ") == 1, "the warning is logged once")
 
 
 def only_listed_algorithms_with_the_right_key_verify(mesh):
@@ -112,7 +123,7 @@ def tokens_may_have_16_kib_on_every_transport(mesh):
     sock.send(frame(wire.HELLO, {**HELLO, 7: too_long}, correlation=1))
     reply = wait_message(lambda: sock.receive()[1], wire.WELCOME, wire.REFUSED)
     check(reply[0] == wire.REFUSED, f"{reply}")
-    configure(mesh, keys(mesh), auth={"chain": ["handler:ban", "jwt"]})
+    configure(mesh, keys(mesh), auth={"chain": ["handler:ban", "jwt"], "on_missing": "abstain"})
     reload(a)
     check(login(a, token_of(4096)), "an absent handler abstains")
     check(not login(a, token_of(5 * 1024)), "padding does not bypass a handler")
@@ -221,7 +232,7 @@ def the_guides_settings_fit_each_providers_tokens(mesh):
 
 if __name__ == "__main__":
     need_port()
-    run_tests([required_claims_refuse_refresh_tokens,
+    run_tests([refresh_tokens_are_denied_unless_required, tokens_must_meet_every_condition,
                only_listed_algorithms_with_the_right_key_verify, roles_may_be_the_keys_of_an_object,
                tokens_may_have_16_kib_on_every_transport, check_token_explains_a_login,
                wildcard_origins_match_one_label, the_guides_settings_fit_each_providers_tokens])

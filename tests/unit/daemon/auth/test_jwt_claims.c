@@ -117,14 +117,32 @@ Test(jwt_claims, every_required_condition_must_hold)
     cr_expect_str_eq(verify("'a':1"), "jwt.require has azp=web, and the claim is missing");
 }
 
-Test(jwt_claims, refresh_tokens_are_recognized)
+Test(jwt_claims, refresh_tokens_are_denied)
 {
-    cr_expect_str_eq(verify("'token_type':'refresh'"), "");
-    cr_expect_str_eq(verdict.refresh_marker, "token_type");
-    cr_expect_str_eq(verify("'typ':'Refresh'"), "");
-    cr_expect_str_eq(verdict.refresh_marker, "typ");
+    static const char *const marked[] = {
+        "'token_type':'refresh'",
+        "'typ':'Refresh'",
+        "'typ':'Offline'",
+        "'token_use':'refresh_token'",
+        "'type':'RefreshToken'",
+        "'token_type':['access','refresh']",
+        "'token_type':'urn:ietf:params:oauth:token-type:refresh_token'"};
+    for (size_t i = 0; i < sizeof marked / sizeof marked[0]; i++)
+        cr_expect_not_null(strstr(verify(marked[i]), " marks a refresh token"), "%s", marked[i]);
     cr_expect_str_eq(verify("'token_use':'access','type':7"), "");
-    cr_expect_null(verdict.refresh_marker);
+    cr_expect_str_eq(verify("'type':'offline_shop','scope':'offline_access'"), "");
+}
+
+Test(jwt_claims, only_a_condition_with_its_value_admits_a_refresh_token)
+{
+    set(CONFIG_JWT_REQUIRE, "token_type");
+    cr_expect_str_eq(verify("'token_type':'refresh'"),
+                     "token_type marks a refresh token; log in with an access token");
+    set(CONFIG_JWT_REQUIRE, "token_type=access|refresh");
+    cr_expect_str_eq(verify("'token_type':'refresh'"), "");
+    cr_expect_str_eq(verify("'token_type':'refresh','typ':'Refresh'"), "");
+    cr_expect_str_eq(verify("'token_type':'access','typ':'Offline'"),
+                     "typ marks a refresh token; log in with an access token");
 }
 
 Test(jwt_claims, an_asterisk_opts_in_to_further_forms_of_roles)
