@@ -21,6 +21,7 @@
 #include "daemon/base/process.h"
 #include "daemon/base/signals.h"
 #include "daemon/config/config_advice.h"
+#include "daemon/config/config_notes.h"
 #include "daemon/exit_code.h"
 #include "daemon/loop.h"
 #include "daemon/reload.h"
@@ -448,12 +449,13 @@ static void check_as_service(const struct options *options, char **argv)
         (void)fclose(output);
 }
 
-/* Prints the result of --check-config, with warnings and advice. */
+/* Prints the result of --check-config, with warnings, notes and advice. */
 static int print_check(const struct options *options, const struct config *config, char **argv)
 {
     for (unsigned i = 0; i < config->warnings_count; i++)
         fprintf(stderr, "weftd: warning: %s\n", config->warnings[i]);
     check_as_service(options, argv);
+    config_notes_print(config, stderr);
     config_advice_print(config, stderr);
     return puts("the configuration is good") < 0 ? EXIT_INTERNAL : EXIT_STOPPED;
 }

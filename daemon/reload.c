@@ -10,11 +10,14 @@
 #include "daemon/zmq/zap.h"
 
 /* Values name files and never include their content. random_seed is hidden, because session
- * resumption tokens could be derived from it. */
+ * resumption tokens could be derived from it. auth.chain has its effective steps, so that nodes can
+ * be compared. */
 static void format_exported_value(const struct config *config, enum config_key key,
                                   char text[CONFIG_VALUE_BYTES])
 {
     config_get(config, key, text);
+    if (key == CONFIG_AUTH_CHAIN)
+        snprintf(text, CONFIG_VALUE_BYTES, "%s", config->mesh.auth_chain);
     enum { SHOWN_BYTES = 32 * 1024 }; /* released clients decode no longer value */
     if (strlen(text) >= SHOWN_BYTES)
         memcpy(text, "(too long to show)", sizeof("(too long to show)"));
@@ -86,7 +89,10 @@ static void warn_empty_lists(struct loop *loop)
     const struct keyring *keyring = loop->keyring;
     const struct shared_acl *acl = loop->shared.acl;
     bool has_users = loop->users.count > 0 || (acl != NULL && acl->users_count > 0);
-    if (mesh_config_has_step(&loop->config->mesh, "users") && !has_users)
+    bool expects_users = config_derives_chain(loop->config)
+                             ? loop->config->users_file[0] != '\0'
+                             : mesh_config_has_step(&loop->config->mesh, "users");
+    if (expects_users && !has_users)
         LOGGER_LOG(&loop->logger, LOGGER_WARN, "empty", "list", "auth.users_file", "why",
                    "no user can log in");
     if (keyring != NULL && keyring->peers.count == 0)
@@ -168,11 +174,11 @@ static bool check_bound_host(const struct loop *loop, const struct config *fresh
     bool is_web_open = config_accepts_web_sessions(now) && !address_is_loopback(now->web_host);
     bool is_mqtt_open = config_exposed_mqtt_host(now) != NULL;
     if ((address_is_loopback(now->host) && !is_web_open && !is_mqtt_open) ||
-        (config_has_auth(fresh) && config_has_permissions(fresh)))
+        (config_has_chain(fresh, now) && config_has_permissions(fresh)))
         return true;
     return config_fail(error,
                        "host %.100s stays reachable from the network until the node is restarted, "
-                       "and without auth and permissions every client would have all permissions",
+                       "so it needs permissions, and auth that says who may connect",
                        is_web_open    ? now->web_host
                        : is_mqtt_open ? config_exposed_mqtt_host(now)
                                       : now->host);

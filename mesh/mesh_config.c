@@ -161,6 +161,31 @@ bool mesh_config_has_step(const struct mesh_config *config, const char *step)
     return false;
 }
 
+static bool have_guests_permissions(const struct mesh_config *config)
+{
+    struct roles roles;
+    bool has_roles = roles_parse(&roles, span_text(config->anonymous_roles)) == ERROR_OK;
+    for (uint32_t i = 0; i < config->permissions_count; i++) {
+        const struct span role = span_text(config->permissions[i].role);
+        if (span_equal(role, span_text("*")) || (has_roles && roles_has(&roles, role)))
+            return true;
+    }
+    return false;
+}
+
+bool mesh_config_requires_logins(const struct mesh_config *config)
+{
+    for (struct span rest = span_text(config->auth_chain); rest.bytes > 0;) {
+        const struct span step = span_split(&rest, ',');
+        if (span_equal(step, span_text("deny")))
+            return true;
+        if (span_equal(step, span_text("allow")) ||
+            (span_equal(step, span_text("anonymous")) && have_guests_permissions(config)))
+            return false;
+    }
+    return true;
+}
+
 /* Returns false, and the culprit, if one of the texts is no key of a user property. */
 static bool validate_keys(const char *texts, struct span *culprit)
 {

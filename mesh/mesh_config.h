@@ -128,6 +128,13 @@ struct mesh_user {
     bool is_missing; /* it has disappeared from the users file, and `password` was its last */
 };
 
+/* What a step does while no handler is registered for it (auth.on_missing). */
+enum mesh_on_missing : uint8_t {
+    MESH_MISSING_ABSTAINS,
+    MESH_MISSING_DENIES,
+    MESH_MISSING_AUTO, /* it denies, unless a later step gives `authenticate` or `configure` */
+};
+
 enum mesh_file { MESH_FILE_TOPICS, MESH_FILE_SESSIONS, MESH_FILES };
 
 struct log_lines;
@@ -190,7 +197,7 @@ struct mesh_config {
     uint32_t auth_threads;         /* that hash passwords */
     bool caches_passwords;         /* the daemon supports mesh_output.is_lookup */
     bool auth_timeout_abstains;    /* a timeout abstains; else it denies */
-    bool auth_missing_denies;      /* a step without a registered handler denies; else abstains */
+    bool lacks_auth;               /* the chain is `anonymous` only because nothing is configured */
     bool trusts_anonymous;         /* properties offered by anonymous clients are accepted */
     uint32_t auth_grace_ms;        /* a session outlives its login's expiry by this much */
     bool prefers_certificates;     /* a certificate overrides the user name and password */
@@ -198,6 +205,7 @@ struct mesh_config {
     const char *mqtt_requests;     /* selectors on which requests reach MQTT devices: a,b */
     const char *anonymous_roles;   /* a,b; may be empty */
     const char *client_properties; /* property keys accepted from every client: a,b */
+    enum mesh_on_missing auth_on_missing;
     const struct mesh_permission *permissions;
     uint32_t permissions_count;
     const struct span *denied; /* principals that may not log in; sorted by bytes */
@@ -266,6 +274,10 @@ bool mesh_config_validate_keys(const char *keys);
 
 /* Returns whether a valid chain has that step, such as `users`. */
 bool mesh_config_has_step(const struct mesh_config *config, const char *step);
+
+/* Returns whether a client that proves no identity is denied, or is left without any permission.
+ * What a handler would decide does not count. O(permissions). */
+bool mesh_config_requires_logins(const struct mesh_config *config);
 
 #define MESH_CONFIG_UNKNOWN_ROLE "no permission, limit or quota mentions the role "
 

@@ -175,6 +175,8 @@ void config_defaults(struct config *config)
         .trusts_loopback = true,
         .mqtt_host = "127.0.0.1",
         .mqtt_payloads = "auto",
+        .auth_chain = "auto",
+        .on_missing = "auto",
         .inbox_overflow = "drop_newest",
         .sessions_safety = "available",
         .log_level = LOGGER_INFO,
@@ -183,15 +185,14 @@ void config_defaults(struct config *config)
         .failures_per_address = 60,    /* typing errors of an office; 86,400 guesses a day */
     };
     mesh_config_defaults(&config->mesh);
+    config->mesh.requests_require_read = true;
     snprintf(config->cluster, sizeof(config->cluster), "weft");
     snprintf(config->host, sizeof(config->host), "127.0.0.1");
     snprintf(config->web_host, sizeof(config->web_host), "127.0.0.1");
-    snprintf(config->auth_chain, sizeof(config->auth_chain), "%s", config->mesh.auth_chain);
     snprintf(config->jwt_principal_claim, sizeof(config->jwt_principal_claim), "sub");
     snprintf(config->jwt_roles_claim, sizeof(config->jwt_roles_claim), "roles");
     snprintf(config->jwt_algorithms, sizeof(config->jwt_algorithms), "RS256,ES256,EdDSA,HS256");
     snprintf(config->on_timeout, sizeof(config->on_timeout), "deny");
-    snprintf(config->on_missing, sizeof(config->on_missing), "abstain");
     snprintf(config->topics_fsync, sizeof(config->topics_fsync), "interval");
     char errmsg[CONFIG_ERRMSG_BYTES];
     (void)config_permissions_read(&config->permissions, CONFIG_OPEN_PERMISSIONS, errmsg);
@@ -604,15 +605,74 @@ const char *config_exposed_mqtt_host(const struct config *config)
     return NULL;
 }
 
+bool config_derives_chain(const struct config *config)
+{
+    return strcmp(config->auth_chain, "auto") == 0;
+}
+
+/* Writes the steps that follow from the settings, and returns false if there are none.
+ *
+ * Users and keys can also arrive by a push, so shared.file adds their steps. What has been pushed
+ * never matters: otherwise deleting the last user would open the node. shared.file alone selects no
+ * step, because nobody could log in to make the first push. */
+static bool derive_chain(const struct config *config, const struct config *running, char *chain,
+                         size_t capacity)
+{
+    bool has_curve = config_has_curve(running), is_shared = running->shared_file[0] != '\0';
+    const char *clients = config->curve_clients[0] != '\0' ? config->curve_clients : "any";
+    const struct {
+        const char *name;
+        bool is_configured, may_be_pushed;
+    } steps[] = {
+        {"curve", has_curve && strcmp(clients, "any") != 0, has_curve && is_shared},
+        {"certificate", running->mqtt_on && running->mqtt_client_ca[0] != '\0', false},
+        {"users", config->users_file[0] != '\0', is_shared},
+        {"jwt",
+         config->jwt_keys[0] != '\0' || config->jwt_jwks_url[0] != '\0' ||
+             (is_shared && config->jwt_audience[0] != '\0'),
+         false},
+        {"anonymous", config->anonymous_roles[0] != '\0', false},
+    };
+    bool has_any = false;
+    chain[0] = '\0';
+    for (size_t i = 0; i < sizeof steps / sizeof steps[0]; i++) {
+        size_t used = strlen(chain);
+        has_any = has_any || steps[i].is_configured;
+        if (steps[i].is_configured || steps[i].may_be_pushed)
+            snprintf(chain + used, capacity - used, "%s%s", used > 0 ? "," : "", steps[i].name);
+    }
+    return has_any;
+}
+
+bool config_has_chain(const struct config *config, const struct config *running)
+{
+    char chain[sizeof config->derived_chain];
+    return !config_derives_chain(config) || derive_chain(config, running, chain, sizeof chain);
+}
+
+/* Without any step the node is open, which config_check.c and reloads allow only on loopback. */
+static void apply_chain(struct config *config)
+{
+    bool has_steps =
+        derive_chain(config, config, config->derived_chain, sizeof config->derived_chain);
+    if (!has_steps)
+        snprintf(config->derived_chain, sizeof config->derived_chain, "anonymous");
+    config->mesh.auth_chain =
+        config_derives_chain(config) ? config->derived_chain : config->auth_chain;
+    config->mesh.lacks_auth = config_derives_chain(config) && !has_steps;
+}
+
 void config_apply_reloadable(struct config *config)
 {
     struct mesh_config *mesh = &config->mesh;
     if (config->origins[CONFIG_TRUST_ANONYMOUS] == CONFIG_DEFAULT)
         mesh->trusts_anonymous = !config_has_auth(config);
-    mesh->auth_chain = config->auth_chain;
+    apply_chain(config);
     mesh->caches_passwords = true;
     mesh->auth_timeout_abstains = strcmp(config->on_timeout, "abstain") == 0;
-    mesh->auth_missing_denies = strcmp(config->on_missing, "deny") == 0;
+    mesh->auth_on_missing = strcmp(config->on_missing, "deny") == 0      ? MESH_MISSING_DENIES
+                            : strcmp(config->on_missing, "abstain") == 0 ? MESH_MISSING_ABSTAINS
+                                                                         : MESH_MISSING_AUTO;
     mesh->anonymous_roles = config->anonymous_roles;
     mesh->client_properties = config->client_properties;
     mesh->non_mqtt_roles = config->non_mqtt_roles;
@@ -679,6 +739,8 @@ char *config_print(const struct config *config)
         enum config_key key = (enum config_key)i;
         cJSON *entry = cJSON_AddObjectToObject(all, rows[key].name);
         cJSON_AddItemToObject(entry, "value", config_value(config, key));
+        if (key == CONFIG_AUTH_CHAIN)
+            cJSON_AddStringToObject(entry, "effective", config->mesh.auth_chain);
         cJSON_AddStringToObject(entry, "from", config_origin_names[config->origins[key]]);
         cJSON_AddStringToObject(entry, "reason", rows[key].reason);
     }

@@ -129,8 +129,9 @@ enum config_applies {
     X(RANDOM_SEED, "random_seed", NUMBER64, RESTART, random_seed, 0, UINT64_MAX,                   \
       "For tests only: the same seed repeats a run. 0 uses the system's randomness.")              \
     X(AUTH_CHAIN, "auth.chain", LIST_OF, RELOAD, auth_chain, 0, 4095,                              \
-      "Up to 16 authentication steps. The first that allows or denies a login decides. If "        \
-      "empty, no client can connect.")                                                             \
+      "Up to 16 authentication steps. The first that allows or denies a login decides. `auto` "    \
+      "selects those of `curve`, `certificate`, `users` and `jwt` that are configured, and then "  \
+      "`anonymous` if it has roles. If empty, no client can connect.")                             \
     X(ANONYMOUS_ROLES, "auth.anonymous_roles", LIST_OF, RELOAD, anonymous_roles, 0, 4095,          \
       "Up to 32 roles for sessions without a principal.")                                          \
     X(NON_MQTT_ROLES, "auth.non_mqtt_roles", LIST_OF, RELOAD, non_mqtt_roles, 0, 4095,             \
@@ -147,8 +148,9 @@ enum config_applies {
       "Result when a handler times out or is unreachable: `deny` rejects the login, and "          \
       "`abstain` continues with the next step.")                                                   \
     X(ON_MISSING, "auth.on_missing", TEXT, RELOAD, on_missing, 1, 16,                              \
-      "Result when no handler is registered for a step: `abstain` continues with the next step, "  \
-      "and `deny` rejects the login.")                                                             \
+      "Result when no handler is registered for a step: `deny` rejects the login temporarily, "    \
+      "and `abstain` continues with the next step. `auto` rejects it unless a later step gives "   \
+      "it the permission `authenticate` or `configure`.")                                          \
     X(GRACE, "auth.grace", DURATION, RELOAD, mesh.auth_grace_ms, 0, 3600000,                       \
       "How long a session remains after its login expires. Also the clock skew allowed for "       \
       "tokens.")                                                                                   \
@@ -332,8 +334,8 @@ enum config_applies {
       "`OVERLOADED`.")                                                                             \
     X(REQUIRE_READ, "requests.require_read", SWITCH, RELOAD, mesh.requests_require_read, 0, 1,     \
       "A session receives a request to its ID or to a filter only if it may read the path, and "   \
-      "is otherwise hidden from callers without `view_session`. This always applies on the paths " \
-      "of `mqtt.requests`. Set it equally on all nodes.")                                          \
+      "is otherwise hidden from callers without `view_session`. With `false`, this applies only "  \
+      "on the paths of `mqtt.requests`. Set it equally on all nodes.")                             \
     X(SYNC_GRACE, "requests.sync_grace", DURATION, RESTART, mesh.sync_grace_ms, 0, 60000,          \
       "Deprecated and without effect, because no session opens before the node has "               \
       "synchronized. Files that set it remain valid.")                                             \
@@ -374,7 +376,8 @@ enum config_applies {
       "ES512, HS384 and HS512.")                                                                   \
     X(JWT_REQUIRE, "jwt.require", LIST_OF, RELOAD, jwt_require, 0, 4095,                           \
       "Conditions that every token must meet: `token_type=access` for a value, `azp=web|mobile` "  \
-      "for one of several, `email` for presence. Use it to refuse refresh and ID tokens.")         \
+      "for one of several, `email` for presence. A refresh token is accepted only if a "           \
+      "condition names the value that marks it.")                                                  \
     X(JWT_CLAIMS, "jwt.claims", LIST_OF, RELOAD, jwt_claims, 0, 4095,                              \
       "Claims that permissions can use as `*{claim.NAME}`: `team`, or `team=org.id` to rename "    \
       "one.")                                                                                      \
@@ -588,6 +591,7 @@ struct config {
     uint32_t reload_interval_ms;
     char seeds[CONFIG_LIST_BYTES];
     char auth_chain[CONFIG_LIST_BYTES], anonymous_roles[CONFIG_LIST_BYTES];
+    char derived_chain[sizeof "curve,certificate,users,jwt,anonymous"]; /* what `auto` means */
     char client_properties[CONFIG_LIST_BYTES], non_mqtt_roles[CONFIG_LIST_BYTES];
     struct config_permissions permissions; /* points into itself: do not copy */
     struct role_limits limits, quotas;     /* the same */
@@ -696,6 +700,13 @@ bool config_has_permissions(const struct config *config);
 /* Returns whether neither is set. Then every client may do everything. */
 bool config_is_open(const struct config *config);
 
+/* Returns whether auth.chain is `auto`. mesh.auth_chain has the effective steps in any case. */
+bool config_derives_chain(const struct config *config);
+
+/* Returns whether `config` says who may log in: it lists the chain, or has something from which a
+ * step follows. The settings that need a restart are taken from `running`, which may be `config`. */
+bool config_has_chain(const struct config *config, const struct config *running);
+
 /* Returns whether sessions are opened at the web port: by browsers, or by calls of the HTTP API. */
 bool config_accepts_web_sessions(const struct config *config);
 
@@ -712,7 +723,8 @@ void config_apply_reloadable(struct config *config);
 /* Returns whether a running node can apply a change of this key. */
 bool config_is_reloadable(enum config_key key);
 
-/* Returns all keys as JSON: {key: {value, from, reason}}. The caller frees it. NULL: no memory. */
+/* Returns all keys as JSON: {key: {value, from, reason}}. auth.chain also has its `effective`
+ * steps. The caller frees the text. NULL: no memory. */
 char *config_print(const struct config *config);
 
 #endif

@@ -67,8 +67,8 @@ static bool parse_host(struct config *config, struct config_error *error)
     "   (keys, see weftctl key new --help; or, on a private network, \"insecure\": "               \
     "true or --insecure: then nothing is encrypted)"
 #define CONFIG_LINE_AUTH                                                                           \
-    "\n  \"auth\": {\"chain\": [\"anonymous\"], \"anonymous_roles\": [\"guest\"]}   (who may "     \
-    "connect)"
+    "\n  \"auth\": {\"anonymous_roles\": [\"guest\"]}   (who may connect: here everyone; for "     \
+    "logins, set auth.users_file or jwt.keys instead)"
 #define CONFIG_LINE_PERMISSIONS                                                                    \
     "\n  \"permissions\": {\"guest\": [\"send_to_handler\"]}   (what they may do)"
 
@@ -76,7 +76,7 @@ static bool parse_host(struct config *config, struct config_error *error)
  * permissions. */
 static bool check_host(const struct config *config, struct config_error *error)
 {
-    bool has_auth = config_has_auth(config), has_permissions = config_has_permissions(config);
+    bool has_auth = !config->mesh.lacks_auth, has_permissions = config_has_permissions(config);
     bool is_guarded = config->insecure || config_has_curve(config);
     if (address_is_loopback(config->host) || (is_guarded && has_auth && has_permissions))
         return true;
@@ -194,9 +194,9 @@ static bool check_jwt(struct config *config, struct config_error *error)
         strstr(config->permissions.text, "$Principal") != NULL)
         config_warn(config, "permissions uses $Principal, and auth.chain has the step allow: "
                             "anyone can log in under any name and access its paths");
-    if (!has_step && config->origins[CONFIG_JWT_KEYS] != CONFIG_DEFAULT)
+    if (!has_step && config->jwt_keys[0] != '\0')
         config_warn(config, "jwt.keys has no effect: auth.chain has no step jwt");
-    if (!has_step && config->origins[CONFIG_JWT_JWKS_URL] != CONFIG_DEFAULT)
+    if (!has_step && config->jwt_jwks_url[0] != '\0')
         config_warn(config, "jwt.jwks_url has no effect: auth.chain has no step jwt");
     if (!has_step)
         return true;
@@ -208,8 +208,9 @@ static bool check_jwt(struct config *config, struct config_error *error)
             "jwt.jwks_url to the identity provider's key set");
     if (config->jwt_audience[0] == '\0')
         return config_fail_key(config, CONFIG_AUTH_CHAIN, error,
-                               "auth.chain has the step jwt; set the audience, so that tokens "
+                               "auth.chain has the step jwt%s; set the audience, so that tokens "
                                "issued for other services are rejected:%s",
+                               config_derives_chain(config) ? ", because it has keys" : "",
                                CONFIG_LINE_AUDIENCE);
     bool has_both = config->jwt_default_roles[0] != '\0' && config->jwt_allowed_roles[0] != '\0';
     snprintf(roles, sizeof(roles), "%s%s%s", config->jwt_default_roles, has_both ? "," : "",
@@ -241,9 +242,10 @@ static bool check_access(const struct config *config, struct config_error *error
         return config_fail_key(config, CONFIG_ON_TIMEOUT, error,
                                "auth.on_timeout is '%.16s'; it must be deny or abstain",
                                config->on_timeout);
-    if (strcmp(config->on_missing, "deny") != 0 && strcmp(config->on_missing, "abstain") != 0)
+    if (config->mesh.auth_on_missing == MESH_MISSING_AUTO &&
+        strcmp(config->on_missing, "auto") != 0)
         return config_fail_key(config, CONFIG_ON_MISSING, error,
-                               "auth.on_missing is '%.16s'; it must be deny or abstain",
+                               "auth.on_missing is '%.16s'; it must be auto, deny or abstain",
                                config->on_missing);
     if (!config->mesh.inbox_drops_oldest && strcmp(config->inbox_overflow, "drop_newest") != 0)
         return config_fail_key(
@@ -283,7 +285,7 @@ static bool may_authenticate(const struct config *config, const char *roles)
 static void warn_handler_lockout(struct config *config)
 {
     const char *handler = strstr(config->mesh.auth_chain, "handler:");
-    if (handler == NULL || strcmp(config->on_missing, "deny") != 0)
+    if (handler == NULL || config->mesh.auth_on_missing != MESH_MISSING_DENIES)
         return;
     struct span before =
         span_of(config->mesh.auth_chain, (size_t)(handler - config->mesh.auth_chain));
@@ -484,12 +486,14 @@ static bool check_web(struct config *config, struct config_error *error)
             config, has_certificate ? CONFIG_WEB_CERTIFICATE : CONFIG_WEB_CERTIFICATE_KEY, error,
             "web.certificate and web.certificate_key must be set together");
     bool is_inside = address_is_loopback(config->web_host);
-    bool has_rules = config_has_auth(config) && config_has_permissions(config);
+    bool has_auth = !config->mesh.lacks_auth, has_permissions = config_has_permissions(config);
     /* With proxies, others may not connect. */
     bool is_private = has_certificate || config->insecure || config->web_proxies[0] != '\0';
-    bool is_safe = is_inside || (is_private && has_rules);
+    bool is_safe = is_inside || (is_private && has_auth && has_permissions);
+    /* An `auth` section that admits nobody in particular is an error, and closes no port. */
+    bool is_wanted = is_safe || (is_private && config_has_auth(config) && has_permissions);
     if (config->web_on && config->origins[CONFIG_WEB_CLIENTS] == CONFIG_DEFAULT)
-        config->web_clients = has_certificate || (is_safe && !config_has_curve(config));
+        config->web_clients = has_certificate || (is_wanted && !config_has_curve(config));
     if (!config_accepts_web_sessions(config) || is_safe)
         return true;
     enum config_key key = has_certificate ? CONFIG_WEB_CERTIFICATE : CONFIG_WEB_CLIENTS;
@@ -499,8 +503,8 @@ static bool check_web(struct config *config, struct config_error *error)
                            config->web_host, is_private ? "" : ", and nothing is encrypted there",
                            has_certificate && !config->web_api ? ", or web.clients false" : "",
                            is_private ? "" : CONFIG_LINE_CERTIFICATE,
-                           config_has_auth(config) ? "" : CONFIG_LINE_AUTH,
-                           config_has_permissions(config) ? "" : CONFIG_LINE_PERMISSIONS);
+                           has_auth ? "" : CONFIG_LINE_AUTH,
+                           has_permissions ? "" : CONFIG_LINE_PERMISSIONS);
 }
 
 #define CONFIG_LINE_MQTT_CERTIFICATE                                                               \
@@ -560,7 +564,7 @@ static bool check_selectors(const struct config *config, enum config_key key, co
 static bool check_mqtt(const struct config *config, struct config_error *error)
 {
     bool has_certificate = config->mqtt_certificate[0] != '\0';
-    bool has_auth = config_has_auth(config), has_permissions = config_has_permissions(config);
+    bool has_auth = !config->mesh.lacks_auth, has_permissions = config_has_permissions(config);
     if (!check_selectors(config, CONFIG_MQTT_REQUESTS, config->mqtt_requests, error) ||
         !check_selectors(config, CONFIG_MQTT_CALLS, config->mqtt_calls, error))
         return false;
@@ -753,9 +757,9 @@ bool config_check_all(struct config *config, struct config_error *error)
 {
     const struct gossip_config *gossip = &config->mesh.gossip;
     remove_schemes(config);
-    config_apply_reloadable(config);
     enable_if_configured(config, CONFIG_WEB_ON, &config->web_on);
     enable_if_configured(config, CONFIG_MQTT_ON, &config->mqtt_on);
+    config_apply_reloadable(config);
     if (!check_names(config, error) || !parse_host(config, error) || !check_host(config, error) ||
         !check_advertise(config, error) || !check_curve(config, error) ||
         !check_shared(config, error) || !check_access(config, error) || !check_jwt(config, error) ||

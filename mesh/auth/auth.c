@@ -10,7 +10,9 @@
  * (AU4) a denial is temporary if a handler that might have allowed the login could not decide
  * (AU5) unless auth.on_timeout abstains, only its own program passes the step of a handler that is
  *       lost or overloaded
- * (AU6) after "retry later", only another handler's decision lets the chain continue */
+ * (AU6) after "retry later", only another handler's decision lets the chain continue
+ * (AU7) while auth.on_missing is auto, only logins with the permission `authenticate` or
+ *       `configure` pass the step of a handler that is not registered */
 #include "mesh/auth/auth.h"
 
 #include <string.h>
@@ -205,6 +207,13 @@ static void login_fail(struct auth *auth, struct login *login, enum login_failur
     }
 }
 
+/* Returns whether the login has passed the step of a lost or missing handler only to find out who
+ * it is. That handler might have allowed it, so no denial is final (AU4). */
+static bool has_bypassed_handler(const struct login *login)
+{
+    return (login->lost_rules | login->missing_rules) != 0;
+}
+
 /* Denies a login for want of a handler. This does not count for auth.failures_per_address, or
  * clients that retry would lock out their neighbors, and perhaps the handler's program. */
 static void login_deny_undecided(struct auth *auth, struct login *login, enum mesh_denial denial)
@@ -217,6 +226,9 @@ static void login_deny_undecided(struct auth *auth, struct login *login, enum me
     if (login->lost_rules != 0) {
         rule = (uint32_t)__builtin_ctz(login->lost_rules);
         denial = DENIAL_HANDLER_LOST;
+    } else if (login->missing_rules != 0) {
+        rule = (uint32_t)__builtin_ctz(login->missing_rules);
+        denial = DENIAL_HANDLER_MISSING;
     }
     if (login->is_shed)
         denial = DENIAL_HANDLER_BUSY;
@@ -253,28 +265,37 @@ static void login_deny(struct auth *auth, struct login *login, enum mesh_denial 
     if (auth_handlers_await(auth, login))
         return;
     verdict_report_denial(auth, &claim, login->rule, denial);
-    bool is_temporary = login->lost_rules != 0 || postpones_all(auth) ||
+    bool is_temporary = has_bypassed_handler(login) || postpones_all(auth) ||
                         (denial == DENIAL_WRONG_PASSWORD && postpones_unknown_names(auth, login));
     login_fail(auth, login, is_temporary ? LOGIN_POSTPONED : LOGIN_DENIED);
 }
 
-static bool may_register(const struct auth *auth, struct span principal, struct span roles)
+static bool has_permission(const struct auth *auth, struct span principal, struct span roles,
+                           enum permission permission)
 {
     const struct permissions *permissions = auth->env.sessions->permissions;
     struct permission_set set = permissions_resolve(permissions, roles, principal);
-    bool is_allowed =
-        permissions_allow(permissions, &set, PERMISSION_AUTHENTICATE, (struct span){0});
+    bool is_allowed = permissions_allow(permissions, &set, permission, (struct span){0});
     permissions_set_clear(&set);
     return is_allowed;
 }
 
-/* Returns whether a login that a later step allows may stand (AU5). A program that logs in through
- * a step after its own handler's could otherwise never register again. */
+static bool may_register(const struct auth *auth, struct span principal, struct span roles)
+{
+    return has_permission(auth, principal, roles, PERMISSION_AUTHENTICATE);
+}
+
+/* Returns whether a login that a later step allows may stand (AU5, AU7). A program that logs in
+ * through a step after its own handler's could otherwise never register again, and no operator
+ * could repair a cluster whose handler does not start. */
 static bool may_admit(const struct auth *auth, const struct login *login, struct span principal,
                       struct span roles)
 {
-    return login->lost_rules == 0 || (may_register(auth, principal, roles) &&
-                                      auth_handlers_is_lost_principal(auth, principal));
+    if (login->lost_rules != 0)
+        return may_register(auth, principal, roles) &&
+               auth_handlers_is_lost_principal(auth, principal);
+    return login->missing_rules == 0 || may_register(auth, principal, roles) ||
+           has_permission(auth, principal, roles, PERMISSION_CONFIGURE);
 }
 
 static void login_admit(struct auth *auth, struct login *login, struct login_result *result)
@@ -310,7 +331,7 @@ static void login_deny_token(struct auth *auth, struct login *login, struct span
                              bool is_expired)
 {
     struct claim claim = pending_logins_claim(auth->logins, login);
-    if (login->lost_rules != 0) { /* the token may be meant for the handler */
+    if (has_bypassed_handler(login)) { /* the token may be meant for the handler */
         login_deny_undecided(auth, login, DENIAL_HANDLER_LOST);
         return;
     }
@@ -330,6 +351,8 @@ static enum authenticator_outcome start_step(struct auth *auth, struct login *lo
 {
     const struct auth_chain *chain = sessions_chain(auth->env.sessions);
     const struct auth_chain_rule *rule = &chain->rules[login->rule];
+    /* A login that has waited for a moving handler repeats its steps from there. */
+    login->missing_rules &= (UINT32_C(1) << login->rule) - 1;
     login->deadline.expire = expire_login;
     login->deadline.owner = auth;
     timer_wheel_set(auth->env.context->deadlines, &login->deadline, login->ends_ns);
@@ -383,7 +406,7 @@ static bool shed_login(struct auth *auth, struct login *login)
     auth->queues[login->rule].shed_ns = auth->env.context->now_ns;
     auth->queues[login->rule].shed++;
     login->is_shed = true;
-    return !auth->env.context->config->auth_missing_denies &&
+    return auth->env.context->config->auth_on_missing != MESH_MISSING_DENIES &&
            (is_token || auth_handlers_is_lost_principal(auth, claim.principal));
 }
 
@@ -392,8 +415,8 @@ static bool shed_login(struct auth *auth, struct login *login)
 static bool skip_rule(struct auth *auth, struct login *login, enum authenticator_outcome outcome)
 {
     bool is_missing = outcome == AUTHENTICATOR_MISSING;
-    bool denies =
-        is_missing ? auth->env.context->config->auth_missing_denies : !timeout_abstains(auth);
+    enum mesh_on_missing on_missing = auth->env.context->config->auth_on_missing;
+    bool denies = is_missing ? on_missing == MESH_MISSING_DENIES : !timeout_abstains(auth);
     if (outcome == AUTHENTICATOR_OVERLOADED && shed_login(auth, login))
         outcome = AUTHENTICATOR_LOST;
     if (login->is_postponed) { /* AU6 */
@@ -409,6 +432,8 @@ static bool skip_rule(struct auth *auth, struct login *login, enum authenticator
     }
     if (denies) /* later steps find out whether this is the handler's program */
         login->lost_rules |= UINT32_C(1) << login->rule;
+    else if (is_missing && on_missing == MESH_MISSING_AUTO)
+        login->missing_rules |= UINT32_C(1) << login->rule;
     login->is_undecided = true;
     next_rule(login);
     return true;
@@ -733,7 +758,7 @@ void auth_reconfigured(struct auth *auth)
     struct login *login = NULL;
     while ((login = pending_logins_next(auth->logins, login)) != NULL) {
         login_withdraw(auth, login);
-        login->rule = login->lost_rules = login->moving_rules = 0;
+        login->rule = login->lost_rules = login->moving_rules = login->missing_rules = 0;
         login->is_undecided = login->owes_hash = login->is_postponed = login->is_shed = false;
         login->failure = LOGIN_NOT_FAILED;
         login->step_ends_ns = 0;

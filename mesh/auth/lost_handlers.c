@@ -72,7 +72,8 @@ static void expire_handler(struct deadline *due)
 {
     struct lost_handlers *lost = due->owner;
     struct lost_handler *handler = CONTAINER_OF(due, struct lost_handler, expiry);
-    warn_if_last(lost, handler, "missing", lost->env->context->config->auth_missing_denies);
+    warn_if_last(lost, handler, "missing",
+                 lost->env->context->config->auth_on_missing != MESH_MISSING_ABSTAINS);
     forget_handler(lost, handler);
 }
 

@@ -73,12 +73,13 @@ struct login {
     bool was_undecided;         /* the same, before the first of moving_rules */
     bool owes_hash;             /* the step `users` has abstained without the dummy hash */
     enum login_failure failure; /* which waits for that hash */
-    uint32_t lost_rules;   /* a bit for each rule that only its lost handler's program may pass */
-    uint32_t moving_rules; /* those of them whose handler is moving */
-    uint64_t move_ends_ns; /* when it stops waiting for such handlers; 0: it has not waited */
-    uint64_t node;         /* the instance of `handler` */
-    uint32_t request;      /* AT_SESSION: slot */
-    uint64_t ends_ns;      /* the end of all rules together */
+    uint32_t lost_rules;    /* a bit for each rule that only its lost handler's program may pass */
+    uint32_t moving_rules;  /* those of them whose handler is moving */
+    uint32_t missing_rules; /* a bit for each rule that only programs and operators may pass */
+    uint64_t move_ends_ns;  /* when it stops waiting for such handlers; 0: it has not waited */
+    uint64_t node;          /* the instance of `handler` */
+    uint32_t request;       /* AT_SESSION: slot */
+    uint64_t ends_ns;       /* the end of all rules together */
     struct deadline deadline; /* that, or the end of the present rule */
     uint64_t address;         /* a hash of the client's */
     uint64_t began_ns;

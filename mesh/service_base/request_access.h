@@ -1,7 +1,7 @@
 /* request_access.h - who may receive a request to a session or filter, and what its caller may
  * learn of the others.
  *
- * A path is *protected* if mqtt.requests includes it, or if requests.require_read is set. Its
+ * A path is *protected* unless requests.require_read is off and mqtt.requests lacks it. Its
  * recipients need read_topic for it, because registering a direct handler needs no permission. A
  * caller without view_session must also not learn of the sessions that lack it: a filter can test
  * any property, so even a count or an error would reveal which clients other tenants have. The node

@@ -29,7 +29,9 @@ def stop(nodes):
 
 def check_safety_settings(process):
     """Checks a run of `weftd --check-config` against the production checklist."""
-    check(process.wait_exit() == 0 and not process.log(), f"there is no advice: {process.log()}")
+    check(process.wait_exit() == 0 and
+          all(line.startswith("weftd: note: ") for line in process.log().splitlines()),
+          f"there is no warning or advice: {process.log()}")
 
 
 def deploy(mesh, values=None, sources=None):

@@ -3,6 +3,7 @@ temporary, and the handler's own program can return."""
 
 import asyncio
 import functools
+import json
 import os
 import signal
 import subprocess
@@ -11,7 +12,7 @@ import sys
 import _mqtt
 import _web
 from _http import Api
-from _gated_logins import login, start_gate, words
+from _gated_logins import HASH, login, start_gate, words
 from _mesh import BIN, check, run_tests, wait_until
 from _python import until, weft
 
@@ -27,9 +28,10 @@ async def expect(node, principal, outcome, password="secret"):
     check(got == outcome, f"{principal} at {node.name}: {outcome}, not {got}")
 
 
-async def wait_admitted(node):
-    await asyncio.to_thread(wait_until, lambda: asyncio.run(login(node, "eve")) == "allowed",
-                            "the step is skipped again")
+async def wait_missing(node):
+    """Waits until the handler no longer counts as lost, which keeps operators out too."""
+    await asyncio.to_thread(wait_until, lambda: asyncio.run(login(node, "admin")) == "allowed",
+                            "the handler is missing")
 
 
 @in_loop
@@ -53,7 +55,45 @@ async def only_its_program_passes_a_lost_handler(mesh):
     await expect(c, "admin", "allowed")
     await expect(c, "admin", "denied", "wrong")
     await keeper.close()
-    await wait_admitted(a)
+    await wait_missing(a)
+    await expect(a, "eve", "later")
+
+
+@in_loop
+async def only_programs_and_operators_pass_a_missing_handler(mesh):
+    rights = {"ops": ["authenticate"], "user": ["read"], "user boss": ["configure"]}
+    settings = words(mesh, GATED, f"permissions={json.dumps(rights)}", "auth.anonymous_roles=user")
+    with open(os.path.join(mesh.folder, "users"), "a") as file:
+        file.write(f"boss {HASH}\n")
+    a = _mqtt.start(mesh, "a", *settings, "--set", "web.api=true")
+    mesh.wait_ready(a)
+    for _ in range(2):  # before the program's first start, and while it restarts
+        await expect(a, "eve", "later")
+        await expect(a, "eve", "later", "wrong")
+        await expect(a, "boss", "later", "wrong")
+        await expect(a, "boss", "allowed")
+        check(_mqtt.Client(a).login("pump", user="eve", password="secret").code == 0x88, "MQTT")
+        async with await start_gate(a):
+            await expect(a, "eve", "denied")
+    a.wait_log(r"login-denied .*step=handler:gate .*no authentication handler is registered")
+
+
+@in_loop
+async def no_later_step_admits_a_user_past_a_missing_handler(mesh):
+    for name, chain in ("a", "handler:gate,users,anonymous"), ("b", "handler:gate,allow"):
+        node = _mqtt.start(mesh, name, *words(mesh, chain, "auth.anonymous_roles=user"))
+        mesh.wait_ready(node)
+        for options in {}, {"user": "eve", "password": "secret"}:
+            check(_mqtt.Client(node).login("pump", **options).code == 0x88, f"{chain}: {options}")
+
+
+@in_loop
+async def an_explicit_on_missing_makes_no_exception(mesh):
+    for name, value, outcome in ("a", "abstain", "allowed"), ("b", "deny", "later"):
+        node = mesh.start(name, *words(mesh, GATED, f"auth.on_missing={value}"))
+        mesh.wait_ready(node)
+        await expect(node, "eve", outcome)
+        await expect(node, "admin", outcome)
 
 
 @in_loop
@@ -61,9 +101,10 @@ async def a_loss_ends_with_the_reconnect_time(mesh):
     a, b, _ = mesh.trio(*words(mesh, GATED, "sessions.reconnect=1s"))
     await start_gate(b)
     b.kill()
-    await wait_admitted(a)
+    await wait_missing(a)
+    await expect(a, "eve", "later")
     a.wait_log("warn auth-handler-lost name=gate state=unreachable step=denies")
-    a.wait_log("warn auth-handler-lost name=gate state=missing step=skipped")
+    a.wait_log("warn auth-handler-lost name=gate state=missing step=denies")
 
 
 @in_loop
@@ -160,7 +201,7 @@ def check_config_warns_of_a_lockout(mesh):
     check("locked out" in run(GATED, deny, "auth.anonymous_roles=user"), "guests cannot register")
     for said in (run("handler:gate,users"), run(GATED, deny), run("users,handler:gate", deny)):
         check("locked out" not in said, said)
-    check("must be deny or abstain" in run(GATED, "auth.on_missing=allow"), "a wrong value")
+    check("must be auto, deny or abstain" in run(GATED, "auth.on_missing=allow"), "a wrong value")
 
 
 @in_loop
@@ -182,6 +223,9 @@ async def durable_clients_outlast_the_absence_of_the_handler(mesh):
 
 
 run_tests([only_its_program_passes_a_lost_handler, a_loss_ends_with_the_reconnect_time,
+           only_programs_and_operators_pass_a_missing_handler,
+           no_later_step_admits_a_user_past_a_missing_handler,
+           an_explicit_on_missing_makes_no_exception,
            on_timeout_applies_after_a_shutdown, a_drain_opens_no_gap,
            a_crashed_program_keeps_its_step_and_can_return,
            a_mandatory_step_fails_temporarily_on_every_transport,

@@ -48,7 +48,7 @@ def another_tenant_receives_nothing_over_any_transport(mesh):
     b.wait_log("recipient-denied principal=beta .* name=online")
 
 
-def the_setting_protects_all_paths_after_a_reload(mesh):
+def all_paths_are_protected_until_a_reload_turns_that_off(mesh):
     tenants, file = Tenants(mesh), pathlib.Path(mesh.folder, "a.json")
     file.write_text("{}")
     a = _mqtt.start(mesh, "a", "-c", str(file), *tenants.words)
@@ -57,18 +57,23 @@ def the_setting_protects_all_paths_after_a_reload(mesh):
     check("read" not in mesh.ctl(a, "check", "cluster", "--nodes", "2")[1].split(), "no note")
 
     async def story():
-        async with (tenants.client(a.clients, "beta", name="page") as page,
+        async with (tenants.client(f"ws://127.0.0.1:{a.web}", "beta", name="page") as page,
+                    tenants.client(a.clients, "acme", name="own") as own,
                     tenants.client(b.clients, "backend") as backend):
             received = await listen(page, "chat/acme/1", "seen")
-            check(await parts(backend, "chat/acme/1") == [("", "OK")], "it is off by default")
-            file.write_text(json.dumps({"requests.require_read": True}))
+            await listen(own, "chat/acme/1", "seen")
+            check(await parts(backend, "chat/acme/1") == [("", "OK")], "only its own tenant")
+            refusal = await failure(backend, "chat/acme/1", page.session)
+            check(refusal[0] == "NO_SUCH_SESSION" and received == [], f"{refusal}, {received}")
+            a.wait_log('recipient-denied principal=beta .* why="[^"]*read_topic[^"]*chat/acme/1')
+            file.write_text(json.dumps({"requests.require_read": False}))
             a.signal(signal.SIGHUP)
             a.wait_log("reloaded .*requests.require_read")
-            check(await parts(backend, "chat/acme/1") == [] and len(received) == 1, received)
+            check(await parts(backend, "chat/acme/1") == 2 * [("", "OK")], received)
 
     asyncio.run(story())
     notes = mesh.ctl(a, "check", "cluster", "--nodes", "2")[1]
-    check("requests.require_read is off on b," in notes, notes)
+    check("requests.require_read is off on a," in notes, notes)
 
 
 def tools_show_the_principal_of_a_part(mesh):
@@ -94,4 +99,5 @@ def tools_show_the_principal_of_a_part(mesh):
 
 
 run_tests([another_tenant_receives_nothing_over_any_transport,
-           the_setting_protects_all_paths_after_a_reload, tools_show_the_principal_of_a_part])
+           all_paths_are_protected_until_a_reload_turns_that_off,
+           tools_show_the_principal_of_a_part])

@@ -136,7 +136,7 @@ Test(config, beyond_loopback_wants_to_be_said)
     finish_refused("--insecure", "nobody could");
     finish_refused("\n  \"curve\": {\"key_file\"", "nobody could");
     cr_assert(set("insecure", "true"));
-    finish_refused("\n  \"auth\": {\"chain\": [\"anonymous\"]", "\"insecure\"");
+    finish_refused("\n  \"auth\": {\"anonymous_roles\": [\"guest\"]", "\"insecure\"");
     finish_refused("\n  \"permissions\": {\"guest\"", "\"insecure\"");
     cr_assert(set("auth.chain", "anonymous"));
     finish_refused("\n  \"permissions\": {\"guest\"", "\"auth\"");
@@ -258,6 +258,89 @@ Test(config, is_open_until_auth_or_permissions_are_set)
     cr_assert_not(config_is_open(&config));
     cr_assert_eq(config.mesh.permissions_count, 0, "nobody may do anything");
     cr_assert(config.mesh.trusts_anonymous);
+}
+
+/* Returns the effective chain of a valid configuration with these keys and values. */
+static const char *derive(const char *const *pairs)
+{
+    config_defaults(&config);
+    cr_assert(set("permissions", "{\"guest\": [\"read\"]}"));
+    for (; *pairs != nullptr; pairs += 2)
+        cr_assert(set(pairs[0], pairs[1]), "%s", error.text);
+    cr_assert(config_check_all(&config, &error), "%s", error.text);
+    return config.mesh.auth_chain;
+}
+
+#define DERIVE(...) derive((const char *const[]){__VA_ARGS__, nullptr})
+#define CURVE(clients) "curve.cluster_key_file", "k", "curve.clients", clients
+#define CLIENT_CA "mqtt.certificate", "c", "mqtt.certificate_key", "k", "mqtt.client_ca", "ca"
+
+Test(config, an_unset_chain_follows_from_the_settings)
+{
+    cr_expect_str_eq(DERIVE("auth.users_file", "u"), "users");
+    cr_expect_str_eq(DERIVE("auth.users_file", "u", "auth.chain", "auto"), "users");
+    cr_expect_str_eq(DERIVE("jwt.jwks_url", "https://a", "jwt.audience", "a"), "jwt");
+    cr_expect_str_eq(DERIVE(CURVE("keys")), "curve");
+    cr_expect_str_eq(DERIVE(CLIENT_CA), "certificate");
+    cr_expect_str_eq(DERIVE(CURVE("keys"), CLIENT_CA, "auth.users_file", "u", "jwt.keys", "k",
+                            "jwt.audience", "a", "auth.anonymous_roles", "guest"),
+                     "curve,certificate,users,jwt,anonymous");
+    cr_expect_str_eq(DERIVE("auth.users_file", "u", "auth.chain", "anonymous"), "anonymous");
+    cr_expect_not(config.mesh.lacks_auth);
+    cr_expect_str_eq(DERIVE("auth.users_file", "u", "auth.chain", ""), "");
+    cr_expect_str_eq(DERIVE(CURVE("any"), CLIENT_CA, "mqtt.on", "false"), "anonymous");
+    cr_expect(config.mesh.lacks_auth);
+}
+
+Test(config, an_unset_chain_has_the_steps_of_what_may_be_pushed)
+{
+    cr_expect_str_eq(DERIVE("shared.file", "s", CURVE("any"), "auth.users_file", "u"),
+                     "curve,users");
+    cr_expect_str_eq(DERIVE("shared.file", "s", "jwt.audience", "a"), "users,jwt");
+    cr_expect_str_eq(DERIVE("shared.file", "s", CURVE("any")), "anonymous", "nobody could push");
+}
+
+Test(config, an_auth_setting_that_admits_nobody_opens_no_public_listener)
+{
+    static const char *const hosts[] = {"host", "mqtt.host", "web.host"};
+    for (size_t i = 0; i < sizeof hosts / sizeof hosts[0]; i++) {
+        config_defaults(&config);
+        cr_assert(set(hosts[i], "10.0.0.12") && set("insecure", "true") &&
+                  set("permissions", "{\"*\": [\"read\"]}") && set("auth.threads", "2"));
+        finish_refused("\n  \"auth\"", "\"permissions\"");
+        cr_expect_str_eq(
+            DERIVE(hosts[i], "10.0.0.12", "insecure", "true", "jwt.keys", "k", "jwt.audience", "a"),
+            "jwt");
+    }
+}
+
+Test(config, a_step_that_needs_a_restart_does_not_count_for_a_reload)
+{
+    static struct config running;
+    config_defaults(&running);
+    cr_assert_str_eq(DERIVE(CLIENT_CA), "certificate");
+    cr_expect(config_has_chain(&config, &config));
+    cr_expect_not(config_has_chain(&config, &running));
+}
+
+Test(config, logins_are_required_unless_guests_have_a_permission)
+{
+    static const struct {
+        const char *chain, *roles;
+        bool is_required;
+    } cases[] = {{"users", "guest", true},
+                 {"users,anonymous", "guest", false},
+                 {"users,anonymous", "other", true},
+                 {"deny,anonymous", "guest", true},
+                 {"handler:a", "", true},
+                 {"users,allow", "", false}};
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        (void)DERIVE("auth.chain", cases[i].chain, "auth.anonymous_roles", cases[i].roles,
+                     "auth.users_file", "u");
+        cr_expect_eq(mesh_config_requires_logins(&config.mesh), cases[i].is_required, "%zu", i);
+    }
+    (void)DERIVE("permissions", "{\"*\": [\"read\"]}");
+    cr_expect_not(mesh_config_requires_logins(&config.mesh));
 }
 
 Test(config, auth_without_permissions_is_refused)
