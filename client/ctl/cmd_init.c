@@ -337,7 +337,7 @@ static void add_host_files(struct setup *setup)
     append(config,
            "  \"curve\": { \"cluster_key_file\": \"cluster.key_secret\",\n"
            "             \"client_key_file\": \"server.key_secret\", \"clients\": \"any\" },\n"
-           "  \"auth\": { \"chain\": [\"users\"], \"users_file\": \"users\" },\n"
+           "  \"auth\": { \"users_file\": \"users\" },\n"
            "  \"permissions\": { \"admin\": [\"*\"] },\n"
            "  \"web\": { \"host\": %s, \"api\": true, \"token_file\": \"tokens\",\n"
            "           \"names\": [%s],\n"

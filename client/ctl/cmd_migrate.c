@@ -128,17 +128,38 @@ static struct mosquitto_clients translate_logins(struct mosquitto_conf *conf,
             conversion,
             &(struct source_line){.file = whole.file, .text = "use_username_as_clientid"},
             FINDING_NOTE, "%c is read as %u, but a user can have several sessions");
-    const char *chain =
-        conversion_format(conversion, "%susers%s%s", policy->uses_identity ? "certificate " : "",
-                          clients.has_anonymous ? " anonymous" : "", admits_anyone ? " allow" : "");
-    conversion_set(conversion, "auth.chain", list_words(conversion, chain));
     if (clients.has_anonymous)
         conversion_set(conversion, "auth.anonymous_roles",
                        list_words(conversion, MOSQUITTO_ANONYMOUS_ROLE));
     /* The other protocols would bypass the listeners' addresses and certificates. */
     conversion_set(conversion, "auth.non_mqtt_roles", list_words(conversion, "admin"));
     conversion_set_text(conversion, "auth.users_file", "users");
+    conversion_set(
+        conversion, "auth.chain",
+        list_words(conversion, conversion_format(conversion, "%susers%s%s",
+                                                 policy->uses_identity ? "certificate " : "",
+                                                 clients.has_anonymous ? " anonymous" : "",
+                                                 admits_anyone ? " allow" : "")));
     return clients;
+}
+
+/* Removes the chain if weftd derives the same steps. It would not derive `allow`, or `anonymous`
+ * without roles, and would take a certificate that must only accompany a password for a login. */
+static void omit_default_chain(cJSON *settings)
+{
+    const cJSON *step = NULL;
+    bool has_certificate = false, has_anonymous = false, has_allow = false;
+    cJSON_ArrayForEach(step, cJSON_GetObjectItem(settings, "auth.chain"))
+    {
+        has_certificate |= strcmp(step->valuestring, "certificate") == 0;
+        has_anonymous |= strcmp(step->valuestring, "anonymous") == 0;
+        has_allow |= strcmp(step->valuestring, "allow") == 0;
+    }
+    if (!has_allow && has_certificate == (bool)cJSON_HasObjectItem(settings, "mqtt.client_ca") &&
+        has_anonymous == (bool)cJSON_HasObjectItem(settings, "auth.anonymous_roles") &&
+        !cJSON_HasObjectItem(settings, "jwt.keys") &&
+        !cJSON_HasObjectItem(settings, "jwt.jwks_url"))
+        cJSON_DeleteItemFromObject(settings, "auth.chain");
 }
 
 static cJSON *translate_permissions(struct mosquitto_conf *conf,
@@ -176,6 +197,7 @@ static const char *translate_all(struct conversion *conversion, const char *clus
     cJSON *permissions = translate_permissions(&conf, &policy, &clients);
     mosquitto_conf_finish(&conf);
     conversion_set(conversion, "permissions", permissions);
+    omit_default_chain(conversion->settings);
     const char *admin = OPERATOR;
     while (mosquitto_users_contain(&clients.users, admin))
         admin = conversion_format(conversion, "%s_", admin);

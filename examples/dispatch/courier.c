@@ -42,7 +42,8 @@ int main(int argc, char **argv)
     struct weft_client *client = log_in(
         (struct weft_options){.servers = argv[1], .principal = argv[2], .closed = on_closed});
 
-    /* A direct handler receives the requests to this session's ID, and to filters that match it. */
+    /* A direct handler receives the requests to this session's ID, and to filters that match it.
+     * The courier's role needs `read` for the path. */
     const struct weft_serve_options direct = {.is_direct = true};
     check(client, weft_serve_wait(client, "where", &direct, on_where, NULL), "serve");
 

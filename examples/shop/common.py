@@ -49,7 +49,7 @@ def make_token(name: str, role: str, shop: str | None = None) -> str:
     """Returns a JSON Web Token."""
     now = int(time.time())
     claims = {"sub": name, "roles": [role], "aud": "shop", "iat": now,
-              "exp": now + 12 * 3600, "token_type": "access", **({"shop": shop} if shop else {})}
+              "exp": now + 12 * 3600, **({"shop": shop} if shop else {})}
     text = ".".join(_encode(json.dumps(part).encode())
                     for part in ({"alg": "HS256", "typ": "JWT"}, claims))
     return f"{text}.{_sign(text)}"

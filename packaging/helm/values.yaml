@@ -38,6 +38,8 @@ keys:
 # Settings of weftd as nested objects. They override those that the chart generates. Helm sorts
 # the keys of objects, so write `quotas` as a list: [{ role: member, sessions: 100 }].
 config:
+  # Running pods reload this section before an upgrade replaces them, and would admit anonymous
+  # clients instead of users if their release does not derive the chain.
   auth: { chain: [users] }
   permissions: { admin: ["*"] }
   # These budgets fit into resources.limits.memory as long as only some of them are full. The bound

@@ -5,7 +5,7 @@ set -eu
 
 cat >/etc/weft/weft.json <<'END'
 {
-  "auth": { "users_file": "users", "chain": ["users", "handler:accounts"], "on_missing": "deny" },
+  "auth": { "users_file": "users", "chain": ["users", "handler:accounts"] },
   "permissions": { "admin": ["*"], "device": ["update:devices/**", "modify:devices/**"] },
   "web": { "on": true },
   "mqtt": { "on": true },

@@ -32,7 +32,9 @@ def the_files_are_valid_and_private(mesh):
     run("weftctl", *words, "--min-members", "2", umask=0)
     out = run("weftd", "-c", "weft.json", "--check-config", "--advertise", "127.0.0.1",
               cwd=folder / "node")
-    check(all(" environment " in line for line in out.splitlines()[1:]), f"no warning: {out}")
+    check(all(" environment " in line or line.startswith("weftd: note: ")
+              for line in out.splitlines()[1:]), f"no warning: {out}")
+    check("auth.chain follows from the other settings, and is curve,users. " in out, out)
     files = contents(folder)
     password = run("sh", "-c", '. "$0/admin/env"; cat "$WEFT_PASSWORD_FILE"', folder).strip()
     for path, text in files.items():

@@ -48,7 +48,7 @@ def listeners_never_gain_access(mesh):
     write(mesh, "conf.d/a.conf", OPEN)
     write(mesh, "conf.d/B.conf", "allow_anonymous false\n")
     write(mesh, "conf.d/c.conf.example", OPEN)
-    closed = {"auth.chain": ["users"]}
+    closed = {"auth.chain": None, "auth.users_file": "users", "auth.anonymous_roles": None}
     for text, expected, lost in (
             ("", {"mqtt.plain_host": "*%lo", "insecure": None}, []),
             ("bind_interface eth0\n", {"mqtt.plain_host": "*%lo"}, []),
@@ -57,9 +57,10 @@ def listeners_never_gain_access(mesh):
             (f"{PASSWORDS}listener 1883 localhost\nlistener 8883\n{TLS}",
              {**closed, "mqtt.client_ca": None, "insecure": None, "mqtt.host": "*"}, []),
             (f"{PASSWORDS}listener 8883\n{TLS}require_certificate true\n",
-             {**closed, "mqtt.require_certificate": True, "mqtt.plain_host": "none"}, []),
+             {"auth.chain": ["users"], "mqtt.require_certificate": True, "mqtt.plain_host": "none"},
+             []),
             (f"{OPEN}listener 8883\n{TLS}require_certificate true\nuse_identity_as_username true\n",
-             {"auth.chain": ["certificate", "users"]}, []),
+             {**closed, "mqtt.client_ca": "client-ca.crt"}, []),
             (f"listener 9002\nprotocol websockets\n{TLS}require_certificate true\n",
              {"mqtt.wss_address": None}, ["listener 9002"]),
             (f"{SEPARATE}listener 1 ::1\n{OPEN}listener 2\nprotocol websockets\n{PASSWORDS}",
