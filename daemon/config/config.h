@@ -704,7 +704,7 @@ bool config_is_open(const struct config *config);
 bool config_derives_chain(const struct config *config);
 
 /* Returns whether `config` says who may log in: it lists the chain, or has something from which a
- * step follows. The settings that need a restart are taken from `running`, which may be `config`. */
+ * step follows. Settings that need a restart are taken from `running`, which may be `config`. */
 bool config_has_chain(const struct config *config, const struct config *running);
 
 /* Returns whether sessions are opened at the web port: by browsers, or by calls of the HTTP API. */

@@ -190,7 +190,9 @@ def a_replaced_password_ends_its_sessions(mesh):
 def a_removed_key_ends_its_sessions(mesh):
     """Also where every key is accepted."""
     keys = Keys(mesh, "a", "b")
-    keys.make("ana", "clients")
+    keys.make("ana", "clients", "--roles", "ops")
+    keys.make("boss", "clients", "--roles", "ops")
+    os.environ["WEFT_KEY"] = keys.secret("boss")
     nodes = []
     for name, clients in (("a", None), ("b", "any")):
         nodes.append(keys.start(name, *shared.words(mesh, name), seeds=nodes, clients=clients))

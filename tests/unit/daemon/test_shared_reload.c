@@ -34,6 +34,7 @@ static void begin(void)
     cr_assert(config_set_named(&config, "permissions",
                                "{\"admin\":[\"*\"],\"guest\":[\"view_mesh\"]}", CONFIG_FILE,
                                &error));
+    config_apply_reloadable(&config);
     files = (struct shared_files){.config = &config, .users = &users, .keyring = &keyring};
     users = (struct users){.count = 0};
     keyring = (struct keyring){.accepts_any_client = false};

@@ -29,8 +29,8 @@ static void begin(void)
     snprintf(path, sizeof path, "/tmp/weft-jwt-%d", (int)getpid());
     write_keys(VECTOR_RSA_PEM);
     config_defaults(&config);
-    snprintf(config.auth_chain, sizeof config.auth_chain, "jwt");
     snprintf(config.jwt_keys, sizeof config.jwt_keys, "%s", path);
+    config_apply_reloadable(&config);
     users = (struct users){.count = 0};
     world.jwt_others = (struct jwt_local_principals){.users = &users};
     cr_assert(jwt_verifier_open(&world.jwt, &world.poller, &world.logger));
