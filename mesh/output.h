@@ -242,7 +242,7 @@ static inline const char *mesh_denial_text(uint64_t denial)
     /* texts: principal, address, why; values: id */                                               \
     X(MESSAGE_TOO_LARGE, warn, "message-too-large", "principal address why session name",          \
       "A message above 1 MiB was refused, or withheld from a client that cannot take it.",         \
-      "set messages.max_bytes alike on all nodes, and use a client that takes large messages")            \
+      "set messages.max_bytes alike on all nodes, and use a client that takes such messages")      \
     /* texts: principal, address, why; values: id */                                               \
     X(QUEUE_CONGESTED, info, "queue-congested", "principal address why session name",              \
       "Requests, results or notices did not fit into a session's queue; the session stays open. "  \
@@ -540,9 +540,10 @@ static inline const char *mesh_denial_text(uint64_t denial)
       "made to reconnect. At most once per minute.", "")                                           \
     /* stopped: texts: by, why */                                                                  \
     X(MESH_REFUSED, error, "refused", "by why",                                                    \
-      "A live node has this name, all seeds refuse this node, or the cluster has a node whose "    \
-      "release is too old. It exits with code 4.",                                                 \
-      "cannot join; check the node name, cluster name, seeds and versions")
+      "A live node has this name, all seeds refuse this node, the cluster has a node whose "       \
+      "release is too old, or it requires logins and this node has no `auth`. It exits with "      \
+      "code 4.",                                                                                   \
+      "cannot join; check the configuration file, node name, cluster name, seeds and versions")
 /* clang-format on */
 
 enum mesh_notice_code {

@@ -261,9 +261,11 @@ static bool is_config_invalid(struct mesh *mesh, struct strbuf *detail)
 static uint8_t own_safety(const struct mesh *mesh)
 {
     const struct mesh_config *config = mesh->context.config;
-    return (uint8_t)(GOSSIP_SAFETY_REPORTED | (config->min_members > 1 ? GOSSIP_SAFETY_QUORUM : 0) |
-                     (config->sessions_need_majority ? GOSSIP_SAFETY_SESSIONS : 0) |
-                     (config->persists_topics ? GOSSIP_SAFETY_FILE : 0));
+    return (
+        uint8_t)(GOSSIP_SAFETY_REPORTED | (config->min_members > 1 ? GOSSIP_SAFETY_QUORUM : 0) |
+                 (config->sessions_need_majority ? GOSSIP_SAFETY_SESSIONS : 0) |
+                 (config->persists_topics ? GOSSIP_SAFETY_FILE : 0) |
+                 (mesh_config_requires_logins(config) ? GOSSIP_SAFETY_LOGINS : GOSSIP_SAFETY_OPEN));
 }
 
 /* Describes a setting that only some of the reporting members have. All nodes name the same member

@@ -173,16 +173,6 @@ void discovery_name_conflict_received(struct membership *membership,
 /* Reclaims the name: the other node did not answer, so its record was stale. */
 void discovery_name_conflict_due(struct deadline *due);
 
-struct refusal {
-    bool is_final; /* this node must stop */
-    enum mesh_notice_code code;
-    char by[NAME_BYTES_MAX + ADDRESS_BYTES_MAX];
-    char reason[TEXT_BYTES_MAX + 1];
-};
-
-/* Makes this node stop, because it cannot join the cluster of the node at `by`. */
-void discovery_stop_refused(struct membership *membership, struct span by, struct span reason);
-
 /* Handles REFUSED on an outgoing link. A node that has not joined yet must stop if a live member
  * has its name, or if all seeds refuse it permanently. A peer of the previous run that refuses it
  * for such a reason is forgotten instead. */

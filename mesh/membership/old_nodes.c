@@ -37,7 +37,7 @@ bool old_nodes_exclude(struct membership *membership, const struct member_record
     }
     if (old_nodes_check(membership, record) == NULL)
         return false;
-    if (!discovery_has_joined(membership))
+    if (!membership->join.has_joined)
         (void)old_nodes_stop_beside(membership);
     return true;
 }
@@ -53,6 +53,7 @@ bool old_nodes_stop_beside(struct membership *membership)
 {
     const struct old_nodes *old = old_nodes_running(membership);
     if (old != NULL)
-        discovery_stop_refused(membership, strbuf_span(&old->address), strbuf_span(&old->reason));
+        refusal_stop(membership, NOTICE_MESH_REFUSED, strbuf_span(&old->address),
+                     strbuf_span(&old->reason));
     return old != NULL;
 }

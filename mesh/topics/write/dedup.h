@@ -32,7 +32,7 @@ static inline bool dedup_is_required(const struct topic_set *set)
 const char *dedup_bind(struct topic_set *set, struct span principal, struct span body,
                        enum error *code);
 
-/* Returns whether the sequencer may execute an identified write. Otherwise `result` is the reply. */
+/* Returns whether the sequencer may execute an identified write. If not, `result` is the reply. */
 bool dedup_admit(struct topics *topics, const struct topic_set *set, struct topic_result *result);
 
 /* Records the result of an admitted write. `head` is that of this node's log before it. */
