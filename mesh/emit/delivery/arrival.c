@@ -7,6 +7,7 @@
 #include "mesh/emit/delivery/arrival.h"
 
 #include "mesh/emit/delivery/broadcasts.h"
+#include "mesh/emit/delivery/denials.h"
 #include "mesh/emit/delivery/holdback.h"
 #include "mesh/emit/delivery/inbox_limits.h"
 #include "mesh/emit/delivery/recipient.h"
@@ -178,45 +179,22 @@ static void send_at_most_once(struct arrival *arrival, struct recipient *recipie
     }
 }
 
-/* Returns whether a durable session has probably lost a subscription by accident: it has a role
- * that this node does not define, and may read nothing of the matching selectors. The role may be
- * misspelled, renamed since the last login, or missing from this node's configuration alone. A
- * change of grants is no such accident. */
-static bool misses_role(const struct arrival *arrival, const struct recipient *recipient)
-{
-    const struct permissions *rules =
-        sessions_permissions_of(arrival->emitter->env.sessions, recipient->session);
-    const struct permission_set *set = &recipient->session->permissions;
-    if (!set->has_undefined_role || set->uses_grants || !recipient->session->is_durable ||
-        arrival->fields->is_event)
-        return false;
-    for (const struct selector_node *node = arrival->matches; node != NULL;
-         node = node->trie.next) {
-        if (node->local != NULL &&
-            emit_subscription_of(arrival->emitter, recipient, node->local->id) != NULL &&
-            permissions_allow_within(rules, set, PERMISSION_READ_TOPIC,
-                                     emit_selector_text(node->local)))
-            return false;
-    }
-    return true;
-}
-
 /* Drops a message that the session may not read, unless its inbox is to keep it until the
- * permission is checked again. It must not take the place of a readable message there. */
+ * permission is checked again. */
 static bool drop_denied(const struct arrival *arrival, struct recipient *recipient, uint8_t level,
                         bool is_for_group)
 {
     struct emitter *emitter = arrival->emitter;
-    bool is_accident = level > 0 && !is_for_group && misses_role(arrival, recipient);
-    bool is_unchecked = level > 0 && recipient_is_paused(emitter, recipient);
-    if (is_unchecked && recipient->unchecked == 0)
-        recipient->unchecked = recipient->inbox.next;
-    if (is_unchecked || (is_accident && recipient_may_read_nothing(emitter, recipient->session)))
+    if (level > 0 && recipient_is_paused(emitter, recipient)) {
+        if (recipient->unchecked == 0)
+            recipient->unchecked = recipient->inbox.next;
         return false;
-    if (is_accident)
-        recipient_report_denied(emitter, recipient->session, arrival->fields->path);
-    else
-        count(emitter->env.context, COUNTER_emit_denied);
+    }
+    if (level > 0 && (is_for_group ? denials_spare_subscriptions(emitter, recipient->session)
+                                   : denials_accept(emitter, recipient, arrival->fields->path,
+                                                    arrival->matches)))
+        return false;
+    count(emitter->env.context, COUNTER_emit_denied);
     recipient_note_drop(emitter, recipient, DROP_NOT_PERMITTED, arrival->fields->path);
     return true;
 }

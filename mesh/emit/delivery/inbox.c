@@ -174,6 +174,15 @@ void inbox_advance(struct inbox *inbox)
     inbox->replays_waiting -= entry->is_replay;
 }
 
+void inbox_withhold(struct inbox *inbox)
+{
+    struct inbox_entry *entry = inbox_at(inbox, inbox->cursor);
+    require(entry != nullptr && !entry->is_reassigned);
+    inbox_advance(inbox);
+    entry->is_skipped = true;
+    inbox->skipped++;
+}
+
 void inbox_rewind(struct inbox *inbox)
 {
     while (inbox->cursor > inbox->first) {

@@ -2,7 +2,7 @@
  * from it.
  *
  *     first            cursor           next
- *       | sent, or settled | waiting      |
+ *       | sent or skipped  | waiting      |
  *
  * Memory: a ring in MEMORY_INBOXES, and a reference to each message. */
 #ifndef WEFT_MESH_EMIT_DELIVERY_INBOX_H
@@ -29,7 +29,7 @@ struct inbox_entry {
     bool is_stub_due;     /* it became a stub after it was sent, and the client lacks the stub */
     bool awaits_stub_ack; /* a stub has preceded it, whose ACK must not settle it */
     bool is_reassigned;   /* it is on its way to another member of its group */
-    bool is_skipped; /* it was so when the cursor passed it, so the client has not received it */
+    bool is_skipped;      /* the cursor has passed it unsent, as reassigned or withheld */
 };
 
 struct inbox {
@@ -113,6 +113,14 @@ bool inbox_rest_is_below(const struct inbox *inbox, uint64_t from, uint64_t cost
 
 /* Moves the cursor past one position. */
 void inbox_advance(struct inbox *inbox);
+
+/* Moves it past an entry that the session may not read yet; see denials.h. */
+void inbox_withhold(struct inbox *inbox);
+
+static inline bool inbox_is_withheld(const struct inbox_entry *entry)
+{
+    return entry->is_skipped && !entry->is_reassigned && entry->message != nullptr;
+}
 
 /* Moves the cursor back to the first entry, so that everything is sent again. O(in flight). */
 void inbox_rewind(struct inbox *inbox);

@@ -9,6 +9,7 @@
  * (B3) An inbox above a lowered limit stops growing, but is not cut down to that limit. */
 #include "mesh/emit/delivery/inbox_limits.h"
 
+#include "mesh/emit/delivery/denials.h"
 #include "mesh/emit/delivery/recipient.h"
 #include "mesh/emit/recovery/hints.h"
 #include "mesh/queue/outbox.h"
@@ -128,13 +129,21 @@ static void report_drop(struct emitter *emitter, const struct recipient *recipie
     client_events_log(emitter->env.sessions, session, NOTICE_INBOX_FULL, values, texts);
 }
 
+static bool may_read(const struct emitter *emitter, const struct recipient *recipient,
+                     const struct emit_message *message)
+{
+    return recipient_may_read(emitter, recipient, emit_message_path(message), message->is_event);
+}
+
 /* Reports a dropped message to traces, and to the client if its connection can still continue. */
 static void report_message(struct emitter *emitter, struct recipient *recipient,
                            enum inbox_limit limit, const struct emit_message *message)
 {
     if (message == NULL)
         return;
-    if (!recipient->session->is_durable || sessions_is_attached(recipient->session))
+    if (!may_read(emitter, recipient, message))
+        denials_report_missed(emitter, recipient, emit_message_path(message));
+    else if (!recipient->session->is_durable || sessions_is_attached(recipient->session))
         recipient_report_missed(emitter, recipient, emit_message_path(message), false);
     client_events_dropped(emitter->env.sessions, recipient->session,
                           (struct drop){.reason = DROP_INBOX_FULL,
@@ -213,8 +222,8 @@ void inbox_limits_discard_denied(struct emitter *emitter, struct recipient *reci
     for (recipient->unchecked = 0; at < inbox->next; at++) {
         const struct inbox_entry *entry = inbox_at(inbox, at);
         if (entry == NULL || entry->message == NULL || entry->was_sent || entry->group != 0 ||
-            recipient_may_read(emitter, recipient, emit_message_path(entry->message),
-                               entry->message->is_event))
+            may_read(emitter, recipient, entry->message) ||
+            denials_accept(emitter, recipient, emit_message_path(entry->message), nullptr))
             continue;
         count(emitter->env.context, COUNTER_emit_denied);
         recipient_note_drop(emitter, recipient, DROP_NOT_PERMITTED,
@@ -293,6 +302,21 @@ static bool drop_oldest(struct emitter *emitter, struct recipient *recipient,
     if (at == inbox->next)
         return false;
     drop_entry(emitter, recipient, limit, at);
+    return true;
+}
+
+/* Drops the oldest withheld message (denials.h). Returns false if there is none. */
+static bool drop_withheld(struct emitter *emitter, struct recipient *recipient,
+                          enum inbox_limit limit, bool spares_groups)
+{
+    uint64_t at = denials_find_withheld(emitter, recipient);
+    const struct inbox_entry *entry = inbox_at(&recipient->inbox, at);
+    if (entry == nullptr || limit == LIMIT_SPAN || (spares_groups && entry->group != 0))
+        return false;
+    report_drop(emitter, recipient, limit, 1);
+    report_message(emitter, recipient, limit, entry->message);
+    recipient_settle(emitter, recipient, at);
+    count(emitter->env.context, COUNTER_emit_evicted);
     return true;
 }
 
@@ -534,7 +558,13 @@ static enum inbox_limit make_space(struct emitter *emitter, struct recipient *re
 bool inbox_limits_has_space(struct emitter *emitter, struct recipient *recipient, size_t bytes)
 {
     const struct mesh_inbox_limits max = inbox_limits_of(emitter, recipient->session);
-    return make_space(emitter, recipient, max, bytes) == LIMIT_NONE;
+    enum inbox_limit limit;
+    /* A group's message can go elsewhere, so it displaces no other one of a group. */
+    while ((limit = make_space(emitter, recipient, max, bytes)) != LIMIT_NONE) {
+        if (is_shared_limit(limit) || !drop_withheld(emitter, recipient, limit, true))
+            return false;
+    }
+    return true;
 }
 
 const char *inbox_limits_reached(const struct emitter *emitter, const struct recipient *recipient)
@@ -564,8 +594,15 @@ static bool admit_within(struct emitter *emitter, struct recipient *recipient,
         uint64_t before = inbox_cost(inbox);
         if (is_shared && freed >= needed)
             break;
+        bool is_withheld = denials_are_in_doubt(emitter, recipient->session) &&
+                           !may_read(emitter, recipient, message);
+        if ((!is_withheld || config_of(emitter)->inbox_drops_oldest) &&
+            drop_withheld(emitter, recipient, limit, false)) {
+            freed += before - inbox_cost(inbox);
+            continue;
+        }
         report_drop(emitter, recipient, limit, 1);
-        if (!config_of(emitter)->inbox_drops_oldest || limit == LIMIT_SPAN ||
+        if (!config_of(emitter)->inbox_drops_oldest || limit == LIMIT_SPAN || is_withheld ||
             (is_shared && freed + before < needed) || !drop_oldest(emitter, recipient, limit)) {
             report_message(emitter, recipient, limit, message);
             return false;

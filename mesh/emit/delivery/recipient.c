@@ -6,14 +6,15 @@
  *      can receive it.
  * (R3) A durable session is sent only entries that are within its window at the replicas too, which
  *      learn of acknowledgements late. They can thus tell what its client may have. Replicas do not
- *      know which entries were reassigned, so while those extend the window, they are sent its
- *      end.
+ *      know which entries were reassigned or withheld, so while those extend the window, they are
+ *      sent its end.
  * (R4) Copies of a session number their entries independently. A client that comes from another
  *      copy may still hold a level 2 position, and would discard a different message at it as a
  *      repeat. A stub therefore releases each position below releases_until before its first
  *      use. */
 #include "mesh/emit/delivery/recipient.h"
 
+#include "mesh/emit/delivery/denials.h"
 #include "mesh/emit/delivery/holdback.h"
 #include "mesh/emit/publish/window.h"
 #include "mesh/emit/recovery/routing_pause.h"
@@ -196,18 +197,18 @@ void recipient_note_loss(struct emitter *emitter, struct recipient *recipient, s
     recipient_note_drop(emitter, recipient, DROP_QUEUE_FULL, path);
 }
 
-/* Sends MISSED, and returns false if some remain. It may go a little beyond half of the queue,
- * which live messages would otherwise keep filled. */
-static bool report_losses(struct emitter *emitter, struct recipient *recipient)
+/* Sends MISSED while the queue has space. It may go a little beyond half of the queue, which live
+ * messages would otherwise keep filled. */
+static void report_losses(struct emitter *emitter, struct recipient *recipient)
 {
     const struct send_queue *queue = &recipient->session->outbound;
     struct loss *loss;
     while ((loss = EMIT_ITEM(recipient->losses.first, loss, link)) != NULL) {
         if (send_queue_must_wait(queue) && send_queue_share_left(queue, QUEUE_FOR_DEFERRABLE) == 0)
-            return false;
+            return;
         if (queue->messages >= queue->messages_max / 8 * 5 ||
             queue->bytes >= queue->bytes_max / 8 * 7)
-            return false;
+            return;
         const struct topic_missed missed = {.path = span_of(loss->path, loss->bytes),
                                             .count = loss->count + (loss->count == 0),
                                             .is_selector = loss->count == 0};
@@ -216,7 +217,6 @@ static bool report_losses(struct emitter *emitter, struct recipient *recipient)
         sessions_send(emitter->env.sessions, recipient->session, &message);
         free_loss(emitter, recipient, loss);
     }
-    return true;
 }
 
 /* -- the inbox -- */
@@ -425,24 +425,6 @@ static enum recipient_wait send_stubs(struct emitter *emitter, struct recipient 
     return RECIPIENT_READY;
 }
 
-void recipient_report_denied(struct emitter *emitter, const struct session *session,
-                             struct span path)
-{
-    count(emitter->env.context, COUNTER_emit_denied);
-    if (quotas_may_log(&emitter->env.sessions->quotas, session, span_text("read_topic")))
-        client_events_log(emitter->env.sessions, session, NOTICE_MESSAGES_DENIED,
-                          (uint64_t[4]){session->id.instance, session->id.serial},
-                          (struct span[3]){session_table_principal(session), path});
-}
-
-bool recipient_may_read_nothing(const struct emitter *emitter, const struct session *session)
-{
-    return !permissions_allow_within(sessions_permissions_of(emitter->env.sessions, session),
-                                     &session->permissions, PERMISSION_READ_TOPIC, span_text("**"));
-}
-
-enum entry_verdict { ENTRY_SENDABLE, ENTRY_DISCARDED, ENTRY_WAITING };
-
 /* Decides on the entry at the cursor, and settles it if it must never be sent. */
 static enum entry_verdict review_entry(struct emitter *emitter, struct recipient *recipient,
                                        const struct inbox_entry *entry)
@@ -454,17 +436,9 @@ static enum entry_verdict review_entry(struct emitter *emitter, struct recipient
     else if (recipient_may_read(emitter, recipient, emit_message_path(entry->message),
                                 entry->message->is_event))
         return ENTRY_SENDABLE;
-    else if (recipient->session->is_durable && entry->group == 0 && !entry->message->is_event &&
-             recipient_may_read_nothing(emitter, recipient->session))
-        return ENTRY_WAITING; /* no other could be sent instead, and the permission may return */
-    else if (recipient_may_reassign(entry))
-        (void)window_reassign(emitter, entry->message, entry->group, entry->level,
-                              recipient->session->id);
     else
-        recipient_report_denied(emitter, recipient->session, emit_message_path(entry->message));
-    recipient_note_drop(emitter, recipient,
-                        is_expired(emitter, entry) ? DROP_EXPIRED : DROP_NOT_PERMITTED,
-                        emit_message_path(entry->message));
+        return denials_review(emitter, recipient);
+    recipient_note_drop(emitter, recipient, DROP_EXPIRED, emit_message_path(entry->message));
     recipient_settle(emitter, recipient, recipient->inbox.cursor);
     return ENTRY_DISCARDED;
 }
@@ -499,6 +473,8 @@ static enum recipient_wait release_oldest(struct emitter *emitter, struct recipi
 {
     struct inbox *inbox = &recipient->inbox;
     struct inbox_entry *entry = inbox_at(inbox, inbox->first);
+    if (entry != NULL && inbox_is_withheld(entry))
+        return denials_free_positions(emitter, recipient);
     if (entry == NULL || recipient->acknowledged < inbox->first + EMIT_POSITIONS_SPAN / 2)
         return RECIPIENT_IDLE;
     if (entry->is_overdue && (entry->is_stub_due || !is_stalled(emitter, recipient)))
@@ -597,7 +573,7 @@ static enum recipient_wait send_waiting(struct emitter *emitter, struct recipien
             enum entry_verdict verdict = review_entry(emitter, recipient, entry);
             if (verdict == ENTRY_WAITING)
                 break;
-            if (verdict == ENTRY_DISCARDED)
+            if (verdict != ENTRY_SENDABLE)
                 continue;
             if (!emit_admit_copy(emitter, entry->message))
                 return RECIPIENT_CONGESTED;
@@ -636,12 +612,13 @@ static enum recipient_wait serve_recipient(struct emitter *emitter, struct recip
             holdback_clear(emitter, recipient);
         return RECIPIENT_IDLE;
     }
-    bool has_reported = report_losses(emitter, recipient);
+    report_losses(emitter, recipient);
     enum recipient_wait stubs = inbox->stubs_due == 0
                                     ? RECIPIENT_READY
                                     : send_stubs(emitter, recipient, inbox->first, inbox->cursor);
     enum recipient_wait others = send_waiting(emitter, recipient);
-    if (!has_reported || stubs == RECIPIENT_CONGESTED || others == RECIPIENT_CONGESTED)
+    if (recipient->losses.first != NULL || stubs == RECIPIENT_CONGESTED ||
+        others == RECIPIENT_CONGESTED)
         return RECIPIENT_CONGESTED;
     if (stubs != RECIPIENT_READY)
         return stubs;
@@ -778,8 +755,8 @@ static void reassign_from(struct emitter *emitter, struct recipient *recipient, 
     for (uint64_t at = from; at < inbox->next; at++) {
         struct inbox_entry *entry = inbox_at(inbox, at);
         /* A connected client counts what it was sent toward its window until it acknowledges. */
-        bool is_in_flight =
-            at < inbox->cursor && sessions_state(recipient->session) == SESSION_ACTIVE;
+        bool is_in_flight = at < inbox->cursor && entry != NULL && !entry->is_skipped &&
+                            sessions_state(recipient->session) == SESSION_ACTIVE;
         if (entry == NULL || !recipient_may_reassign(entry) ||
             (group != 0 && entry->group != group) || (how == REASSIGN_IF_CONNECTED && is_in_flight))
             continue;
@@ -875,7 +852,7 @@ void recipient_restart(struct emitter *emitter, struct recipient *recipient)
     recipient->admitted = 0; /* its window may differ */
     forget_losses(emitter, recipient);
     holdback_clear(emitter, recipient);
-    recipient->acknowledged = 0;
+    recipient->acknowledged = recipient->withheld.from = 0;
     recipient->slow_start = (struct slow_start){0};
     inbox_rewind(&recipient->inbox);
     recipient_wake(emitter, recipient);

@@ -68,13 +68,6 @@ static inline bool recipient_may_read(const struct emitter *emitter,
                                  path);
 }
 
-/* Returns whether the session may read no path at all, as with a misspelled role. */
-bool recipient_may_read_nothing(const struct emitter *emitter, const struct session *session);
-
-/* Counts and logs an acknowledged message that is discarded for lack of permission. */
-void recipient_report_denied(struct emitter *emitter, const struct session *session,
-                             struct span path);
-
 /* Returns whether the session's permissions are unknown, because grants are suspended. */
 bool recipient_is_paused(const struct emitter *emitter, const struct recipient *recipient);
 
