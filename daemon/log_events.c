@@ -35,7 +35,6 @@ static const struct notice_form forms[] = {
 #define NOTICES_UNREADY .texts = {"why", "seed"}, NOTICES_FEW_MEMBERS
 #define NOTICES_USERS_MISSING                                                                      \
     .texts = {"principal"}, .values = {"sessions"}, .is_rate_limited = true
-#define NOTICES_ROLES_KEPT NOTICES_USERS_MISSING
 #define NOTICES_SYNCING .values = {"received_bytes", "receive_rate", "write_rate"}
 #define NOTICES_SYNC_BEHIND .values = {"receive_rate", "write_rate"}
 #define NOTICES_SYNC_BLOCKED .texts = {"name", "address"}
@@ -112,6 +111,7 @@ static const struct notice_form forms[] = {
 #define NOTICES_MESSAGES_ABANDONED                                                                 \
     .texts = {"principal"}, .values = {NULL, NULL, "messages"}, .is_rate_limited = true
 #define NOTICES_MESSAGES_DENIED .texts = {"principal", "path"}, .is_rate_limited = true
+#define NOTICES_MESSAGES_WITHHELD NOTICES_MESSAGES_DENIED
 #define NOTICES_RECIPIENT_DENIED .texts = {"principal", "path", "why"}, .is_rate_limited = true
 #define NOTICES_MESSAGES_LEFT_BEHIND .values = {NULL, NULL, "messages"}, .is_rate_limited = true
 #define NOTICES_TOPICS_OUTDATED .values = {"entries"}
@@ -200,6 +200,7 @@ static bool has_session(enum mesh_notice_code code)
     case NOTICE_RETAIN_FAILED:
     case NOTICE_MESSAGES_ABANDONED:
     case NOTICE_MESSAGES_DENIED:
+    case NOTICE_MESSAGES_WITHHELD:
     case NOTICE_RECIPIENT_DENIED:
     case NOTICE_MESSAGES_LEFT_BEHIND:
     case NOTICE_COMMAND_FORGOTTEN:

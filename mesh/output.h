@@ -325,11 +325,6 @@ static inline const char *mesh_denial_text(uint64_t denial)
       "Durable sessions are suspended, because the users file or a push has lost their users. "    \
       "`principal` is one of those. Logged after each change of the configuration.",               \
       "if that was an accident, restore the file or revert the push within auth.users_grace")      \
-    /* as USERS_MISSING */                                                                         \
-    X(ROLES_KEPT, warn, "roles-kept", "principal sessions",                                        \
-      "Sessions still have a role that a reload has taken from their user. `principal` is one "    \
-      "of those. Logged after each change of the configuration.",                                  \
-      "they keep it until their next login; weftctl session roles changes it at once")             \
     /* texts: principal, claim; values: count */                                                   \
     X(CLAIMS_DROPPED, warn, "claims-dropped", "principal claim count name address",                \
       "A login had claim values that cannot match a path segment. `claim` names the first. At "    \
@@ -520,9 +515,14 @@ static inline const char *mesh_denial_text(uint64_t denial)
       "find out whether the client has processed its last messages, and resend those it has not")  \
     /* texts: principal, path; values: session */                                                  \
     X(MESSAGES_DENIED, warn, "messages-denied", "principal path session name address",             \
-      "A message was discarded because its session has lost read_topic for the path, while it "    \
-      "was queued or with a role that the node lacks. At most once per minute for each tenant.",   \
-      "if the change of permissions was a mistake, revert it and resend the messages")             \
+      "A queued message was discarded because its session has lost read_topic for the path. The " \
+      "client receives `missed`. At most once per minute for each tenant.", \
+      "if the change of permissions was a mistake, revert it and resend the messages") \
+    /* texts: principal, path; values: session */ \
+    X(MESSAGES_WITHHELD, warn, "messages-withheld", "principal path session name address", \
+      "A durable session may not read a message, and its inbox keeps it because one of its roles " \
+      "appears in no permission. At most once per minute for each tenant.", \
+      "correct the role; if it is only a label, give it any permission") \
     /* texts: principal, path, why; values: session */                                             \
     X(RECIPIENT_DENIED, warn, "recipient-denied", "principal path why session name address",       \
       "A request was withheld from a session that lacks read_topic for the path, which "           \

@@ -57,9 +57,10 @@ struct emit_subscription {
     bool wants_replay; /* its option `replay` is not `never` */
     bool may_be_stale; /* its barrier left writes open, so its replay may have had old values */
     bool skip_own;
-    bool is_addressed; /* by session interest; otherwise by node interest */
-    bool is_restored;  /* peers know it from its former host, whatever `unknown_until` is */
-    bool is_suspended; /* a group member that may not read its whole selector */
+    bool is_addressed;   /* by session interest; otherwise by node interest */
+    bool is_restored;    /* peers know it from its former host, whatever `unknown_until` is */
+    bool is_suspended;   /* a group member that may not read its whole selector */
+    bool is_withholding; /* likewise, but it stays listed as a last resort; see denials.h */
     uint16_t group_bytes;
     uint8_t group[];
 };
@@ -158,6 +159,11 @@ struct recipient {
     uint64_t next_scan_ns;             /* for expired messages */
     uint32_t spare_bytes; /* above a lowered limit: what drop_oldest has freed and not yet reused */
     bool has_warned;      /* see inbox_watch.c */
+
+    struct {
+        uint64_t from; /* no entry below this position is or will be withheld */
+        uint64_t next_move_ns;
+    } withheld; /* see denials.h */
 
     uint64_t acknowledged; /* the highest position that this connection has acknowledged */
     uint64_t progress_ns;  /* of the last entry sent, or acknowledged while others waited */

@@ -1,5 +1,6 @@
 #include "mesh/emit/routing/group_load.h"
 
+#include "mesh/emit/delivery/denials.h"
 #include "mesh/emit/delivery/recipient.h"
 #include "mesh/emit/state.h"
 #include "mesh/emit/subscriptions/emit_subscriptions.h"
@@ -42,6 +43,9 @@ static void review_members(struct deadline *due)
         if (member->has_stranded && !sessions_is_attached(member->session) &&
             !member->session->is_durable)
             recipient_reassign_stranded(emitter, member); /* mesh/durable does it for the others */
+        else if (is_served && member->inbox.skipped > 0 &&
+                 denials_are_in_doubt(emitter, member->session))
+            denials_pass_on(emitter, member);
         else if (!is_served || (!is_busy && member->load.position == member->inbox.next &&
                                 member->session->outbound.messages == 0))
             list_remove(&emitter->group_load.loaded, at);

@@ -5,6 +5,7 @@
  * (S2) A local selector exists while it has subscriptions or node interest. */
 #include "mesh/emit/subscriptions/emit_subscriptions.h"
 
+#include "mesh/emit/delivery/denials.h"
 #include "mesh/emit/delivery/following.h"
 #include "mesh/emit/delivery/recipient.h"
 #include "mesh/emit/publish/foreign_prefix.h"
@@ -89,13 +90,14 @@ static bool put_interest(struct emitter *emitter, struct directory_entry entry,
 static bool register_session(struct emitter *emitter, const struct emit_subscription *subscription)
 {
     const struct session *session = subscription->recipient->session;
-    const struct session_interest value = {.session = session->id,
-                                           .group_bytes = subscription->group_bytes,
-                                           .delivery = subscription->level,
-                                           .is_durable = session->is_durable,
-                                           .skip_own = subscription->skip_own,
-                                           .is_busy = subscription->group_bytes > 0 &&
-                                                      subscription->recipient->load.is_busy};
+    const struct session_interest value = {
+        .session = session->id,
+        .group_bytes = subscription->group_bytes,
+        .delivery = subscription->level,
+        .is_durable = session->is_durable,
+        .skip_own = subscription->skip_own,
+        .is_busy = subscription->group_bytes > 0 &&
+                   (subscription->recipient->load.is_busy || subscription->is_withholding)};
     uint8_t key[PATH_BYTES_MAX];
     return put_interest(emitter, session_entry_of(subscription, key), &value);
 }
@@ -284,7 +286,11 @@ static bool apply_options(struct emitter *emitter, struct emit_subscription *sub
     subscription->tag = fields->tag;
     subscription->wants_replay = fields->replay != TOPIC_REPLAY_NEVER && fields->group.bytes == 0;
     bool is_whole = may_join(emitter, subscription->recipient->session, fields->selector);
-    subscription->is_suspended = fields->group.bytes > 0 && !is_whole;
+    subscription->is_withholding =
+        fields->group.bytes > 0 && !is_whole && fields->delivery > 0 &&
+        denials_spare_subscriptions(emitter, subscription->recipient->session);
+    subscription->is_suspended =
+        fields->group.bytes > 0 && !is_whole && !subscription->is_withholding;
     if (fields->restores && !is_whole)
         subscription->access = ACCESS_LOST; /* perhaps; only its former node knew */
     else if (is_new)
@@ -624,9 +630,15 @@ void emit_subscriptions_recheck(struct emitter *emitter, struct recipient *recip
         if (member->group_bytes == 0 && member->level == 0)
             continue;
         bool is_whole = may_join(emitter, recipient->session, emit_selector_text(member->selector));
-        if (!recipient_is_paused(emitter, recipient)) /* its inbox then keeps the messages */
+        bool withholds = !is_whole && member->level > 0 && !member->is_suspended &&
+                         denials_spare_subscriptions(emitter, recipient->session);
+        if (!withholds && !recipient_is_paused(emitter, recipient)) /* else nothing passes it by */
             update_access(emitter, member, is_whole);
-        if (member->group_bytes == 0 || member->is_suspended != is_whole)
+        if (member->group_bytes > 0 && member->is_withholding != withholds) {
+            member->is_withholding = withholds;
+            (void)register_session(emitter, member);
+        }
+        if (member->group_bytes == 0 || withholds || member->is_suspended != is_whole)
             continue;
         if (member->is_suspended) {
             member->is_suspended = !register_session(emitter, member);
