@@ -33,10 +33,9 @@ static void add_user(struct revocation *revocation, const struct revocation *old
         old->users == NULL ? NULL
                            : bsearch(&user, old->users, old->users_count, sizeof user, compare);
     /* A new line counts even with the roles of the file, because sessions may have older ones. */
-    if (former != NULL && former->roles_hash == user.roles_hash && former->is_shared == is_shared)
-        user.change = former->change;
-    else if (former != NULL)
-        user.change = is_shared || former->is_shared ? MESH_ROLES_PUSHED : MESH_ROLES_RELOADED;
+    user.has_changed_roles =
+        former != NULL && (former->has_changed_roles || former->roles_hash != user.roles_hash ||
+                           former->is_shared != is_shared);
     revocation->users[revocation->users_count++] = user;
 }
 
@@ -124,7 +123,7 @@ void revocation_update(struct revocation *revocation, const struct users *users,
     config->users_count = (uint32_t)revocation->users_count;
     config->has_changed_roles = false;
     for (size_t i = 0; i < revocation->users_count; i++)
-        config->has_changed_roles |= revocation->users[i].change != MESH_ROLES_UNCHANGED;
+        config->has_changed_roles |= revocation->users[i].has_changed_roles;
     revocation_clear(&old);
 }
 

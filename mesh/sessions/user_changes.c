@@ -49,14 +49,14 @@ bool user_changes_update_suspension(struct context *context, struct session *ses
     return true;
 }
 
-/* Reads the roles of the session's user. Returns false unless they have changed in that way. */
+/* Reads the roles of the session's user. Returns false unless they have changed on this node. */
 static bool read_changed_roles(const struct mesh_config *config, const struct session *session,
-                               enum mesh_roles_change change, struct roles *roles)
+                               struct roles *roles)
 {
     if (!config->has_changed_roles)
         return false;
     const struct mesh_user *user = mesh_config_find_user(config, name_of(session));
-    if (user == NULL || user->is_missing || user->password == 0 || user->change != change)
+    if (user == NULL || user->is_missing || user->password == 0 || !user->has_changed_roles)
         return false;
     /* A durable session has no credential while it is offline. */
     bool has_password = session->terms != NULL ? session->terms->has_password
@@ -67,24 +67,9 @@ static bool read_changed_roles(const struct mesh_config *config, const struct se
 void user_changes_apply_roles(struct sessions *sessions, struct session *session)
 {
     struct roles roles;
-    if (!read_changed_roles(sessions->context->config, session, MESH_ROLES_PUSHED, &roles) ||
+    if (!read_changed_roles(sessions->context->config, session, &roles) ||
         session_overrides_replace_roles(sessions, session, &roles) == ERROR_OK)
         return;
     if (session->terms == NULL || sessions_is_attached(session)) /* else a login comes first */
         reauth_revoke(sessions, session, 0);
-}
-
-bool user_changes_has_removed_role(const struct mesh_config *config, const struct session *session)
-{
-    struct roles roles;
-    struct span held = {0}, role;
-    if (!read_changed_roles(config, session, MESH_ROLES_RELOADED, &roles))
-        return false;
-    (void)session_overrides_adjust_roles(session, &roles);
-    (void)properties_find(&session->properties, subject_key_text(KEY_ROLES), &held);
-    while (roles_set_next(&held, &role)) {
-        if (!roles_has(&roles, role))
-            return true;
-    }
-    return false;
 }

@@ -31,11 +31,8 @@ enum user_status user_changes_status(const struct context *context, const struct
 bool user_changes_update_suspension(struct context *context, struct session *session,
                                     enum user_status status);
 
-/* Gives the session its user's roles, if the shared configuration has changed them. A controller's
- * changes prevail. If they exceed a limit together, the client must log in again. */
+/* Gives the session its user's roles, if a reload or a push has changed them on this node. A
+ * controller's changes prevail. If they exceed a limit together, the client must log in again. */
 void user_changes_apply_roles(struct sessions *sessions, struct session *session);
-
-/* Returns whether the session has a role that a reload has taken from its user. */
-bool user_changes_has_removed_role(const struct mesh_config *config, const struct session *session);
 
 #endif

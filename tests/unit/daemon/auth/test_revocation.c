@@ -83,21 +83,28 @@ Test(revocation, a_user_without_a_line_is_missing_unless_it_was_banned)
     cr_assert(ada() == NULL && mesh_config_is_revoked(&config, name));
 }
 
-Test(revocation, records_where_roles_have_last_changed)
+Test(revocation, a_reload_changes_roles)
 {
     update("one", NULL);
     update("one", NULL);
     cr_assert_not(config.has_changed_roles);
-    update("one", "one");
-    cr_assert_eq(ada()->change, MESH_ROLES_PUSHED, "although the file had the same roles");
-    shared_roles = "guest";
-    update("one", "one");
-    update("one", "one");
-    cr_assert(config.has_changed_roles && ada()->change == MESH_ROLES_PUSHED);
     file_roles = "staff";
-    update("one", NULL); /* deleting the line restores the file's roles */
-    cr_assert(ada()->change == MESH_ROLES_PUSHED && strcmp(ada()->roles, "staff") == 0);
-    file_roles = "";
+    for (int reload = 0; reload < 2; reload++) {
+        update("one", NULL);
+        cr_assert(config.has_changed_roles && ada()->has_changed_roles);
+        cr_assert_str_eq(ada()->roles, "staff");
+    }
+}
+
+Test(revocation, a_push_changes_roles_until_its_line_is_deleted)
+{
     update("one", NULL);
-    cr_assert_eq(ada()->change, MESH_ROLES_RELOADED);
+    update("one", "one");
+    cr_assert(ada()->has_changed_roles, "although the file had the same roles");
+    shared_roles = "guest";
+    file_roles = "staff";
+    update("one", "one");
+    cr_assert(config.has_changed_roles && strcmp(ada()->roles, "guest") == 0);
+    update("one", NULL);
+    cr_assert(ada()->has_changed_roles && strcmp(ada()->roles, "staff") == 0);
 }

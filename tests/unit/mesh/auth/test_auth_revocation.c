@@ -124,7 +124,7 @@ Test(auth_revocation, a_session_that_fails_over_gets_the_roles_that_its_node_has
     const struct mesh_user ada = {.name = mesh_config_user_fingerprint(span_text("ada")),
                                   .password = OLD,
                                   .roles = "guest",
-                                  .change = MESH_ROLES_PUSHED};
+                                  .has_changed_roles = true};
     uint32_t client = log_in(OLD);
     cluster_nodes[1].config.users = &ada;
     cluster_nodes[1].config.users_count = 1;
