@@ -110,21 +110,14 @@ struct mesh_setting {
     const char *from; /* where it was set */
 };
 
-/* How a user's roles have last changed while this node was running. */
-enum mesh_roles_change {
-    MESH_ROLES_UNCHANGED,
-    MESH_ROLES_RELOADED, /* in the users file: open sessions keep theirs */
-    MESH_ROLES_PUSHED,   /* through the shared configuration: open sessions follow */
-};
-
 /* A user of the step `users`. See mesh/sessions/user_changes.h. */
 struct mesh_user {
     uint64_t name;     /* mesh_config_user_fingerprint */
     uint64_t password; /* its fingerprint, as in mesh_config.revoked; 0: logins are denied */
     const char *roles; /* a,b */
     uint64_t roles_hash;
-    enum mesh_roles_change change;
-    bool is_shared;  /* it has a line in the shared configuration */
+    bool has_changed_roles; /* while this node was running */
+    bool is_shared;         /* it has a line in the shared configuration */
     bool is_missing; /* it has disappeared from the users file, and `password` was its last */
 };
 

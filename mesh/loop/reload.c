@@ -138,8 +138,6 @@ static void sweep_sessions(struct mesh *mesh)
         reload->slot = (reload->slot + 1) % reload->slots;
         if (session->phase != SESSION_PHASE_OPEN)
             continue;
-        if (user_changes_has_removed_role(mesh->context.config, session))
-            tally_add(&reload->with_removed_role, session);
         if (session->is_durable && user_changes_status(&mesh->context, session) == USER_MISSING)
             tally_add(&reload->suspended, session);
         /* It may have been unparked since the reload without getting a client. */
@@ -149,7 +147,6 @@ static void sweep_sessions(struct mesh *mesh)
     if (reload->left > 0)
         return;
     tally_log(mesh, &reload->suspended, NOTICE_USERS_MISSING);
-    tally_log(mesh, &reload->with_removed_role, NOTICE_ROLES_KEPT);
 }
 
 static void sweep_if_switched(struct mesh *mesh)
@@ -188,6 +185,6 @@ void reload_apply(struct mesh *mesh, uint64_t documents)
     timer_wheel_cancel(mesh->context.deadlines, &reload->timer);
     reload->timer = deadline_make(continue_reload, mesh);
     reload->left = reload->slots = sessions_used(mesh->sessions);
-    reload->suspended.sessions = reload->with_removed_role.sessions = 0;
+    reload->suspended.sessions = 0;
     sweep_if_switched(mesh);
 }

@@ -25,7 +25,7 @@ struct reload {
     uint32_t switched;  /* slots below this have the new rules, unless they are parked */
     uint64_t documents; /* the number of the MESH_SHARED that waits for the switch; 0: none */
     uint32_t slot, slots, left; /* the sweep goes once around the session table */
-    struct reload_tally suspended, with_removed_role;
+    struct reload_tally suspended;
 };
 
 /* documents: the number of the MESH_SHARED that has caused the change; 0: it is a local one. */
