@@ -88,6 +88,7 @@ struct mesh_stats {
     struct histogram requests; /* latency of requests from callers on this node */
     uint64_t counters[COUNTERS];
     struct span member_rows; /* groups of struct member_row, STATS_MEMBERS_MAX at most */
+    bool has_public_paths;   /* a client without a login may list the handlers */
     uint32_t paths_count;
     struct path_stats paths[STATS_PATHS_MAX];
     struct path_stats other_paths[STATS_PATH_KINDS]; /* the sums of the rest, by kind - 1 */

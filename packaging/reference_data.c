@@ -79,7 +79,7 @@ static void print_metrics(void)
     for (int i = 0; i < STATS_MEMORY_KINDS; i++)
         stats.mesh.memory[i].kind = "";
     bytebuf_reset(&out);
-    metrics_write(&out, &identity, &stats, 0);
+    metrics_write(&out, &identity, &stats, 0, true);
     fwrite(out.data, 1, out.bytes, stdout);
     bytebuf_clear(&out);
 }
