@@ -363,19 +363,26 @@ static void metrics_path_series(struct bytebuf *out, const struct metrics_path_f
         bytebuf_printf(out, "} %" PRIu64 "\n", value);
 }
 
-static void metrics_paths(struct bytebuf *out, const struct mesh_stats *mesh)
+static void metrics_paths(struct bytebuf *out, const struct mesh_stats *mesh, bool names_paths)
 {
+    const struct path_stats *unnamed = mesh->paths + (names_paths ? mesh->paths_count : 0);
+    struct path_stats sums[STATS_PATH_KINDS];
+    memcpy(sums, mesh->other_paths, sizeof sums);
+    for (const struct path_stats *at = unnamed; at < mesh->paths + mesh->paths_count; at++) {
+        for (unsigned value = 0; value < PATH_VALUES; value++)
+            sums[at->kind - 1].values[value] += at->values[value];
+    }
     /* No registered path begins with a slash, so none can be mistaken for this one. */
     const struct span other = span_text("/other");
     for (size_t i = 0; i < sizeof metrics_path_families / sizeof metrics_path_families[0]; i++) {
         const struct metrics_path_family *family = &metrics_path_families[i];
         metrics_start(out, family->name, family->value < PATH_GAUGES ? "gauge" : "counter",
                       family->help);
-        for (const struct path_stats *at = mesh->paths; at < mesh->paths + mesh->paths_count; at++)
+        for (const struct path_stats *at = mesh->paths; at < unnamed; at++)
             metrics_path_series(out, family, at->kind, span_of(at->path, at->path_bytes),
                                 at->values);
         for (unsigned kind = 1; kind <= STATS_PATH_KINDS; kind++)
-            metrics_path_series(out, family, kind, other, mesh->other_paths[kind - 1].values);
+            metrics_path_series(out, family, kind, other, sums[kind - 1].values);
     }
 }
 
@@ -417,7 +424,7 @@ static void metrics_process(struct bytebuf *out, const uint64_t counters[COUNTER
 }
 
 void metrics_write(struct bytebuf *out, const struct node_identity *identity,
-                   const struct node_stats *stats, uint64_t now_ns)
+                   const struct node_stats *stats, uint64_t now_ns, bool has_token)
 {
     metrics_identity(out, identity);
     metrics_gauges(out, stats, now_ns);
@@ -428,7 +435,11 @@ void metrics_write(struct bytebuf *out, const struct node_identity *identity,
                       "Duration of event loop iterations, which bounds how long new input waits.",
                       &stats->iterations);
     metrics_counters(out, stats->mesh.counters);
-    metrics_paths(out, &stats->mesh);
+    bool names_paths = has_token || stats->mesh.has_public_paths;
+    if (!names_paths)
+        bytebuf_printf(out, "# All paths are summed up as /other. Their names require a token from "
+                            "web.token_file.\n");
+    metrics_paths(out, &stats->mesh, names_paths);
     metrics_threads(out);
     metrics_process(out, stats->mesh.counters, identity->started_ms);
 }

@@ -7,7 +7,9 @@
 #include "daemon/base/bytebuf.h"
 #include "daemon/http/node_stats.h"
 
+/* Writes the page. A request from loopback may have come through a proxy, so paths are named only
+ * to a reader with a token, or if clients could list them without a login. */
 void metrics_write(struct bytebuf *out, const struct node_identity *identity,
-                   const struct node_stats *stats, uint64_t now_ns);
+                   const struct node_stats *stats, uint64_t now_ns, bool has_token);
 
 #endif

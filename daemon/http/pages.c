@@ -77,8 +77,11 @@ static void serve_operator(struct client_connection *connection, const struct ht
         return;
     }
     bytebuf_reset(&http->body);
-    (is_metrics ? metrics_write : status_write)(&http->body, &http->shared->identity, http->stats,
-                                                clock_now_ns());
+    bool has_token = http->tokens.count > 0; /* if there are any, access has required one */
+    if (is_metrics)
+        metrics_write(&http->body, &http->shared->identity, http->stats, clock_now_ns(), has_token);
+    else
+        status_write(&http->body, &http->shared->identity, http->stats, clock_now_ns());
     const struct http_response response = {
         .status = 200,
         .type = is_metrics ? "text/plain; version=0.0.4; charset=utf-8" : "application/json",

@@ -19,5 +19,7 @@ scrape_configs:
     # tls_config:
     #   ca_file: ca.crt
     #   server_name: live.example.org # the certificate does not list nodes that were added later
+    # Every node that requires logins names the paths of its handlers only to a reader with a token
+    # from its web.token_file.
     # authorization:
     #   credentials_file: metrics-token

@@ -6,12 +6,14 @@
 
 static struct bytebuf page;
 static struct node_stats stats;
+static bool has_token;
 static const struct node_identity identity = {
     .name = "eu\\a", .cluster = "the \"mesh\"", .zone = "", .started_ms = 1500};
 
 static void begin(void)
 {
     memset(&stats, 0, sizeof(stats));
+    has_token = true;
     for (int i = 0; i < STATS_MEMORY_KINDS; i++)
         stats.mesh.memory[i].kind = "x";
 }
@@ -27,7 +29,7 @@ TestSuite(metrics, .init = begin, .fini = end);
 static const char *written(void)
 {
     bytebuf_reset(&page);
-    metrics_write(&page, &identity, &stats, 0);
+    metrics_write(&page, &identity, &stats, 0, has_token);
     bytebuf_printf(&page, "%c", '\0');
     cr_assert_not(page.has_failed);
     return page.data;
@@ -77,6 +79,20 @@ Test(metrics, paths_are_escaped_and_the_rest_is_summed_up)
     has("\nweft_handler_requests_refused_total{kind=\"request\",path=\"/other\"} 7\n");
     has("# TYPE weft_handler_requests_waiting gauge\n");
     has("# TYPE weft_handler_requests_total counter\n");
+}
+
+Test(metrics, paths_that_are_not_public_are_summed_up_without_a_token)
+{
+    stats.mesh.paths_count = 2;
+    for (int i = 0; i < 2; i++)
+        stats.mesh.paths[i] = (struct path_stats){
+            .kind = 1, .path = "acme", .path_bytes = 4, .values = {[PATH_REFUSED] = 10}};
+    stats.mesh.other_paths[0].values[PATH_REFUSED] = 7;
+    has_token = false;
+    cr_expect_null(strstr(written(), "acme"));
+    has("\nweft_handler_requests_refused_total{kind=\"request\",path=\"/other\"} 27\n");
+    stats.mesh.has_public_paths = true;
+    has("path=\"acme\"} 10\n");
 }
 
 Test(metrics, buckets_of_a_histogram_add_up)
