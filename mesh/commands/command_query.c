@@ -264,7 +264,8 @@ static struct span join_expected(const struct service_env *env,
     return span_of(text, EXPECTED_NAMES_BYTES_MAX - writer.left);
 }
 
-static void query_status(struct commands *commands, struct command_result *reply)
+static void query_status(struct commands *commands, const struct command *command,
+                         struct command_result *reply)
 {
     const struct mesh_config *config = commands->env.context->config;
     struct rows rows = {.schema = &status_row_schema};
@@ -272,7 +273,7 @@ static void query_status(struct commands *commands, struct command_result *reply
     struct writer writer;
     writer_init(&writer, conditions, sizeof conditions);
     if (commands->write_conditions != NULL)
-        commands->write_conditions(commands->conditions_owner, &writer);
+        commands->write_conditions(commands->conditions_owner, &writer, command->with_details);
     struct strbuf uneven = {0};
     const char *remedy = NULL;
     if (commands->describe_spread != NULL)
@@ -670,7 +671,7 @@ void command_query(struct commands *commands, const struct command *command,
         command_trace_run(commands, command, reply);
         break;
     case COMMAND_STATUS:
-        query_status(commands, reply);
+        query_status(commands, command, reply);
         break;
     case COMMAND_REBALANCE:
         run_rebalance(commands, command, reply);

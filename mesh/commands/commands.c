@@ -113,6 +113,9 @@ static void query_members(struct commands *commands, struct session *requester,
     }
     if (command->verb == COMMAND_LOG_LINES && only == NULL)
         command->limit = log_lines_share(commands, command->limit);
+    if (command->verb == COMMAND_STATUS) /* conditions can name any tenant's session */
+        command->with_details =
+            permissions_allow_somewhere(&requester->permissions, PERMISSION_VIEW_SESSION);
     command_gather_start(commands, requester, command, message, only, timeout_ms);
 }
 

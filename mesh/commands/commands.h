@@ -51,7 +51,7 @@ struct commands {
     void (*on_backup)(void *owner, const struct command *command, struct command_result *reply);
     void *backup_owner;
     /* Writes status_row.conditions, likewise. NULL: the node does not evaluate them. */
-    void (*write_conditions)(void *owner, struct writer *writer);
+    void (*write_conditions)(void *owner, struct writer *writer, bool names_sessions);
     /* Writes status_row.uneven and its remedy, or else an empty text and NULL. */
     void (*describe_spread)(void *owner, struct strbuf *why, const char **remedy);
     void *conditions_owner; /* of both */

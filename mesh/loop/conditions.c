@@ -370,6 +370,7 @@ struct condition_type {
     /* Returns whether the condition holds. If so, it has described the case in `detail`. */
     bool (*holds)(struct mesh *mesh, struct strbuf *detail);
     bool is_critical;   /* data or logins are affected already */
+    bool names_session; /* so its detail requires view_session */
     uint32_t settle_ms; /* it is pending for this long */
     uint32_t quiet_ms;  /* it is not logged for this long, because routine work passes through it */
 };
@@ -378,7 +379,7 @@ static const struct condition_type types[] = {
     {"inbox-nearly-full", "An inbox is nearly full",
      "Start or speed up its client, or raise inbox_messages or inbox_bytes for its role in limits, "
      "and reload.",
-     .holds = is_inbox_nearly_full},
+     .holds = is_inbox_nearly_full, .names_session = true},
     {"messages-dropped", "Acknowledged messages are dropped",
      "Find the sessions with `weftctl events --past`, or look for a group whose members are all "
      "full. Bring their clients or nodes back or raise the limit, and resend what they need.",
@@ -413,7 +414,7 @@ static const struct condition_type types[] = {
     {"inbox-quota-nearly-full", "A tenant's inboxes are near its quota",
      "Start or speed up the tenant's clients, close its abandoned sessions, or raise inbox_bytes "
      "in quotas, and reload.",
-     .holds = is_quota_nearly_full},
+     .holds = is_quota_nearly_full, .names_session = true},
     {"inbox-memory-nearly-full", "The memory for inboxes is nearly full",
      "Start or speed up the clients with the longest inboxes, close abandoned sessions, raise "
      "memory.inboxes, or add nodes.",
@@ -459,12 +460,14 @@ static struct condition *evaluate_condition(struct mesh *mesh, unsigned number,
 }
 
 /* Evaluates afresh, so that a check right after a change does not pass on the state before it. */
-static void write_conditions(void *owner, struct writer *writer)
+static void write_conditions(void *owner, struct writer *writer, bool names_sessions)
 {
     static_assert(STATS_CONDITIONS * (STRBUF_BYTES + 512) <= CONDITIONS_BYTES_MAX, "all fit");
     for (unsigned i = 0; i < STATS_CONDITIONS; i++) {
         struct strbuf detail;
         enum condition_state state = evaluate_condition(owner, i, &detail)->state;
+        if (types[i].names_session && !names_sessions)
+            strbuf_start(&detail, "the permission view_session shows which session");
         const struct condition_row row = {.name = span_text(types[i].name),
                                           .summary = span_text(types[i].summary),
                                           .detail = strbuf_span(&detail),
