@@ -2,7 +2,6 @@
 
 #include "mesh/emit/delivery/recipient.h"
 #include "mesh/emit/publish/window.h"
-#include "mesh/emit/routing/group_load.h"
 #include "mesh/emit/routing/groups.h"
 #include "mesh/queue/outbox.h"
 
@@ -155,8 +154,6 @@ enum entry_verdict denials_review(struct emitter *emitter, struct recipient *rec
         discard_entry(emitter, recipient, entry);
         return ENTRY_DISCARDED;
     }
-    if (entry->group != 0)
-        group_load_watch(emitter, recipient); /* which calls denials_pass_on */
     inbox_withhold(&recipient->inbox);
     return ENTRY_WITHHELD;
 }

@@ -43,7 +43,7 @@ static void review_members(struct deadline *due)
         if (member->has_stranded && !sessions_is_attached(member->session) &&
             !member->session->is_durable)
             recipient_reassign_stranded(emitter, member); /* mesh/durable does it for the others */
-        else if (is_served && member->inbox.skipped > 0 &&
+        else if (sessions_is_attached(member->session) && member->inbox.count > 0 &&
                  denials_are_in_doubt(emitter, member->session))
             denials_pass_on(emitter, member);
         else if (!is_served || (!is_busy && member->load.position == member->inbox.next &&
