@@ -364,6 +364,18 @@ void check_control_act(struct fleet *fleet, const struct device *device, uint32_
     send_order(fleet, order);
 }
 
+bool check_control_may_have_labeled(const struct fleet *fleet, const struct device *device)
+{
+    for (uint32_t i = 0; fleet->control != nullptr && i < fleet->control->orders_count; i++) {
+        const struct order *order = &fleet->control->orders[i];
+        if (order->target >= REGISTER_ROLES && order->target < REGISTER_UNCONFLATED &&
+            order->value != 0 &&
+            (order->principal == nullptr || strcmp(order->principal, device->principal) == 0))
+            return true;
+    }
+    return false;
+}
+
 bool check_control_may_have_closed(const struct fleet *fleet, const struct device *device)
 {
     for (uint32_t i = 0; fleet->control != NULL && i < fleet->control->orders_count; i++) {

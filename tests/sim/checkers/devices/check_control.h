@@ -16,6 +16,9 @@ void check_control_act(struct fleet *fleet, const struct device *device, uint32_
 /* Returns whether a command may have closed the device's current connection. */
 bool check_control_may_have_closed(const struct fleet *fleet, const struct device *device);
 
+/* Returns whether a controller may have given the device a role, which is in no permission. */
+bool check_control_may_have_labeled(const struct fleet *fleet, const struct device *device);
+
 void check_control_ask(struct fleet *fleet);
 void check_control_heard(struct fleet *fleet, const struct message *message);
 void check_control_settle(struct fleet *fleet);

@@ -7,6 +7,7 @@
 #include <inttypes.h>
 
 #include "tests/sim/checkers/devices/check_bound.h"
+#include "tests/sim/checkers/devices/check_control.h"
 #include "tests/sim/checkers/devices/check_hint_window.h"
 #include "tests/sim/checkers/devices/session_copies.h"
 
@@ -172,6 +173,10 @@ static void verify_order(struct fleet *fleet, const struct device *device,
     if (newest == 0)
         return;
     const struct entry *other = fleet_entry(fleet, newest);
+    /* While a role is undefined, a message that is denied waits, and readable ones overtake it. */
+    if (!ledger_is_secret(other) && check_access_may_deny(fleet, device, entry) &&
+        check_control_may_have_labeled(fleet, device))
+        return;
     /* `visit` is that of its first attempt, but it may have come by another node's connection. */
     bool has_moved = !spans_connections && (other->nodes & ~entry->nodes) != 0;
     if (spans_connections ? other->session == entry->session : other->visit == entry->visit)
