@@ -219,6 +219,19 @@ enum recipient_wait denials_free_positions(struct emitter *emitter, struct recip
     return RECIPIENT_CONGESTED;
 }
 
+bool denials_hold_jobs(const struct emitter *emitter, const struct recipient *recipient)
+{
+    if (!recipient->has_had_group || !denials_are_in_doubt(emitter, recipient->session))
+        return false;
+    for (struct list_node *at = recipient->subscriptions.first; at != nullptr; at = at->next) {
+        const struct emit_subscription *member =
+            CONTAINER_OF(at, struct emit_subscription, of_recipient);
+        if (member->is_withholding || member->is_suspended)
+            return true;
+    }
+    return false;
+}
+
 void denials_pass_on(struct emitter *emitter, struct recipient *recipient)
 {
     for (struct list_node *at = recipient->subscriptions.first; at != nullptr; at = at->next) {

@@ -43,6 +43,9 @@ uint64_t denials_find_withheld(const struct emitter *emitter, struct recipient *
  * beyond the oldest. Returns what the recipient has to wait for. */
 enum recipient_wait denials_free_positions(struct emitter *emitter, struct recipient *recipient);
 
+/* Returns whether the inbox withholds the messages of one of its groups. O(subscriptions). */
+bool denials_hold_jobs(const struct emitter *emitter, const struct recipient *recipient);
+
 /* Passes the withheld messages of groups to members that can take them now. group_load.h repeats
  * this while the inbox has entries. */
 void denials_pass_on(struct emitter *emitter, struct recipient *recipient);

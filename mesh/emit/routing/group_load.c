@@ -44,7 +44,7 @@ static void review_members(struct deadline *due)
             !member->session->is_durable)
             recipient_reassign_stranded(emitter, member); /* mesh/durable does it for the others */
         else if (sessions_is_attached(member->session) && member->inbox.count > 0 &&
-                 denials_are_in_doubt(emitter, member->session))
+                 denials_hold_jobs(emitter, member))
             denials_pass_on(emitter, member);
         else if (!is_served || (!is_busy && member->load.position == member->inbox.next &&
                                 member->session->outbound.messages == 0))
