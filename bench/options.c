@@ -187,11 +187,8 @@ static const struct argp_option options[] = {
      "measure this many calls or pubsub updates instead; conn: open this many in total, "
      "closing the oldest beyond --clients",
      0},
-    {"n", 0, NULL, OPTION_ALIAS | OPTION_HIDDEN, NULL, 0}, /* ambiguous since --nodes */
     {"seed", KEY_SEED, "N", 0, "random seed (default: chosen at random)", 0},
     {"json", KEY_JSON, "FILE", 0, "also write the result as JSON; '-' is standard output", 0},
-    {"j", 0, NULL, OPTION_ALIAS | OPTION_HIDDEN, NULL, 0}, /* ambiguous since --jobs */
-    {"he", KEY_HELP, NULL, OPTION_HIDDEN, NULL, 0},        /* since --header */
     {"compare", KEY_COMPARE, "OLD.json", 0,
      "also print ratios against the JSON result of an earlier run", 0},
     {"procs", KEY_PROCS, "N", 0,
@@ -208,7 +205,6 @@ static const struct argp_option options[] = {
      "broadcast, cmd: each call is for one session, which a filter selects by name or property; "
      "cmd also takes id",
      0},
-    {"b", KEY_BROADCAST, NULL, OPTION_HIDDEN, NULL, 0}, /* ambiguous since --by */
     {"one-handler", KEY_ONE_HANDLER, NULL, 0,
      "req, missing, auth: one handler, on the first node, serves the whole cluster", 0},
     {"path", KEY_PATH, "HANDLER", 0,
@@ -217,7 +213,6 @@ static const struct argp_option options[] = {
      "req --path: the payload; *.json is sent as JSON, *.txt as a string, and others as binary, "
      "unless --payload names a type",
      0},
-    {"f", 0, NULL, OPTION_ALIAS | OPTION_HIDDEN, NULL, 0}, /* ambiguous since --failing */
     {"pipeline", KEY_PIPELINE, "N", 0,
      "closed loop: outstanding requests or updates per caller or publisher (default 1)", 0},
     {"size", KEY_SIZE, "BYTES", 0,
@@ -242,10 +237,6 @@ static const struct argp_option options[] = {
      "print a line each second on standard error, with joins, departures and moves (default on a "
      "terminal)",
      0},
-    /* ambiguous since --timeline: */
-    {"ti", KEY_TIMEOUT, "TIME", OPTION_HIDDEN, NULL, 0},
-    {"tim", 0, NULL, OPTION_ALIAS | OPTION_HIDDEN, NULL, 0},
-    {"time", 0, NULL, OPTION_ALIAS | OPTION_HIDDEN, NULL, 0},
     {"svg", KEY_SVG, "FILE", 0, "also draw the timeline; scale: the capacity by size", 0},
     {"timeout", KEY_TIMEOUT, "TIME", 0, "timeout of a request or update (default 10s)", 0},
     {"max-failed", KEY_MAX_FAILED, "PERCENT", 0,
@@ -288,7 +279,6 @@ static const struct argp_option options[] = {
      "conn: hold the sessions open until SIGINT or SIGTERM, or for this long; prints 'holding N "
      "sessions' on standard error; fleet: run until then, instead of --duration",
      0},
-    {"rep", KEY_RUNS, "N", OPTION_HIDDEN, NULL, 0}, /* ambiguous since --replace */
     {NULL, 0, NULL, 0,
      "Options of fleet, besides --size, --timeout, --mqtt-version and --hold:", 5},
     {"connected", KEY_CONNECTED, "N", 0, "devices that are connected at a time (default 1000)", 0},

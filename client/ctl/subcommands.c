@@ -131,7 +131,6 @@ static const struct argp_option set_options[] = {
     FILTER_OPTIONS,
     UNTIL_COMPLETE_OPTION(0),
     {"unset", FLAG_UNSET, "K,..", 0, "remove these properties", 0},
-    {"un", 0, NULL, OPTION_ALIAS | OPTION_HIDDEN, NULL, 0}, /* it was a unique abbreviation */
     {0},
 };
 
@@ -159,7 +158,6 @@ static const struct argp_option auth_options[] = {
     {"deny", FLAG_DENY, NULL, 0, "reject all clients", 0},
     {"abstain", FLAG_ABSTAIN, NULL, 0, "defer to the next step of the chain", 0},
     {"role", FLAG_ROLE, "R,..", 0, "with --allow: roles to assign", 0},
-    {"roles", 0, NULL, OPTION_ALIAS | OPTION_HIDDEN, NULL, 0},
     {"claim", FLAG_CLAIM, "K=V,..", 0, "with --allow: a claim to assign; may be repeated", 0},
     {"lasts", FLAG_LASTS, "TIME", 0,
      "with --allow: login lifetime, such as 1h; clients renew it (default: unlimited)", 0},
@@ -173,7 +171,6 @@ static const struct argp_option can_i_options[] = {
      0},
     {"claim", FLAG_CLAIM, "K=V,..", 0, "a claim of that login; may be repeated", 0},
     {"role", FLAG_ROLE, "R,..", 0, "its roles (default: those stored with its password or key)", 0},
-    {"roles", 0, NULL, OPTION_ALIAS | OPTION_HIDDEN, NULL, 0},
     {0},
 };
 
@@ -191,7 +188,6 @@ static const struct argp_option grant_ls_options[] = {
 
 static const struct argp_option passwd_options[] = {
     {"role", FLAG_ROLE, "R,..", 0, "the roles of the principal", 0},
-    {"roles", 0, NULL, OPTION_ALIAS | OPTION_HIDDEN, NULL, 0},
     {0},
 };
 
@@ -392,7 +388,6 @@ static const struct argp_option migrate_options[] = {
 static const struct argp_option key_options[] = {
     {"folder", FLAG_FOLDER, "PATH", 0, "output directory (default: the current one)", 0},
     {"roles", FLAG_ROLES, "R,..", 0, "the roles of a client with this key (auth step `curve`)", 0},
-    {"role", 0, NULL, OPTION_ALIAS | OPTION_HIDDEN, NULL, 0},
     {0},
 };
 

@@ -63,7 +63,6 @@ static const struct argp_option flags[] = {
     {"config", 'c', "FILE", 0, "JSON with comments; - is standard input", 4},
     {"set", OPTION_SET, "KEY=VALUE", 0, "any setting, as in --set gossip.period_ms=400", 4},
     {"check-config", OPTION_CHECK, NULL, 0, "validate the configuration: exit 0 or 2", 4},
-    {"check", OPTION_CHECK, NULL, OPTION_HIDDEN, NULL, 4}, /* was a unique abbreviation */
     {"check-token", OPTION_CHECK_TOKEN, "FILE", 0,
      "verify a JWT (- is standard input), and print its principal, roles and claims or the failed "
      "check: exit 0, or 1 if it is denied",

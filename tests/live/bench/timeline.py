@@ -144,7 +144,6 @@ def only_a_terminal_gets_the_lines_by_default(mesh: Mesh) -> None:
         lines = os.read(ours, 65536).decode()
         os.close(ours)
         check(re.search(SAMPLE.format(members=1), lines) and "busiest node" not in table, lines)
-    check(measure(f"req -s {node.clients} {BRIEFLY} --time 5s")["sent"], "--timeout, abbreviated")
 
 
 def a_remote_node_that_ends_is_marked(mesh: Mesh) -> None:

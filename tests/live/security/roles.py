@@ -52,8 +52,8 @@ def the_roles_of_a_key_are_used_and_checked(mesh):
     for folder in ("peers", "clients"):
         os.mkdir(f"{mesh.folder}/{folder}")
     key("a", "peers")
-    key("root", "clients", "--role", "ops")
-    key("feed", "clients", "--role", "member,fead")
+    key("root", "clients", "--roles", "ops")
+    key("feed", "clients", "--roles", "member,fead")
     a = mesh.start("a", *configure(mesh, {}, **{"auth.chain": ["curve"], "curve": {
         "key_file": "peers/a.key_secret", "peers": "peers", "clients": "clients"}}))
     mesh.wait_ready(a)

@@ -229,13 +229,6 @@ Test(options, the_phases_of_a_pool_make_up_its_duration)
     cr_assert_eq((int)(100 * settings.pool.failure_share), 50);
 }
 
-Test(options, abbreviations_that_later_options_share_keep_their_meaning)
-{
-    parse("cmd close --j - --rep 3");
-    cr_assert_str_eq(settings.json_file, "-");
-    cr_assert_eq(settings.runs, 3);
-}
-
 static void parse_in_environment(const char *line)
 {
     setenv("WEFT_SERVER", "127.0.0.2:1,127.0.0.3:1", 1);

@@ -162,7 +162,7 @@ Test(cmd_req, invalid_keys_headers_and_limits_are_usage_errors)
         {"reply echo x --sticky --direct", "--sticky can't be used with --direct"},
         {"reply echo x --concurrency 65536", "--concurrency"},
         {"handler auth db --deny --concurrency many", "--concurrency"},
-        {"handler auth db --deny --roles admin", "--role needs --allow"},
+        {"handler auth db --deny --role admin", "--role needs --allow"},
     };
     struct play play;
     for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {

@@ -118,8 +118,6 @@ Test(options, what_to_do_instead_of_running)
 {
     READ("--check-config");
     cr_assert_eq(options.action, OPTIONS_CHECK);
-    READ("--check");
-    cr_assert_eq(options.action, OPTIONS_CHECK);
     READ("--print-config");
     cr_assert_eq(options.action, OPTIONS_PRINT);
     READ("--port=0");
