@@ -529,13 +529,12 @@ WEFT_EXPORT struct weft_session_id weft_session(const struct weft_client *client
 WEFT_EXPORT const char *weft_node(const struct weft_client *client);
 
 /* Returns the principal of the current or last session, also one that a token has named; "" if it
- * is anonymous. Nodes up to 0.3.0 do not report it, so it is then the one that was claimed. Valid
- * until the next progress call. */
+ * is anonymous. Valid until the next progress call. */
 WEFT_EXPORT const char *weft_principal(const struct weft_client *client);
 
 /* Returns the comma-separated keys of the properties in weft_options that the node dropped; the
- * setting auth.client_properties lists those that clients may set. "": none, or an older node that
- * does not report them. Valid until the next progress call. */
+ * setting auth.client_properties lists those that clients may set. "": none. Valid until the next
+ * progress call. */
 WEFT_EXPORT const char *weft_dropped_properties(const struct weft_client *client);
 
 /* ---- diagnosing failures ---- */
@@ -560,7 +559,7 @@ WEFT_EXPORT const char *weft_last_mistake(const struct weft_client *client);
  * WEFT_ACCESS_DENIED, it is above 0 if no authentication handler could decide. */
 WEFT_EXPORT uint32_t weft_retry_after_ms(const struct weft_client *client);
 
-/* Returns the library's version, such as "0.1.0". */
+/* Returns the library's version, as "MAJOR.MINOR.PATCH". */
 WEFT_EXPORT const char *weft_version(void);
 
 /* ---- commands and queries ----

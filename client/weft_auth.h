@@ -93,7 +93,7 @@ WEFT_EXPORT enum weft_error weft_abstain(struct weft_client *client, uint64_t re
 /* Refuse a login temporarily, so that a reconnecting client keeps trying. No later step of the
  * chain is consulted. Use weft_retry_later if the handler cannot decide now, as when its database
  * is down, and weft_fail_login after an unexpected error, which also counts toward
- * auth.failures_per_address. Nodes up to 0.5.0 deny the login. Return the same as weft_deny. */
+ * auth.failures_per_address. Return the same as weft_deny. */
 WEFT_EXPORT enum weft_error weft_retry_later(struct weft_client *client, uint64_t responder);
 WEFT_EXPORT enum weft_error weft_fail_login(struct weft_client *client, uint64_t responder);
 
@@ -108,7 +108,7 @@ WEFT_EXPORT enum weft_error weft_allow_for(struct weft_client *client, uint64_t 
 
 /* Like weft_allow_for, and sets the session's claims: the values of *{claim.NAME} in permissions.
  * To give a claim several values, repeat its key. The node drops and logs values that are not one
- * path segment, and denies the login if the claims exceed 4 KiB. Nodes up to 0.3.0 ignore them. */
+ * path segment, and denies the login if the claims exceed 4 KiB. */
 WEFT_EXPORT enum weft_error weft_allow_claims(struct weft_client *client, uint64_t responder,
                                               const struct weft_allowance *allowance,
                                               const struct weft_property *claims,
@@ -157,7 +157,7 @@ WEFT_EXPORT enum weft_error weft_give_credentials(struct weft_client *client,
 /* ---- grants ----
  * A principal's grants are the values of *{grant.NAME} in permissions. Changes apply to its open
  * sessions. These calls take timeout_ms and callback, and return errors, like the commands in
- * weft.h. Nodes up to 0.3.0 answer with WEFT_VERSION_MISMATCH. */
+ * weft.h. */
 
 struct weft_grant {
     const char *name;          /* 1 to 64 letters, digits, '_' and '-' */

@@ -14,7 +14,7 @@
  *
  * All functions need a session with the permission configure. They take:
  *   timeout_ms  how long to wait; 0: the client's request_timeout_ms
- *   callback    gets the one result. Nodes without the feature answer WEFT_VERSION_MISMATCH
+ *   callback    gets the one result. A node without shared.file answers WEFT_VERSION_MISMATCH
  * They return the same errors as weft_request. */
 #ifndef WEFT_CONFIG_H
 #define WEFT_CONFIG_H

@@ -26,8 +26,7 @@ extern "C" {
 
 /* Lists one page of the sessions of the whole mesh: those with the lowest ids above `after`, which
  * is zero for the first page. The result's `session` is the next page's `after`, and zero after the
- * last page. `limit` is for all nodes together; the rest is as in weft_list_sessions. A node up to
- * 0.4.0 returns WEFT_VERSION_MISMATCH to its own clients. */
+ * last page. `limit` is for all nodes together; the rest is as in weft_list_sessions. */
 WEFT_EXPORT enum weft_error weft_list_sessions_after(struct weft_client *client, const char *filter,
                                                      const char *keys, struct weft_session_id after,
                                                      uint32_t limit, uint32_t timeout_ms,
@@ -36,7 +35,7 @@ WEFT_EXPORT enum weft_error weft_list_sessions_after(struct weft_client *client,
 /* Gets a session with its properties, what it subscribes to, and the rooms that it is in: one row
  * in `rows`, for weft_next_session, and the same row for weft_next_subscriptions.
  *   keys           as in weft_get_properties
- *   selectors_max  maximum selectors; 0: no selectors or rooms. Nodes up to 0.2.0 report none */
+ *   selectors_max  maximum selectors; 0: no selectors or rooms */
 WEFT_EXPORT enum weft_error weft_get_session(struct weft_client *client,
                                              struct weft_session_id session, const char *keys,
                                              uint32_t selectors_max, uint32_t timeout_ms,
@@ -122,20 +121,19 @@ WEFT_EXPORT const char *weft_presumed_crashed(const struct weft_client *client);
 
 /* Returns the lost nodes that may only be frozen or cut off, joined by ',', or "". The last
  * command, listing or request by filter has missed their sessions, even if it is complete. The next
- * result with `nodes`, or end of such a request, replaces the text. Since 0.8.0. */
+ * result with `nodes`, or end of such a request, replaces the text. */
 WEFT_EXPORT const char *weft_silent_nodes(const struct weft_client *client);
 
 /* Return the absent nodes that have the only copies of durable sessions, joined by ',', or "", and
  * the number of those sessions, which is 0 without view_session. The last request to a filter has
  * no parts for them, even with WEFT_OK, and it is unknown which of them match. The end of the next
- * one replaces both, so call these in the callback `end`. Nodes before 0.8.0 report none. */
+ * one replaces both, so call these in the callback `end`. */
 WEFT_EXPORT const char *weft_stranded_nodes(const struct weft_client *client);
 WEFT_EXPORT uint32_t weft_stranded_sessions(const struct weft_client *client);
 
 /* End the connection of one session, or of all others that match, so that their clients reconnect.
  * A session continues if it would outlive a lost connection. Unless fires_will, its will is
- * withheld for at least two minutes, and discarded if the client returns. Nodes before 0.5.0
- * refuse. */
+ * withheld for at least two minutes, and discarded if the client returns. */
 WEFT_EXPORT enum weft_error weft_disconnect_session(struct weft_client *client,
                                                     struct weft_session_id session,
                                                     const char *reason, bool fires_will,

@@ -1,5 +1,5 @@
 /* weft_emit.h - emitted messages, which travel only to the nodes that have subscribers, and named
- * sessions, which queue them while the program is away. All of it needs nodes of 0.4.0 or later.
+ * sessions, which queue them while the program is away.
  * See weft.h for the rules on threads, memory, callbacks and errors.
  *
  *     static void on_job(struct weft_client *client, const struct weft_emitted *job, void *user) ..
@@ -52,8 +52,7 @@ struct weft_emit_options {
  *   callback  gets the result: above level 0, once every interested node has the message. Its
  *             `dropped` counts the subscribers whose inbox was full. NULL at level 0 is
  *             fastest: the node sends no result, and refusals become hints (weft_watch_hints).
- * Returns the same errors as weft_request; after WEFT_OVERLOADED, run the client and try again. A
- * node older than 0.4.0 causes WEFT_VERSION_MISMATCH, here or in the result.
+ * Returns the same errors as weft_request; after WEFT_OVERLOADED, run the client and try again.
  *
  * weft_set_retry also resends levels 1 and 2. Level 1 may then arrive twice. Level 2 is resent only
  * while the node can deduplicate it: in a durable session, or in the same session at the same node.

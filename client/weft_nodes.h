@@ -5,8 +5,7 @@
  *   node        the name of one node, or NULL for every node. An unknown name is
  *               WEFT_INVALID_ARGUMENT
  *   timeout_ms  how long to wait; 0: the client's request_timeout_ms
- *   callback    gets the one result: in `nodes`, an answer of each node. Nodes of version 0.1.0
- *               answer WEFT_VERSION_MISMATCH
+ *   callback    gets the one result: in `nodes`, an answer of each node
  * They return the same errors as weft_request. */
 #ifndef WEFT_NODES_H
 #define WEFT_NODES_H

@@ -58,8 +58,8 @@ struct weft_sent {
 /* The outcome at one session. */
 struct weft_part {
     struct weft_session_id session;
-    enum weft_error outcome; /* as in weft_response; WEFT_OUTCOME_UNKNOWN (up to 0.3.0:
-                                WEFT_LIMIT_REACHED): its response did not fit into the queue */
+    enum weft_error outcome; /* as in weft_response; WEFT_OUTCOME_UNKNOWN: its response did not
+                                fit into the queue */
     struct weft_value value; /* with WEFT_OK */
     struct weft_text message;
 };
@@ -125,7 +125,7 @@ weft_request_matching_wait(struct weft_client *client, const char *filter, const
 
 /* ---- requests and responses with affinity keys and headers ----
  * Headers are those of emitted messages, at most 32 KiB. Names that begin with ':' or "weft-", in
- * any case, are reserved and WEFT_INVALID_ARGUMENT. Nodes and libraries up to 0.7.0 drop them. */
+ * any case, are reserved and WEFT_INVALID_ARGUMENT. */
 
 /* All zero means the defaults. */
 struct weft_call_options {
@@ -134,8 +134,7 @@ struct weft_call_options {
     uint32_t wait_ms;          /* as in weft_request_when_handled */
     struct weft_session_id to; /* as in weft_request_to; all zero: the path's handler */
     /* Requests with the same key and path reach the same handler while the path's handlers stay the
-     * same. At most 256 bytes, and not with `to` or a filter. NULL or "": none. At a node up to
-     * 0.7.0 the outcome is WEFT_VERSION_MISMATCH, and the request is not executed. */
+     * same. At most 256 bytes, and not with `to` or a filter. NULL or "": none. */
     const char *affinity;
     const struct weft_header *headers;
     size_t headers_count;
@@ -198,7 +197,7 @@ struct weft_serve_options {
     bool is_direct; /* as in weft_handler_options; excludes is_shared and is_sticky */
     bool is_shared; /* as with weft_handle_shared */
     /* Keeps each caller with one handler, by making its session id the default affinity key. If one
-     * handler is sticky, that applies to all of the path. Nodes up to 0.7.0 ignore it. */
+     * handler is sticky, that applies to all of the path. */
     bool is_sticky;
     const char *keys;     /* as in weft_handler_options; 480 bytes if sticky or limited */
     uint64_t reserved[6]; /* must be 0 */
@@ -231,7 +230,7 @@ WEFT_EXPORT enum weft_error weft_handle_with(struct weft_client *client, const c
 /* Like weft_handle_with, but load-balanced: requests go to a random handler of the path in the
  * whole mesh, and busy ones get fewer. Otherwise each node prefers its local handlers. If one
  * handler is shared, that applies to all of the path. options->keys is limited to 504 bytes;
- * is_direct is WEFT_INVALID_ARGUMENT. Older nodes treat it as weft_handle_with. */
+ * is_direct is WEFT_INVALID_ARGUMENT. */
 WEFT_EXPORT enum weft_error weft_handle_shared(struct weft_client *client, const char *path,
                                                const struct weft_handler_options *options,
                                                weft_request_fn *callback,

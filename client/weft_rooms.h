@@ -34,8 +34,7 @@ extern "C" {
  *   data        what others see beside the user's name; NULL: nothing. Room, name and data have 490
  *               bytes at most
  *   registered  gets the node's reply; may be NULL. WEFT_ACCESS_DENIED can also come later, if
- *               the session loses its permission. Nodes up to 0.2.0 answer with
- *               WEFT_INVALID_ARGUMENT
+ *               the session loses its permission
  * Returns WEFT_OK, WEFT_HANDLER_CONFLICT (it is in the room: weft_update_room), WEFT_INVALID_PATH,
  * WEFT_INVALID_ARGUMENT, WEFT_LIMIT_REACHED or WEFT_SESSION_CLOSED. */
 WEFT_EXPORT enum weft_error weft_enter_room(struct weft_client *client, const char *room,

@@ -83,7 +83,7 @@ struct weft_handler_row {
 
 struct weft_status_row {
     bool is_ready;
-    uint8_t topics_full; /* percent of the limit of topics, at most 255; 0 from old nodes */
+    uint8_t topics_full;                  /* percent of the limit of topics, at most 255 */
     uint32_t members, sessions, handlers; /* in the node's directory */
     uint32_t topics;
     uint32_t sessions_here;

@@ -125,7 +125,7 @@ WEFT_EXPORT enum weft_error weft_set_topic(struct weft_client *client, const cha
  *   if_version   only if the topic has this version; NULL: any. This makes it safe to retry an
  *                append after WEFT_OUTCOME_UNKNOWN
  * Returns the same errors as weft_request. The result's error is WEFT_LIMIT_REACHED if the value
- * would reach 1 MiB. Nodes up to 0.2.0 answer with WEFT_INVALID_ARGUMENT. */
+ * would reach 1 MiB. */
 WEFT_EXPORT enum weft_error weft_append(struct weft_client *client, const char *path,
                                         const struct weft_value *value,
                                         const struct weft_version *if_version, uint32_t timeout_ms,
@@ -142,8 +142,7 @@ struct weft_write_options {
 };
 
 /* Sets or appends to a topic, optionally with a time to live (TTL). Subscribers see its expiry as a
- * removal. options NULL: the defaults. The errors are those of weft_set_topic and weft_append. With
- * a TTL, the result's error is WEFT_VERSION_MISMATCH while a member is older than 0.4.0. */
+ * removal. options NULL: the defaults. The errors are those of weft_set_topic and weft_append. */
 WEFT_EXPORT enum weft_error weft_write(struct weft_client *client, const char *path,
                                        const struct weft_value *value,
                                        const struct weft_write_options *options,
@@ -171,7 +170,6 @@ WEFT_EXPORT enum weft_error weft_remove_topics(struct weft_client *client, const
  *   replica of the session, the client opens a new one there.
  * - A new subscription, handler or listener that is refused with WEFT_NOT_READY, as by such a node,
  *   is retried too, for up to request_timeout_ms.
- * - While a member is older than 0.4.0, the call ends with the original error.
  * - Writes return WEFT_OVERLOADED while the copies fill queue_bytes_max.
  * Returns WEFT_OK, WEFT_OVERLOADED (no memory) or WEFT_INTERNAL (no random numbers). */
 WEFT_EXPORT enum weft_error weft_set_retry(struct weft_client *client, bool retry);
@@ -233,8 +231,7 @@ enum { WEFT_MESSAGES_MAX = 10000 }; /* retained per path, or requested by a subs
 
 /* Publishes a message. Each has a type of its own. value NULL: an empty binary. Returns the same
  * errors as weft_request. The result has the message's version. Its error is
- * WEFT_TOPIC_EXISTS_MISMATCH if the path has a value, which weft_set_topic sets. Nodes up to 0.2.0
- * answer with WEFT_INVALID_ARGUMENT. */
+ * WEFT_TOPIC_EXISTS_MISMATCH if the path has a value, which weft_set_topic sets. */
 WEFT_EXPORT enum weft_error weft_publish(struct weft_client *client, const char *path,
                                          const struct weft_value *value, uint32_t timeout_ms,
                                          weft_topic_result_fn *callback, void *user);
@@ -245,7 +242,7 @@ WEFT_EXPORT enum weft_error weft_publish(struct weft_client *client, const char 
  * The change is published as an amendment: a message that takes a number, and is delivered only
  * with WEFT_SUBSCRIBE_AMENDMENTS. The result has its version.
  * Returns the same errors as weft_request. The result's error is WEFT_NO_SUCH_TOPIC if the message
- * is erased or not retained, and WEFT_VERSION_MISMATCH while a member is older than 0.4.0. */
+ * is erased or not retained. */
 WEFT_EXPORT enum weft_error weft_amend(struct weft_client *client, const char *path,
                                        struct weft_version version, const struct weft_value *value,
                                        uint32_t timeout_ms, weft_topic_result_fn *callback,
@@ -254,7 +251,7 @@ WEFT_EXPORT enum weft_error weft_amend(struct weft_client *client, const char *p
 /* All zero means the defaults. */
 struct weft_publish_options {
     /* Of a new message: the principal that a rule with `authors` records instead of the session's.
-     * Needs the permission publish_as, and a node of 0.5.0 or later. */
+     * Needs the permission publish_as. */
     const char *author;
     const struct weft_version *amends; /* replaces or erases that message, as weft_amend does */
     /* With amends: succeeds even if the message is no longer retained, so that subscribers which
@@ -275,7 +272,7 @@ WEFT_EXPORT enum weft_error weft_publish_with(struct weft_client *client, const 
  *   last      messages retained per path. 0: with age_ms, all that are young enough; else none
  *   age_ms    maximum age of a message; 0: unlimited
  *   authors   messages include their publisher, visible to everybody who may read the path
- * Returns the same errors as weft_request. Nodes up to 0.2.0 answer with WEFT_VERSION_MISMATCH. */
+ * Returns the same errors as weft_request. */
 WEFT_EXPORT enum weft_error weft_keep(struct weft_client *client, const char *selector,
                                       uint32_t last, uint64_t age_ms, bool authors,
                                       uint32_t timeout_ms, weft_topic_result_fn *callback,
@@ -383,8 +380,7 @@ typedef void weft_snapshots_fn(struct weft_client *client, void *user);
 
 /* Sets the callback for the end of the snapshots: after weft_subscribe, and after each
  * resubscription. Subscriptions in quick succession share one call. Call this before
- * weft_subscribe. callback NULL: none. It is never called with older nodes, which do not report
- * it. */
+ * weft_subscribe. callback NULL: none. */
 WEFT_EXPORT void weft_watch_snapshots(struct weft_client *client, weft_snapshots_fn *callback,
                                       void *user);
 

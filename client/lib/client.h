@@ -134,8 +134,6 @@ struct weft_client {
     char *dropped; /* comma-separated keys of properties that the node dropped, or NULL */
 
     struct named_session named;
-    bool takes_emit;       /* of the last WELCOME */
-    bool has_queued_emits; /* without a callback, and waiting for a WELCOME */
 
     uint32_t resumes; /* consecutive resume attempts that lost their connection */
     bool has_session; /* one that can be resumed, with this token */

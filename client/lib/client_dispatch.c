@@ -60,8 +60,7 @@ static void dispatch_reply(struct weft_client *client, const struct message *mes
     struct slot *slot = slot_table_find_any(&client->slots, message->correlation);
     if (slot != NULL && slot->on_reply != NULL)
         slot->on_reply(slot, &reply);
-    else if (message->correlation == SEND_BUFFER_UNANSWERED && message->kind == KIND_ERROR &&
-             client->takes_emit)
+    else if (message->correlation == SEND_BUFFER_UNANSWERED && message->kind == KIND_ERROR)
         emit_on_refusal(client, &reply);
 }
 

@@ -1,5 +1,5 @@
-/* concurrency.h - enforces a handler's `concurrency`. Its node does so too, but older nodes ignore
- * the limit, no node applies it to direct requests, and a new node does not know what still runs.
+/* concurrency.h - enforces a handler's `concurrency`. Its node does so too, but not for direct
+ * requests, and a new node does not know what still runs.
  *
  * Each request or login for such a handler is a job, to which `user` of its slot points:
  *

@@ -114,19 +114,9 @@ void credentials_fill_hello(struct weft_client *client, struct client_hello *hel
     owner->credentials.owes_renewal = false;
 }
 
-bool credentials_are_long(struct weft_client *client)
-{
-    struct span principal, secret;
-    choose_login(owner_of(client), &principal, &secret);
-    return secret.bytes > PASSWORD_BYTES_MAX;
-}
-
 void credentials_set_principal(struct weft_client *client, struct span reported)
 {
     struct credentials *credentials = &client->credentials;
-    if (reported.bytes == 0 && !client->takes_emit)
-        reported = credentials->current.memory != NULL ? credentials->current.principal
-                                                       : client->hello.principal;
     free(credentials->principal);
     credentials->principal =
         reported.bytes == 0 ? NULL : strndup((const char *)reported.data, reported.bytes);

@@ -45,13 +45,10 @@ uint32_t credentials_denied(struct credentials *credentials);
 /* Fills in principal and credentials. */
 void credentials_fill_hello(struct weft_client *client, struct client_hello *hello);
 
-/* Returns whether the credentials exceed what nodes up to 0.3.0 can decode. */
-bool credentials_are_long(struct weft_client *client);
-
 /* Handles RENEW. A callback may have destroyed the client. */
 void credentials_renew(struct weft_client *client);
 
-/* Records the session's principal: the node's, or the claimed one if the node is too old. */
+/* Records the session's principal as the node has reported it. Empty: anonymous. */
 void credentials_set_principal(struct weft_client *client, struct span reported);
 
 /* Track a reauthentication: its login applies from the node's DONE until a new session opens.

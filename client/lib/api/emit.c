@@ -14,8 +14,6 @@
 #include "client/lib/core/headers.h"
 #include "client/lib/core/last_error.h"
 
-static const char OLD_NODE[] = "emitted messages need a node of 0.4.0 or later";
-
 static enum weft_error encode_headers(const struct weft_client *client, struct emit_draft *draft,
                                       const struct weft_emit_options *options)
 {
@@ -88,7 +86,6 @@ static enum weft_error send_unanswered(struct weft_client *client, const struct 
         !send_buffer_put(buffer, &emit_schema, &draft->fields, KIND_EMIT, SEND_BUFFER_UNANSWERED,
                          draft->body))
         return WEFT_OVERLOADED;
-    client->has_queued_emits = client->state != CLIENT_OPEN;
     reactor_make_ready(client->context, client);
     return WEFT_OK;
 }
@@ -96,16 +93,13 @@ static enum weft_error send_unanswered(struct weft_client *client, const struct 
 static void on_reply(struct slot *slot, const struct client_error *reply)
 {
     struct weft_topic_result result = {.error = (enum weft_error)reply->code,
-                                       .text = emit_error_text(slot->client, reply)};
+                                       .text = client_text(reply->text)};
     topics_end_write(slot, &result);
 }
 
 static enum weft_error send_draft(struct weft_client *client, const struct emit_draft *draft,
                                   uint32_t timeout_ms, weft_topic_result_fn *callback, void *user)
 {
-    if (client->state == CLIENT_OPEN && !client->takes_emit)
-        return last_error_set(client, WEFT_VERSION_MISMATCH, "%s; %s is older", OLD_NODE,
-                              client->node);
     if (callback == NULL && draft->fields.delivery == EMIT_AT_MOST_ONCE)
         return send_unanswered(client, draft);
     struct call call = {
@@ -152,12 +146,6 @@ enum weft_error weft_emit_with_sender(struct weft_client *client, const char *pa
 
 /* ---- results ---- */
 
-struct weft_text emit_error_text(const struct weft_client *client, const struct client_error *reply)
-{
-    bool is_too_old = reply->code == ERROR_VERSION_MISMATCH && !client->takes_emit;
-    return client_text(is_too_old ? span_text(OLD_NODE) : reply->text);
-}
-
 void emit_on_result(struct weft_client *client, const struct message *message)
 {
     struct slot *slot = slot_table_find(&client->slots, message->correlation, SLOT_TOPIC);
@@ -175,18 +163,9 @@ void emit_on_result(struct weft_client *client, const struct message *message)
 void emit_on_refusal(struct weft_client *client, const struct client_error *reply)
 {
     char message[TEXT_BYTES_MAX + 128];
-    const struct weft_text text = emit_error_text(client, reply);
+    const struct weft_text text = client_text(reply->text);
     (void)snprintf(message, sizeof message, "an emitted message was refused: %s: %.*s",
                    weft_error_name((enum weft_error)reply->code), (int)text.bytes,
                    text.bytes == 0 ? "" : text.data);
     hints_report(client, message);
-}
-
-void emit_on_open(struct weft_client *client, bool takes_emit)
-{
-    const struct client_error mismatch = {.code = ERROR_VERSION_MISMATCH};
-    client->takes_emit = takes_emit;
-    if (client->has_queued_emits && !takes_emit)
-        emit_on_refusal(client, &mismatch);
-    client->has_queued_emits = false;
 }

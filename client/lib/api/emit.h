@@ -23,17 +23,10 @@ enum weft_error emit_init_draft(const struct weft_client *client, struct emit_dr
                                 const struct weft_emit_options *options);
 void emit_clear_draft(struct emit_draft *draft);
 
-/* Returns the text for an error of a node, which older ones cannot explain. */
-struct weft_text emit_error_text(const struct weft_client *client,
-                                 const struct client_error *reply);
-
 /* Ends the call that an EMITTED answers. Drops the message if the call has ended. */
 void emit_on_result(struct weft_client *client, const struct message *message);
 
 /* Reports the refusal of a message without a callback. */
 void emit_on_refusal(struct weft_client *client, const struct client_error *reply);
-
-/* Records what WELCOME announces, and reports queued messages that an older node will ignore. */
-void emit_on_open(struct weft_client *client, bool takes_emit);
 
 #endif

@@ -329,8 +329,8 @@ static void on_reply(struct slot *slot, const struct client_error *reply)
             set_state(all, entry, ++all->claims, false);
         entry->is_answered = true;
         entry->answer = (enum weft_error)reply->code;
-        const struct weft_text reason = emit_error_text(client, reply);
-        last_error_store_reason(&entry->reason, span_of(reason.data, reason.bytes));
+        const struct weft_text reason = client_text(reply->text);
+        last_error_store_reason(&entry->reason, reply->text);
         entry->has_begun = entry->has_begun || entry->answer == WEFT_OK;
         if (entry->unseen > 0 && !all->comparison.is_running)
             schedule_comparison(client);

@@ -32,7 +32,7 @@ bool weft_next_node(struct weft_rows *nodes, struct weft_node_answer *answer)
 
 static_assert(sizeof(struct weft_session_row) ==
                   offsetof(struct weft_session_row, lag_ms) + alignof(struct weft_session_row),
-              "programs built against 0.1.0 give a row no more room than that");
+              "programs that are already built give a row no more room than that");
 
 enum { KIB_MAX = UINT16_MAX };
 
@@ -118,7 +118,7 @@ bool weft_find_property(struct weft_rows properties, const char *key, struct wef
 
 static_assert(sizeof(struct weft_member_row) ==
                   offsetof(struct weft_member_row, is_self) + alignof(struct weft_member_row),
-              "programs built against 0.1.0 give a row no more room than that");
+              "programs that are already built give a row no more room than that");
 
 bool weft_next_member(struct weft_rows *rows, struct weft_member_row *member)
 {

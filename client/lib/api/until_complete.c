@@ -78,7 +78,7 @@ static bool is_transient(enum weft_error error)
 }
 
 /* Returns whether the attempt may have missed a session, and sets *why to the node and the text
- * that explain it. Nodes before 0.5.0 call a result complete even if a member has refused. */
+ * that explain it. */
 static bool find_obstacle(const struct weft_client *client, const struct weft_result *result,
                           struct weft_node_answer *why)
 {

@@ -1,6 +1,6 @@
 /* until_complete.h - repeats a command by filter until one attempt has reached every matching
  * session, or the timeout ends; see weft_set_until_complete. The loop is in the library, so that it
- * works with nodes of every release, and outlasts the loss of the client's own node.
+ * outlasts the loss of the client's own node.
  * Memory: the client owns a copy of each command, and frees it before its one callback runs. */
 #ifndef WEFT_CLIENT_LIB_API_UNTIL_COMPLETE_H
 #define WEFT_CLIENT_LIB_API_UNTIL_COMPLETE_H

@@ -285,8 +285,6 @@ static bool is_transient(const struct write *write, enum weft_error error)
 /* Returns whether a final error of the last attempt also describes the earlier ones (W4). */
 static bool is_conclusive(const struct write *write, enum weft_error error)
 {
-    if (error == WEFT_VERSION_MISMATCH) /* a member up to 0.3.0 rejects retries */
-        return write->error == WEFT_OK;
     return !is_uncertain(write) || error_may_have_run(error);
 }
 

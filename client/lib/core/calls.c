@@ -199,15 +199,6 @@ static void on_reply(struct slot *slot, const struct client_error *reply)
     end_request(slot, &response, now_ns != 0 ? now_ns : reactor_now_ns());
 }
 
-/* Handles the error of a request with an affinity key, which an older node does not understand. */
-static void on_keyed_reply(struct slot *slot, const struct client_error *reply)
-{
-    struct client_error explained = *reply;
-    if (reply->code == ERROR_VERSION_MISMATCH)
-        explained.text = span_text("an affinity key needs a node of 0.8.0 or later; not executed");
-    on_reply(slot, &explained);
-}
-
 /* Returns whether a request has none of the fields that calls_request does not compare. */
 static bool is_plain(const struct request *request)
 {
@@ -260,7 +251,7 @@ static enum weft_error send_request(struct weft_client *client, struct request *
 {
     struct call call = {
         .slot_kind = SLOT_REQUEST,
-        .on_reply = fields->affinity.bytes == 0 ? on_reply : on_keyed_reply,
+        .on_reply = on_reply,
         .user = user,
     };
     struct slot *slot = NULL;

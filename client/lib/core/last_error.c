@@ -82,7 +82,7 @@ struct weft_text last_error_text(const struct weft_client *client, enum weft_err
     if (client->is_disowned && error == WEFT_SESSION_CLOSED)
         return client_text(span_text(client->failure));
     bool is_argument_error = error == WEFT_INVALID_ARGUMENT || error == WEFT_INVALID_PATH ||
-                             error == WEFT_INVALID_FILTER || error == WEFT_VERSION_MISMATCH;
+                             error == WEFT_INVALID_FILTER;
     return client_text(span_text(is_argument_error ? client->context->last_error : NULL));
 }
 

@@ -391,7 +391,7 @@ static void begin_search(struct weft_client *client, bool is_quorum_search)
         destination_begin(scout);
     }
     /* Any address may lead to the session's own node, which would replace the working connection.
-     * Nodes of all releases refuse to resume from this position. */
+     * Nodes refuse to resume from this position. */
     if (is_quorum_search)
         scout->connection.credit.received_seq = UINT64_MAX;
     session_begin(scout);

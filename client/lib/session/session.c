@@ -392,7 +392,6 @@ static void mark_open(struct weft_client *client, const struct client_welcome *w
     dialer_on_success(client);
     destination_clear(&client->destination);
     credentials_accepted(&client->credentials);
-    emit_on_open(client, welcome->takes_emit);
     credentials_set_principal(client, welcome->principal);
     client->named.is_resumed = welcome->is_resumed;
     client->hello.is_fresh = false;
@@ -531,16 +530,6 @@ void session_on_refused(struct weft_client *client, const struct message *messag
     struct client_refused refusal;
     if (schema_decode(&client_refused_schema, message->fields, &refusal) != ERROR_OK)
         refusal = (struct client_refused){.code = ERROR_INTERNAL};
-    /* An older node cannot decode such a HELLO, but during an upgrade another one can. */
-    bool is_too_old = refusal.code == ERROR_INVALID_MESSAGE && credentials_are_long(client);
-    if (is_too_old) {
-        refusal.code = ERROR_VERSION_MISMATCH;
-        refusal.text = span_text("credentials of more than 4 KiB need a node of 0.4.0 or later");
-    }
-    if (client->named.name != NULL && refusal.code == ERROR_VERSION_MISMATCH) {
-        is_too_old = true;
-        refusal.text = span_text("a named session needs a node of 0.4.0 or later");
-    }
     dialer_set_failure(client, "%s: %s: %.*s", servers_current(&client->servers),
                        error_name(refusal.code), (int)refusal.text.bytes,
                        (const char *)refusal.text.data);
@@ -563,7 +552,7 @@ void session_on_refused(struct weft_client *client, const struct message *messag
         dialer_drop_parked(client);
         transport_close(&client->connection.transport, 0);
         session_begin(client);
-    } else if (client->state == CLIENT_OPEN || is_too_old || is_transient(refusal.code)) {
+    } else if (client->state == CLIENT_OPEN || is_transient(refusal.code)) {
         reconnect(client, refusal.code == ERROR_LEAVING);
     } else if (refusal.code == ERROR_ACCESS_DENIED &&
                (client->servers.pause_min_ms = denied_pause_ms(client, refusal.retry_after_ms)) >

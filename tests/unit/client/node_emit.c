@@ -39,8 +39,7 @@ void node_emit_welcome(struct node *node, const struct client_hello *hello,
     struct span groups = hello->will;
     struct emit will;
     enum error error;
-    welcome->takes_emit = node->emit.is_supported;
-    welcome->takes_deltas = node->emit.is_supported && hello->takes_deltas;
+    welcome->takes_deltas = hello->takes_deltas;
     if (hello->name.bytes == 0)
         return;
     welcome->is_resumed = node->emit.has_durable && !hello->is_fresh;
@@ -79,9 +78,7 @@ static void receive_emit(struct node *node, int session, const struct message *m
     log_if(node, true, "EMIT ");
     log_emit(node, emit, message->body);
     log_if(node, true, wants_answer ? ";" : " unanswered;");
-    if (!node->emit.is_supported && wants_answer)
-        answer(node, session, message->correlation, ERROR_VERSION_MISMATCH);
-    else if (span_equal(emit.path, span_text("forbidden")))
+    if (span_equal(emit.path, span_text("forbidden")))
         answer(node, session, message->correlation, ERROR_ACCESS_DENIED);
     else if (wants_answer && !node->emit.is_slow)
         node_say(node, session, &emit_result_schema, &result, KIND_EMITTED, message->correlation,
@@ -118,9 +115,8 @@ static bool receive_subscription(struct node *node, int session, const struct me
     log_if(node, true, fields.skip_own ? " skip_own;" : ";");
     if (!is_end || !node->emit.is_slow)
         answer(node, session, message->correlation,
-               !node->emit.is_supported                              ? ERROR_VERSION_MISMATCH
-               : span_equal(fields.selector, span_text("forbidden")) ? ERROR_ACCESS_DENIED
-                                                                     : ERROR_OK);
+               span_equal(fields.selector, span_text("forbidden")) ? ERROR_ACCESS_DENIED
+                                                                   : ERROR_OK);
     return true;
 }
 

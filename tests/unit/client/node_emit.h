@@ -12,10 +12,9 @@ struct node;
 enum { NODE_EMITS = 64 };
 
 struct node_emit {
-    bool is_supported; /* WELCOME has takes_emit, and takes_deltas if HELLO has */
-    bool has_durable;  /* a named HELLO resumes a session */
-    bool is_slow;      /* it answers no EMIT, UNSUBSCRIBE or DELTAS_OFF */
-    uint32_t dropped;  /* in EMITTED */
+    bool has_durable; /* a named HELLO resumes a session */
+    bool is_slow;     /* it answers no EMIT, UNSUBSCRIBE or DELTAS_OFF */
+    uint32_t dropped; /* in EMITTED */
     /* Such as "EMIT a/b hi delivery=1;ACK 3+1;". Values and headers are text. */
     char log[4096];
     struct {

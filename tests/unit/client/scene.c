@@ -43,9 +43,8 @@ static void on_hint(const char *message, void *user)
 
 void scene_start(void)
 {
-    scene.first = (struct node){.can_resume = true, .emit.is_supported = true};
-    scene.second =
-        (struct node){.can_resume = true, .emit.is_supported = true, .epoch = OTHER_EPOCH};
+    scene.first = (struct node){.can_resume = true};
+    scene.second = (struct node){.can_resume = true, .epoch = OTHER_EPOCH};
     node_start(&scene.first);
     node_start(&scene.second);
     (void)snprintf(scene.first.others, sizeof scene.first.others, "%s\n%s", scene.first.address,
@@ -142,8 +141,6 @@ void scene_on_result(struct weft_client *client, const struct weft_topic_result 
 {
     (void)client;
     scene_log("%s %s", user == NULL ? "-" : (const char *)user, weft_error_name(result->error));
-    if (result->error == WEFT_VERSION_MISMATCH)
-        scene_log(" %.*s", TEXT(result->text));
     if (result->dropped > 0)
         scene_log(" dropped=%u", result->dropped);
     scene_log(";");

@@ -12,7 +12,6 @@ TestSuite(cmd_emit, .init = node_straw_up, .fini = node_straw_down);
 static void support_emit(uint32_t dropped)
 {
     node_join(&straw);
-    straw.emit.is_supported = true;
     straw.emit.dropped = dropped;
     node_run(&straw);
 }

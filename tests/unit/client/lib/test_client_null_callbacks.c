@@ -14,7 +14,6 @@ static uint32_t calls;
 static void set_up(void)
 {
     node_start(&node);
-    node.emit.is_supported = true;
     const struct weft_options options = {.servers = node.address, .request_timeout_ms = 200};
     client = weft_new(&options);
     node_until(&node, weft_context_of(client), weft_is_open(client));

@@ -1,5 +1,5 @@
 /* test_concurrency.c - tests that a handler never holds more than its limit, and the node gets
- * exactly one answer for each request. The fake node ignores the limit, as older nodes do. */
+ * exactly one answer for each request. The fake node ignores the limit. */
 #include <criterion/criterion.h>
 
 #include <unistd.h>

@@ -169,7 +169,7 @@ Test(credentials, of_another_login_are_used_until_a_new_session_opens)
 Test(credentials, of_another_login_continue_a_durable_session)
 {
     int said = -1;
-    node.emit.is_supported = node.emit.has_durable = true;
+    node.emit.has_durable = true;
     cr_assert_eq(weft_set_name(client, "n", 60, false), WEFT_OK);
     node_until(&node, context, weft_is_open(client));
     cr_assert_eq(weft_reauthenticate(client, "bob", "bob", 3, 0, on_result, &said), WEFT_OK);

@@ -85,20 +85,6 @@ Test(emit, a_refusal_without_a_callback_is_a_hint)
     scene_expect(scene.log, "an emitted message was refused: ACCESS_DENIED: not here;");
 }
 
-Test(emit, an_old_node_causes_a_clear_error)
-{
-    scene.first.emit.is_supported = false;
-    emit("a", "x", WEFT_AT_MOST_ONCE);
-    emit("a", "y", WEFT_AT_LEAST_ONCE);
-    scene_expect(
-        scene.log,
-        "an emitted message was refused: VERSION_MISMATCH: emitted messages need a node of 0.4.0 "
-        "or later;y VERSION_MISMATCH emitted messages need a node of 0.4.0 or later;");
-    cr_assert_eq(weft_emit(scene.client, "a", NULL, NULL, NULL, NULL), WEFT_VERSION_MISMATCH);
-    cr_assert_not_null(strstr(weft_last_mistake(scene.client), "0.4.0"));
-    cr_assert_str_eq(weft_principal(scene.client), "ada", "the claimed one");
-}
-
 Test(emit, only_unsent_messages_go_to_the_next_node)
 {
     scene.first.emit.is_slow = true;

@@ -457,17 +457,3 @@ Test(inbox, a_named_session_is_fresh_once_keeps_its_will_and_is_replaced_for_goo
     node_goodbye(&scene.first, 1, CLOSE_REASON_REPLACED, NULL);
     scene_until(scene.closed == WEFT_CLOSED_REPLACED);
 }
-
-Test(inbox, a_named_session_skips_old_nodes)
-{
-    char servers[160];
-    (void)snprintf(servers, sizeof servers, "%s,%s", scene.first.address, scene.second.address);
-    const struct weft_options options = {.context = scene.context, .servers = servers};
-    weft_destroy(&scene.client);
-    scene.client = weft_new(&options);
-    scene.first.refuse_with = scene.second.refuse_with = ERROR_VERSION_MISMATCH;
-    name_session();
-    scene_until(strstr(weft_last_failure(scene.client), "needs a node of 0.4.0") != NULL);
-    scene.second.refuse_with = 0;
-    scene_until(weft_is_open(scene.client));
-}
