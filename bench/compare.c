@@ -94,7 +94,6 @@ struct node_costs {
     double busiest_us, mean_us;
 };
 
-/* Reads the list of nodes, which the results of older versions have too. */
 static struct node_costs read_node_costs(const cJSON *result)
 {
     static const char prefix[] = "cpu_us_per_";

@@ -86,8 +86,7 @@ def print_result(result: Any) -> None:
     print("| Nodes | System | Messages/s | CPU per message, µs | Cores | p50, µs | p99, µs |")
     print("|---|---|---|---|---|---|---|")
     for row in result["rows"]:
-        spread = (f" ({row['p50_us_min']:,.0f} to {row['p50_us_max']:,.0f})"
-                  if "p50_us_min" in row else "")  # --draw also reads results of 0.4.0
+        spread = f" ({row['p50_us_min']:,.0f} to {row['p50_us_max']:,.0f})"
         print(f"| {row['nodes']} | {row['system']} | {row['per_s']:,.0f} | {row['cpu_us']:.2f} "
               f"({row['cpu_us_min']:.2f} to {row['cpu_us_max']:.2f}) | "
               f"{row['cpu_us'] * row['per_s'] / 1e6:.2f} | {row['p50_us']:,.0f}{spread} | "

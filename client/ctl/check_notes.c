@@ -21,9 +21,9 @@ struct node_list {
 };
 
 struct findings {
-    unsigned count, evaluating;
+    unsigned count;
     struct condition_row rows[FINDINGS_MAX];
-    struct node_list nodes[FINDINGS_MAX], older;
+    struct node_list nodes[FINDINGS_MAX];
 };
 
 static void add_node(struct node_list *list, struct weft_text node)
@@ -60,9 +60,6 @@ static void collect_findings(const struct weft_result *status, bool includes_pen
         if (answer.error != WEFT_OK)
             continue;
         struct status_row node = coverage_status(answer.rows);
-        findings->evaluating += node.reports_conditions;
-        if (!node.reports_conditions)
-            add_node(&findings->older, answer.node);
         while (schema_group_next(&condition_row_schema, &node.conditions, &row, &error)) {
             if (includes_pending || !row.is_pending)
                 add_finding(findings, &row, answer.node);
@@ -70,8 +67,8 @@ static void collect_findings(const struct weft_result *status, bool includes_pen
     }
 }
 
-/* safety_notes_print compares the settings afresh, also those of older nodes, and scripts know its
- * notes and its verdict. This condition therefore only adds a note to a strict check. */
+/* safety_notes_print compares the settings afresh, and scripts know its notes and its verdict.
+ * This condition therefore only adds a note to a strict check. */
 static bool is_about_settings(const struct condition_row *row)
 {
     return span_equal(row->name, span_text("safety-settings-differ"));
@@ -80,20 +77,17 @@ static bool is_about_settings(const struct condition_row *row)
 bool check_notes_append_conditions(const struct weft_result *status, char *text, size_t text_bytes)
 {
     struct findings findings = {0};
-    size_t used = strlen(text);
     collect_findings(status, true, &findings);
-    if (findings.evaluating == 0)
-        (void)snprintf(text + used, text_bytes - used, "; no node reports conditions");
     unsigned named = 0;
     for (unsigned i = 0; i < findings.count; i++) {
         if (is_about_settings(&findings.rows[i]))
             continue;
-        used = strlen(text);
+        size_t used = strlen(text);
         (void)snprintf(text + used, text_bytes - used, "%s%.*s",
                        named++ == 0 ? "; conditions: " : ", ",
                        SPAN_ARGUMENTS(findings.rows[i].name));
     }
-    return named > 0 || findings.evaluating == 0;
+    return named > 0;
 }
 
 static void print_other_details(const struct weft_result *status, const struct condition_row *first)
@@ -116,7 +110,7 @@ static void print_other_details(const struct weft_result *status, const struct c
     }
 }
 
-/* A strict check also shows the pending ones, and the nodes that are too old to have any. */
+/* A strict check also shows the pending ones. */
 static void print_conditions(const struct weft_result *status, bool is_strict)
 {
     struct findings findings = {0};
@@ -130,9 +124,6 @@ static void print_conditions(const struct weft_result *status, bool is_strict)
                           SPAN_ARGUMENTS(row->detail), SPAN_ARGUMENTS(row->remedy));
         print_other_details(status, row);
     }
-    if (is_strict && findings.older.count > 0)
-        output_error_note("note", "releases before 0.7.0 report no conditions: %s",
-                          findings.older.text);
 }
 
 /* Explains the failures whose verdict suggests no remedy. */

@@ -20,13 +20,6 @@ enum {
     RETRY_PAUSE_MS = 100, /* so that a node that refuses at once is not flooded */
 };
 
-static int report_error(const char *feature, const struct weft_result *result)
-{
-    return result->error == WEFT_VERSION_MISMATCH
-               ? output_error_needs_upgrade(feature, result->text)
-               : output_error_result(result);
-}
-
 /* ---- grant set, grant ls ---- */
 
 static const struct output_column record_columns[] = {
@@ -55,7 +48,7 @@ static int choose_revision(struct ctl *ctl, struct weft_grant_record *record)
     if (result->error == WEFT_ACCESS_DENIED)
         output_error_note("HINT", "without --revision, the stored record is read first");
     if (result->error != WEFT_OK)
-        return report_error("grant set", result);
+        return output_error_result(result);
     record->revision = weft_next_grant_record(&rows, &stored) ? stored.revision + 1 : 1;
     return EXIT_COMPLETE;
 }
@@ -94,7 +87,7 @@ static int write_record(struct ctl *ctl, const struct weft_grant_record *record)
     struct weft_rows rows = result->rows;
     struct weft_grant_record_row stored;
     if (result->error != WEFT_OK)
-        return report_error("grant set", result);
+        return output_error_result(result);
     if (weft_next_grant_record(&rows, &stored))
         return output_error_report(weft_error_name(WEFT_UNSATISFIED_CONSTRAINT),
                                    "revision %" PRIu64
@@ -179,7 +172,7 @@ static int fetch_records(struct ctl *ctl, const char *principal, uint64_t limit,
         struct weft_rows rows = page->rows;
         struct weft_grant_record_row row;
         if (page->error != WEFT_OK)
-            return report_error("grant ls", page);
+            return output_error_result(page);
         for (is_more = false; weft_next_grant_record(&rows, &row); fetched++) {
             cJSON *record = record_new(row.principal, row.revision);
             (output_is_json(&ctl->output) ? add_grants_json : add_grants_text)(record, row.grants);
@@ -273,7 +266,7 @@ static int explain(struct ctl *ctl, const struct weft_subject *subject)
     struct weft_rows rows = result->rows;
     struct weft_explanation_row row;
     if (result->error != WEFT_OK)
-        return report_error("auth can-i", result);
+        return output_error_result(result);
     if (!weft_next_explanation(&rows, &row))
         return output_error_report(weft_error_name(WEFT_INVALID_MESSAGE),
                                    "the node's response has no explanation");

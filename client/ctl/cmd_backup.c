@@ -62,16 +62,14 @@ static bool write_topic(const struct weft_topic_row *row, uint64_t expires_ms)
     return write_line(line);
 }
 
-/* Writes the rules of what the selector matches. Nodes up to 0.2.0 have none. */
+/* Writes the rules of what the selector matches. */
 static int export_rules(struct ctl *ctl, const char *selector, bool *has_rules)
 {
     const struct weft_topics *topics = weft_rules_wait(ctl->client, ctl->timeout_ms);
     struct weft_rows rows = topics->rows;
     struct weft_rule_row rule;
-    if (topics->error == WEFT_VERSION_MISMATCH)
-        return EXIT_COMPLETE;
     if (topics->error != WEFT_OK)
-        return cmd_history_report_error(topics->error, topics->text);
+        return cmd_topic_report_error(topics->error, topics->text);
     while (weft_next_rule(&rows, &rule)) {
         *has_rules = true;
         struct span part = span_of(rule.selector.data, rule.selector.bytes);

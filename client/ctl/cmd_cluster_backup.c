@@ -62,8 +62,6 @@ static void fail_node(struct backup_run *run, struct weft_text node, enum weft_e
 {
     struct span name = node.bytes > 0 ? span_of(node.data, node.bytes) : span_text("this node");
     struct span why = text.bytes > 0 ? span_of(text.data, text.bytes) : span_text("no answer");
-    if (error == WEFT_VERSION_MISMATCH)
-        why = span_text("runs a release before 0.5.0; use `weftd --backup` on every node");
     fail(run, error, "%.*s: %.*s", (int)name.bytes, (const char *)name.data, (int)why.bytes,
          (const char *)why.data);
 }

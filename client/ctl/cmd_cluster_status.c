@@ -34,7 +34,7 @@ static const struct output_column status_columns[] = {
     {"config", "CONFIG", NULL, OUTPUT_TEXT, false},
 };
 
-/* CSV has only the columns of release 0.1.0, because scripts count them. */
+/* CSV has only the first columns, and gains none, because scripts count them. */
 enum { STATUS_CSV_COLUMNS = 9 };
 
 static void add_status(cJSON *entry, const struct weft_status_row *row)

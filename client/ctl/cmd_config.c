@@ -733,8 +733,8 @@ static bool read_edits(struct edits *edits, struct weft_text lines)
     }
     if (edits->count == 0)
         (void)snprintf(edits->errmsg, sizeof edits->errmsg,
-                       "the log lists no changed line; it omits comments, and nodes up to 0.3.0 "
-                       "omit #+ lines. Use `weftctl config pull` and `push`");
+                       "the log lists no changed line; it omits comments. Use `weftctl config "
+                       "pull` and `push`");
     return edits->count > 0;
 }
 

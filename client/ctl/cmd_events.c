@@ -359,8 +359,7 @@ static void on_log_result(struct weft_client *client, const struct weft_result *
     size_t count = 0;
     (void)client;
     log->is_polling = false;
-    bool is_over = result->error == WEFT_ACCESS_DENIED || result->error == WEFT_VERSION_MISMATCH;
-    if (is_over) {
+    if (result->error == WEFT_ACCESS_DENIED) {
         log->error = result->error;
         (void)snprintf(log->errmsg, sizeof log->errmsg, "%.*s", (int)result->text.bytes,
                        result->text.data);

@@ -26,7 +26,7 @@ static const char *explain_difference(struct weft_rows settings)
         return "it has no shared.file; edit its file and reload";
     if (setting_rows_is_from(&expect, "shared"))
         return "another version of the shared configuration, or gossip.members_max, sets it";
-    return "it runs a release before 0.8.0; edit its file and reload";
+    return "it has not applied the shared configuration; see `weftctl cluster status`";
 }
 
 /* Names the members that keep another value. Returns the exit code. */

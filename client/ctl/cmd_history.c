@@ -15,18 +15,6 @@ enum {
 
 /* ---- topic publish ---- */
 
-int cmd_history_report_error(enum weft_error error, struct weft_text text)
-{
-    static const char old_answer[] = "mode "; /* how they reject a message */
-    bool is_old = error == WEFT_VERSION_MISMATCH ||
-                  (text.bytes >= sizeof old_answer &&
-                   memcmp(text.data, old_answer, sizeof old_answer - 1) == 0);
-    return cmd_topic_report_error(
-        error, is_old ? values_text("this node does not support messages, which need 0.3.0 or "
-                                    "later; select another node with -s")
-                      : text);
-}
-
 int cmd_history_publish(struct ctl *ctl)
 {
     struct input value;
@@ -40,11 +28,8 @@ int cmd_history_publish(struct ctl *ctl)
             weft_publish_with_wait(ctl->client, ctl->words[0], &value.value, &options);
         if (result->error == WEFT_OK)
             code = cmd_topic_write_set(ctl, result);
-        else if (result->error == WEFT_VERSION_MISMATCH && options.author != NULL)
-            code = cmd_topic_report_error(result->error,
-                                          values_text("--author needs a node of 0.5.0 or later"));
         else
-            code = cmd_history_report_error(result->error, result->text);
+            code = cmd_topic_report_error(result->error, result->text);
     }
     values_input_clear(&value);
     return code;
@@ -62,8 +47,6 @@ static int amend_message(struct ctl *ctl, struct weft_version version,
         weft_publish_with_wait(ctl->client, ctl->words[0], value, &options);
     if (result->error == WEFT_OK)
         return cmd_topic_write_set(ctl, result);
-    if (result->error == WEFT_VERSION_MISMATCH)
-        return output_error_needs_upgrade("amending a message", result->text);
     int code = cmd_topic_report_error(result->error, result->text);
     return result->error == WEFT_NO_SUCH_TOPIC ? EXIT_NOTHING : code;
 }
@@ -135,7 +118,7 @@ int cmd_history_keep(struct ctl *ctl)
     const struct weft_topic_result *result = weft_keep_wait(
         ctl->client, selector, rule.last, rule.age_ms, rule.authors, ctl->timeout_ms);
     return result->error != WEFT_OK
-               ? cmd_history_report_error(result->error, result->text)
+               ? cmd_topic_report_error(result->error, result->text)
                : output_finish(&ctl->output, cmd_history_new_rule(&rule), &view);
 }
 
@@ -148,7 +131,7 @@ int cmd_history_unkeep(struct ctl *ctl)
     const struct weft_topic_result *result =
         weft_unkeep_wait(ctl->client, ctl->words[0], ctl->timeout_ms);
     if (result->error != WEFT_OK)
-        return cmd_history_report_error(result->error, result->text);
+        return cmd_topic_report_error(result->error, result->text);
     cJSON *document = cJSON_CreateObject();
     cJSON_AddStringToObject(document, "selector", ctl->words[0]);
     return output_finish(&ctl->output, document, &view);
@@ -163,7 +146,7 @@ int cmd_history_rules(struct ctl *ctl)
         return code;
     const struct weft_topics *topics = weft_rules_wait(ctl->client, ctl->timeout_ms);
     if (topics->error != WEFT_OK)
-        return cmd_history_report_error(topics->error, topics->text);
+        return cmd_topic_report_error(topics->error, topics->text);
     cJSON *document = cJSON_CreateObject();
     cJSON *entries = cJSON_AddArrayToObject(document, "rules");
     struct weft_rows rows = topics->rows;
@@ -223,7 +206,7 @@ static int fetch_history(struct ctl *ctl, struct weft_version before, uint64_t l
             ctl->client, ctl->words[0], before.n == 0 ? NULL : &before,
             left < PAGE_ROWS_MAX ? (uint32_t)left : PAGE_ROWS_MAX, ctl->timeout_ms);
         if (page->error != WEFT_OK)
-            return cmd_history_report_error(page->error, page->text);
+            return cmd_topic_report_error(page->error, page->text);
         uint64_t count = put_page(entries, page->rows, &before);
         if (fetched == 0)
             *total = page->total;

@@ -15,9 +15,6 @@ int cmd_history_unkeep(struct ctl *ctl);
 int cmd_history_rules(struct ctl *ctl);
 int cmd_history_list(struct ctl *ctl);
 
-/* Reports an error of a message call, which nodes up to 0.2.0 lack. Returns the exit code. */
-int cmd_history_report_error(enum weft_error error, struct weft_text text);
-
 /* Adds who published a message, and when. */
 void cmd_history_add_author(cJSON *entry, const struct weft_message_row *message);
 

@@ -1,6 +1,5 @@
 /* cmd_load.c - implements `weftctl handler load`. It sorts the rows of all nodes by path, and sums
- * up those of each path. A node before 0.8.0 returns only its registrations, whose concurrency it
- * does not limit. */
+ * up those of each path. */
 #include "client/ctl/cmd_load.h"
 
 #include <stdlib.h>
@@ -58,8 +57,6 @@ static size_t read_rows(const struct weft_result *result, struct handler_row *ro
     size_t count = 0;
     while (weft_next_node(&nodes, &answer)) {
         while (query_next_row(&handler_row_schema, &answer.rows, &row)) {
-            if (row.kind != HANDLER_REQUEST && row.kind != HANDLER_AUTHENTICATION)
-                continue;
             if (rows != NULL)
                 rows[count] = row;
             count++;

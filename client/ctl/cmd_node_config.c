@@ -13,18 +13,6 @@ static const struct output_column columns[] = {
     {"from", "FROM", NULL, OUTPUT_TEXT, false},
 };
 
-/* Reports an error of the connected node, or of the node that it forwarded to. */
-static int report_node_error(enum weft_error error, struct weft_text text, const char *name)
-{
-    if (error == WEFT_VERSION_MISMATCH)
-        return output_error_report(
-            "VERSION_MISMATCH",
-            "%.128s runs an earlier version of weftd, which does not report its settings; on its "
-            "machine, `weftd --print-config` shows them when given the same file and flags",
-            name);
-    return output_error_weft(error, text, 0, 0);
-}
-
 static int show_config(struct ctl *ctl, const char *name, struct weft_rows rows)
 {
     struct weft_setting_row row;
@@ -52,11 +40,11 @@ int cmd_node_config(struct ctl *ctl)
     if (result->error == WEFT_INVALID_ARGUMENT)
         return cmd_node_report_unknown(name, "alive; `weftctl node ls` lists them");
     if (result->error != WEFT_OK)
-        return report_node_error(result->error, result->text, weft_node(ctl->client));
+        return output_error_result(result);
     struct weft_rows nodes = result->nodes;
     if (!weft_next_node(&nodes, &answer))
         return output_error_report("INTERNAL", "the node's response is malformed");
     if (answer.error != WEFT_OK)
-        return report_node_error(answer.error, answer.text, name);
+        return output_error_weft(answer.error, answer.text, 0, 0);
     return show_config(ctl, name, answer.rows);
 }

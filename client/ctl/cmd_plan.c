@@ -39,7 +39,6 @@ struct survey {
     struct resize_range replicas; /* copies.number */
     struct names absent, unready;
     struct names pinned;    /* members whose file does not determine the settings of a plan */
-    struct names older;     /* members before 0.6.0 */
     struct names available; /* members whose sessions.safety is not majority */
     bool has_shared_expect; /* a member's `expect` comes from the shared configuration */
     bool needs_files;       /* a member takes `expect` only from its file, or a tool writes that */
@@ -93,9 +92,7 @@ static void read_settings(struct survey *survey, const struct weft_node_answer *
     cluster->has_majority_sessions |= is_majority;
     cluster->has_files |= setting_rows_find(answer->rows, "topics.file").value.bytes > 0;
     cluster->lacks_drain |= setting_rows_number(answer->rows, "drain.limit") == 0;
-    if (safety.bytes == 0)
-        add_name(&survey->older, answer->node);
-    else if (!is_majority)
+    if (!is_majority)
         add_name(&survey->available, answer->node);
     const struct weft_setting_row expect = setting_rows_find(answer->rows, "expect");
     survey->has_shared_expect |= setting_rows_is_from(&expect, "shared");
@@ -116,24 +113,10 @@ static void read_status(struct survey *survey, const struct weft_node_answer *an
     }
 }
 
-static bool has_version_mismatch(const struct weft_result *result)
-{
-    struct weft_node_answer answer = {0};
-    while (coverage_next(result, &answer)) {
-        if (answer.error == WEFT_VERSION_MISMATCH)
-            return true;
-    }
-    return result->error == WEFT_VERSION_MISMATCH;
-}
-
 static int read_answers(struct survey *survey, const struct weft_result *result,
                         void (*read)(struct survey *, const struct weft_node_answer *))
 {
     struct weft_node_answer answer = {0};
-    if (has_version_mismatch(result))
-        return output_error_report("VERSION_MISMATCH",
-                                   "nodes of 0.1.0 do not report their settings; find them with "
-                                   "`weftctl node ls`, and upgrade them first");
     if (result->error != WEFT_OK)
         return output_error_result(result);
     if (coverage_check(result) != EXIT_COMPLETE) {
@@ -143,13 +126,6 @@ static int read_answers(struct survey *survey, const struct weft_result *result,
     while (coverage_next(result, &answer))
         read(survey, &answer);
     return EXIT_COMPLETE;
-}
-
-static bool supports_shared_expect(struct weft_text version)
-{
-    char text[VALUE_BYTES];
-    (void)snprintf(text, sizeof text, "%.*s", (int)version.bytes, version.data);
-    return strverscmp(text, "0.8") >= 0;
 }
 
 /* Lists the dead last, so that a node that dies meanwhile is counted twice instead of never. */
@@ -168,8 +144,6 @@ static int read_cluster(const struct ctl *ctl, struct survey *survey)
     for (struct weft_rows rows = members->rows; weft_next_member(&rows, &row);) {
         if (row.state == WEFT_MEMBER_DEAD)
             add_name(&survey->absent, row.name);
-        if (row.state != WEFT_MEMBER_DEAD && row.state != WEFT_MEMBER_LEFT)
-            survey->needs_files |= !supports_shared_expect(row.version);
     }
     survey->cluster.absent = (uint32_t)cJSON_GetArraySize(survey->absent.list);
     return EXIT_COMPLETE;
@@ -316,11 +290,6 @@ static void add_state_notes(cJSON *notes, const struct survey *survey)
     if (resize_uses_majority(now) && now->expect.highest > now->nodes + now->absent)
         ADD_NOTE("The plan does not count nodes that were stopped gracefully. If one is only down "
                  "for maintenance, start it first, and run the plan again.");
-    if (survey->older.list != NULL)
-        ADD_NOTE("Older than 0.6.0: %s. Upgrade first if you can, because such nodes lack majority "
-                 "sessions and `node remove`. Before 0.5.0, they also lack majority writes, and "
-                 "need a restart instead of a reload.",
-                 survey->older.text);
 }
 
 static void add_plan_notes(cJSON *notes, const struct survey *survey,
@@ -482,7 +451,6 @@ int cmd_plan_run(struct ctl *ctl)
     cJSON_Delete(survey.absent.list);
     cJSON_Delete(survey.unready.list);
     cJSON_Delete(survey.pinned.list);
-    cJSON_Delete(survey.older.list);
     cJSON_Delete(survey.available.list);
     return code;
 }

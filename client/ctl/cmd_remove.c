@@ -11,25 +11,13 @@
 #include "client/lib/wait.h"
 #include "proto/command.h"
 
-static int report_older_member(struct weft_text node)
-{
-    return output_error_report("VERSION_MISMATCH",
-                               "%.*s runs a release before 0.6.0, which cannot remove nodes; "
-                               "upgrade it first. Nothing was removed",
-                               (int)node.bytes, node.data);
-}
-
 /* Returns EXIT_COMPLETE if the dry run allows the removal, and otherwise reports why not. */
-static int check_dry_run(const struct ctl *ctl, const struct weft_result *result, const char *name)
+static int check_dry_run(const struct weft_result *result, const char *name)
 {
     struct weft_node_answer answer = {0};
-    if (result->error == WEFT_VERSION_MISMATCH)
-        return report_older_member(values_text(weft_node(ctl->client)));
     if (result->error != WEFT_OK)
         return output_error_result(result);
     while (coverage_next(result, &answer)) {
-        if (answer.error == WEFT_VERSION_MISMATCH)
-            return report_older_member(answer.node);
         if (answer.error == WEFT_UNSATISFIED_CONSTRAINT)
             return output_error_report("UNSATISFIED_CONSTRAINT",
                                        "%s is not dead, as %.*s sees it; stop it, and wait until "
@@ -74,7 +62,7 @@ int cmd_remove_run(struct ctl *ctl)
         return output_error_usage("a node's name is a text of 1 to %d bytes", NAME_BYTES_MAX);
     int code = ctl_connect(ctl);
     if (code == EXIT_COMPLETE)
-        code = check_dry_run(ctl, wait_command(ctl->client, &command, ctl->timeout_ms), name);
+        code = check_dry_run(wait_command(ctl->client, &command, ctl->timeout_ms), name);
     if (code != EXIT_COMPLETE)
         return code;
     (void)fprintf(stderr,

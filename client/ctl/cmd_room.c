@@ -11,17 +11,6 @@
 
 enum { DEFAULT_ROOMS = 100, LINE_BYTES_MAX = 1024 };
 
-/* Reports an error of a query. Nodes up to 0.2.0 do not support rooms. */
-static int report_error(const struct weft_result *result)
-{
-    bool is_old = result->error == WEFT_VERSION_MISMATCH;
-    if (is_old)
-        return output_error_weft(
-            result->error,
-            values_text("this node does not support rooms, which need 0.3.0 or later"), 0, 0);
-    return output_error_result(result);
-}
-
 /* Adds a user's cells. */
 static void add_user(cJSON *line, const struct weft_user_row *user)
 {
@@ -61,7 +50,7 @@ int cmd_room_ls(struct ctl *ctl)
         weft_rooms_wait(ctl->client, ctl->words_count > 0 ? ctl->words[0] : NULL,
                         limit < UINT32_MAX ? (uint32_t)limit : UINT32_MAX, ctl->timeout_ms);
     if (result->error != WEFT_OK)
-        return report_error(result);
+        return output_error_result(result);
     cJSON *document = cJSON_CreateObject();
     cJSON *rooms = cJSON_AddArrayToObject(document, "rooms");
     struct weft_rows rows = result->rows;
@@ -98,7 +87,7 @@ int cmd_room_users(struct ctl *ctl)
     const struct weft_result *result =
         weft_room_users_wait(ctl->client, ctl->words[0], ctl->timeout_ms);
     if (result->error != WEFT_OK)
-        return report_error(result);
+        return output_error_result(result);
     cJSON *document = cJSON_CreateObject();
     cJSON *users = cJSON_AddArrayToObject(document, "users");
     struct weft_rows rows = result->rows;
@@ -128,7 +117,7 @@ int cmd_room_count(struct ctl *ctl)
     const struct weft_result *result =
         weft_room_count_wait(ctl->client, ctl->words[0], ctl->timeout_ms);
     if (result->error != WEFT_OK)
-        return report_error(result);
+        return output_error_result(result);
     cJSON *document = cJSON_CreateObject();
     cJSON_AddNumberToObject(document, "count", result->total);
     return output_finish(&ctl->output, document, &view);

@@ -392,10 +392,7 @@ static bool report_failed(const struct weft_result *result)
         if (answer.error != WEFT_OK || answer.failed == 0)
             continue;
         bool has_reason = answer.text.bytes > 0;
-        struct weft_text why =
-            has_reason ? answer.text
-                       : values_text(
-                             "they had ended, or the node is older than 0.5.0 and gives no reason");
+        struct weft_text why = has_reason ? answer.text : values_text("they had ended");
         output_error_note(has_reason ? "PARTIAL" : "NOTE", "%.*s: %u of %u sessions failed: %.*s",
                           (int)answer.node.bytes, answer.node.data, answer.failed, answer.matched,
                           (int)why.bytes, why.data);

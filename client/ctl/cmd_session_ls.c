@@ -12,7 +12,7 @@
 #include "client/ctl/values.h"
 #include "client/weft_control.h"
 
-/* A node of a release up to 0.7.0 refuses a scan until its budget has refilled, in this time. */
+/* A node refuses a page while the session's rate limit is reached, or its queues are full. */
 enum { PAGE_TRIES = 8, PAGE_PAUSE_MS = 250 };
 
 enum { SESSIONS_LIMIT = 100 };
@@ -303,14 +303,10 @@ static bool fetch_pages(struct ctl *ctl, struct listing *listing)
         if (page->error != WEFT_OK) {
             output_error_note(
                 "LIMIT_REACHED",
-                "only %llu of %llu sessions were fetched: %s returned %s for the "
-                "next page%s",
+                "only %llu of %llu sessions were fetched: %s returned %s for the next page",
                 (unsigned long long)listing->fetched, (unsigned long long)listing->total,
-                weft_node(ctl->client), weft_error_name(page->error),
-                page->error == WEFT_VERSION_MISMATCH ? "; connect to a node of 0.5.0 or later"
-                                                     : "");
-            if (page->error != WEFT_VERSION_MISMATCH) /* scripts expect 0 from such a node */
-                mark_partial(listing);
+                weft_node(ctl->client), weft_error_name(page->error));
+            mark_partial(listing);
             break;
         }
         if (fetched == 0)
@@ -348,8 +344,8 @@ static bool write_sessions(struct ctl *ctl, const struct listing *listing)
     return is_written;
 }
 
-/* The first request is not for a page, because it lets the nodes sort, and every release knows it.
- * Pages follow only if the rows did not fit into its result. */
+/* The first request is not for a page, because it lets the nodes sort. Pages follow only if the
+ * rows did not fit into its result. */
 static int list_sessions(struct ctl *ctl, struct listing *listing)
 {
     const char *order = order_of(listing->sort);

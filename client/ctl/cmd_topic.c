@@ -296,8 +296,6 @@ int cmd_topic_write_set(struct ctl *ctl, const struct weft_topic_result *result)
                 result->error,
                 values_text(
                     "the VALUE exceeds the limit for a topic: 1 MiB, or messages.max_bytes"));
-        if (result->error == WEFT_VERSION_MISMATCH && ctl_flag(ctl, FLAG_TTL) != NULL)
-            return output_error_needs_upgrade("--ttl", result->text);
         if (result->error == WEFT_TOPIC_EXISTS_MISMATCH)
             words = values_text("the topic exists with another type or policy: see `weftctl topic "
                                 "ls`; --type sets the type of VALUE");

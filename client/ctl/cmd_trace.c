@@ -105,15 +105,6 @@ static int begin_run(struct diagnosis *run, struct ctl *ctl, uint8_t verb, const
     return ctl_connect(ctl);
 }
 
-static int report_failure(const struct ctl *ctl, const struct weft_result *result)
-{
-    if (result->error != WEFT_VERSION_MISMATCH)
-        return output_error_result(result);
-    return output_error_report("VERSION_MISMATCH",
-                               "%s does not support this; connect to a node of 0.5.0 or later",
-                               weft_node(ctl->client));
-}
-
 static void pause_until(struct ctl *ctl, uint64_t until_ms)
 {
     for (uint64_t now_ms = ctl_now_ms(); now_ms < until_ms && !ctl_is_stopped();
@@ -184,7 +175,7 @@ static int show_past(struct diagnosis *run, uint64_t limit, uint64_t left)
 {
     const struct weft_result *result = request_listing(run, limit);
     if (result->error != WEFT_OK)
-        return report_failure(run->ctl, result);
+        return output_error_result(result);
     write_events(run, result, limit, &left);
     uint64_t shown = result->matched < limit ? result->matched : limit;
     if (result->total == 0)
@@ -262,7 +253,7 @@ static int follow_trace(struct diagnosis *run, uint64_t left)
             note_gaps(ctl, &gaps, result);
             retry_until_ms = ctl_now_ms() + ctl->timeout_ms;
         } else if (result->error == WEFT_ACCESS_DENIED || now_ms >= retry_until_ms) {
-            return report_failure(ctl, result);
+            return output_error_result(result);
         }
         if (!gaps.has_begun)
             return EXIT_ERROR;
@@ -330,7 +321,7 @@ int cmd_trace_subscribers(struct ctl *ctl)
         return code;
     const struct weft_result *result = request_listing(&run, limit);
     if (result->error != WEFT_OK)
-        return report_failure(ctl, result);
+        return output_error_result(result);
     cJSON *rows = trace_rows_read(result, false);
     trace_rows_sort(rows, "name");
     put_faults_first(rows);
@@ -441,7 +432,7 @@ int cmd_trace_top(struct ctl *ctl)
         run.command.limit = is_last ? TOP_MAX : 1;
         const struct weft_result *result = wait_command(ctl->client, &run.command, POLL_TIMEOUT_MS);
         if (result->error != WEFT_OK)
-            return report_failure(ctl, result);
+            return output_error_result(result);
         if (is_last)
             return write_top(ctl, result, limit, ms);
         if (count_answers(result, WEFT_LIMIT_REACHED) > 0)

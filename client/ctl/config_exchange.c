@@ -49,17 +49,6 @@ char *config_exchange_copy_highest(const struct config_pulled *pulled, struct co
     return strndup(pulled->configs[0].text.data, pulled->configs[0].text.bytes);
 }
 
-/* Reports an error of `pull` or `push`, adding what the node's message leaves out. */
-static int report_error(const struct ctl *ctl, const struct weft_result *result)
-{
-    if (result->error == WEFT_VERSION_MISMATCH)
-        return output_error_report("VERSION_MISMATCH",
-                                   "%s does not use the shared configuration: it runs an earlier "
-                                   "version, or has no `shared.file`",
-                                   weft_node(ctl->client));
-    return output_error_result(result);
-}
-
 /* Gets one version, 0: the highest. Returns EXIT_COMPLETE also if that is not current any more. */
 static int pull_one(struct ctl *ctl, uint64_t version, struct config_pulled *pulled)
 {
@@ -69,7 +58,7 @@ static int pull_one(struct ctl *ctl, uint64_t version, struct config_pulled *pul
     if (result->error == WEFT_INVALID_ARGUMENT && version > 0)
         return EXIT_COMPLETE;
     if (result->error != WEFT_OK)
-        return report_error(ctl, result);
+        return output_error_result(result);
     if (weft_next_config(&rows, &row) && !copy_row(pulled, &row))
         return output_error_report("INTERNAL", "out of memory");
     return EXIT_COMPLETE;
@@ -107,7 +96,7 @@ static void add_version(cJSON *array, uint64_t version)
 static const char *missing_reason(const struct weft_node_answer *answer, char text[256])
 {
     if (answer->error == WEFT_VERSION_MISMATCH)
-        return "an earlier version, or no `shared.file`";
+        return "no `shared.file`";
     if (answer->text.bytes == 0)
         return answer->error == WEFT_CLUSTER_ROUTING ? "no answer" : weft_error_name(answer->error);
     (void)snprintf(text, 256, "%.*s", (int)answer->text.bytes, answer->text.data);
@@ -266,7 +255,7 @@ static int report_refusal(const struct ctl *ctl, const struct config_change *cha
             (int)result->text.bytes, result->text.data);
     if (result->line > 0)
         return report_line(change, result);
-    return report_error(ctl, result);
+    return output_error_result(result);
 }
 
 enum { LOCATION_BYTES = 512 };

@@ -32,8 +32,7 @@ bool coverage_report_replicas(const struct weft_result *result);
 /* After an empty result, warns on stderr if there are dead members. Returns EXIT_NOTHING. */
 int coverage_report_empty(const struct ctl *ctl);
 
-/* Decodes the fields beyond weft_status_row from the row that weft_next_status would read. They are
- * 0 for nodes of 0.1. */
+/* Decodes the fields beyond weft_status_row from the row that weft_next_status would read. */
 struct status_row coverage_status(struct weft_rows rows);
 
 /* Names the nodes that were silent or presumed crashed in the last result, if there are any: on

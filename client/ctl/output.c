@@ -513,18 +513,6 @@ int output_error_weft(enum weft_error error, struct weft_text text, uint32_t lin
     return error == WEFT_NO_SUCH_SESSION ? EXIT_NOTHING : EXIT_ERROR;
 }
 
-int output_error_needs_upgrade(const char *feature, struct weft_text text)
-{
-    const char *generic = weft_error_sentence(WEFT_VERSION_MISMATCH);
-    bool is_specific =
-        text.bytes > 0 && !span_equal(span_of(text.data, text.bytes), span_text(generic));
-    return output_error_report(
-        weft_error_name(WEFT_VERSION_MISMATCH),
-        "%s needs weft 0.4.0 or later%s%.*s; `weftctl node ls -o wide` shows the nodes' versions",
-        feature, is_specific ? ": " : "", is_specific ? (int)text.bytes : 0,
-        is_specific ? text.data : "");
-}
-
 int output_error_result(const struct weft_result *result)
 {
     return output_error_weft(result->error, result->text, result->line, result->column);

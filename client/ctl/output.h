@@ -111,10 +111,6 @@ int output_error_usage(const char *format, ...) __attribute__((format(printf, 1,
  * line, column: position in a filter, from 1; 0: none. Returns the exit code. */
 int output_error_weft(enum weft_error error, struct weft_text text, uint32_t line, uint32_t column);
 
-/* Reports WEFT_VERSION_MISMATCH for a feature of 0.4.0. text: the node's message. Returns the exit
- * code. */
-int output_error_needs_upgrade(const char *feature, struct weft_text text);
-
 /* An error in a text and its position, from 1; line 0: no position. */
 struct output_diagnostic {
     struct weft_text text;

@@ -31,7 +31,6 @@ struct range {
 
 struct survey {
     unsigned nodes;
-    unsigned older;    /* nodes that do not know sessions.safety */
     unsigned majority; /* nodes on which it is `majority` */
     unsigned syncing;  /* nodes with topics.fsync `always` */
     struct range min_members, copies;
@@ -49,7 +48,7 @@ static bool find_row(struct weft_rows rows, struct span name, struct weft_settin
     return false;
 }
 
-/* Copies a setting into `value` and returns that. It is empty if the node lacks the setting. */
+/* Copies a setting into `value` and returns that. It is empty if the setting is not set. */
 static const char *find_setting(struct weft_rows rows, const char *name, char value[VALUE_BYTES])
 {
     struct weft_setting_row row;
@@ -106,8 +105,7 @@ static void print_difference(const struct weft_result *result, struct span name,
                           first.data);
 }
 
-/* Names the nodes without a setting that another node has, including those too old to know it.
- * Returns whether there are any. */
+/* Names the nodes without a setting that another node has. Returns whether there are any. */
 static bool print_lacking(const struct weft_result *settings, const char *name,
                           const char *consequence)
 {
@@ -133,32 +131,25 @@ static void print_unequal(const struct weft_result *settings, const char *name,
         print_difference(settings, span_text(name), hash_setting);
 }
 
-/* Names the nodes on which a session without `read` receives requests that the settings are meant
- * to protect. The releases that do not know requests.require_read check only MQTT clients. */
+/* Names the nodes on which a session without `read` receives requests that other nodes protect. */
 static void print_unprotected(const struct weft_result *settings)
 {
     struct weft_node_answer answer = {0};
-    char older[NAMES_BYTES] = "", off[NAMES_BYTES] = "", value[VALUE_BYTES];
-    bool is_required = false, has_devices = false;
+    char off[NAMES_BYTES] = "", value[VALUE_BYTES];
+    bool is_required = false;
     while (coverage_next(settings, &answer)) {
         if (answer.error != WEFT_OK)
             continue;
-        has_devices |= *find_setting(answer.rows, "mqtt.requests", value) != '\0';
         if (strcmp(find_setting(answer.rows, "requests.require_read", value), "true") == 0)
             is_required = true;
         else
-            append_name(value[0] == '\0' ? older : off, answer.node);
+            append_name(off, answer.node);
     }
     if (is_required && off[0] != '\0')
         output_error_note("note",
                           "requests.require_read is off on %s, so sessions there receive requests "
                           "on paths that they may not read",
                           off);
-    if ((is_required || has_devices) && older[0] != '\0')
-        output_error_note("note",
-                          "recipients of requests do not need the permission read on %s, despite "
-                          "%s; upgrade to 0.8.0 or later",
-                          older, is_required ? "requests.require_read" : "mqtt.requests");
 }
 
 static void widen_range(struct range *range, const char *value)
@@ -173,7 +164,6 @@ static void survey_node(struct survey *survey, struct weft_rows rows)
     char value[VALUE_BYTES];
     survey->nodes++;
     survey->majority += strcmp(find_setting(rows, "sessions.safety", value), "majority") == 0;
-    survey->older += value[0] == '\0';
     survey->syncing += strcmp(find_setting(rows, "topics.fsync", value), "always") == 0;
     widen_range(&survey->min_members, find_setting(rows, "writes.min_members", value));
     widen_range(&survey->copies, find_setting(rows, "copies.number", value));
@@ -200,11 +190,7 @@ static void print_contradictions(const struct survey *survey)
 {
     if (survey->majority == 0)
         return;
-    if (survey->older > 0)
-        PRINT_NOTE("sessions.safety majority is not in effect, because %u of %u nodes are older "
-                   "than 0.6.0\n",
-                   survey->older, survey->nodes);
-    if (survey->majority + survey->older < survey->nodes)
+    if (survey->majority < survey->nodes)
         PRINT_NOTE("sessions.safety is majority on only %u of %u nodes\n", survey->majority,
                    survey->nodes);
     if (survey->syncing == 0)
@@ -227,7 +213,7 @@ static const char *print_settings_notes(const struct weft_result *settings)
     }
     print_tolerance(&survey);
     print_contradictions(&survey);
-    if (survey.majority > 0 && survey.majority + survey.older < survey.nodes)
+    if (survey.majority > 0 && survey.majority < survey.nodes)
         return "sessions.safety is majority on only some nodes";
     return NULL;
 }
@@ -254,25 +240,18 @@ const char *safety_notes_print(const struct ctl *ctl, const struct weft_result *
 {
     struct weft_rows nodes = status->nodes;
     struct weft_node_answer answer;
-    uint32_t members = 0, older = 0, syncing = 0, lowest = UINT32_MAX, highest = 0;
+    uint32_t members = 0, syncing = 0, lowest = UINT32_MAX, highest = 0;
     for (; weft_next_node(&nodes, &answer); members++) {
         if (answer.error != WEFT_OK)
             continue;
         struct status_row row = coverage_status(answer.rows);
-        uint32_t value = row.min_members;
-        lowest = value != 0 && value < lowest ? value : lowest;
-        highest = value > highest ? value : highest;
-        older += value == 0;
+        lowest = MIN(lowest, row.min_members);
+        highest = MAX(highest, row.min_members);
         syncing += row.syncs_always;
     }
     if (syncing > 0 && syncing < members)
         (void)fprintf(stderr, "weftctl: warning: topics.fsync is always on only %u of %u nodes\n",
                       syncing, members);
-    if (highest > 1 && older > 0)
-        (void)fprintf(stderr,
-                      "weftctl: warning: majority writes are off, because %u of %u nodes are older "
-                      "than 0.5.0\n",
-                      older, members);
     if (highest > 1 && lowest <= members / 2)
         (void)fprintf(stderr,
                       "weftctl: warning: writes.min_members %u is no majority of %u nodes\n",

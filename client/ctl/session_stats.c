@@ -37,7 +37,7 @@ const struct session_stat *session_stats_find(const char *key)
 void session_stats_fill(cJSON *entry, struct weft_rows rows)
 {
     struct session_row row;
-    if (!query_next_row(&session_row_schema, &rows, &row) || !row.has_stats)
+    if (!query_next_row(&session_row_schema, &rows, &row))
         return;
     if (row.peak_calls == 0 && row.calls > 0)
         cJSON_AddNumberToObject(entry, "peak_calls", row.calls);
@@ -78,7 +78,7 @@ void session_stats_fill_details(cJSON *entry, struct weft_rows rows)
     struct session_row row;
     struct subscription subscription;
     enum error error;
-    if (!query_next_row(&session_row_schema, &rows, &row) || !row.has_stats)
+    if (!query_next_row(&session_row_schema, &rows, &row))
         return;
     cJSON *list = cJSON_AddArrayToObject(entry, "subscription_options");
     while (schema_group_next(&subscription_schema, &row.selectors, &subscription, &error)) {

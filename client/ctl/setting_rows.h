@@ -4,7 +4,7 @@
 
 #include "client/weft_nodes.h"
 
-/* Returns a row with an empty value if the node's release lacks the setting. */
+/* Returns a row with an empty value if the answer lacks the setting. */
 struct weft_setting_row setting_rows_find(struct weft_rows rows, const char *name);
 
 /* Returns the number with which the value begins, or 0. */

@@ -43,14 +43,11 @@ static void check_node(struct findings *findings, const struct weft_node_answer 
 {
     char what[96];
     unsigned long long value = 0;
-    if (answer->error != WEFT_OK ||
-        !find_counter(answer->rows, "topics_file_unsaved_seconds", &value)) {
-        add_finding(findings, STORAGE_WARNING, answer->node,
-                    answer->error != WEFT_OK ? "no response about its storage"
-                                             : "too old to report on its storage");
+    if (answer->error != WEFT_OK) {
+        add_finding(findings, STORAGE_WARNING, answer->node, "no response about its storage");
         return;
     }
-    if (value > 0) {
+    if (find_counter(answer->rows, "topics_file_unsaved_seconds", &value) && value > 0) {
         (void)snprintf(what, sizeof what, "topics not saved for %llu s", value);
         add_finding(findings, value >= UNSAVED_CRITICAL_S ? STORAGE_CRITICAL : STORAGE_WARNING,
                     answer->node, what);

@@ -348,7 +348,7 @@ groups:
         labels: { severity: page }
         annotations:
           summary: "{{ $value }} sessions on {{ $labels.instance }} have no replica"
-          todo: "Their queued messages and wills would be lost with this node. Restore its peers or the network, and check that they run 0.4.0 or later and that copies.number is not 0."
+          todo: "Their queued messages and wills would be lost with this node. Restore its peers or the network, and check that copies.number is not 0."
 
       - alert: WeftSessionsUnhosted
         expr: weft_sessions_unhosted > 0
@@ -375,7 +375,7 @@ groups:
           todo: "`weftctl session ls -o wide --sort '$Inbox'` lists the longest inboxes. Close abandoned sessions, or raise memory.inboxes. At the limit, acknowledged messages are dropped."
 
       - alert: WeftInboxFull
-        # Dormant sessions do not count. Nodes before 0.7.0 do not tell them apart.
+        # Dormant sessions do not count.
         expr: |
           increase(weft_emit_dropped_inbox_total[15m]) > 0
             unless weft_emit_dropped_inbox_total - weft_emit_dropped_dormant_total
