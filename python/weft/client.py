@@ -173,8 +173,7 @@ class Client(Logins, Messages, Emitter, Rooms, Grants):
 
     @property
     def principal(self) -> str:
-        """The session's user as the node authenticated it, also from a token; empty if anonymous.
-        With a node older than 0.4.0, it is the name that the client gave."""
+        """The session's user as the node authenticated it, also by token; empty if anonymous."""
         return self._session.principal
 
     @property

@@ -64,8 +64,7 @@ class Control:
                                   fire_will: bool = False, expect_max: int | None = None,
                                   timeout: Duration = 0) -> Result[Previous]:
         """Ends the connections of sessions other than the caller's, so that their clients
-        reconnect. A session continues if it would outlive a lost connection. Nodes before 0.5.0
-        refuse.
+        reconnect. A session continues if it would outlive a lost connection.
         fire_will: do not withhold the will until the client has had time to return"""
         return await self._change_sessions(Verb.DISCONNECT, target, expect_max, timeout,
                                            text=reason, fire_will=fire_will)

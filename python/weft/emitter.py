@@ -38,7 +38,7 @@ class Emitter(Topics):
                    delivery: int = 0, retain: bool = False, ttl: Duration | None = None,
                    with_sender: bool = False, timeout: Duration = 0) -> int:
         """Sends a message to the subscriptions with `emitted`, through their nodes only. Returns
-        the number of subscribers whose inbox was full. Requires weft 0.4.0.
+        the number of subscribers whose inbox was full.
         delivery  0: at most once. Without `retain`, the call returns once the message is queued,
                   later if the node is behind, and a refusal is only logged. 1: at least once, and
                   2: exactly once; both return when all interested nodes have the message
@@ -50,7 +50,6 @@ class Emitter(Topics):
         fields, body = emit_encode(path, value, headers, delivery, retain, ttl)
         if with_sender:
             fields["with_sender"] = True
-        self._session.check_emit()
         if delivery == 0 and not retain:
             await self._queue(fields, body)
             return 0

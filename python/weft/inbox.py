@@ -354,7 +354,6 @@ class Inbox:
         session, key = self._session, Subscription(normal_selector(selector), wanted.group)
         must_be_callable(callback)
         wanted.check()
-        session.check_emit()
         session.check()
         entry = self._entries.get(key) or _Entry(key, [])
         consumer = _Consumer(session, entry, callback, wanted, partial(self._give_back, entry))
@@ -596,8 +595,7 @@ class Inbox:
 
     def missed(self, fields: dict[str, Any]) -> bool:
         """Reports lost emitted messages. Returns False for a MISSED about published messages."""
-        if ("term" in fields or "is_unknown" in fields or "count" not in fields or
-                not self._session.takes_emit):
+        if "term" in fields or "is_unknown" in fields or "count" not in fields:
             return False
         path, is_selector = fields["path"], fields.get("is_selector", False)
         # A selector finds its own entry twice, by its text and by its wildcards.

@@ -108,7 +108,7 @@ class Login:
 
     def retry_later(self) -> Decision:
         """Refuses the login temporarily, so that a reconnecting client keeps trying. No later step
-        is consulted. Nodes up to 0.5.0 deny the login."""
+        is consulted."""
         return _UNAVAILABLE
 
 

@@ -75,13 +75,13 @@ class Options:
     tls: ssl.SSLContext | str | None = None
     wait: bool = False  # open() keeps trying until a node is reachable
     # Resends set, append, publish, erase and replace after a lost connection or node, in order,
-    # until the call's timeout. Each is executed at most once. Requires weft 0.4.0 on all nodes.
+    # until the call's timeout. Each is executed at most once.
     # It also resends emit at level 1, which may then be delivered twice, and at level 2 while the
     # node has the message's key: on the same node, or in a durable session.
     # The client leaves a node that lacks writes.min_members once another one accepts its session.
     retry: bool = False
     # Names the session. It replaces the principal's session of that name on any node, whose client
-    # closes with the reason REPLACED. Requires weft 0.4.0. The next three require it.
+    # closes with the reason REPLACED. The next three options require a name.
     name: str = ""
     # How long the session outlives its connection, rounded up to seconds. Above 0 it is durable: it
     # keeps its subscriptions with `emitted`, and queues their messages of levels 1 and 2.

@@ -62,14 +62,14 @@ class SessionRow:
     copies: int = 0  # other nodes that have its newest state
     peak_calls: int = 0  # per second; 0: its node does not measure it
     peak_bytes: int = 0  # the same
-    # Only if get_session() was asked for subscriptions, and the node is newer than 0.2.0:
+    # Only if get_session() was asked for subscriptions:
     subscriptions: tuple[str, ...] = ()  # selectors
     subscriptions_total: int = 0  # with those that are left out
     rooms: tuple[str, ...] = ()  # that it is in
     inbox_messages: int = 0  # emitted messages of levels 1 and 2 that are not acknowledged
     inbox_bytes: int = 0
     expiry_s: int = 0  # if it is durable: as granted, or the time left while it is disconnected
-    # Since it came to its node; nodes up to 0.4.0 report none of these:
+    # Since it came to its node:
     received: int = 0  # messages and values from its client
     sent: int = 0
     dropped: int = 0

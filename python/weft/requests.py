@@ -168,9 +168,9 @@ class Requests:
         is_idempotent: it is safe to execute twice, so it is retried if a node is lost
         wait: seconds to wait for a handler to register, before `timeout` starts
         affinity: a key of at most 256 bytes. Requests with the same key and path reach the same
-            handler while the path's handlers stay the same. Requires weft 0.8.0; not with `to`
+            handler while the path's handlers stay the same. Not with `to`
         headers: a dict or (name, value) pairs of strings, at most 32 KiB. Names that begin with `:`
-            or `weft-` are reserved. Nodes and handlers up to 0.7.0 may drop them"""
+            or `weft-` are reserved"""
         answer = await self._send(path, value, to, timeout, is_idempotent, wait, affinity, headers)
         return value_decode(_success_of(answer).get("type", 0), answer.body)
 
@@ -192,20 +192,17 @@ class Requests:
             fields = _plain_request_fields(path, kind, timeout, is_idempotent, to)
         else:
             fields = _request_fields(path, kind, timeout, is_idempotent, to, affinity, headers)
-        if wait or affinity:
-            return self._send_until_served(fields, body, timeout, wait, bool(affinity))
+        if wait:
+            return self._send_until_served(fields, body, timeout, wait)
         return self._session.call(Kind.REQUEST, fields, body, timeout)
 
-    async def _send_until_served(self, fields: bytes, body: bytes, timeout: float, wait: Duration,
-                                 has_key: bool) -> Message:
+    async def _send_until_served(self, fields: bytes, body: bytes, timeout: float,
+                                 wait: Duration) -> Message:
         session = self._session
-        until = session.loop.time() + seconds(wait) if wait else 0
+        until = session.loop.time() + seconds(wait)
         while True:
             answer = await session.call(Kind.REQUEST, fields, body, timeout)
             if answer.kind != Kind.RESPONSE:
-                if has_key and error_of(answer).code == Code.VERSION_MISMATCH:
-                    raise Error(Code.VERSION_MISMATCH, "the request was not executed: affinity "
-                                f"requires weft 0.8.0, and the node {session.here.node} is older")
                 return answer
             outcome = wire.decode_known("response", answer.fields)["outcome"]
             if outcome not in _NOT_SERVED or session.loop.time() >= until:
@@ -491,10 +488,7 @@ class Requests:
 
 def _headers_of(fields: Mapping[str, Any]) -> tuple[Header, ...]:
     """Decodes the headers of a response or part."""
-    try:
-        return headers_decode(fields["headers"]) if "headers" in fields else ()
-    except wire.Malformed:  # nodes up to 0.7.0 relay them without validation
-        return ()
+    return headers_decode(fields["headers"]) if "headers" in fields else ()
 
 
 def _success_of(answer: Message) -> Mapping[str, Any]:

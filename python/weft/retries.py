@@ -222,9 +222,6 @@ class Retries:
             write.result.set_result(result)
 
     def _attempt_failed(self, write: _Write, error: Error) -> None:
-        if error.code == Code.VERSION_MISMATCH and write.error is not None:
-            self._fail(write, write.error)
-            return
         is_unrouted = write.kind == Kind.EMIT and error.code == Code.CLUSTER_ROUTING
         if not (error.code in _TRANSIENT or is_unrouted or error.retry_after) or (
                 write.kind == Kind.REMOVE):

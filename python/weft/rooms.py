@@ -81,8 +81,7 @@ class _Watcher:
 
     def _withdrawn(self, why: Error | None) -> None:
         """The node has ended it. If it did so behind DONE, it named one LISTEN for all."""
-        # Nodes up to 0.2.0 say INVALID_ARGUMENT. The next node may know rooms again.
-        if self._is_loop and (why is None or why.code != Code.INVALID_ARGUMENT):
+        if self._is_loop:
             self.feed.stop()
         for other in list(self._sharing):
             if other.standing.is_answered and not other.standing.is_withdrawn:

@@ -54,7 +54,7 @@ HURRY_S = 1.0
 # each wait 3 s for the session's record.
 QUORUM_SEARCH_S = 10.0
 # Its received_seq. Any address may lead to the session's own node, which would replace the working
-# connection. Nodes of all releases refuse to resume from this position.
+# connection. Nodes refuse to resume from this position.
 QUORUM_SEARCH_SEQ = 2 ** 64 - 1
 
 # Another node, or this one later, may accept the client.
@@ -94,7 +94,6 @@ class Session:
                                "passed to asyncio.run()") from None
         self.id: wire.SessionId | None = None
         self.principal = ""
-        self.takes_emit = False  # the node has version 0.4.0 or later
         self.takes_deltas = self.is_durable = False
         self.is_resumed = self.is_resumed_by_name = False  # by the last connection
         self.key_epoch = 0  # changes when the node lacks the keys of earlier level 2 messages
@@ -187,13 +186,6 @@ class Session:
             raise Error(Code.LIMIT_REACHED, f"the message has {size} bytes; the limit is "
                         f"{self.message_bytes_max}")
 
-    def check_emit(self) -> None:
-        """Raises Error if the node does not support emitted messages."""
-        if not self.takes_emit:
-            self.check()
-            raise Error(Code.VERSION_MISMATCH, "emitted messages require weft 0.4.0, and the node "
-                        f"{self.here.node} is older")
-
     def is_moving(self) -> bool:
         """Whether two nodes may send messages, now or soon."""
         return self._move is not None or self.former is not None
@@ -282,8 +274,7 @@ class Session:
         if answer.kind == Kind.ERROR:
             raise error_of(answer)
         if not is_renewal:
-            claimed = "" if self.takes_emit else principal
-            self.principal = answer.body.decode(errors="replace") or claimed
+            self.principal = answer.body.decode(errors="replace")
 
     def _asked_to_renew(self) -> None:
         if self._renewal is None:
@@ -490,16 +481,12 @@ class Session:
         """Notes the fields of WELCOME. is_resumed: by the token"""
         self.id, self._epoch = fields["session"], fields.get("epoch", 0)
         self.message_bytes_max = fields.get("message_bytes_max", 0) or MESSAGE_BYTES
-        self.takes_emit = fields.get("takes_emit", False)
         self.takes_deltas = fields.get("takes_deltas", False)
         self.is_durable = fields.get("expiry_s", 0) > 0
         self.is_resumed_by_name = fields.get("is_resumed", False)
         self.is_resumed = is_resumed or self.is_resumed_by_name
         self._named.pop("is_fresh", None)
-        if "principal" in fields or self.takes_emit:
-            self.principal = fields.get("principal", "")
-        elif not is_resumed:
-            self.principal = self._credentials.principal
+        self.principal = fields.get("principal", "")
 
     def _opened(self, channel: Channel, opened: Opened, nodes: bytes) -> None:
         self.servers.opened()
@@ -569,11 +556,6 @@ class Session:
             elif code == Code.ACCESS_DENIED and (pause := self._denied(retry_after)) is not None:
                 self.servers.delay(pause)
                 self._attempts.drop()
-            elif code == Code.VERSION_MISMATCH and self._named:
-                text = f"named sessions require weft 0.4.0: {text}"
-                if self.id is None:
-                    channel.greeting.set_exception(Closed(Reason.ACCESS_DENIED, text, code))
-                    return
             elif code not in _TRANSIENT:
                 closed = Closed(Reason.ACCESS_DENIED, text, code)
                 closed.retry_after = retry_after or None

@@ -1,7 +1,7 @@
 """slots.py - a handler's `concurrency`: how many of its calls run at once, and which one is next.
 
-A node enforces the number too. But older nodes ignore it, no node applies it to requests that are
-addressed to the session, and during a move two nodes send requests."""
+A node enforces the number too, but not for requests that are addressed to the session, and during a
+move two nodes send requests."""
 
 from __future__ import annotations
 

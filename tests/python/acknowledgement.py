@@ -16,7 +16,7 @@ from weft.numbers import Code
 
 
 class AckTest(EmitTest):
-    welcome = {"takes_emit": True, "expiry_s": 600}
+    welcome = {"expiry_s": 600}
     options = {"name": "worker", "expiry": 600}
 
     async def hold(self, count: int, **more: int) -> list[weft.Update]:

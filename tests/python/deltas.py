@@ -46,7 +46,7 @@ def fetched(node, fetch, n, value):
 
 
 class Deltas(ClientTest):
-    welcome = {"takes_deltas": True, "takes_emit": True}
+    welcome = {"takes_deltas": True}
 
     async def test_deltas_and_pieces_alternate(self):
         a = self.nodes[0]

@@ -29,7 +29,6 @@ def stub(node, position):
 
 
 class EmitTest(ClientTest):
-    welcome = {"takes_emit": True}
     options = {}
 
     def new_client(self, **options):
@@ -89,8 +88,7 @@ class Emitting(EmitTest):
     options = {"retry": True}
 
     async def test_the_principal_comes_from_the_node(self):
-        for welcome, first, second in (({"takes_emit": True, "principal": "ada"}, "ada", "eve"),
-                                       ({"takes_emit": True}, "", ""), ({}, "x", "y")):
+        for welcome, first, second in (({"principal": "ada"}, "ada", "eve"), ({}, "", "")):
             a, self.mesh.welcome = self.nodes[0], welcome
             a.is_slow = True
             async with self.new_client(principal="x") as client:
@@ -143,13 +141,6 @@ class Emitting(EmitTest):
             self.assertRaises(ValueError, self.new_client, **options)
         await asyncio.sleep(0.01)
         self.assertEqual(self.nodes[0].count(Kind.EMIT, Kind.SUBSCRIBE), 0)
-
-    async def test_an_older_node_gives_a_clear_error(self):
-        self.mesh.welcome = {}
-        await self.fail_over()
-        for call in (lambda: self.client.emit("a", 1), lambda: self.subscribe("a")):
-            error = await self.fails(call, Code.VERSION_MISMATCH)
-            self.assertIn("require weft 0.4.0", error.text)
 
     async def test_a_loop_at_level_0_waits_for_the_node(self):
         a = self.nodes[0]
@@ -355,7 +346,7 @@ class Receiving(EmitTest):
 
 
 class Durable(EmitTest):
-    welcome = {"takes_emit": True, "expiry_s": 3600}
+    welcome = {"expiry_s": 3600}
     options = {"name": "w", "expiry": 3600, "fresh": True, "retry": True,
                "will": weft.Will("state/w", "offline", delay=1.5, retain=True)}
 

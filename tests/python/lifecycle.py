@@ -19,7 +19,6 @@ ENDS = Kind.UNSUBSCRIBE, Kind.UNLISTEN
 
 
 class Iterators(ClientTest):
-    welcome = {"takes_emit": True}
 
     def iterators(self) -> Iterator[AsyncGenerator[Any, None]]:
         yield self.client.subscribe("a")
@@ -108,7 +107,6 @@ def in_other_thread(call: Callable[[], Awaitable[Any]]) -> Any:
 
 
 class Sessions(ClientTest):
-    welcome = {"takes_emit": True}
 
     async def test_calls_in_another_loop_fail_and_change_nothing(self) -> None:
         client, room, updates = self.client, self.client.room("r"), self.client.subscribe("u")

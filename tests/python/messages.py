@@ -208,7 +208,7 @@ class Recovery(MessagesTest):
         self.message(b, 4, term=1)
         self.assertEqual(self.seen, ["m50", "-1", "-1", "m3", "m4"])
         await self.move(b, a, 2)
-        a.say(Kind.MISSED, "topic_missed", path="chat/7", count=1)
+        a.say(Kind.MISSED, "topic_missed", path="chat/7", count=1, is_unknown=True)
         await self.move(a, b, 2)
         self.assertEqual(self.said(b)[-1], (ALL, []), "that node knew no message")
 

@@ -169,20 +169,6 @@ class Retries(ClientTest):
         limit(await self.sent(a))
         await self.fails(late, Code.LIMIT_REACHED, False)
 
-    async def test_an_older_node_yields_the_original_error(self):
-        a, b, _ = self.nodes
-        for node, code in ((a, Code.CLUSTER_REPARTITION), (b, Code.SESSION_CLOSED)):
-            call, = self.start(self.client.publish("a", 1))
-            sent = await self.sent(a)
-            if node is a:
-                self.reply(a, sent, code)
-            else:
-                self.lose(a, b)
-            retry, = await self.sent(node)
-            node.say(Kind.ERROR, "client_error", number=retry.correlation,
-                     code=Code.VERSION_MISMATCH)
-            await self.fails(call, code, node is b)
-
     async def test_remove_keeps_its_place_and_is_not_resent(self):
         a, client = self.nodes[0], self.client
         first, removal, last = self.start(client.set("a", "x"), client.remove("**"),

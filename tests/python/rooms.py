@@ -348,14 +348,12 @@ class Rooms(ClientTest):
         await until(lambda: self.client._watchers)
         await asyncio.sleep(0.01)
         self.tell(1, "ada")
-        for code in (Code.INVALID_ARGUMENT, Code.ACCESS_DENIED):
-            self.assertFalse(looping.done())
-            number = self.client._watchers["chat/7"][0].standing.number
-            self.node.say(Kind.ERROR, "client_error", number=number, code=code)
-            await asyncio.sleep(0.01)
+        self.assertFalse(looping.done())
+        number = self.client._watchers["chat/7"][0].standing.number
+        self.node.say(Kind.ERROR, "client_error", number=number, code=Code.ACCESS_DENIED)
         await looping
         self.assertEqual(self.seen, ["list ada (1)"])
-        self.assertEqual([each.path for each in self.ended], ["chat/7"] * 2)
+        self.assertEqual([each.path for each in self.ended], ["chat/7"])
 
     async def test_asking(self):
         def answer(message):

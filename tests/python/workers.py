@@ -643,12 +643,6 @@ class KeysAndHeaders(WorkerTest):
             await task
         self.assertEqual(refused.exception.headers, self.PAIRS)
 
-    async def test_malformed_headers_from_an_older_node_are_dropped(self):
-        task, number, _ = await self.sent(self.client.call("job"))
-        self.node.say(Kind.RESPONSE, "response", b"x", number, outcome=Code.OK, type=Type.BINARY,
-                      headers=b"\xff")
-        self.assertEqual(await task, weft.Response(b"x"))
-
     async def test_parts_have_headers(self):
         task, number, fields = await self.sent(
             self.client.request_matching("all", "job", headers=self.PAIRS))
@@ -657,13 +651,6 @@ class KeysAndHeaders(WorkerTest):
                       outcome=Code.REJECTED, headers=self.ENCODED)
         self.node.say(Kind.RESPONSE, "response", b"", number, outcome=Code.OK)
         self.assertEqual((await task).parts[0].headers, self.PAIRS)
-
-    async def test_an_older_node_refuses_a_key(self):
-        task, number, _ = await self.sent(self.client.request("job", affinity="key"))
-        self.node.say(Kind.ERROR, "client_error", b"", number, code=Code.VERSION_MISMATCH)
-        with self.assertRaisesRegex(weft.Error, "not executed: affinity requires") as refused:
-            await task
-        self.assertFalse(refused.exception.may_have_run)
 
     async def test_invalid_ones_are_not_sent(self):
         for options, text in (

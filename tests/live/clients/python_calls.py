@@ -130,7 +130,7 @@ def none_may_match_if_none_was_counted(mesh):
                 row = await client.get_session(late.session)
                 check("x" not in row.properties, "nothing has changed")
                 released = weft.Matching(trial.filter, expect_max=0)  # there it means: no limit
-                check((await client.close_sessions(released)).applied == 1, "as in 0.2.0")
+                check((await client.close_sessions(released)).applied == 1, "no limit")
             none = await client.close_sessions(trial, expect_max=0)
             check((none.matched, none.applied) == (0, 0), f"nobody is there: {none}")
             for rows in ((await client.status()).rows, (await client.counters()).rows):
