@@ -4,9 +4,8 @@ import { FakeMesh, sleep } from './_fake_node.mjs';
 export const announcement = bytes => ({ kind: 'PONG', fields: { next_bytes: bytes } });
 
 /** Connects. patience() returns after how many seconds the client closes its connection. */
-export async function open(context, { isOld = false, urls = ['ws://a', 'ws://b'], options } = {}) {
+export async function open(context, { urls = ['ws://a', 'ws://b'], options } = {}) {
     const mesh = new FakeMesh();
-    Object.assign(mesh.welcome, { takes_emit: true, sends_progress: !isOld });
     const client = await mesh.connect({ inOrder: true, ...options }, urls);
     context.after(() => client.close());
     const patience = async () => {

@@ -16,7 +16,6 @@ const series = (make, count) => Array.from({ length: count }, (_, at) => make('a
 async function start(context, { work = () => sleep(250), isLoop = false, wanted = {},
     ...options } = {}) {
     const mesh = new FakeMesh(), seen = [];
-    mesh.welcome.takes_emit = true;
     const client = await mesh.connect(options);
     const take = ({ value, gone, isResync }) => {
         seen.push(gone ?? value + (isResync ? '!' : ''));

@@ -24,7 +24,7 @@ const patch = (n, body, more) =>
 
 async function start(context, options, selector = 'doc') {
     const mesh = new FakeMesh(), seen = [];
-    Object.assign(mesh.welcome, { takes_deltas: options?.deltas ?? true, takes_emit: true });
+    mesh.welcome.takes_deltas = options?.deltas ?? true;
     const client = await mesh.connect({ inOrder: true, ...options }, ['ws://a/', 'ws://b/']);
     context.after(() => client.close());
     const subscribed = client.subscribe(selector, (_, each) => void seen.push(each));

@@ -12,7 +12,7 @@ const JOBS_TAG = 2647275362367719; // of the group w on jobs/**; the same in eve
 
 async function start(context, options = {}, welcome = {}) {
     const mesh = new FakeMesh(), seen = [];
-    Object.assign(mesh.welcome, { takes_emit: true, expiry_s: options.expiry && 3600 }, welcome);
+    Object.assign(mesh.welcome, { expiry_s: options.expiry && 3600 }, welcome);
     const client = await mesh.connect({ inOrder: true, ...options }, ['ws://a/', 'ws://b/']);
     context.after(() => client.close());
     const subscribe = async (selector, more, then = (_, update) => void seen.push(update)) => {
@@ -54,9 +54,8 @@ function watchConsole(context) {
     return lines;
 }
 
-test('the principal comes from the node, or else is the claimed one', async context => {
-    for (const [welcome, first, second] of [[{ principal: 'ada' }, 'ada', 'eve'],
-        [{}, '', ''], [{ takes_emit: false }, 'x', 'y']]) {
+test('the principal comes from the node', async context => {
+    for (const [welcome, first, second] of [[{ principal: 'ada' }, 'ada', 'eve'], [{}, '', '']]) {
         const { mesh, client } = await start(context, { principal: 'x' }, welcome);
         assert.equal(client.principal, first);
         const login = client.login('y', 'token');
@@ -108,15 +107,6 @@ test('wrong input is rejected, and nothing is sent', async context => {
         { name: 'n', will: { path: 'a', value: 'x'.repeat(40000) } }])
         await assert.rejects(mesh.connect(options), { code: 'INVALID_ARGUMENT' });
     assert.deepEqual([await mesh.all('EMIT'), await mesh.all('SUBSCRIBE')], [[], []]);
-});
-
-test('an older node gives a clear error', async context => {
-    const { mesh, client } = await start(context, {}, { takes_emit: false });
-    const old = { code: 'VERSION_MISMATCH', message: /require weft 0\.4\.0/ };
-    await assert.rejects(client.emit('a', 1), old);
-    await assert.rejects(client.subscribe('a', () => {}, { emitted: true }), old);
-    mesh.greet = () => ({ kind: 'REFUSED', fields: { code: CODES.VERSION_MISMATCH } });
-    await assert.rejects(mesh.connect({ name: 'n' }), old);
 });
 
 test('a loop at level 0 waits for the node, and unsent messages fail over', async context => {

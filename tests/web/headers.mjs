@@ -6,7 +6,7 @@ import { WeftError } from '../../web/client/weft.js';
 import { answer, FakeMesh, SESSION, text } from './_fake_node.mjs';
 
 const PAIRS = [['trace', '7'], ['tag', 'é'], ['tag', '']], BYTES = writeHeaders(PAIRS, Infinity);
-const REJECTED = 1, HANDLER_ERROR = 2, VERSION_MISMATCH = 46;
+const REJECTED = 1, HANDLER_ERROR = 2;
 
 async function start(context) {
     const mesh = new FakeMesh(), client = await mesh.connect();
@@ -27,8 +27,6 @@ test('call() returns the headers, and request() only the value', async context =
     const { mesh, client } = await start(context);
     for (const [method, headers, expected] of [['request', BYTES, 'yes'],
         ['call', BYTES, { value: 'yes', headers: PAIRS }],
-        ['call', writeHeaders([['weft-id', '1']], Infinity), { value: 'yes', headers: [] }],
-        ['call', Uint8Array.of(9), { value: 'yes', headers: [] }],
         ['call', undefined, { value: 'yes', headers: [] }]]) {
         const result = client[method]('a', 1, { affinity: 'ada', headers: PAIRS });
         const sent = await mesh.heard('REQUEST'), response = answer(sent, 'yes');
@@ -66,14 +64,6 @@ test('bad headers and keys are refused before they are sent', async context => {
     await assert.rejects(client.request('a', 1, { headers: { a: 'x'.repeat(32768) } }),
         { code: 'LIMIT_REACHED' });
     assert.deepEqual(await mesh.all('REQUEST'), []);
-});
-
-test("an older node's refusal of a key is explained", async context => {
-    const { mesh, client } = await start(context), result = client.call('a', 1, { affinity: 'k' });
-    const { correlation } = await mesh.heard('REQUEST');
-    mesh.say({ kind: 'ERROR', correlation, fields: { code: VERSION_MISMATCH } });
-    await assert.rejects(result,
-        { code: 'VERSION_MISMATCH', mayHaveRun: false, message: /affinity .* not executed/ });
 });
 
 test('a handler sees the key and the headers, or empty ones', async context => {

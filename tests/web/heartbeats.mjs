@@ -48,8 +48,3 @@ test('repeated timeouts lengthen the next ones, for five minutes', async context
     }
     assert.equal(await patience(), 9);
 });
-
-test('with older nodes, each timeout doubles the next', async context => {
-    const { patience } = await open(context, { isOld: true });
-    assert.deepEqual([await patience(), await patience(), await patience()], [9, 17, 32]);
-});

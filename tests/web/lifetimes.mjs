@@ -20,7 +20,6 @@ const STANDING = [
 /** Connects to the node a. The node b takes the session over if it is asked. */
 async function open(context, options) {
     const mesh = new FakeMesh();
-    mesh.welcome.takes_emit = true;
     const client = await mesh.connect({ inOrder: true, ...options }, ['ws://a', 'ws://b']);
     context.after(() => client.close());
     Object.assign(mesh.welcome, { epoch: 1, node: 'b' });

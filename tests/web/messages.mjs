@@ -143,7 +143,7 @@ test('a node with another history sets the place', async () => {
     await move(mesh);
     mesh.say(missed(1, 2, { term: 1 }), message(3, { ...KEPT, term: 1 }), message(4, { term: 1 }));
     await move(mesh);
-    mesh.say({ kind: 'MISSED', fields: { path: 'chat/7', count: 1 } });
+    mesh.say({ kind: 'MISSED', fields: { path: 'chat/7', count: 1, is_unknown: true } });
     assert.deepEqual((await move(mesh)).places, [], 'that node knows no message');
     assert.deepEqual(told, ['m50', '-1', '-1', 'm3', 'm4', '-1']);
     client.close();

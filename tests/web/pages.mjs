@@ -17,7 +17,6 @@ async function openPage(context, { visibilityState = 'visible', ...more } = {}) 
 
 for (const [what, setup, seconds] of [
     ['a visible page', {}, 9], ['a background tab', { visibilityState: 'hidden' }, 47],
-    ['a page of an older node', { isOld: true }, 47],
     ['a page with one address', { urls: 'ws://a' }, 47],
 ])
     test(`${what} leaves a hung node after ${seconds} s`, async context => {

@@ -8,8 +8,8 @@ const found = (counters, more) => findProblems({ nodes: [], status: [], served: 
     behind: { count: 0 }, gone: [], counters, ...more })
     .map(({ level, what }) => `${level}: ${what}`);
 
-test('healthy and older nodes have none', () => {
-    assert.deepEqual(found({ old: {}, a: { topics_file_unsaved_seconds: 0, topics_file_copies: 0,
+test('healthy nodes have none', () => {
+    assert.deepEqual(found({ a: { topics_file_unsaved_seconds: 0, topics_file_copies: 0,
         history_eviction_age_seconds: 0 } }), []);
 });
 
@@ -32,38 +32,30 @@ test('evictions are one problem, for an hour', () => {
         [['warn: History was evicted'], ['warn: History was evicted'], []]);
 });
 
-test('dropped messages are an error, also in a page that has just opened', () => {
-    const error = ['error: Acknowledged messages are dropped'];
-    assert.deepEqual(found({ a: { emit_drop_age_seconds: 300 }, b: {} }), error);
-    assert.deepEqual(found({ a: { emit_drop_age_seconds: 301 } }), []);
+test('refused MQTT publishes are a problem', () => {
     assert.deepEqual(found({}, { lately: name => +(name === 'mqtt_messages_rejected') }),
         ['warn: MQTT publishes are refused']);
-    assert.deepEqual(found({ old: {} }, { lately: name => +(name === 'emit_dropped_inbox') }),
-        error);
 });
 
 test('missing hosts and replicas, near limits and expiring files are problems', () => {
     const nodes = ['a', 'b'].map(name => ({ name, state: 'alive', lagUs: 0 }));
-    const inboxes = [{ node: 'a', inboxMessages: 9, inboxBytes: 9, properties: { $Name: 'pump' } }];
     assert.deepEqual(found({
-        a: { sessions_unhosted: 1, session_inbox_messages_max: 10, session_inbox_bytes_max: 99 },
+        a: { sessions_unhosted: 1 },
         b: { sessions_unreplicated: 2, capacity_permille: 900, revocation_list_ends_s: 1,
             descriptors: 95, descriptors_max: 100, client_ca_ends_s: 0 },
-    }, { nodes, inboxes }), ['error: 1 session has no host', 'error: A revocation list has expired',
-        'warn: 2 sessions have no replica', 'warn: The inbox of pump is at or near its limit',
-        'warn: b uses 90 % of sessions.max or memory.inboxes',
+    }, { nodes }), ['error: 1 session has no host', 'error: A revocation list has expired',
+        'warn: 2 sessions have no replica', 'warn: b uses 90 % of sessions.max or memory.inboxes',
         'warn: b uses 95 % of its file descriptors']);
 });
 
-test('a condition is one problem unless it is pending, and replaces the derived one', () => {
-    const summary = 'Acknowledged messages are dropped', a = { emit_drop_age_seconds: 1 };
+test('a condition is one problem unless it is pending', () => {
+    const summary = 'Acknowledged messages are dropped';
     const having = (...conditions) => ({ status: ['a', 'b'].map(node =>
         ({ node, isReady: true, configVersions: [], topicsFull: 0, conditions })) });
-    assert.deepEqual(found({ a, old: a }, having({ name: 'later', summary: 'Of a later release' },
+    assert.deepEqual(found({}, having({ name: 'later', summary: 'Of a later release' },
         { name: 'messages-dropped', summary, isCritical: true },
         { name: 'sessions-stranded', summary: 'Stranded', isPending: true })),
     [`error: ${summary}`, 'warn: Of a later release']);
-    assert.deepEqual(found({ a }, having()), [], 'only a dormant session has lost messages');
 });
 
 test('MQTT filters become selectors', () => {
@@ -73,7 +65,8 @@ test('MQTT filters become selectors', () => {
 
 test('a node that synchronizes is one problem, and an error if it cannot catch up', () => {
     const c = { sync_active: 1, sync_received_bytes: 9, sync_receive_rate: 2, sync_write_rate: 1 };
-    const status = [{ node: 'c', isReady: false, configVersions: [], topicsFull: 0 }];
+    const status = [{ node: 'c', isReady: false, configVersions: [], topicsFull: 0,
+        conditions: [] }];
     assert.deepEqual(found({ c }, { status }), ['warn: c is synchronizing']);
     assert.deepEqual(found({ c: { ...c, sync_behind: 1 } }), ['error: c cannot catch up']);
     assert.deepEqual(found({ c: {} }, { status }), ['warn: c is not ready']);

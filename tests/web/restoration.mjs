@@ -18,7 +18,6 @@ async function answer(mesh, error) {
 /** A client with one of each kind, whose session has just moved. */
 async function moved() {
     const mesh = new FakeMesh(), ended = [], updates = [];
-    mesh.welcome.takes_emit = true;
     const client = await mesh.connect();
     client.on('ended', event => ended.push(event));
     const calls = Promise.all([

@@ -159,17 +159,6 @@ test('writes that the rate limit refuses are resent after its delay', async cont
     await assert.rejects(late, { code: 'LIMIT_REACHED', mayHaveRun: false, retryAfter: 900 });
 });
 
-test('an older node yields the original error', async context => {
-    const { mesh, client } = await start(context);
-    for (const code of ['OUTCOME_UNKNOWN', 'CLUSTER_REPARTITION']) {
-        const call = client.publish('a', 1);
-        reply(mesh, await mesh.heard('SET'), code);
-        const { correlation } = await mesh.heard('SET');
-        mesh.say({ kind: 'ERROR', correlation, fields: { code: CODES.VERSION_MISMATCH } });
-        await assert.rejects(call, { code, mayHaveRun: code === 'OUTCOME_UNKNOWN' });
-    }
-});
-
 test('remove waits for earlier writes, precedes later ones, and is not resent', async context => {
     const { mesh, client } = await start(context);
     const first = client.set('a', 'x'), removal = client.remove('**'), last = client.set('b', 'y');

@@ -6,7 +6,7 @@ import { writeGroups } from '../../web/client/codec.js';
 import { FakeMesh, SESSION, text, turn, until } from './_fake_node.mjs';
 
 const IN_ROOM = 5, ROOM = 4, LIST = 1, CHANGED = 2, COUNTED = 3, ROOM_USERS = 26;
-const JSON_TYPE = 1, OLD_NODE = 34, DENIED = 33, LIMIT = 48;
+const JSON_TYPE = 1, DENIED = 33, LIMIT = 48;
 
 const { Event, EventTarget } = globalThis;
 const said = ({ kind, fields: { path }, body }) => [kind, path, new TextDecoder().decode(body)];
@@ -111,30 +111,6 @@ test('who may not enter is not in the room', async () => {
     await assert.rejects(room.update(1), { code: 'INVALID_ARGUMENT' });
     assert.deepEqual(ended, [['room', 'chat/7', undefined]]);
     client.close();
-});
-
-test('a node that knows no rooms is passed over', async () => {
-    const { mesh, client, room } = await inRoom('here'), ended = [], told = [];
-    client.on('ended', ({ what, path, error }) => ended.push([what, path, error.code]));
-    const loop = (async () => {
-        for await (const { event, count } of room.watch()) told.push(`${event} ${count}`);
-    })();
-    await mesh.done('LISTEN');
-    mesh.say(list([user('ada')]));
-    move(mesh);
-    refuse(mesh, await mesh.heard('REGISTER'), OLD_NODE);
-    refuse(mesh, await mesh.heard('LISTEN'), OLD_NODE);
-    await until(() => ended.length === 2, 'two ends');
-    assert.deepEqual(ended, [['room', 'chat/7', 'INVALID_ARGUMENT'],
-        ['listener', 'chat/7', 'INVALID_ARGUMENT']]);
-    move(mesh);
-    assert.deepEqual(said(await mesh.done('REGISTER')), ['REGISTER', 'chat/7', 'here']);
-    await mesh.done('LISTEN');
-    mesh.say(list([user('ada'), user('bob')]));
-    await until(() => told.length === 2, 'two events');
-    assert.deepEqual(told, ['list 1', 'entered 2']);
-    await client.close();
-    await loop;
 });
 
 test('a closed page leaves its rooms, and one that is shown again is back', async () => {

@@ -99,15 +99,6 @@ function checkAffinity(affinity, { to, filter }) {
             + 'or a filter');
 }
 
-/** Explains why a node has refused a request with a key. @param {WeftError} cause */
-function affinityUnsupported(cause) {
-    const { code, mayHaveRun } = cause;
-    // An idempotent request may have reached an earlier node.
-    return new WeftError(code, 'affinity requires weft 0.8.0, and the node is older, so '
-        + (mayHaveRun ? 'the request was not repeated' : 'the request was not executed'),
-    { mayHaveRun, cause });
-}
-
 /** @typedef {import('./weft.js').Client} ClientApi */
 /** @implements {ClientApi} */
 export class Client {
@@ -290,8 +281,6 @@ export class Client {
                 return read(await this.#ask(path, value, options, { to }));
             } catch (cause) {
                 const error = /** @type {WeftError} */ (cause);
-                if (options.affinity && error.code === 'VERSION_MISMATCH')
-                    throw affinityUnsupported(error);
                 if (Date.now() >= end || !UNSERVED.has(error.code)) throw error;
                 await pause(Math.min(ms, end - Date.now()), signal);
             }

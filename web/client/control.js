@@ -45,8 +45,7 @@ function sessionRow(row) {
     };
 }
 
-/** What a node adds if it was asked for a session's subscriptions. Older nodes do not.
- *  @param {Fields} row */
+/** What a node adds if it was asked for a session's subscriptions. @param {Fields} row */
 function details({ selectors, selectors_total: total = 0, rooms }) {
     return {
         subscriptions: readGroups(selectors, 'subscription').map(({ selector }) => selector),
@@ -74,14 +73,12 @@ function handlerRow(row) {
     };
 }
 
-/** Sums up the workers and queues of all nodes by path. Nodes before 0.8.0 return registrations of
- *  every kind, and no queues. @param {Fields[]} rows */
+/** Sums up the workers and queues of all nodes by path. @param {Fields[]} rows */
 function sumLoad(rows) {
     /** @type {Map<string, import('./weft.js').HandlerLoad>} */
     const paths = new Map(), avoided = new Set();
     for (const row of rows) {
         const kind = HANDLER_KINDS[row.kind], key = `${kind} ${row.path}`;
-        if (kind !== 'request' && kind !== 'authentication') continue;
         const load = paths.get(key) ?? { kind, path: row.path, workers: 0, failing: 0, busy: 0,
             concurrency: 0, waiting: 0, queued: 0, refused: 0 };
         paths.set(key, load);
@@ -127,8 +124,7 @@ function statusRow(row) {
         handlers: row.handlers ?? 0, topics: row.topics ?? 0, topicsFull: row.topics_full ?? 0,
         behind: row.behind ?? 0, configVersions: readVersions(row.shared_versions),
         isConfigRefused: !!row.shared_is_refused,
-        conditions: row.reports_conditions
-            ? readGroups(row.conditions, 'condition_row').map(conditionRow) : undefined,
+        conditions: readGroups(row.conditions, 'condition_row').map(conditionRow),
     };
 }
 

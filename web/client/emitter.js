@@ -26,14 +26,6 @@ const NOT_A_PATH = /^$|\*|\/\/|(^|\/)\+(\/|$)/;
  * @typedef {import('./weft.js').EmitOptions} EmitOptions
  */
 
-/** Throws unless the node supports emitted messages.
- *  @param {import('./session.js').Session} session */
-export function checkNode({ takesEmit, node }) {
-    if (!takesEmit)
-        throw new WeftError('VERSION_MISMATCH',
-            `emitted messages require weft 0.4.0, and the node ${node} is older`);
-}
-
 /** Returns a level of delivery. @param {unknown} given */
 export function readDelivery(given = 0) {
     if (given !== 0 && given !== 1 && given !== 2)
@@ -86,7 +78,6 @@ export class Emitter {
     async emit(path, value, options = {}) {
         checkOptions('emit()', options, OPTIONS);
         const { fields, body } = writeEmit(path, value, options), { signal } = options;
-        checkNode(this.#session);
         checkSignal(signal);
         if (signal?.aborted) throw cancelled(signal, false);
         if (fields.delivery === 0 && !fields.retain) {

@@ -54,13 +54,8 @@ export function readHeaders(bytes) {
             [name, name === ':correlation' ? value.slice() : decoder.decode(value)]);
 }
 
-/** Decodes the headers of a request or a response, without reserved or malformed ones. Nodes before
- *  0.8.0 pass on a handler's headers unchecked. @param {Uint8Array | undefined} bytes */
+/** Decodes the headers of a request or a response, whose values are all text.
+ *  @param {Uint8Array | undefined} bytes */
 export function readRequestHeaders(bytes) {
-    try {
-        return /** @type {import('./weft.js').RequestHeader[]} */ (
-            readHeaders(bytes).filter(([name]) => !RESERVED.test(name)));
-    } catch {
-        return [];
-    }
+    return /** @type {import('./weft.js').RequestHeader[]} */ (readHeaders(bytes));
 }

@@ -3,7 +3,7 @@
 // A connection that is silent for its idle time gets a PING, and is lost if nothing arrives for
 // half as long again. Only an unanswered PING counts, because browsers throttle the timers of
 // hidden pages. A WebSocket shows no bytes of an unfinished message, so a slow transfer is silent
-// too. Nodes with `sends_progress` therefore announce large frames and report upload progress.
+// too. Nodes therefore announce large frames and report upload progress.
 
 // The short idle time leaves a hung node in time to keep the session. The long one costs phones no
 // battery, because the node pings first, after 25 s.
@@ -18,8 +18,7 @@ export const isService = !!(/** @type {any} */ (globalThis).process?.versions?.n
 
 /** Chooses the idle time for the connections of one session. */
 export class IdlePolicy {
-    #timeouts = 0;
-    /** When the last four occurred. @type {number[]} */ #times = [];
+    /** When the last four timeouts occurred. @type {number[]} */ #times = [];
     #hasOthers;
     #limitMs;
 
@@ -33,17 +32,15 @@ export class IdlePolicy {
     /** Lengthens the idle time, because the cause may have been a slow link. With progress reports
      *  that is unlikely, so only repeated timeouts count, and only for a while. */
     noteTimeout() {
-        this.#timeouts++;
         this.#times = [Date.now(), ...this.#times].slice(0, 4);
     }
 
-    /** @param {boolean} hasProgress the node sends progress reports
-     *  @param {boolean} isUploading a proxy that buffers whole messages would hide its progress */
-    idleMs(hasProgress, isUploading) {
+    /** @param {boolean} isUploading a proxy that buffers whole messages would hide its progress */
+    idleMs(isUploading) {
         const isVisible = globalThis.document?.visibilityState === 'visible';
-        const isShort = isService || (isVisible && hasProgress && !isUploading);
+        const isShort = isService || (isVisible && !isUploading);
         const recent = this.#times.filter(at => Date.now() - at < RECENT_MS).length;
-        const doublings = hasProgress ? Math.max(recent - 1, 0) : this.#timeouts;
+        const doublings = Math.max(recent - 1, 0);
         const ms = isShort && this.#hasOthers() ? SHORT_IDLE_MS * 2 ** doublings : Infinity;
         return Math.min(ms, LONG_IDLE_MS, Math.max(SHORT_IDLE_MS, this.#limitMs()));
     }
@@ -55,7 +52,6 @@ export class Heartbeat {
     #sentAt = Date.now();
     #tickedAt = Date.now();
     #pingedAt = 0; // 0: something has arrived since
-    #hasProgress = false;
     #announcedBytes = 0; // of the frame that is arriving
     #bytesRead = 0;
     // Large frames, counted from 1. A PING carries the count, so its PONG confirms them.
@@ -72,7 +68,7 @@ export class Heartbeat {
     /** @param {number} bytes of a frame */
     noteSent(bytes) {
         this.#sentAt = this.#tickedAt;
-        if (bytes >= LARGE_BYTES && this.#hasProgress && !isService) this.#uploads.sent++;
+        if (bytes >= LARGE_BYTES && !isService) this.#uploads.sent++;
     }
 
     /** @param {import('./codec.js').Incoming[]} messages of a frame */
@@ -80,8 +76,7 @@ export class Heartbeat {
         this.receivedAt = Date.now();
         this.#pingedAt = this.#announcedBytes = 0;
         for (const { kind, correlation, fields } of messages)
-            if (kind === 'WELCOME') this.#hasProgress = !!fields.sends_progress;
-            else if (kind === 'PONG' && correlation) this.#uploads.confirmed = Number(correlation);
+            if (kind === 'PONG' && correlation) this.#uploads.confirmed = Number(correlation);
             else if (kind === 'PONG') this.#announcedBytes = fields.next_bytes ?? 0;
     }
 
@@ -91,7 +86,7 @@ export class Heartbeat {
         const now = Date.now(), tickedAt = this.#tickedAt;
         const { sent, pinged, confirmed } = this.#uploads;
         const isDownloading = this.#announcedBytes > 0;
-        let idleMs = this.#policy.idleMs(this.#hasProgress, confirmed < sent);
+        let idleMs = this.#policy.idleMs(confirmed < sent);
         this.#tickedAt = now;
         if (isDownloading && !bytesRead) {
             idleMs = Math.max(LONG_IDLE_MS, this.#announcedBytes / BYTES_PER_IDLE_MS);

@@ -17,7 +17,7 @@
 import { Acks } from './acks.js';
 import { EMPTY, readGroups } from './codec.js';
 import { INBOX_WINDOW } from './credit.js';
-import { checkNode, readDelivery } from './emitter.js';
+import { readDelivery } from './emitter.js';
 import { mistake } from './errors.js';
 import { Feed } from './feed.js';
 import { hint } from './hints.js';
@@ -139,7 +139,6 @@ export class Inbox {
     async subscribe(selector, then, options, isLoop = false) {
         const consumer = consumerOf(then, options), { group = '', timeout, signal } = options;
         if (typeof group !== 'string') throw mistake('group must be a string');
-        checkNode(this.#session);
         if (options.conflate) consumer.feed = new Feed(this.#wire, watcherOf(consumer), isLoop);
         const entry = this.#entry(trimmed(selector), group);
         this.#dropped.delete(entry.key);
@@ -399,7 +398,7 @@ export class Inbox {
     /** Reports lost emitted messages. Returns false for a MISSED about published messages.
      *  @param {Incoming} message */
     missed({ fields: { path, count, term, is_unknown: isUnknown, is_selector: isSelector } }) {
-        if (term || isUnknown || !count || !this.#session.takesEmit) return false;
+        if (term || isUnknown || !count) return false;
         const update = { path, missed: count, ...isSelector && { isUnknown: true } };
         // A selector finds its own entry twice, by its text and by its wildcards.
         const entries = [...new Set(this.#matching(path, true))]

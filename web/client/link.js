@@ -1,6 +1,5 @@
 // link.js - one WebSocket to a node, from dialling to its end. Tells its end once.
 import { decodeFrame, encodeMessage, makeFrame } from './codec.js';
-import { WeftError } from './errors.js';
 import { Heartbeat } from './heartbeat.js';
 import { streamOf } from './resolver.js';
 
@@ -19,19 +18,6 @@ const DIAL_MS = 10000, WELCOME_MS = 35000; // an authentication may take 30 s
  *             lost: (why: string, how?: 'refused' | 'silent') => void }} LinkOwner refused: the
  *     node takes no session from this page; silent: it hangs
  */
-
-/** Finds the WebSocket class: the platform's own, or that of the package `ws`.
- *  @returns {Promise<typeof WebSocket>} */
-export async function findWebSocket() {
-    if (globalThis.WebSocket) return globalThis.WebSocket;
-    const name = 'ws'; // a variable, and the comments: bundlers for browsers do not look for it
-    try {
-        return (await import(/* webpackIgnore: true */ /* @vite-ignore */ name)).WebSocket;
-    } catch {
-        throw new WeftError('INTERNAL', 'this Node has no WebSocket. Use Node 22 or newer, or run: '
-            + 'npm install ws', { mayHaveRun: false });
-    }
-}
 
 export class Link {
     /** @type {WebSocket} */ #socket;

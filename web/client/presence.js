@@ -4,7 +4,6 @@
 // others see the data of the newest claim. One update is in flight at a time and later ones are
 // coalesced, so the data may change faster than the node's rate limit allows.
 import { pause } from './durations.js';
-import { isOldNode } from './rooms.js';
 
 // A node allows one change a second after a burst. The jitter lets several rooms take turns.
 const RETRY_MS = 500, RETRY_JITTER_MS = 500;
@@ -37,8 +36,8 @@ class Presence {
     /** @param {Client} client @param {import('./weft.js').Room} room @param {() => void} closed */
     constructor(client, room, closed) {
         // After an eviction, entering again either succeeds or yields the node's reason.
-        const off = client.on('ended', ({ what, path, error }) => {
-            if (what !== 'room' || path !== room.path || (error && isOldNode(error))) return;
+        const off = client.on('ended', ({ what, path }) => {
+            if (what !== 'room' || path !== room.path) return;
             this.#accepted = undefined;
             void this.#send();
         });

@@ -1,7 +1,6 @@
 // react.watchers.js - turns subscriptions into the successive values of a hook, without React.
 import { pause } from './durations.js';
 import { mistake, WeftError } from './errors.js';
-import { isOldNode } from './rooms.js';
 import { selectorPattern } from './subscriptions.js';
 import { trimmed } from './updates.js';
 
@@ -82,7 +81,6 @@ export function watchEnd(client, what, path, sink) {
     const own = trimmed(path);
     sink.signal.addEventListener('abort', client.on('ended', ended => {
         if (ended.what !== what || ended.path !== own) return;
-        if (what === 'listener' && ended.error && isOldNode(ended.error)) return; // it resumes
         if (ended.error) sink.fail(ended.error);
         else if (sink.ended) sink.ended();
         else sink.fail(new WeftError('CANCELLED', `an operator ended the subscription to ${own}`));

@@ -53,7 +53,7 @@ const WAITING_BYTES_MAX = 16 * 1024 * 1024, FIELDS_BYTES = 128; // like the outb
 function randomId() {
     const words = new Uint32Array(4);
     if (globalThis.crypto) globalThis.crypto.getRandomValues(words);
-    else words.forEach((_, at) => (words[at] = Math.random() * 2 ** 32)); // Node 18
+    else words.forEach((_, at) => (words[at] = Math.random() * 2 ** 32)); // React Native
     const hex = [...words].map(word => word.toString(16).padStart(8, '0'));
     return `${hex[0]}${hex[1]}-${hex[2]}${hex[3]}`;
 }
@@ -239,7 +239,6 @@ export class Retries {
     #attemptFailed(write, error) {
         const { code, mayHaveRun, retryAfter } = error, { lane } = write;
         if (code === 'TIMEOUT' && !mayHaveRun) return this.#fail(write, timedOut(write));
-        if (code === 'VERSION_MISMATCH' && write.error) return this.#fail(write, write.error);
         const isUnrouted = write.kind === 'EMIT' && code === 'CLUSTER_ROUTING';
         const isTransient = TRANSIENT.has(code) || isUnrouted || retryAfter || awaitsGrants(error);
         if (!isTransient || write.kind === 'REMOVE' || this.#session.state === 'closed')

@@ -4,7 +4,6 @@ import { userOf } from './differences.js';
 import { mistake } from './errors.js';
 import { iterate, loopOptions, trimmed } from './updates.js';
 import { CALL_OPTIONS, warnOptions } from './options.js';
-import { isOldNode } from './rooms.js';
 import { VERBS } from './wire.js';
 
 const ALL = 2 ** 32 - 1; // the node has a limit of its own
@@ -52,8 +51,7 @@ export class Room {
         return iterate(client,
             (/** @type {(event: RoomEvent) => Promise<void>} */ then) =>
                 rosters.watch(path, then, options),
-            ended => ended.what === 'listener' && ended.path === path
-                && !(ended.error && isOldNode(ended.error)), options);
+            ended => ended.what === 'listener' && ended.path === path, options);
     }
 
     /** @param {import('./weft.js').RoomsOptions} [options] */

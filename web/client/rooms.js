@@ -11,15 +11,9 @@ const IN_ROOM = 5; // a kind of registration
 const ALL = ''; // as a path: all rooms, also that of everyone
 
 /**
- * @typedef {import('./errors.js').WeftError} WeftError
  * @typedef {{ type?: number, body?: Uint8Array }} Data what others see beside the user's name
  * @typedef {{ wanted: Data, known?: Data }} Entry known: what the node has taken
  */
-
-/** Nodes up to 0.2.0 say INVALID_ARGUMENT to all that is about rooms. @param {WeftError} error */
-export function isOldNode({ code }) {
-    return code === 'INVALID_ARGUMENT';
-}
 
 export class Rooms {
     /** By path. @type {Map<string, Entry>} */ #entries = new Map();
@@ -87,7 +81,7 @@ export class Rooms {
                 restore(entry, () => this.#entries.get(path) === entry,
                     () => this.#say(path, entry)).catch(error => {
                     if (this.#entries.get(path) !== entry) return;
-                    if (!isOldNode(error)) this.#entries.delete(path); // else the next one is asked
+                    this.#entries.delete(path);
                     this.#wire.ended('room', path, error);
                 });
     }

@@ -10,7 +10,6 @@ import { readGroups } from './codec.js';
 import { Differences } from './differences.js';
 import { milliseconds } from './durations.js';
 import { errorName, mistake, WeftError } from './errors.js';
-import { isOldNode } from './rooms.js';
 import { restore, stand } from './standing.js';
 
 const ROOM = 4; // what LISTEN is to
@@ -107,7 +106,7 @@ export class Rosters {
     /** @param {string} room @param {Roster} roster @param {WeftError} error */
     #end(room, roster, error) {
         if (this.#rosters.get(room) !== roster) return;
-        if (!isOldNode(error)) this.#drop(room, roster); // else the next node is asked
+        this.#drop(room, roster);
         this.#wire.ended('listener', room, error);
     }
 

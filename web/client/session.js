@@ -18,10 +18,9 @@ import { encodeMessage, writeGroups } from './codec.js';
 import { Connection } from './connection.js';
 import { INBOX_WINDOW, readWindow } from './credit.js';
 import { milliseconds, waitWhile } from './durations.js';
-import { errorName, WeftError } from './errors.js';
+import { errorName, mistake, WeftError } from './errors.js';
 import { IdlePolicy, isService } from './heartbeat.js';
 import { hint } from './hints.js';
-import { findWebSocket } from './link.js';
 import { namedFields } from './named.js';
 import { entriesOf } from './properties.js';
 import { REASONS } from './wire.js';
@@ -35,7 +34,7 @@ const RECONNECT_MS = 60000, RECONNECT_MAX_MS = 2 ** 32 - 1;
 // each wait 3 s for the session's record.
 const QUORUM_SEARCH_MS = 10000;
 // Its received_seq. Any address may lead to the session's own node, which would replace the working
-// connection. Nodes of all releases refuse to resume from this position.
+// connection. Nodes refuse to resume from this position.
 const QUORUM_SEARCH_SEQ = 0xffffffffffffffffn;
 // Another node, or this one later, may accept the client.
 const TRANSIENT = new Set(['NOT_READY', 'LIMIT_REACHED', 'OVERLOADED', 'CLUSTER_ROUTING',
@@ -81,7 +80,6 @@ export class Session {
     node = '';
     mesh = '';
     principal = '';
-    takesEmit = false; // the node has version 0.4.0 or later
     takesDeltas = false;
     isDurable = false;
     resumed = false;
@@ -302,7 +300,8 @@ export class Session {
     }
 
     async #prepare() {
-        const Socket = this.#options.WebSocket ?? await findWebSocket();
+        const Socket = this.#options.WebSocket ?? globalThis.WebSocket;
+        if (!Socket) throw mistake('this platform has no WebSocket; set the option WebSocket');
         const user = await this.identify();
         encodeMessage(this.#hello(user)); // throws here, and not in an event, if an option is wrong
         return { Socket, hello: () => this.#hello(user) };
@@ -348,7 +347,7 @@ export class Session {
     /** The program has logged in as another user. @param {string} principal
      *  @param {string | Uint8Array} credentials @param {Uint8Array} confirmed body of DONE */
     become(principal, credentials, confirmed) {
-        this.principal = new TextDecoder().decode(confirmed) || (this.takesEmit ? '' : principal);
+        this.principal = new TextDecoder().decode(confirmed);
         const { credentials: given } = this.#options;
         this.#user = { principal, credentials: typeof given === 'function' ? given : credentials };
     }
@@ -511,12 +510,10 @@ export class Session {
     /** Notes what WELCOME says. @param {Fields} fields */
     #adopt(fields) {
         const { outbox } = this.here;
-        this.takesEmit = !!fields.takes_emit;
         this.takesDeltas = !!fields.takes_deltas;
         this.isDurable = fields.expiry_s > 0;
         if (this.#named) this.#named.is_fresh = false;
-        if (fields.principal || this.takesEmit) this.principal = fields.principal ?? '';
-        else if (fields.session !== this.id) this.principal = this.#user.principal ?? '';
+        this.principal = fields.principal ?? '';
         this.id = fields.session;
         this.node = fields.node;
         this.mesh = fields.mesh ?? '';
@@ -555,8 +552,6 @@ export class Session {
     /** @param {Fields} fields */
     #refused({ code, text, reason, retry_after_ms: retryAfter }) {
         const name = errorName(code);
-        const tryNext = (/** @type {string} */ why) =>
-            (this.#state === 'open' ? this.#lost(why, false) : this.#failed(why));
         if (reason) { // the session was closed while the client was away
             this.#goodbye({ reason, text });
         } else if (name === 'NO_SUCH_SESSION' && this.#token) { // open a new one at this node
@@ -564,11 +559,9 @@ export class Session {
             this.#addresses.again();
             this.#lost(text, false);
         } else if (TRANSIENT.has(name)) {
-            tryNext(`${name}: ${text ?? ''}`);
-        } else if (name === 'VERSION_MISMATCH' && this.#named) {
-            const why = `named sessions require weft 0.4.0: ${text ?? 'the node is older'}`;
-            if (this.#state === 'connecting') this.#finish(new WeftError(name, why));
-            else tryNext(why);
+            const why = `${name}: ${text ?? ''}`;
+            if (this.#state === 'open') this.#lost(why, false);
+            else this.#failed(why);
         } else if (name === 'ACCESS_DENIED' && this.#state === 'disconnected'
             && (retryAfter || this.#mayRetryLogin())) {
             // A retry delay means that no authentication handler could decide.

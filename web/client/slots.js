@@ -1,7 +1,7 @@
 // slots.js - enforces the option `concurrency` of one handler.
 //
-// A node enforces it too, but not for direct requests, not before 0.8.0, and not for the jobs that
-// came from the session's previous node. So the excess waits here, in the order of arrival.
+// A node enforces it too, but not for direct requests, and not for the jobs that came from the
+// session's previous node. So the excess waits here, in the order of arrival.
 //
 // Jobs that have a slot or wait for one leave the window, because they would otherwise block the
 // client's other paths.

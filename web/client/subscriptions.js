@@ -235,7 +235,7 @@ export class Subscriptions {
             for (const { last, places } of this.#all()) if (last === undefined) places.restart();
         const ready = [...this.#subscriptions].filter(([, sharing]) =>
             [...sharing].some(subscription => subscription.isReady));
-        if (ready.length === 0 && this.#pushed.told.size > 0 && !isSameNode) // older nodes refuse
+        if (ready.length === 0 && this.#pushed.told.size > 0 && !isSameNode)
             this.#say('**', [], { wants_end: true, only_end: true }).catch(() => {});
         const room = Math.min(PLACES_BYTES_MAX, ALL_PLACES_BYTES_MAX / ready.length);
         for (const [selector, sharing] of ready) {

@@ -153,7 +153,7 @@ export class Texts {
         const done = () => {
             for (const [path, { grows }] of this.#bases) if (!grows) this.forget(path);
         };
-        // It fails only if the session is over, or if the next node does not know deltas.
+        // It fails only if the session is over.
         this.#wire.stand('DELTAS_OFF', {}, { done, timeout: Infinity }).catch(() => {});
     }
 }

@@ -92,7 +92,7 @@ export async function sample(send, { duration = 3000, limit = 10, ...selection }
 
 /** Returns the statistics in a session's row, if its node reports them. @param {Fields} row */
 export function readStats(row) {
-    return !row.has_stats ? {} : {
+    return {
         peakCalls: row.calls ?? 0, received: Number(row.received ?? 0), sent: Number(row.sent ?? 0),
         dropped: Number(row.dropped ?? 0), inFlight: row.in_flight ?? 0,
         lastActivity: Number(row.active_ms ?? 0), disconnectReason: row.disconnect_reason ?? '',

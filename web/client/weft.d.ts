@@ -75,14 +75,14 @@ export interface Options<P = Record<string, string>> extends CallOptions {
     /** Keeps trying until a node is reachable, instead of timing out. */
     wait?: boolean;
     /** Resends `set`, `append`, `publish`, `erase` and `replace` after a lost connection or node,
-     *  in order, until the call's timeout. Each is executed at most once. Requires weft 0.4.0 on
-     *  all nodes. It also resends `emit` at level 1, which may then be delivered twice, and at
-     *  level 2 while the node has the message's key: on the same node, or in a durable session.
+     *  in order, until the call's timeout. Each is executed at most once. It also resends `emit`
+     *  at level 1, which may then be delivered twice, and at level 2 while the node has the
+     *  message's key: on the same node, or in a durable session.
      *  The client leaves a node that lacks `writes.min_members` once another one accepts it.
      *  Subscriptions, registrations and reads that such a node refuses are repeated too. */
     retry?: boolean;
     /** Names the session. It replaces the principal's session of that name on any node, whose
-     *  client closes with the reason `replaced`. Requires weft 0.4.0. */
+     *  client closes with the reason `replaced`. */
     name?: string;
     /** With `name`: how long the session outlives its connection, rounded up to seconds. Above 0
      *  it is durable: it keeps its subscriptions with `emitted`, and queues their messages of
@@ -121,8 +121,7 @@ export interface Client {
     /** The name of the node that hosts the session. */
     readonly node: string;
     readonly mesh: string;
-    /** The session's user as the node authenticated it, also from a token; '' if anonymous. With a
-     *  node older than 0.4.0, it is the name that the client gave. */
+    /** The session's user as the node authenticated it, also from a token; '' if anonymous. */
     readonly principal: string;
     readonly state: State['state'];
     /** Whether the last connection continued an existing session. */
@@ -179,7 +178,7 @@ export interface Client {
     dropStaleSubscriptions(options?: CallOptions): Promise<{ selector: string; group: string }[]>;
     /** Sends a message to the subscriptions with `emitted`, through their nodes only. At level 0
      *  without `retain` it resolves once queued, later if the node is behind, and a refusal is only
-     *  logged. `dropped` counts subscribers whose inbox was full. Requires weft 0.4.0. */
+     *  logged. `dropped` counts subscribers whose inbox was full. */
     emit(path: string, value?: Value, options?: EmitOptions): Promise<{ dropped: number }>;
     /** Returns a handle for the presence room at a path. A room exists while it has users. */
     room(path: string): Room;
@@ -303,7 +302,7 @@ export interface Login {
     /** Defers to the next step of `auth.chain`. */
     abstain(): Decision;
     /** Refuses the login temporarily, so that a reconnecting client keeps trying. No later step is
-     *  consulted. Nodes up to 0.5.0 deny the login. */
+     *  consulted. */
     retryLater(): Decision;
 }
 export interface Allowance<P = Record<string, string>> {
@@ -641,7 +640,7 @@ export interface Control {
         Promise<TraceResult & { duration: number }>;
     close(target: Target, options?: CloseOptions): Promise<Changed>;
     /** Ends the connections of sessions other than the caller's, so that their clients reconnect.
-     *  A session continues if it would outlive a lost connection. Nodes before 0.5.0 refuse. */
+     *  A session continues if it would outlive a lost connection. */
     disconnect(target: Target, options?: DisconnectOptions): Promise<Changed>;
     /** null removes a property. */
     setProperties<P extends FieldsOf<P, string | null>>(target: Target, properties: P,
@@ -732,8 +731,7 @@ export interface SessionRow {
     inboxBytes: number;
     /** In ms, if the session is durable: as granted, or the time left while it is disconnected. */
     expiry: number;
-    /** This field and the next two require the option `subscriptions`, and a node newer than
-     *  0.2.0. */
+    /** This field and the next two require the option `subscriptions`. */
     subscriptions?: string[];
     subscriptionsTotal?: number;
     rooms?: string[];
@@ -742,16 +740,16 @@ export interface SessionRow {
     will?: Pick<TraceRow, 'path' | 'delivery' | 'payload'> & { retain: boolean; delay: number };
     grants?: [name: string, value: string][];
     grantsTotal?: number;
-    /** Messages since the session came to its node. Nodes up to 0.4.0 report none of these. */
-    received?: number;
-    sent?: number;
-    dropped?: number;
-    inFlight?: number;
+    /** Messages since the session came to its node. */
+    received: number;
+    sent: number;
+    dropped: number;
+    inFlight: number;
     /** In ms since 1970; 0: never on this node. */
-    lastActivity?: number;
-    disconnectReason?: string;
+    lastActivity: number;
+    disconnectReason: string;
     /** The age of the oldest queued message. */
-    oldestMs?: number;
+    oldestMs: number;
     /** The limits of its inbox, if it has one. */
     inboxMessagesMax?: number;
     inboxBytesMax?: number;
@@ -831,8 +829,8 @@ export interface StatusRow {
     configVersions: string[];
     /** The node has rejected the shared configuration, because it conflicts with its own files. */
     isConfigRefused: boolean;
-    /** The states that need an operator's attention. Nodes before 0.7.0 do not report them. */
-    conditions?: Condition[];
+    /** The states that need an operator's attention. */
+    conditions: Condition[];
 }
 export interface Condition {
     /** Such as `inbox-nearly-full`. Unlike the other texts, it is stable. */

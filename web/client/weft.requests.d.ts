@@ -3,7 +3,7 @@ import type { CallOptions, Duration, KeysOptions, SessionId, Type } from './weft
 
 export type RequestHeader = [name: string, value: string];
 /** The headers of a request or a response, at most 32 KiB. Pairs may repeat a name. Names that
- *  begin with `:` or `weft-` are reserved. Nodes and libraries before 0.8.0 may drop them. */
+ *  begin with `:` or `weft-` are reserved. */
 export type RequestHeaders = Readonly<Record<string, string>> | Iterable<Readonly<RequestHeader>>;
 
 export interface RequestOptions extends CallOptions {
@@ -18,8 +18,7 @@ export interface RequestOptions extends CallOptions {
     /** Sends the request to this session instead of the path's handlers. */
     to?: SessionId;
     /** Requests with the same key and path reach the same handler while the path's handlers stay
-     *  the same. At most 256 bytes; not with `to`. At a node before 0.8.0, the request fails with
-     *  VERSION_MISMATCH, and is not executed. */
+     *  the same. At most 256 bytes; not with `to`. */
     affinity?: string;
     headers?: RequestHeaders;
 }

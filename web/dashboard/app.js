@@ -19,7 +19,7 @@ import { Topics } from './topics.js';
 import { Trace } from './trace.js';
 import { Traffic } from './traffic.js';
 
-const LOOK_MS = 1000, LIST_MS = 2000, INBOXES_MS = 5000;
+const LOOK_MS = 1000, LIST_MS = 2000;
 // Questions that take long are asked less often: so a page keeps no node busy. But not too seldom:
 // answers also wait for nodes that hang, and then somebody looks here to see how they are.
 const PAUSE = 20, SELDOM = 5;
@@ -118,8 +118,7 @@ async function look() {
     handlers.show(serving, loads, now);
     const problems = findProblems({ nodes, status, served: handlers.served,
         behind: sessions.behind, lost: rates.of('requests_no_handler') ?? 0,
-        gone: handlers.gone, counters, inboxes: sessions.fullest,
-        lately: name => rates.lately(name) });
+        gone: handlers.gone, counters, lately: name => rates.lately(name) });
     showVerdict(nodes, problems);
     if (view === views.overview) {
         showProblems(problems);
@@ -182,7 +181,6 @@ async function begin() {
     turn();
     repeat(() => ask('status', lookClosely), LIST_MS);
     repeat(() => ask('behind', () => sessions.countBehind()), LIST_MS);
-    repeat(() => ask('inboxes', () => sessions.findFullest()), INBOXES_MS);
     repeat(() => ask('look', look), LOOK_MS);
     repeat(showView, LIST_MS);
 }

@@ -6,7 +6,7 @@ import { ofSync } from './sync.js';
 
 const LATE_US = 100000, FULL_PERCENT = 90, MANY_FAIL = 0.01, NAMES = 3;
 const UNSAVED_ERROR_S = 60, EVICTION_RECENT_S = 3600; // as in `weftctl check cluster --storage`
-const DROP_RECENT_S = 300, DAY_S = 86400;
+const DAY_S = 86400;
 const HANDSHAKES_MIN = 10; // in a minute; scanners cause a few on any public port
 /** The counters NAME and NAME_max, and the setting behind them. */
 const LIMITS = [['subscription_bytes', 'memory.subscriptions'], ['grant_bytes', 'memory.grants'],
@@ -22,8 +22,7 @@ const VIEWS = new Map([['inbox-nearly-full', () => to('sessions', '', { sort: '$
  *             address?: string }} Problem
  * @typedef {{ nodes: Node[], status: StatusRow[], served: import('./handlers.js').Served[],
  *             behind: { count: number, isMore: boolean }, lost: number, gone: string[],
- *             counters: import('./rates.js').Counters, lately?: (name: string) => number,
- *             inboxes?: import('../client/weft.js').SessionRow[] }} State
+ *             counters: import('./rates.js').Counters, lately?: (name: string) => number }} State
  *             lost: requests a second for which there is no handler; gone: paths that had one
  */
 
@@ -69,7 +68,7 @@ function ofLinks({ nodes, counters }) {
 /** Lists each of the nodes' conditions once, with the details of the first node that has it.
  *  @param {State} state @returns {Problem[]} */
 function ofConditions({ status }) {
-    const all = status.flatMap(({ node, conditions = [] }) =>
+    const all = status.flatMap(({ node, conditions }) =>
         conditions.filter(({ isPending }) => !isPending).map(each => ({ ...each, node })))
         .sort((a, b) => a.node.localeCompare(b.node));
     return [...new Set(all.map(({ name }) => name))].map(name => {
@@ -80,29 +79,6 @@ function ofConditions({ status }) {
         return { level: isCritical ? 'error' : 'warn', what: summary, address: VIEWS.get(name)?.(),
             more: `Reported by ${nodes} as ${name}: ${detail}. ${remedy}` };
     });
-}
-
-/** Derives two of the conditions for the nodes that do not report them.
- *  @param {State} state @returns {Problem[]} */
-function ofOlderNodes({ status, counters, inboxes = [], lately = () => 0 }) {
-    const current = new Set(status.filter(each => each.conditions).map(({ node }) => node));
-    const older = Object.keys(counters).filter(node => !current.has(node));
-    const dropped = older.length === 0 ? 0
-        : lately('emit_dropped_inbox') - lately('emit_dropped_dormant') + lately('hints_dropped');
-    const latest = Math.min(...older.map(node => counters[node].emit_drop_age_seconds || Infinity));
-    const full = inboxes.find(({ node, inboxMessages, inboxBytes }) => older.includes(node)
-        && 100 * Math.max(inboxMessages / counters[node].session_inbox_messages_max,
-            inboxBytes / counters[node].session_inbox_bytes_max) >= FULL_PERCENT);
-    /** @type {Problem[]} */
-    const problems = [];
-    if (dropped > 0 || latest <= DROP_RECENT_S) problems.push({ level: 'error',
-        what: 'Acknowledged messages are dropped', address: to('trace'),
-        more: `${dropped > 0 ? `At least ${count(dropped)} in the last minute`
-        : `Last ${age(latest)} ago`}, for sessions that are full or unreachable.` });
-    if (full) problems.push({ level: 'warn', address: to('sessions', '', { sort: '$Inbox' }),
-        what: `The inbox of ${full.properties.$Name ?? 'a session'} is at or near its limit`,
-        more: `It holds ${some(full.inboxMessages, 'message')}.` });
-    return problems;
 }
 
 /** @param {State} state @returns {Problem[]} */
@@ -224,7 +200,6 @@ export function findProblems(state) {
         ...Object.entries(counters).flatMap(([node, each]) => ofDisk(node, each)),
         ...Object.entries(counters).flatMap(([node, each]) => ofSync(node, each)),
         ...ofLinks(state), ...ofConditions(state), ...ofMessages(state), ...ofSessions(state),
-        ...ofOlderNodes(state),
         ...Object.entries(counters).flatMap(([node, each]) => ofLimits(node, each)),
         ...ofExpiry(counters, 'certificate_ends_s', 'A server certificate', 2),
         ...ofExpiry(counters, 'client_ca_ends_s', 'An authority in mqtt.client_ca', 30),
@@ -242,9 +217,7 @@ export function findProblems(state) {
         what: `${count(behind.count)}${behind.isMore ? ' or more' : ''} `
             + `${behind.count === 1 ? 'session falls' : 'sessions fall'} behind`,
         more: 'They read more slowly than messages arrive.' });
-    // Older nodes can have the same problem that the others report as a condition.
-    return problems.filter(({ what }, at) => problems.findIndex(each => each.what === what) === at)
-        .sort((a, b) => Number(b.level === 'error') - Number(a.level === 'error'));
+    return problems.sort((a, b) => Number(b.level === 'error') - Number(a.level === 'error'));
 }
 
 /** Shows the commands that a text has in backticks as code. @param {string} text */

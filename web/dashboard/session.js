@@ -21,12 +21,8 @@ function rolesOf({ properties }) {
 
 /** Returns the claims as `team: a, b; org: 7`. @param {SessionRow} session */
 function claimsOf({ properties }) {
-    try {
-        return Object.entries(JSON.parse(properties.$Claims ?? '{}'))
-            .map(([name, values]) => `${name}: ${values.join(', ')}`).join('; ');
-    } catch { // nodes up to 0.3.0 do not reserve the key
-        return '';
-    }
+    return Object.entries(JSON.parse(properties.$Claims ?? '{}'))
+        .map(([name, values]) => `${name}: ${values.join(', ')}`).join('; ');
 }
 
 /** @typedef {[string, Node | string, string?]} Fact a name, its value, and the value's element */
@@ -39,9 +35,8 @@ function listFacts(facts) {
 
 /** @param {SessionRow} session */
 function activityOf(session) {
-    const { received, sent = 0, dropped = 0, inFlight = 0, lastActivity, oldestMs, will } = session;
+    const { received, sent, dropped, inFlight, lastActivity, oldestMs, will } = session;
     const { keepalive, grants = [], grantsTotal = 0 } = session;
-    if (received === undefined) return listFacts([['Not available', 'Its node is too old']]);
     return listFacts([
         ['Received', `${some(received, 'message')} from the client`],
         ['Sent', some(sent, 'message') + (inFlight ? `, ${count(inFlight)} not acknowledged` : '')],

@@ -103,8 +103,6 @@ function lostNotes({ nodes, silentNodes = [], presumedCrashed = [] }) {
 export class Sessions {
     /** How many sessions are behind, as far as was counted. */
     behind = { count: 0, isMore: false };
-    /** Each node's longest inbox. @type {SessionRow[]} */
-    fullest = [];
     /** @type {HTMLSelectElement} */ #sort = get('sort');
     #isBehind = false;
     #asked = 0;
@@ -150,11 +148,6 @@ export class Sessions {
             behind: this.#isBehind ? '1' : '' }));
         this.#more.reset();
         this.show();
-    }
-
-    async findFullest() {
-        this.fullest = (await this.#weft().control.sessions('all',
-            { sort: '$Inbox', limit: 1, properties: ['$Name'] })).rows;
     }
 
     /** Counts the sessions that are behind, in the whole mesh. */

@@ -1,7 +1,7 @@
 // bundle.mjs - makes bundles of the JavaScript client with webpack, as applications do: for pages,
-// and for a server that has the package `ws`. Neither may give a warning.
+// and for a server. Neither may give a warning.
 //
-// Usage: node bundle.mjs CLIENT, in a folder with webpack and ws.
+// Usage: node bundle.mjs CLIENT, in a folder with webpack.
 import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -11,11 +11,9 @@ import webpack from 'webpack';
 const HERE = fileURLToPath(new URL('.', import.meta.url));
 const [client] = process.argv.slice(2), entry = join(HERE, 'bundled.mjs');
 
-// Node has a WebSocket of its own from version 22 on.
-writeFileSync(entry, `import { findWebSocket } from '${client}/link.js';
-delete globalThis.WebSocket;
+writeFileSync(entry, `import { connect } from '${client}/weft.js';
 export * from '${client}/weft.js';
-findWebSocket().then(found => console.log(found.name), error => console.log(error.message));
+console.log(typeof connect);
 `);
 
 /** Returns the file, or says what webpack warns of. @param {string} target */
@@ -33,4 +31,4 @@ function bundle(target) {
 
 await bundle('web');
 const found = execFileSync(process.execPath, [await bundle('node26')], { encoding: 'utf8' });
-if (found !== 'WebSocket\n') throw new Error(`a server's bundle finds no WebSocket: ${found}`);
+if (found !== 'function\n') throw new Error(`a server's bundle does not load: ${found}`);

@@ -2,7 +2,7 @@
 // guide, in a folder outside this repository.
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
@@ -27,7 +27,6 @@ await withMesh(async mesh => {
     mkdirSync(join(packages, 'weft-client'), { recursive: true });
     await run('tar', ['xzf', packed, '--strip-components=1', '-C', join(packages, 'weft-client')],
         mesh.folder);
-    symlinkSync('/usr/share/nodejs/ws', join(packages, 'ws'));
 
     const page = readFileSync(join(ROOT, 'docs/guides/javascript.md'), 'utf8');
     const examples = [...page.matchAll(/```js\n(.*?)```/gs)].map(([, code]) => code);

@@ -8,18 +8,13 @@ import { decodeFrame, encodeMessage, makeFrame } from '../../../web/client/codec
 import { until, WebSocket, withMesh } from '../helpers/_mesh.mjs';
 
 const CLIENT = new URL('../../../web/client/', import.meta.url);
-const FLAGS = globalThis.WebSocket ? [] : ['--experimental-websocket'];
-const BUILT_IN = {
-    skip: FLAGS.some(flag => !process.allowedNodeEnvironmentFlags.has(flag))
-        && 'this Node.js has no WebSocket',
-};
 
 const frameOf = (kind, fields, body) =>
     makeFrame([encodeMessage({ kind, fields, body, flags: 1, correlation: 1 })]);
 
 /** Runs a program, which must exit by itself. */
 const run = program => promisify(execFile)(process.execPath,
-    [...FLAGS, '--input-type=module', '-e', program], { timeout: 60000 });
+    ['--input-type=module', '-e', program], { timeout: 60000 });
 
 for (const asks of [true, false])
     test(`progress reports with takes_progress ${asks}`, () => withMesh(async mesh => {
@@ -43,7 +38,7 @@ for (const asks of [true, false])
         socket.terminate();
     }));
 
-test('a program exits although its node is frozen', BUILT_IN, () => withMesh(async mesh => {
+test('a program exits although its node is frozen', () => withMesh(async mesh => {
     const a = await mesh.start('a');
     await run(`import { connect } from '${CLIENT}weft.js';
         const weft = await connect('${a.url}', { wait: true });
@@ -52,25 +47,10 @@ test('a program exits although its node is frozen', BUILT_IN, () => withMesh(asy
         await weft.close();`).finally(() => a.signal('SIGCONT'));
 }));
 
-// undici 8 installs a second dispatcher, which rejects the handlers of earlier versions.
-const OLD_UNDICI = { skip: BUILT_IN.skip || parseInt(process.versions.undici) >= 8 };
-test('an address is chosen beside a newer dispatcher', OLD_UNDICI, () => withMesh(async mesh => {
-    const url = (await mesh.start('a')).url.replace('127.0.0.1', 'localhost');
-    await run(`import { openSocket } from '${CLIENT}resolver.js';
-        const Socket = WebSocket;
-        globalThis[Symbol.for('undici.globalDispatcher.2')] = new class Agent {
-            dispatch() { throw new Error('invalid onRequestStart method'); }
-        }();
-        const socket = openSocket(Socket, '${url}', '127.0.0.1');
-        socket.onopen = () => process.exit(0);
-        process.exitCode = 1;`);
-}));
-
-test("Node's WebSocket gets no shared HTTP/2 connection", BUILT_IN, () => withMesh(async mesh => {
+test("Node's WebSocket gets no shared HTTP/2 connection", () => withMesh(async mesh => {
     const { stdout, stderr } = await run(`import { connect } from '${CLIENT}weft.js';
         void WebSocket; // installs the dispatchers
-        const agent = globalThis[Symbol.for('undici.globalDispatcher.2')]
-            ?? globalThis[Symbol.for('undici.globalDispatcher.1')];
+        const agent = globalThis[Symbol.for('undici.globalDispatcher.2')];
         const dispatch = agent.dispatch.bind(agent);
         agent.dispatch = (request, handler) => {
             console.log(request.allowH2);

@@ -57,7 +57,7 @@ test('a slow link is kept, and a frozen node is left', context => withMesh(async
         } while (weft.node !== 'a');
     })`);
     const service = await mesh.connect([{ url: urls[0] }, { url: await slowLink(a) }],
-        globalThis.WebSocket && { WebSocket: undefined });
+        { WebSocket: undefined });
     for (const [path, bytes] of [['download', 1], ['upload', 600000]]) {
         const results = await Promise.all([page.run(`(${transfer})(weft, '${path}', ${bytes})`),
             transfer(service, path, bytes)]);
