@@ -58,7 +58,7 @@ class Backlog:
         # The clock of other loops, such as uvloop, stands still while a callback runs.
         self.clock = loop.time if isinstance(loop, asyncio.BaseEventLoop) else time.monotonic
         self.now = 0.0  # when may_start() last read the clock
-        # Callbacks must not inherit the context of whichever handler happened to schedule them.
+        # The client's own work and log lines do not belong to the handler that scheduled them.
         self._soon = partial(loop.call_soon, context=copy_context())
         self.is_active = False  # something waits, so later messages must wait too
         self.eager_replies = 0  # that are still to be sent singly

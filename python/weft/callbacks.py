@@ -1,11 +1,16 @@
-"""callbacks.py - calls what the program gave. A callback that fails is logged, and ends nothing."""
+"""callbacks.py - calls what the program gave. A callback that fails is logged, and ends nothing.
+
+Each call runs in its own copy of the context in which its callback was registered. All messages are
+read in one context, so a context variable that one call sets, such as its user, would otherwise be
+seen by the calls after it."""
 
 from __future__ import annotations
 
 import asyncio
 import inspect
 import logging
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Coroutine, Generator
+from contextvars import Context
 from typing import Any
 
 from .errors import Error
@@ -35,10 +40,38 @@ def must_be_callable(callback: object) -> None:
         raise Error(Code.INVALID_ARGUMENT, f"the callback is {callback!r}, which can't be called")
 
 
-def notify(callback: Callable[[Any], Any] | None, what: Any) -> None:
-    """Calls a callback of the program's, whose mistakes must not end the connection."""
-    if callback is None:
-        return
+class InContext(Generator[Any, Any, None]):
+    """Awaits a coroutine in another context than that of the current task. Unlike a task of its
+    own, that takes no turn of the event loop, and the coroutine stays part of the current task."""
+
+    __slots__ = ("_context", "_coroutine")
+
+    def __init__(self, context: Context, coroutine: Coroutine[Any, Any, None]) -> None:
+        self._context, self._coroutine = context, coroutine
+
+    def __await__(self) -> Generator[Any, Any, None]:
+        return self
+
+    def __next__(self) -> Any:
+        return self._context.run(self._coroutine.send, None)
+
+    def send(self, value: Any) -> Any:
+        return self._context.run(self._coroutine.send, value)
+
+    def throw(self, *error: Any) -> Any:
+        return self._context.run(self._coroutine.throw, *error)
+
+    def close(self) -> None:
+        self._context.run(self._coroutine.close)
+
+
+def notify(context: Context, callback: Callable[[Any], Any] | None, what: Any) -> None:
+    """Calls a callback of the options in a copy of the context. Its failure is only logged."""
+    if callback is not None:
+        context.copy().run(_notify, callback, what)
+
+
+def _notify(callback: Callable[[Any], Any], what: Any) -> None:
     try:
         result = callback(what)
         if inspect.isawaitable(result):

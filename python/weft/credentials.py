@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import inspect
+from contextvars import copy_context
 
 from . import wire
 from .callbacks import FAILURES, LOG, is_own_cancellation
@@ -32,6 +33,7 @@ class Credentials:
         self.principal = options.principal
         given = options.credentials
         self._ask = given if callable(given) else None
+        self._context = copy_context()
         self._last: Secret = b"" if callable(given) else given
         self._asking: asyncio.Task[Secret] | None = None
         self._retries: list[float] = []  # pauses that are left; none before the first session
@@ -62,7 +64,7 @@ class Credentials:
         if self._ask is None:
             return self._last
         if self._asking is None:
-            self._asking = asyncio.create_task(self._call())
+            self._asking = self._context.copy().run(asyncio.create_task, self._call())
             self._asking.add_done_callback(self._asked)
         try:
             return await asyncio.shield(self._asking)

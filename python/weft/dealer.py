@@ -74,7 +74,7 @@ class Dealer(Link):
         self._dialed: asyncio.Future[None] | None = None
         self._end = 0  # the monitor's event that ended the connection
         self._is_full = False
-        self._reader_context = copy_context()  # so that callbacks do not inherit that of a sender
+        self._reader_context = copy_context()  # so that reading does not inherit that of a sender
         self.is_transferable = True  # while it has no socket
         ownership.register(self)
 

@@ -15,11 +15,12 @@ import asyncio
 import inspect
 from collections import deque
 from collections.abc import Awaitable, Callable
+from contextvars import copy_context
 from dataclasses import dataclass
 from time import monotonic
 from typing import Any, Generic, Literal, Protocol, TypeVar, cast
 
-from .callbacks import FAILURES, LOG, is_own_cancellation, must_be_callable
+from .callbacks import FAILURES, LOG, InContext, is_own_cancellation, must_be_callable
 from .session import Session
 
 FOR_LOOP = object()  # as a callback: none was named, so return an iterator. None is a mistake
@@ -53,12 +54,13 @@ class _Waiting(Generic[Item]):
 
 
 class Feed(Generic[Item]):
-    """What one callback is to get. If it fails, that is logged, and the next one comes."""
+    """What one callback is to get. If it fails, that is logged, and the next one comes. Each
+    call starts from the context in which the feed was created."""
 
     def __init__(self, session: Session, callback: Callable[[Item], Any], name: str,
                  failed: Callable[[Item], None] = lambda _: None) -> None:
         must_be_callable(callback)
-        self._failed = failed
+        self._failed, self._context = failed, copy_context()
         self._session, self._callback, self._name = session, callback, name
         self._queue: deque[_Waiting[Item]] = deque()
         self._last: dict[str, _Waiting[Item]] = {}  # of those that wait, each topic's last one
@@ -81,7 +83,7 @@ class Feed(Generic[Item]):
         waits_for = self._call(item, merging)
         if waits_for is not None or self._lag > LAG_S_MAX:
             self._session.window.hold(size)
-            self._task = self._session.loop.create_task(self._work(waits_for, item, size))
+            self._task = self._session.loop.create_task(self._work(waits_for, size))
 
     def merge(self, topic: str, item: Item) -> bool:
         """Merges an update into the last one of its topic that waits, if the window is full."""
@@ -185,31 +187,36 @@ class Feed(Generic[Item]):
         self.is_mergeable = merging == "if_slow"
         if self.is_mergeable:
             self._called_at = monotonic()
+        context = self._context.copy()
         try:
-            result = self._callback(item)
+            result = context.run(self._callback, item)
         except FAILURES:
-            self._report(item)
+            context.run(self._report, item)
             result = None
         if result is not None and inspect.isawaitable(result):
-            return result
+            return InContext(context, self._finish(result, item))
         if self.is_mergeable:
             self._add_lag()
         return None
+
+    async def _finish(self, result: Awaitable[Any], item: Item) -> None:
+        try:
+            await result
+        except FAILURES as why:
+            if is_own_cancellation(why):
+                raise
+            self._report(item)
 
     def _report(self, item: Item) -> None:
         LOG.exception("the callback of %s failed", self._name)
         self._failed(item)
 
-    async def _work(self, waits_for: Awaitable[Any] | None, item: Item, size: int) -> None:
+    async def _work(self, waits_for: Awaitable[Any] | None, size: int) -> None:
         try:
             while True:
                 try:
                     if waits_for is not None:
                         await waits_for
-                except FAILURES as why:
-                    if is_own_cancellation(why):
-                        raise
-                    self._report(item)
                 finally:
                     self._session.release(size)
                 if self.is_mergeable and waits_for is not None:
@@ -219,8 +226,8 @@ class Feed(Generic[Item]):
                 if not self._queue:
                     break
                 waiting = self._pop()
-                item, size = waiting.item, waiting.size
-                waits_for = self._call(item, waiting.merging)
+                size = waiting.size
+                waits_for = self._call(waiting.item, waiting.merging)
         finally:
             self._task = None
             self._clear()  # else the next one would overtake these, if the task was cancelled

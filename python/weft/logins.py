@@ -21,8 +21,8 @@ from .jobs import Job, Jobs, Work
 from .numbers import Code, Kind
 from .paths import normal_path
 from .records import NOBODY
-from .requests import Requests
-from .slots import Limited, check_concurrency
+from .requests import Handler, Requests
+from .slots import check_concurrency
 from .wire import Message, SessionId
 
 TO_LOGIN, TO_MISSING = 2, 3  # kinds of handlers, as REGISTER has them
@@ -210,15 +210,21 @@ class Logins(Requests):
         if login.timeout <= 0:  # auth.on_timeout applies
             self._deciding.skip(work, now + login.timeout)
             return
-        decide = self._find_handler(TO_LOGIN, login.name, is_exact=True)
+        handler = self._find_handler(TO_LOGIN, login.name, is_exact=True)
+        if handler is None:
+            self._decide(work, _UNAVAILABLE)
+        else:
+            handler.context.copy().run(self._start_login, handler, login, work, now + login.timeout)
+
+    def _start_login(self, handler: Handler, login: Login, work: Work, deadline: float) -> None:
+        """Calls a handler. The task of an async one inherits the current context."""
         try:
-            decision = decide(login) if decide is not None else _UNAVAILABLE
+            decision = handler.call(login)
         except FAILURES:
             LOG.exception("the login handler %s failed", login.name)
             decision = _FAILED
         if inspect.isawaitable(decision):
-            job = Job(work, now + login.timeout, None,
-                      decide.slots if type(decide) is Limited else None)
+            job = Job(work, deadline, None, handler.slots)
             self._deciding.start(job, self._wait(job, login, decision))
         else:
             self._decide(work, decision)
@@ -259,6 +265,6 @@ class Logins(Requests):
                           wire.properties_decode(message.body),
                           tuple(filter(None, fields.get("nodes", "").split(","))),
                           fields.get("coalesced", 0))
-        put = self._find_handler(TO_MISSING, missing.selector)
-        if put is not None:
-            put(missing, len(message.fields) + len(message.body))
+        handler = self._find_handler(TO_MISSING, missing.selector)
+        if handler is not None:  # its feeds provide the context
+            handler.call(missing, len(message.fields) + len(message.body))

@@ -24,6 +24,7 @@ class DirectFeed:
     mergeable updates, and those behind them, go through a queue."""
 
     def __init__(self, session: Session) -> None:
+        self._context = session.context
         self._callback = callback = session.options.pushed
         self._queued = Feed(session, callback, "pushed topics") if callable(callback) else None
 
@@ -31,7 +32,7 @@ class DirectFeed:
         if self._queued is not None and (merging == "if_slow" or not self._queued.is_empty()):
             self._queued.put(update, size, key, merging)
         else:
-            notify(self._callback, update)
+            notify(self._context, self._callback, update)
 
     def merge(self, _key: str, _update: Update) -> bool:
         return False

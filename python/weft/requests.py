@@ -6,8 +6,9 @@ import asyncio
 import inspect
 import math
 from collections.abc import Awaitable, Callable, Mapping
+from contextvars import Context, copy_context
 from dataclasses import dataclass, field
-from functools import lru_cache
+from functools import lru_cache, partial
 from typing import Any
 from weakref import WeakValueDictionary
 
@@ -23,7 +24,7 @@ from .numbers import Code, Kind, Type
 from .paths import normal_path
 from .records import NOBODY, NodeAnswer, Previous, answers_of, nodes_of
 from .session import Session, check_target, fields_of
-from .slots import Limited, Slots, check_concurrency
+from .slots import Slots, call_when_awaited, check_concurrency
 from .standing import Standing
 from .values import Value, value_decode, value_encode
 from .wire import Message, SessionId
@@ -109,6 +110,15 @@ class Parts:
 
 
 RequestHandler = Callable[[Request], Any]
+
+
+@dataclass(frozen=True, slots=True)
+class Handler:
+    """A registered handler of any kind."""
+
+    call: Callable[..., Any]
+    context: Context  # of its registration; each call runs in a copy
+    slots: Slots | None  # if it has `concurrency`
 
 
 def _request_fields(path: str, kind: int, timeout: float, is_idempotent: bool,
@@ -296,12 +306,14 @@ class Requests:
         former = self._handlers.get((kind, path))
         if former is not None and not former[1].was_withdrawn:
             raise Error(Code.HANDLER_CONFLICT, f"this client already serves {path}")
+        slots = None
         if limit:
             slots = self._slots.setdefault((kind, path), Slots())
             slots.resize(limit)
-            handler = Limited(handler, slots)
-        return await self._register(kind, handler, Standing(Kind.REGISTER, fields_of(
-            {"kind": kind, "path": path, **fields}, "registration"), path))
+            handler = partial(call_when_awaited, handler)
+        encoded = fields_of({"kind": kind, "path": path, **fields}, "registration")
+        return await self._register(kind, Handler(handler, copy_context(), slots),
+                                    Standing(Kind.REGISTER, encoded, path))
 
     async def _register(self, kind: int, handler: Any, standing: Standing) -> Stop:
         """Registers something, in the place of what the node has withdrawn."""
@@ -370,12 +382,13 @@ class Requests:
                                                   True, channel)[1])
         return confirmations
 
-    def _find_handler(self, kind: int, path: str, is_exact: bool = False) -> Any:
+    def _find_handler(self, kind: int, path: str, is_exact: bool = False) -> Handler | None:
         """Returns the handler of the path or of the nearest path above it, or None."""
         while path:
             found = self._handlers.get((kind, path)) or self._stopping.get((kind, path))
             if found is not None:
-                return found[0]
+                handler: Handler = found[0]
+                return handler
             path = "" if is_exact else path.rpartition("/")[0]
         return None
 
@@ -404,16 +417,20 @@ class Requests:
         if handler is None:
             self._respond(work, Code.REJECTED, "the path is not served any more")
             return
+        handler.context.copy().run(self._start, handler, request, work, deadline, message)
+
+    def _start(self, handler: Handler, request: Request, work: Work, deadline: float,
+               message: Message) -> None:
+        """Calls a handler. The task of an async one inherits the current context."""
         try:
-            answer = handler(request)
+            answer = handler.call(request)
             if type(answer) in _PLAIN or not inspect.isawaitable(answer):
                 self._answer(work, request, answer)
                 return
         except FAILURES as why:
             self._failed(work, request, why)
             return
-        job = Job(work, deadline, len(message.body) + len(message.fields),
-                  handler.slots if type(handler) is Limited else None)
+        job = Job(work, deadline, len(message.body) + len(message.fields), handler.slots)
         self._at_work.start(job, self._finish(job, request, answer))
 
     async def _finish(self, job: Job, request: Request, answer: Awaitable[Any]) -> None:

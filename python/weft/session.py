@@ -17,6 +17,7 @@ import platform
 import random
 import weakref
 from collections.abc import Callable, Mapping
+from contextvars import copy_context
 from typing import Any
 
 from . import ownership, wire
@@ -86,6 +87,7 @@ class Session:
 
     def __init__(self, servers: str, options: Options) -> None:
         self.options = options
+        self.context = copy_context()  # from which the callbacks of the options start
         self.servers = Servers(servers)
         try:
             self.loop = asyncio.get_running_loop()
@@ -379,7 +381,7 @@ class Session:
         if self.is_durable:
             self.here.acks.suspend()
         LOG.info("no connection: %s", self.failure)
-        notify(None if self.is_leaving else self.options.lost, self.failure)
+        notify(self.context, None if self.is_leaving else self.options.lost, self.failure)
 
     def _receive(self, channel: Channel, message: Message) -> None:
         kind = message.kind
@@ -504,7 +506,7 @@ class Session:
                         "auth.client_properties does not list them", ", ".join(opened.dropped))
         for callback in self.connected:
             callback()
-        notify(None if self.is_leaving else self.options.opened, opened)
+        notify(self.context, None if self.is_leaving else self.options.opened, opened)
 
     def _dropped(self, bits: bytes) -> tuple[str, ...]:
         dropped = int.from_bytes(bits, "little")

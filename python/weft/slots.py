@@ -9,7 +9,6 @@ import asyncio
 import inspect
 from collections import OrderedDict
 from collections.abc import Callable
-from dataclasses import dataclass
 from typing import Any
 
 from .errors import Error
@@ -62,15 +61,8 @@ class Slots:
                 admitted.set_result(None)
 
 
-@dataclass(frozen=True)
-class Limited:
-    """A handler with `concurrency`."""
-
-    handler: Callable[[Any], Any]
-    slots: Slots
-
-    async def __call__(self, incoming: Any) -> Any:
-        """Defers the call until the result is awaited, because a plain function may start its work
-        at once, as one that returns a future does."""
-        result = self.handler(incoming)
-        return await result if inspect.isawaitable(result) else result
+async def call_when_awaited(handler: Callable[[Any], Any], incoming: Any) -> Any:
+    """Defers the call of a handler with `concurrency` until it has a slot, because a plain function
+    may start its work at once, as one that returns a future does."""
+    result = handler(incoming)
+    return await result if inspect.isawaitable(result) else result

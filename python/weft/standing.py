@@ -187,7 +187,8 @@ class Standings:
             self.recover(standing)
         LOG.warning("the node ends %s: %s", standing,
                     error or "the session may not have it any more, or another one has ended it")
-        notify(self._session.options.ended, Withdrawn(standing.what, standing.path, error))
+        notify(self._session.context, self._session.options.ended,
+               Withdrawn(standing.what, standing.path, error))
         standing.when_withdrawn(error)
 
     def recover(self, standing: Standing, retry_after: float = 0) -> None:

@@ -600,7 +600,7 @@ class Topics:
         # It may be the last update of an own subscription, which must not be remembered.
         if self._session.options.pushed is None or (self._leaving and not has_two_nodes and
                                                     update.path not in self._pushed.versions):
-            notify(self._session.options.pushed, update)
+            notify(self._session.context, self._session.options.pushed, update)
         elif update.number:
             self._pushed.follow((update, size, False), is_early, self._has_moved)
         else:
@@ -634,7 +634,8 @@ class Topics:
             self._patterns.discard(selector)
             self._routes.clear()
         else:  # another session had subscribed this one
-            notify(self._session.options.ended, Withdrawn("subscription", selector, None))
+            notify(self._session.context, self._session.options.ended,
+                   Withdrawn("subscription", selector, None))
 
     # ---- after a lost connection, and at another node ----
 
