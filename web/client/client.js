@@ -1,6 +1,7 @@
 // client.js - what a program calls. Passes each message of the node to its subject.
 import { ID_ZERO, readPack, WANTS_ANSWER } from './codec.js';
 import { Calls } from './calls.js';
+import { bindContext } from './context.js';
 import { Control } from './control.js';
 import { isDevelopment, probeEmitted } from './debug.js';
 import { after, milliseconds, pause } from './durations.js';
@@ -102,7 +103,8 @@ function checkAffinity(affinity, { to, filter }) {
 /** @typedef {import('./weft.js').Client} ClientApi */
 /** @implements {ClientApi} */
 export class Client {
-    /** @type {Map<string, Set<(event: any) => void>>} */ #heard = new Map();
+    /** By event: each listener, and the same in its context.
+     *  @type {Map<string, Map<Function, (event: any) => void>>} */ #heard = new Map();
     /** @type {Session} */ #session;
     #calls = new Calls((message, connection) => this.#session.say(message, connection),
         () => this.#session.here, () => this.#session.state === 'open');
@@ -249,10 +251,10 @@ export class Client {
         const state = STATES[name];
         if (state) return this.on('state', event => void (event.state === state && then(event)));
         checkEvent(name);
-        const heard = this.#heard.get(name) ?? new Set();
+        const heard = this.#heard.get(name) ?? new Map();
         if (name === 'pushed' && heard.size === 0)
             queueMicrotask(() => this.#subscriptions.tellPushed());
-        this.#heard.set(name, heard.add(then));
+        this.#heard.set(name, heard.set(then, bindContext(then)));
         return () => void heard.delete(then);
     }
 
@@ -295,6 +297,7 @@ export class Client {
         if (!filter || filter.length === 0)
             throw Object.assign(new WeftError('INVALID_FILTER',
                 'the filter is empty; use all to match every session'), { parts });
+        const onPart = bindContext(options.onPart);
         const part = (/** @type {Incoming} */ { kind, fields, body }) => {
             if (kind !== 'PART') return;
             const isOk = fields.outcome === 0;
@@ -305,7 +308,7 @@ export class Client {
                 ...(fields.principal && { principal: fields.principal }),
                 ...(fields.headers && { headers: readRequestHeaders(fields.headers) }),
             };
-            if (options.onPart) this.#wire.tell(options.onPart, one);
+            if (onPart) this.#wire.tell(onPart, one);
             else parts.push(one);
         };
         const { fields } = await this.#ask(path, value, options, { filter }, part).catch(error => {
@@ -359,7 +362,7 @@ export class Client {
         const subscriptions = (options ?? more[1])?.emitted ? this.#inbox : this.#subscriptions;
         checkSelector(selector);
         warnOptions('subscribe()', options ?? more[1], SUBSCRIBE_OPTIONS);
-        if (!options) return subscriptions.subscribe(selector, more[0], more[1]);
+        if (!options) return subscriptions.subscribe(selector, bindContext(more[0]), more[1]);
         return iterate(this,
             (/** @type {(update: import('./weft.js').Update) => Promise<void>} */ then) =>
                 subscriptions.subscribe(selector, (_, update) => then(update), options, true),
@@ -520,7 +523,7 @@ export class Client {
 
     /** @param {string} name @param {object} event */
     #emit(name, event) {
-        for (const then of [...this.#heard.get(name) ?? []])
+        for (const then of [...this.#heard.get(name)?.values() ?? []])
             try {
                 then(event);
             } catch (error) {

@@ -1,6 +1,7 @@
 // control.js - commands that look at the mesh and its sessions, and change them.
 // Needs permissions, as for weftctl.
 import { checkId, readGroups, writeGroups } from './codec.js';
+import { bindContext } from './context.js';
 import { milliseconds } from './durations.js';
 import { mistake, WeftError } from './errors.js';
 import { readGrantRecords, writeGrantRecords } from './grants.js';
@@ -252,7 +253,7 @@ export class Control {
 
     /** @param {(batch: any) => unknown} then @param {TraceOptions} [options] */
     trace(then, options = {}) {
-        return follow(this.#sender('TRACE'), then, options);
+        return follow(this.#sender('TRACE'), bindContext(then), options);
     }
 
     /** @param {TraceOptions} [options] */
@@ -396,11 +397,11 @@ export class Control {
     /** @param {string} filter @param {(event: any) => unknown} then
      *  @param {KeysOptions} [options] */
     onSessions(filter, then, options = {}) {
-        return this.listeners.toSessions(filter, then, keysOf(options), options);
+        return this.listeners.toSessions(filter, bindContext(then), keysOf(options), options);
     }
 
     /** @param {(event: any) => unknown} then @param {CallOptions} [options] */
     onMembers(then, options = {}) {
-        return this.listeners.toMembers(then, options);
+        return this.listeners.toMembers(bindContext(then), options);
     }
 }

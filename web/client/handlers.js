@@ -1,5 +1,6 @@
 // handlers.js - which function answers a request. Registers them again at each new node.
 import { readPack } from './codec.js';
+import { bindContext } from './context.js';
 import { mistake, WeftError } from './errors.js';
 import { headerPairs, readRequestHeaders, writeRequestHeaders } from './headers.js';
 import { hint } from './hints.js';
@@ -40,7 +41,8 @@ const isServing = ({ withdrawal }) => !withdrawal || withdrawal.state === 'resto
 
 /** A request that is being answered. */
 class Request {
-    /** @type {AbortController | undefined} */ #controller;
+    /** @type {AbortSignal | undefined} */ #signal;
+    /** @type {(() => void) | undefined} */ #abort;
     /** @type {import('./weft.js').RequestHeader[] | undefined} */ #headers;
     /** @type {import('./weft.js').Header[] | undefined} */ #responseHeaders;
     #isCancelled = false;
@@ -85,14 +87,18 @@ class Request {
     }
 
     get signal() {
-        this.#controller ??= new AbortController();
-        if (this.#isCancelled) this.#controller.abort();
-        return this.#controller.signal;
+        if (!this.#signal) {
+            const controller = new AbortController();
+            this.#signal = controller.signal;
+            this.#abort = bindContext(() => controller.abort()); // it runs the handler's listeners
+            if (this.#isCancelled) controller.abort();
+        }
+        return this.#signal;
     }
 
     cancel() {
         this.#isCancelled = true;
-        this.#controller?.abort();
+        this.#abort?.();
     }
 }
 
@@ -207,7 +213,7 @@ export class Handlers {
         if (replaced && JSON.stringify(replaced.fields) !== JSON.stringify(fields))
             this.#unregister(key, replaced).catch(() => {});
         /** @type {Handler} */
-        const handler = { fields, answer, key, concurrency, isReady: false };
+        const handler = { fields, answer: bindContext(answer), key, concurrency, isReady: false };
         if (concurrency > 0) this.#jobs.answersAll = true;
         this.#handlers.set(key, handler);
         return stand(this.#wire, {

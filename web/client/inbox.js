@@ -16,6 +16,7 @@
 //      replay is dropped if the former node has delivered a message for its path since then.
 import { Acks } from './acks.js';
 import { EMPTY, readGroups } from './codec.js';
+import { bindContext } from './context.js';
 import { INBOX_WINDOW } from './credit.js';
 import { readDelivery } from './emitter.js';
 import { mistake } from './errors.js';
@@ -83,8 +84,8 @@ function consumerOf(then, { delivery, skipOwn, replay = 'always', last, late, am
         then: !manualAck ? then
         : (value, update) => then(value, update.ack ? update : Object.assign(update, NO_ACKS)),
         delivery: readDelivery(delivery), skipOwn: !!skipOwn, replay: REPLAYS.indexOf(replay),
-        manualAck: !!manualAck, maxAttempts: maxAttempts ?? Infinity, deadLetter,
-        isReady: false, waiting: new Map(),
+        manualAck: !!manualAck, maxAttempts: maxAttempts ?? Infinity,
+        deadLetter: bindContext(deadLetter), isReady: false, waiting: new Map(),
     };
 }
 

@@ -1,5 +1,6 @@
 // room.js - what a program calls of a room. A room is a path: it is there while somebody is in it.
 import { readGroups } from './codec.js';
+import { bindContext } from './context.js';
 import { userOf } from './differences.js';
 import { mistake } from './errors.js';
 import { iterate, loopOptions, trimmed } from './updates.js';
@@ -47,7 +48,7 @@ export class Room {
     watch(...words) {
         const { client, rosters } = this.#subjects, { path } = this, options = loopOptions(words);
         warnOptions('watch()', options ?? words[1], ['settle', ...CALL_OPTIONS]);
-        if (!options) return rosters.watch(path, words[0], words[1]);
+        if (!options) return rosters.watch(path, bindContext(words[0]), words[1]);
         return iterate(client,
             (/** @type {(event: RoomEvent) => Promise<void>} */ then) =>
                 rosters.watch(path, then, options),

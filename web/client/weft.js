@@ -1,6 +1,7 @@
 // weft.js - the JavaScript client of weft, for browsers and Node. README.md shows how to use it.
 import { cancelled, checkSignal } from './calls.js';
 import { Client } from './client.js';
+import { bindContext } from './context.js';
 import { milliseconds } from './durations.js';
 import { hint, readOptions } from './hints.js';
 import { Typed } from './values.js';
@@ -21,6 +22,8 @@ export async function connect(first = '/weft', second = {}) {
         options.connectTimeout ?? options.timeout ?? CONNECT_MS, 'connectTimeout');
     checkSignal(signal);
     if (signal?.aborted) throw cancelled(signal, false);
+    options.credentials = bindContext(options.credentials);
+    options.onFailure = bindContext(options.onFailure);
     const client = new Client(urls, options), close = () => void client.detach();
     signal?.addEventListener('abort', close);
     client.on('state', ({ state }) => {
