@@ -324,6 +324,29 @@ bool filter_is_costly(const struct filter *filter)
     return filter->patterns_count > 0 || filter->steps_count > CHEAP_TERMS_MAX;
 }
 
+bool filter_tests_key(const struct filter *filter, struct span key)
+{
+    for (uint32_t i = 0; i < filter->steps_count; i++) {
+        const struct program_step *step = &filter->steps[i];
+        if (step->test != PROGRAM_HAS_ROLES &&
+            span_equal(span_of(filter->strings + step->key_at, step->key_bytes), key))
+            return true;
+    }
+    return false;
+}
+
+bool filter_tests_role(const struct filter *filter, struct span role)
+{
+    for (uint32_t i = 0; i < filter->steps_count; i++) {
+        const struct program_step *step = &filter->steps[i];
+        for (uint32_t j = 0; step->test == PROGRAM_HAS_ROLES && j < step->count; j++) {
+            if (span_equal(value_span(filter, step->first + j), role))
+                return true;
+        }
+    }
+    return filter_tests_key(filter, subject_key_text(KEY_ROLES));
+}
+
 struct span filter_print(const struct filter *filter)
 {
     return filter->canonical;

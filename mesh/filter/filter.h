@@ -103,6 +103,10 @@ bool filter_matches(const struct filter *filter, const struct subject *subject,
 /* Returns whether testing even a few sessions may take long: it has patterns, or many terms. */
 bool filter_is_costly(const struct filter *filter);
 
+/* Return whether the verdict may depend on that property, or on that valid role. O(filter). */
+bool filter_tests_key(const struct filter *filter, struct span key);
+bool filter_tests_role(const struct filter *filter, struct span role);
+
 /* Returns the canonical text, which lives as long as the filter and parses to the same program. */
 struct span filter_print(const struct filter *filter);
 
