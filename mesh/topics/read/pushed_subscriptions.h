@@ -64,6 +64,10 @@ void pushed_subscriptions_restore(struct topics *topics, struct session *session
  * current subscriptions. */
 void pushed_subscriptions_merge(struct topics *topics, struct session *session, struct span packed);
 
+/* Does the same for one subscription that a controller began or ended at that time. */
+void pushed_subscriptions_merge_one(struct topics *topics, struct session *session,
+                                    struct span selector, bool is_active, uint64_t stamp);
+
 /* Corrects the timestamps after the shared clock has jumped by that much. */
 void pushed_subscriptions_shift(struct context *context, struct session *session, uint64_t jump_ms);
 
