@@ -83,6 +83,7 @@ enum error command_apply_read(struct command_effect *effect, const struct comman
 {
     require(command_apply_is_change(command->verb));
     effect->verb = command->verb;
+    effect->issued_ms = 0;
     effect->text = command->text;
     effect->fire_will = command->fire_will;
     effect->is_conflated = command->is_conflated;
@@ -160,6 +161,39 @@ const char *command_apply_errmsg(uint8_t verb, enum error error)
            "properties were changed too often at once; the session is unchanged";
 }
 
+/* Applies a change of roles, properties or conflation. */
+static enum error override_session(struct sessions *sessions, const struct command_effect *effect,
+                                   struct session *session, uint32_t *removed)
+{
+    if (effect->verb == COMMAND_SET_PROPERTIES)
+        return session_overrides_change_properties(sessions, session, &effect->properties.set,
+                                                   effect->issued_ms);
+    if (effect->verb == COMMAND_CHANGE_ROLES)
+        return session_overrides_change_roles(sessions, session, &effect->remove, &effect->add,
+                                              effect->issued_ms);
+    return session_overrides_set_conflated(sessions, session, effect->is_conflated,
+                                           effect->issued_ms, removed);
+}
+
+/* Applies a hint's change of a subscription, unless the session may not read the selector. */
+static void merge_subscription(struct commands *commands, const struct command_effect *effect,
+                               struct session *session)
+{
+    struct sessions *sessions = commands->env.sessions;
+    struct topics *topics = commands->env.topics;
+    const struct span selector = effect->selector;
+    bool subscribes = effect->verb == COMMAND_SUBSCRIBE;
+    if (subscribes && (!permissions_allow_subscription(sessions_permissions_of(sessions, session),
+                                                       &session->permissions, selector) ||
+                       !pushed_subscriptions_admit(session, selector)))
+        return;
+    pushed_subscriptions_merge_one(topics, session, selector, subscribes, effect->issued_ms);
+    /* A disconnected session without a name resumes without the login that would subscribe it. */
+    if (session->terms == NULL && pushed_subscriptions_is(session, selector, PUSHED_ACTIVE) &&
+        !topics_is_subscribed(topics, session, selector))
+        (void)topics_restore_subscription(topics, session, selector);
+}
+
 enum error command_apply(struct commands *commands, const struct command_effect *effect,
                          struct session *session, uint32_t *removed)
 {
@@ -167,19 +201,21 @@ enum error command_apply(struct commands *commands, const struct command_effect 
     enum error error = ERROR_OK;
     if (effect->verb == COMMAND_CLOSE)
         command_apply_close(commands, session, effect->text);
-    else if (effect->verb == COMMAND_SET_PROPERTIES)
-        error = session_overrides_change_properties(sessions, session, &effect->properties.set);
     else if (effect->verb == COMMAND_DISCONNECT)
         session_lifecycle_disconnect(sessions, session, GOODBYE_CAUSE_CONTROLLER,
                                      !effect->fire_will, effect->text);
-    else if (effect->verb == COMMAND_CHANGE_ROLES)
-        error = session_overrides_change_roles(sessions, session, &effect->remove, &effect->add);
+    else if (is_subscription_verb(effect->verb) && effect->issued_ms != 0)
+        merge_subscription(commands, effect, session);
     else if (effect->verb == COMMAND_SUBSCRIBE)
         error = subscribe_session(commands, session, effect->selector);
     else if (effect->verb == COMMAND_UNSUBSCRIBE)
         error = unsubscribe_session(commands, session, effect->selector);
     else
-        error = session_overrides_set_conflated(sessions, session, effect->is_conflated, removed);
+        error = override_session(sessions, effect, session, removed);
+    if (error != ERROR_OK && effect->issued_ms != 0) { /* its command has already succeeded */
+        session_overrides_close_unmerged(sessions, session);
+        return ERROR_OK;
+    }
     if (error == ERROR_OK)
         count(commands->env.context, COUNTER_commands_applied);
     return error;
@@ -188,18 +224,12 @@ enum error command_apply(struct commands *commands, const struct command_effect 
 bool command_apply_to_draft(struct session_draft *draft, const void *change)
 {
     const struct command_effect *effect = change;
-    struct sessions *sessions = draft->env->sessions;
-    struct session *session = &draft->session;
     uint32_t removed = 0;
     switch (effect->verb) {
     case COMMAND_SET_PROPERTIES:
-        return session_overrides_change_properties(sessions, session, &effect->properties.set) ==
-               ERROR_OK;
     case COMMAND_CHANGE_ROLES:
-        return session_overrides_change_roles(sessions, session, &effect->remove, &effect->add) ==
-               ERROR_OK;
     case COMMAND_SET_CONFLATED:
-        return session_overrides_set_conflated(sessions, session, effect->is_conflated, &removed) ==
+        return override_session(draft->env->sessions, effect, &draft->session, &removed) ==
                ERROR_OK;
     case COMMAND_SUBSCRIBE:
         return session_draft_subscribe(draft, effect->selector);

@@ -20,6 +20,7 @@ struct command_effect {
     struct property_changes properties;
     struct roles add, remove;
     struct span selector; /* SUBSCRIBE, UNSUBSCRIBE */
+    uint64_t issued_ms;   /* not 0: it is a hint's, and loses to changes since that time */
 };
 
 /* Returns whether commands with this verb change sessions. */

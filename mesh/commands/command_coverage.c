@@ -2,6 +2,7 @@
 #include "mesh/commands/command_coverage.h"
 
 #include "mesh/commands/command_apply.h"
+#include "mesh/commands/command_hints.h"
 #include "mesh/durable/named_control.h"
 #include "mesh/failover/failover.h"
 #include "mesh/service_base/lost_nodes.h"
@@ -21,10 +22,9 @@ uint64_t command_coverage_members(const struct commands *commands)
     return sum == 0 ? 1 : sum;
 }
 
-/* A node that has returned still has the sessions that continued elsewhere meanwhile, until it has
- * seen their claims. Returns whether a count would include such a copy. O(its sessions). */
-static bool has_outdated_copies(const struct service_env *env)
+bool command_coverage_has_outdated_copies(const struct commands *commands)
 {
+    const struct service_env *env = &commands->env;
     uint64_t wait_ns = env->context->config->session_reconnect_ms * MS_NS;
     struct node *node = NULL;
     while ((node = peers_next(env->peers, node)) != NULL) {
@@ -69,9 +69,9 @@ void command_coverage_report(const struct commands *commands, const struct comma
         result->gaps |= named_control_lost_gaps(commands->durable, NULL);
     bool only_counts = !command_apply_is_change(command->verb) || command->dry_run ||
                        command->phase == COMMAND_PIN;
-    if (only_counts && has_outdated_copies(&commands->env))
+    if (only_counts && command_coverage_has_outdated_copies(commands))
         result->gaps |= RESULT_GAP_SETTLING;
-    if (has_disputed_member(commands, command))
+    if (has_disputed_member(commands, command) || command_hints_are_due(commands))
         result->gaps |= RESULT_GAP_SETTLING;
     if (command->arrived_after == 0 && moves->departed_ns != 0)
         result->departed_ms = (commands->env.context->now_ns - moves->departed_ns) / MS_NS + 1;
@@ -119,11 +119,15 @@ const char *command_coverage_errmsg(uint8_t gaps)
     if ((gaps & (RESULT_GAP_UNREACHABLE | RESULT_GAP_SETTLING)) == RESULT_GAP_UNREACHABLE)
         return "durable sessions of an absent node were not reached, and may return; start that "
                "node or, if it is lost for good, run `weftctl node remove`, and try again";
+    if ((gaps & RESULT_GAP_UNKEPT) != 0)
+        return "there is no space to keep more commands for a lost node, which may still run; "
+               "start it or, if it is lost for good, run `weftctl node remove`, and try again";
     if ((gaps & RESULT_GAP_STRANDED) != 0)
         return "sessions of a lost node were not reached, and may still continue; try again";
     if ((gaps & RESULT_GAP_UNREPLICATED) != 0)
         return "replicas have not confirmed the changes, so a failover may undo them; try again";
     if ((gaps & RESULT_GAP_SETTLING) != 0)
-        return "sessions await adoption, or the nodes disagree about the members; try again";
+        return "sessions await adoption or missed commands, or the nodes disagree about the "
+               "members; try again";
     return "sessions were changing nodes, and may have been missed; try again";
 }

@@ -15,6 +15,10 @@
 /* Returns `members` for a command: a digest of the live members, never 0. O(members). */
 uint64_t command_coverage_members(const struct commands *commands);
 
+/* Returns whether a node that has returned still has sessions that continued elsewhere meanwhile,
+ * because it has not seen their claims yet. O(its sessions). */
+bool command_coverage_has_outdated_copies(const struct commands *commands);
+
 /* Fills in `gaps`, `arrivals` and `departed_ms`, at the instant of the filter's evaluation. */
 void command_coverage_report(const struct commands *commands, const struct command *command,
                              struct result *result);

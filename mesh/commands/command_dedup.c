@@ -131,6 +131,12 @@ enum command_dedup_verdict command_dedup_begin(struct command_dedup *dedup, stru
     return COMMAND_DEDUP_FRESH;
 }
 
+bool command_dedup_has(struct command_dedup *dedup, struct span id)
+{
+    evict_expired(dedup);
+    return hashmap_get(&dedup->by_id, command_key(id)) != HASHMAP_NONE;
+}
+
 void command_dedup_store(struct command_dedup *dedup, uint32_t entry, const struct result *result,
                          struct span rows)
 {

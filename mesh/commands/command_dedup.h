@@ -25,6 +25,9 @@ void command_dedup_destroy(struct command_dedup **dedup);
 enum command_dedup_verdict command_dedup_begin(struct command_dedup *dedup, struct span id,
                                                size_t reply_bytes, uint32_t *entry);
 
+/* Returns whether a command with that id has begun, and is still recorded. O(1). */
+bool command_dedup_has(struct command_dedup *dedup, struct span id);
+
 /* Stores the result of a command, which may then be evicted. */
 void command_dedup_store(struct command_dedup *dedup, uint32_t entry, const struct result *result,
                          struct span rows);

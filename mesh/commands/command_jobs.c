@@ -12,6 +12,7 @@
 #include "mesh/commands/command_apply.h"
 #include "mesh/commands/command_commit.h"
 #include "mesh/commands/command_coverage.h"
+#include "mesh/commands/command_hints.h"
 #include "mesh/durable/named_control.h"
 #include "mesh/failover/failover.h"
 #include "mesh/failover/session_replicas.h"
@@ -37,6 +38,7 @@ struct command_job {
     uint8_t *bytes; /* the command's fields, then its body */
     size_t fields_bytes, body_bytes;
     struct matching matching;
+    uint64_t issued_ms;       /* of a hint (command_hints.h); otherwise 0 */
     uint64_t ends_ns;         /* sessions that are not changed by then count as failed */
     uint32_t at;              /* ids before this one are done */
     struct matching replicas; /* of lost nodes; those that remain to be edited */
@@ -51,6 +53,7 @@ struct job_start {
     struct session_id requester;
     const struct command *command; /* with its id */
     const struct message *message; /* fields and body, as they came */
+    uint32_t expect_max;           /* if this node coordinates */
     struct matching replicas;      /* to be edited; a job takes the list over */
 };
 
@@ -98,6 +101,7 @@ static struct command_job *alloc_job(struct commands *commands, const struct job
         .origin = start->origin,
         .needs = command_commit_begin(commands, start->command->timeout_ms),
         .requester = start->requester,
+        .issued_ms = start->command->issued_ms,
         .ends_ns = commands->env.context->now_ns + start->command->timeout_ms * MS_NS,
         .matching = *matching,
         .deadline = deadline_make(wake_job, commands),
@@ -130,6 +134,7 @@ static void read_command(const struct command_job *job, struct command *command,
     struct span body = span_of(job->bytes + job->fields_bytes, job->body_bytes);
     require(schema_decode(&command_schema, fields, command) == ERROR_OK); /* as when it came */
     require(command_apply_read(effect, command, body, &errmsg) == ERROR_OK);
+    effect->issued_ms = job->issued_ms;
 }
 
 static bool is_done(const struct command_job *job)
@@ -179,6 +184,13 @@ static size_t edit_replica(struct commands *commands, struct command_job *job,
     return bytes;
 }
 
+static bool must_skip(const struct commands *commands, const struct command_job *job,
+                      const struct session *session)
+{
+    return session == NULL || named_control_is_moving(commands->durable, session) ||
+           (job->issued_ms != 0 && named_control_has_rival(commands->durable, session));
+}
+
 /* Changes the next slice of sessions. */
 static void run_slice(struct commands *commands, struct command_job *job)
 {
@@ -194,12 +206,14 @@ static void run_slice(struct commands *commands, struct command_job *job)
         }
         struct session_id id = job->matching.ids[job->at++];
         struct session *session = session_lookup_local(&commands->env, id);
-        if (session == NULL || named_control_is_moving(commands->durable, session)) {
+        if (must_skip(commands, job, session)) {
             skip_session(commands, job, id, session);
         } else if (is_own && effect.verb == COMMAND_CLOSE && session_id_equal(id, job->requester)) {
             job->origin.closes = id;
             job->result.applied++;
         } else {
+            if (job->issued_ms != 0) /* a newer command that waits for hints must test it again */
+                sessions_note_arrival(commands->env.sessions, session);
             bytes += command_apply_weight(&effect, session);
             command_commit_note(commands, &job->needs, &effect, session);
             enum error error = command_apply(commands, &effect, session, &job->result.removed);
@@ -287,7 +301,7 @@ static void audit_job(struct commands *commands, const struct command_job *job)
     struct command_effect effect;
     read_command(job, &command, &effect);
     struct command_author author = command_apply_remote_author(&command);
-    if (job->origin.instance == commands->env.context->instance) {
+    if (job->origin.instance == commands->env.context->instance && job->issued_ms == 0) {
         const struct session *requester = sessions_find(commands->env.sessions, job->requester);
         author = requester != NULL ? command_apply_author(requester)
                                    : (struct command_author){.session = job->requester};
@@ -360,6 +374,36 @@ static void reach_stranded(struct commands *commands, struct job_start *start,
     result->gaps = stranded.gaps;
 }
 
+/* Keeps the first round that changes sessions for the lost nodes, and returns the gaps. A command
+ * with expect_max is kept only by its coordinator, because the others do not have that number. */
+static uint8_t keep_hint(struct commands *commands, const struct job_start *start)
+{
+    struct command hint = *start->command;
+    hint.expect_max = start->expect_max;
+    if (hint.arrived_after != 0 || (hint.phase == COMMAND_APPLY_PINNED && hint.expect_max == 0))
+        return 0;
+    if (!command_hints_keep(commands, &hint, start->message->body))
+        return RESULT_GAP_STRANDED | RESULT_GAP_UNKEPT;
+    /* A silent node gets no hint, so the result is incomplete even if its silence ends first. */
+    bool coordinates = start->origin.instance == commands->env.context->instance;
+    return coordinates && session_match_silent_node(&commands->env) != NULL ? RESULT_GAP_STRANDED
+                                                                            : 0;
+}
+
+/* Leaves the matches that a hint applies to. If they exceed its expect_max, which no member could
+ * count in time, sets the error in `reply` and returns false. */
+static bool narrow_to_hint(struct commands *commands, const struct command *hint,
+                           const struct filter *filter, struct matching *matching,
+                           struct command_result *reply)
+{
+    command_hints_spare(commands, hint, filter, matching);
+    if (hint->expect_max == 0 || matching->count <= hint->expect_max)
+        return true;
+    command_result_refuse(reply, ERROR_UNSATISFIED_CONSTRAINT,
+                          "more sessions match than expected; nothing was changed there");
+    return false;
+}
+
 /* Runs this node's part. Returns true if *reply is the result for start->origin, and false if
  * commands_deliver gets it later. */
 static bool run_command(struct commands *commands, struct job_start *start,
@@ -372,12 +416,17 @@ static bool run_command(struct commands *commands, struct job_start *start,
                     find_matching(commands, start, filter, &matching, reply);
     if (is_found && command->verb == COMMAND_DISCONNECT)
         spare_connections(command, &matching);
+    if (is_found && command->issued_ms != 0)
+        is_found = narrow_to_hint(commands, command, filter, &matching, reply);
     bool only_counts = command->dry_run || command->phase == COMMAND_PIN;
-    if (is_found) {
+    if (is_found)
         *reply = (struct command_result){
             .result = {.node = span_text(commands->env.context->config->name),
                        .matched = matching.count}};
+    if (is_found && command->issued_ms == 0) {
         reach_stranded(commands, start, filter, only_counts, &reply->result);
+        if (!only_counts)
+            reply->result.gaps |= keep_hint(commands, start);
         command_coverage_report(commands, command, &reply->result);
     }
     filter_destroy(&filter);
@@ -417,6 +466,7 @@ bool command_jobs_run_local(struct commands *commands, struct pending_command *p
         .requester = command->asker,
         .command = command,
         .message = message,
+        .expect_max = pending->expect_max,
     };
     if (command->phase == COMMAND_PIN)
         count_matches(commands, &start, reply);
@@ -424,6 +474,20 @@ bool command_jobs_run_local(struct commands *commands, struct pending_command *p
         return false;
     pending->closes_requester |= !session_id_is_none(start.origin.closes);
     return true;
+}
+
+void command_jobs_run_hint(struct commands *commands, const struct command *hint,
+                           const struct message *message)
+{
+    struct command_result reply;
+    struct job_start start = {
+        .origin = {.instance = commands->env.context->instance,
+                   .correlation = message->correlation},
+        .command = hint,
+        .message = message,
+    };
+    if (run_command(commands, &start, &reply))
+        commands_deliver(commands, &start.origin, &reply);
 }
 
 enum error command_jobs_from_node(struct commands *commands, const struct node *node,
@@ -443,6 +507,9 @@ enum error command_jobs_from_node(struct commands *commands, const struct node *
         return ERROR_INVALID_MESSAGE; /* its coordinator has checked the same */
     if (command->dry_run || command->phase == COMMAND_PIN) {
         count_matches(commands, &start, &reply);
+        commands_reply_to_node(commands, node, message->correlation, &reply);
+    } else if (command->issued_ms != 0 && !command_hints_admit(commands, node, command)) {
+        command_result_refuse(&reply, ERROR_CLUSTER_ROUTING, "this node is still catching up");
         commands_reply_to_node(commands, node, message->correlation, &reply);
     } else if (commands_begin_once(commands, node, message->correlation, command->id, REPLY_BYTES,
                                    &start.origin.entry) &&

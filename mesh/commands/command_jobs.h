@@ -28,6 +28,11 @@ bool command_jobs_run_local(struct commands *commands, struct pending_command *p
                             const struct command *command, const struct message *message,
                             struct command_result *reply);
 
+/* Runs a hint of this node on its own sessions. command_hints_reply gets the result, under the
+ * message's correlation. */
+void command_jobs_run_hint(struct commands *commands, const struct command *hint,
+                           const struct message *message);
+
 void command_jobs_check(const struct commands *commands);
 
 #endif

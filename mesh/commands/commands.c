@@ -7,6 +7,7 @@
 #include "mesh/commands/command_dedup.h"
 #include "mesh/commands/command_explain.h"
 #include "mesh/commands/command_gather.h"
+#include "mesh/commands/command_hints.h"
 #include "mesh/commands/command_jobs.h"
 #include "mesh/commands/command_query.h"
 #include "mesh/commands/command_trace.h"
@@ -17,6 +18,7 @@
 #include "mesh/service_base/authorize.h"
 #include "mesh/service_base/peers.h"
 #include "mesh/service_base/session_lookup.h"
+#include "mesh/service_base/tombstones.h"
 
 /* A held command also holds its client's pings, and clients give up on a node that is silent for
  * 5 s. This still outlasts the 2 s for which a silent replica delays results. */
@@ -61,7 +63,7 @@ void commands_prepare(const struct commands *commands, const struct pending_comm
     forwarded->principal = author.principal;
     forwarded->phase = pending->phase;
     forwarded->members = pending->members;
-    forwarded->arrived_after = 0;
+    forwarded->arrived_after = forwarded->issued_ms = 0;
     forwarded->expect_max = 0; /* this node adds up the counts */
 }
 
@@ -288,6 +290,8 @@ void commands_deliver(struct commands *commands, const struct command_origin *or
         commands_reply_to_node(commands, node, origin->correlation, reply);
         return;
     }
+    if (command_hints_reply(commands, origin->correlation, &reply->result))
+        return;
     struct pending_command *pending = records_find(commands->pending, origin->correlation);
     if (pending != NULL && !pending->is_to_all)
         commands_by_id_reply(commands, pending, node, reply);
@@ -376,7 +380,7 @@ enum error commands_result_from_node(struct commands *commands, const struct nod
 {
     struct command_result reply = {.rows = message->body};
     enum error error = schema_decode(&result_schema, message->fields, &reply.result);
-    if (error != ERROR_OK)
+    if (error != ERROR_OK || command_hints_reply(commands, message->correlation, &reply.result))
         return error;
     struct pending_command *pending = records_find(commands->pending, message->correlation);
     if (pending == NULL)
@@ -560,11 +564,27 @@ static void finish_by_id(struct commands *commands, struct pending_command *pend
     command_gather_release(commands, pending);
 }
 
+/* Keeps a change for the lost nodes, which may have a session that no member knows or awaits. Its
+ * controller does not repeat it after NO_SUCH_SESSION. Returns false without space. */
+static bool keep_for_lost_nodes(struct commands *commands, const struct pending_command *pending)
+{
+    struct command command, forwarded;
+    struct span body;
+    if (!command_apply_is_change(pending->verb) || pending->is_overtaken ||
+        tombstones_has_ended(&commands->env, pending->session))
+        return true;
+    command_gather_decode(pending, &command, &body);
+    commands_prepare(commands, pending, &command, &forwarded);
+    return command_hints_keep_by_id(commands, &forwarded, body);
+}
+
 /* Ends a command whose lookup has found no node to try. */
 static void finish_not_found(struct commands *commands, struct pending_command *pending,
                              enum error code)
 {
     struct command_result reply;
+    if (code == ERROR_NO_SUCH_SESSION && !keep_for_lost_nodes(commands, pending))
+        code = ERROR_CLUSTER_ROUTING;
     make_not_found(&reply, code);
     if (code == ERROR_CLUSTER_ROUTING && session_lookup_is_gone(&commands->env, pending->session)) {
         reply.result.is_gone = true;

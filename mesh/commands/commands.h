@@ -28,6 +28,17 @@ struct command_origin {
     struct session_id closes; /* a local requester that its own command closes after the result */
 };
 
+/* The state of command_hints.h. */
+struct command_hints {
+    struct list kept;              /* the oldest first */
+    struct list handoffs;          /* one for each node that lacks some of them */
+    size_t bytes;                  /* of `kept` */
+    uint64_t issued_ms;            /* of the newest */
+    uint64_t changes;              /* of the lost nodes, at the last update */
+    uint32_t attempts;             /* numbers them */
+    uint64_t sender, turn_ends_ns; /* the member whose hints this node runs, and until when */
+};
+
 struct commands {
     struct service_env env;
     struct requests *requests;
@@ -42,6 +53,7 @@ struct commands {
     struct list held;         /* results that wait for replicas; see command_commit.h */
     struct list_node *unsent; /* the first of them whose records are not all sent */
     struct list committed;    /* results that wait only for wills */
+    struct command_hints hints;
     struct deferred_command deferred;
     struct handler_load *load; /* for the metrics; NULL until it is needed */
     /* Lists the queues of logins: auth_handlers_next_queue. */

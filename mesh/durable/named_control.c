@@ -27,6 +27,16 @@ bool named_control_is_moving(const struct durable *durable, const struct session
     return holders.has_same_session && holders.live.name.number >= named->host.name.number;
 }
 
+bool named_control_has_rival(const struct durable *durable, const struct session *session)
+{
+    const struct named *named = durable->table.by_slot[session->slot];
+    if (named == NULL)
+        return directory_locate(durable->env.directory, session->id).instance !=
+               durable->env.context->instance;
+    const struct name_holders holders = name_index_find(durable, &named->key, named->id);
+    return holders.live.instance != 0 || holders.has_pending;
+}
+
 uint8_t named_control_gaps(const struct durable *durable)
 {
     if (durable->node.stage >= DURABLE_STOPPING)

@@ -9,6 +9,10 @@
  * wait: the session is in transfer, is about to merge, or this node has just stalled. */
 bool named_control_is_moving(const struct durable *durable, const struct session *session);
 
+/* Returns whether a member has a copy of a local session, or another session of its name, so that
+ * one of the two is about to give way. */
+bool named_control_has_rival(const struct durable *durable, const struct session *session);
+
 /* Returns bits of enum result_gap for the sessions that await adoption here, or soon elsewhere. */
 uint8_t named_control_gaps(const struct durable *durable);
 

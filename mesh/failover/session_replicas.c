@@ -199,7 +199,7 @@ static bool add_replica(struct session_replicas *replicas, uint64_t from,
 }
 
 /* Sends an edited replica to its owner, which has returned and is about to replace it. If the
- * message is lost, the results of those commands were incomplete or presumed the owner crashed. */
+ * message is lost, the commands that succeeded still arrive as hints (command_hints.h). */
 static void return_edits(struct context *context, const struct session_replica *replica)
 {
     if (!replica->is_edited)

@@ -5,6 +5,7 @@
 #include "mesh/commands/command_commit.h"
 #include "mesh/commands/command_coverage.h"
 #include "mesh/commands/command_dedup.h"
+#include "mesh/commands/command_hints.h"
 #include "mesh/commands/command_jobs.h"
 #include "mesh/durable/moves/departure.h"
 #include "mesh/durable/named_control.h"
@@ -175,6 +176,7 @@ void services_destroy(struct services **services)
     command_gather_clear(&self->commands);
     command_jobs_clear(&self->commands);
     command_commit_clear(&self->commands);
+    command_hints_clear(&self->commands);
     tombstones_clear(&self->env);
     lost_reports_clear(&self->env);
     grant_confirm_clear(&self->grants);
@@ -384,6 +386,8 @@ void services_update(struct services *services)
     event_sender_update(&services->events);
     room_watchers_update(&services->presence);
     session_replicator_update(&services->failover);
+    if (services->commands.hints.handoffs.count > 0)
+        command_hints_update(&services->commands);
     if (services->commands.held.count > 0)
         commands_update(&services->commands);
 }

@@ -1,6 +1,7 @@
 /* session_overrides.c - each operation unpacks the list, changes it, and packs it again. */
 #include "mesh/sessions/session_overrides.h"
 
+#include "mesh/filter/filter.h"
 #include "mesh/sessions/client_events.h"
 #include "mesh/sessions/session_table.h"
 #include "proto/durable.h"
@@ -130,13 +131,21 @@ static bool is_present(const struct properties *properties, uint8_t kind, struct
     return roles_text_has(value, key);
 }
 
-/* Records a change that is about to be made. Returns false if the list is full. */
+static bool is_superseded(struct overrides *list, const struct override *change)
+{
+    const struct override *item = find_override(list, change->kind, change->key);
+    return change->stamp != 0 && item != NULL && item->stamp >= change->stamp;
+}
+
+/* Records a change that is about to be made, and dates it unless it has a stamp. Returns false if
+ * the list is full. */
 static bool note_change(const struct sessions *sessions, const struct session *session,
                         struct overrides *list, struct override change)
 {
     struct override *item = find_override(list, change.kind, change.key);
     uint64_t now_ms = shared_clock_ms(sessions->context);
-    change.stamp = item != NULL && item->stamp >= now_ms ? item->stamp + 1 : now_ms;
+    if (change.stamp == 0)
+        change.stamp = item != NULL && item->stamp >= now_ms ? item->stamp + 1 : now_ms;
     change.is_granted =
         item != NULL ? item->is_granted : is_present(&session->properties, change.kind, change.key);
     item = item != NULL ? item : add_override(list);
@@ -146,53 +155,89 @@ static bool note_change(const struct sessions *sessions, const struct session *s
 }
 
 enum error session_overrides_change_properties(struct sessions *sessions, struct session *session,
-                                               const struct property_set *changes)
+                                               const struct property_set *changes,
+                                               uint64_t issued_ms)
 {
     struct overrides list MEMORY_UNINITIALIZED;
+    struct property_set due MEMORY_UNINITIALIZED;
     struct span packed;
     bool fits = true;
     unpack(&list, sessions_extras(session)->overrides);
-    for (size_t i = 0; i < changes->count && fits; i++)
-        fits = note_change(sessions, session, &list,
-                           (struct override){.kind = DURABLE_OVERRIDE_PROPERTY,
-                                             .key = changes->items[i].key,
-                                             .is_removed = changes->items[i].is_absent});
+    due.count = 0;
+    due.user_count = changes->user_count;
+    for (size_t i = 0; i < changes->count && fits; i++) {
+        const struct override change = {.kind = DURABLE_OVERRIDE_PROPERTY,
+                                        .key = changes->items[i].key,
+                                        .stamp = issued_ms,
+                                        .is_removed = changes->items[i].is_absent};
+        if (is_superseded(&list, &change))
+            continue;
+        due.items[due.count++] = changes->items[i];
+        fits = note_change(sessions, session, &list, change);
+    }
+    if (due.count == 0 && issued_ms != 0)
+        return ERROR_OK;
     if (!fits || !pack(sessions, &list, &packed))
         return ERROR_LIMIT_REACHED;
-    return conclude(sessions, session, packed,
-                    sessions_change_properties(sessions, session, changes));
+    return conclude(sessions, session, packed, sessions_change_properties(sessions, session, &due));
 }
 
 enum error session_overrides_change_roles(struct sessions *sessions, struct session *session,
-                                          const struct roles *remove, const struct roles *add)
+                                          const struct roles *remove, const struct roles *add,
+                                          uint64_t issued_ms)
 {
     struct overrides list MEMORY_UNINITIALIZED;
+    struct roles removed = {}, added = {};
     struct span packed;
     bool fits = true;
     unpack(&list, sessions_extras(session)->overrides);
     for (size_t i = 0; i < remove->count + add->count && fits; i++) {
-        struct override change = {.kind = DURABLE_OVERRIDE_ROLE, .is_removed = i < remove->count};
+        struct override change = {
+            .kind = DURABLE_OVERRIDE_ROLE, .stamp = issued_ms, .is_removed = i < remove->count};
+        struct roles *due = change.is_removed ? &removed : &added;
         change.key = change.is_removed ? remove->names[i] : add->names[i - remove->count];
+        if (is_superseded(&list, &change))
+            continue;
+        due->names[due->count++] = change.key;
         fits = note_change(sessions, session, &list, change);
     }
+    if (removed.count + added.count == 0 && issued_ms != 0)
+        return ERROR_OK;
     if (!fits || !pack(sessions, &list, &packed))
         return ERROR_LIMIT_REACHED;
     return conclude(sessions, session, packed,
-                    sessions_change_roles(sessions, session, remove, add));
+                    sessions_change_roles(sessions, session, &removed, &added));
 }
 
 enum error session_overrides_set_conflated(struct sessions *sessions, struct session *session,
-                                           bool is_conflated, uint32_t *removed)
+                                           bool is_conflated, uint64_t issued_ms, uint32_t *removed)
 {
-    const struct override change = {.kind = DURABLE_OVERRIDE_CONFLATION,
-                                    .is_removed = !is_conflated};
+    const struct override change = {
+        .kind = DURABLE_OVERRIDE_CONFLATION, .stamp = issued_ms, .is_removed = !is_conflated};
     struct overrides list MEMORY_UNINITIALIZED;
     struct span packed;
     unpack(&list, sessions_extras(session)->overrides);
+    if (is_superseded(&list, &change))
+        return ERROR_OK;
     if (!note_change(sessions, session, &list, change) || !pack(sessions, &list, &packed))
         return ERROR_LIMIT_REACHED;
     *removed += sessions_set_conflated(sessions, session, is_conflated);
     return conclude(sessions, session, packed, ERROR_OK);
+}
+
+bool session_overrides_affect_filter(const struct session *session, const struct filter *filter,
+                                     uint64_t since_ms)
+{
+    struct overrides list MEMORY_UNINITIALIZED;
+    unpack(&list, sessions_extras(session)->overrides);
+    for (const struct override *item = list.items; item < list.items + list.count; item++) {
+        if (item->stamp < since_ms || item->kind == DURABLE_OVERRIDE_CONFLATION)
+            continue;
+        if (item->kind == DURABLE_OVERRIDE_ROLE ? filter_tests_role(filter, item->key)
+                                                : filter_tests_key(filter, item->key))
+            return true;
+    }
+    return false;
 }
 
 /* A controller that adds a role of the login only undoes its removal, so that role is left to the

@@ -19,13 +19,24 @@ static inline bool session_overrides_exist(const struct session *session)
 }
 
 /* Like the functions of sessions.h with these names, and record the change. An error changes
- * nothing. */
+ * nothing. A change that arrives late has its time in issued_ms, and skips what has been changed
+ * since. For others, issued_ms is 0. */
 enum error session_overrides_change_properties(struct sessions *sessions, struct session *session,
-                                               const struct property_set *changes);
+                                               const struct property_set *changes,
+                                               uint64_t issued_ms);
 enum error session_overrides_change_roles(struct sessions *sessions, struct session *session,
-                                          const struct roles *remove, const struct roles *add);
+                                          const struct roles *remove, const struct roles *add,
+                                          uint64_t issued_ms);
 enum error session_overrides_set_conflated(struct sessions *sessions, struct session *session,
-                                           bool is_conflated, uint32_t *removed);
+                                           bool is_conflated, uint64_t issued_ms,
+                                           uint32_t *removed);
+
+struct filter;
+
+/* Returns whether a controller has changed a role or property that the filter tests, at that time
+ * or later. */
+bool session_overrides_affect_filter(const struct session *session, const struct filter *filter,
+                                     uint64_t since_ms);
 
 /* Imposes the session's overrides on the properties that are about to replace its own. Returns
  * false at the limit of roles, properties or memory. */
