@@ -8,6 +8,7 @@
 
 #include "mesh/base/records.h"
 #include "mesh/node/retry.h"
+#include "mesh/service_base/lost_nodes.h"
 #include "mesh/service_base/reply_tracker.h"
 #include "mesh/topics/write/grant_log.h"
 #include "proto/grant.h"
@@ -250,6 +251,20 @@ static bool is_confirmed(const struct grants *grants, const struct pending_grant
            (pending->enforcing > 0 || grant_log_is_replicated(topics, pending->head));
 }
 
+static void note_confirmed(struct grants *grants)
+{
+    grants->confirmed_ns = grants->env.context->now_ns;
+    grant_log_confirmed(grants->env.topics);
+}
+
+void grant_confirm_node_joined(struct grants *grants, uint64_t instance)
+{
+    const struct lost_node *lost = lost_nodes_find(&grants->env, instance);
+    if (lost != NULL && grant_store_count(grants->env.topics) > 0 &&
+        (lost->source == LOST_LEARNED || grants->confirmed_ns >= lost->lost_ns))
+        grant_log_member_missed(grants->env.topics, instance);
+}
+
 /* Ends the write, or queries the awaited members and sets the timer. */
 static void advance(struct grants *grants, struct pending_grants *pending)
 {
@@ -261,7 +276,7 @@ static void advance(struct grants *grants, struct pending_grants *pending)
         return;
     }
     if (is_confirmed(grants, pending) && is_synced(grants, pending)) {
-        grant_log_confirmed(grants->env.topics);
+        note_confirmed(grants);
         succeed(grants, pending);
     } else if (context->now_ns >= pending->ends_ns) {
         time_out(grants, pending);
@@ -309,7 +324,7 @@ static enum error check_received(struct grants *grants, const struct node *node,
     }
     if (error != ERROR_OK)
         return error;
-    grant_log_confirmed(grants->env.topics);
+    note_confirmed(grants);
     disk_sync_send(grants->env.context, node->instance, &reply);
     return ERROR_OK;
 }

@@ -31,6 +31,7 @@ struct pending_grants;
 struct grants {
     struct service_env env;
     struct records *pending;
+    uint64_t confirmed_ns; /* when this node last confirmed a write; 0: never */
 };
 
 bool grant_confirm_init(struct grants *grants); /* false: no memory */
@@ -59,6 +60,11 @@ void grant_confirm_reply(struct grants *grants, struct session *session, uint64_
 /* Handles GRANTS_CHECK or GRANTS_CHECKED from a member. An error is a protocol violation. */
 enum error grant_confirm_from_node(struct grants *grants, const struct node *node,
                                    const struct message *message);
+
+/* Warns a lost node that returns, if it may have missed a write that grant_log.h knows nothing of:
+ * that module forgets a node after ten minutes, and this node may have started after the write.
+ * Call it while lost_nodes.h still has the node. */
+void grant_confirm_node_joined(struct grants *grants, uint64_t instance);
 
 /* Returns how many of a session's writes are pending. O(pending writes). */
 uint32_t grant_confirm_in_flight(const struct grants *grants, const struct session *session);

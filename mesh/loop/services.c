@@ -202,6 +202,7 @@ void services_node_joined(struct services *services, uint64_t instance, struct s
         durable_node_joined(services->durable, instance);
         listeners_notify(&services->events, EVENT_MEMBER_JOINED, node);
     }
+    grant_confirm_node_joined(&services->grants, instance);
     lost_nodes_returned(&services->env, instance);
     missing_topics_review(&services->requests);
     event_subscriptions_node_joined(&services->events, instance);

@@ -1,7 +1,8 @@
 /* grant_store.c - why a suspension ends safely. A confirmed write is on every member that its node
  * considered alive, and those are at least `writes.min_members`. If that is a majority, any such
  * number of members includes one of them. A collection restarts whenever a member is lost or this
- * node is declared dead, so its responses are always newer than the cause of the suspension. */
+ * node is declared dead, so its responses are always newer than the cause of the suspension.
+ * Without a majority, the response of a member that has sent a warning serves the same purpose. */
 #include "mesh/topics/store/grant_store.h"
 
 #include "mesh/sessions/session_grants.h"
@@ -10,6 +11,9 @@
 
 /* A record's overhead besides principal and values, as for a topic. */
 enum { RECORD_BYTES = 142 };
+
+/* A node that can send a warning considers this one a member, so gossip soon makes that mutual. */
+enum { WARNING_MS = 60000 };
 
 static bool record_of(const struct topic *topic, struct stored_grants *record)
 {
@@ -148,17 +152,49 @@ void grant_store_suspend(struct topics *topics)
         set_suspended(topics, true);
 }
 
+bool grant_store_warned(struct topics *topics, uint64_t peer)
+{
+    struct log_writer *sender = log_writers_find(topics, peer);
+    grant_store_suspend(topics);
+    if (topics->context->config->min_members > 1 || topics->sequencers.state == SEQUENCING_IDLE)
+        return false; /* an idle node collects before it admits clients */
+    if (sender == NULL) {
+        topics->grants.warned_ns = topics->context->now_ns;
+        return false;
+    }
+    sender->has_warned = true;
+    if (sender->is_live)
+        set_suspended(topics, true);
+    return sender->is_live;
+}
+
+void grant_store_member_joined(struct topics *topics, struct log_writer *member)
+{
+    uint64_t warned_ns = topics->grants.warned_ns;
+    if (!member->has_joined && warned_ns != 0 &&
+        topics->context->now_ns - warned_ns < WARNING_MS * MS_NS)
+        member->has_warned = true;
+    if (member->has_warned)
+        set_suspended(topics, true);
+}
+
 void grant_store_collected(struct topics *topics)
 {
-    const struct log_writer *log_writer;
+    struct log_writer *log_writer;
     uint32_t number = 0, members = 1;
+    bool is_warned = false, has_answer = false;
     while ((log_writer = log_writers_next(topics, &number)) != NULL) {
+        bool has_answered = log_writer->is_live && log_writer->collect == COLLECT_ANSWERED;
         if (log_writer->replica.have < log_writer->wanted)
             return;
-        if (log_writer->is_live && log_writer->replica.have > 0 &&
-            log_writer->collect == COLLECT_ANSWERED)
-            members++;
+        members += has_answered && log_writer->replica.have > 0;
+        is_warned |= log_writer->has_warned && log_writer->is_live;
+        has_answer |= log_writer->has_warned && has_answered;
     }
+    if (is_warned && !has_answer)
+        return;
+    for (number = 0; (log_writer = log_writers_next(topics, &number)) != NULL;)
+        log_writer->has_warned &= !log_writer->is_live;
     if (members >= topics->context->config->min_members)
         set_suspended(topics, false);
 }

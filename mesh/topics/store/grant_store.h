@@ -4,8 +4,10 @@
  * any node can write without a sequencer. Records are never removed: a missing record could not
  * supersede an older one in a file or behind a partition.
  *
- * With `writes.min_members` above 1, a node that may have missed a revocation suspends grants: its
- * sessions have no values until it has collected the logs of enough members.
+ * A node that may have missed a revocation suspends grants: its sessions have no values until it
+ * has collected the logs of enough members. With `writes.min_members` above 1, that begins when it
+ * is cut off. Otherwise it honors its records while it is cut off, and suspends them only while a
+ * node that has warned it with GRANTS_SUSPEND is a member, and has not been collected from.
  * Memory: MEMORY_TOPICS. Spans point into the tree and are valid until the next merge. */
 #ifndef WEFT_MESH_TOPICS_STORE_GRANT_STORE_H
 #define WEFT_MESH_TOPICS_STORE_GRANT_STORE_H
@@ -13,6 +15,7 @@
 #include "mesh/sessions/session_grants.h"
 #include "proto/topic_entry.h"
 
+struct log_writer;
 struct topics;
 struct topic;
 
@@ -63,6 +66,12 @@ void grant_store_merged(struct topics *topics, const struct topic *topic);
 
 /* Suspends grants, unless `writes.min_members` is 1. */
 void grant_store_suspend(struct topics *topics);
+
+/* Handles GRANTS_SUSPEND. Returns true if a running collection must start over. */
+bool grant_store_warned(struct topics *topics, uint64_t peer);
+
+/* Suspends grants if a new member has sent GRANTS_SUSPEND before it became one. */
+void grant_store_member_joined(struct topics *topics, struct log_writer *member);
 
 /* Ends the suspension if the collection that is ending has reached enough members' heads. */
 void grant_store_collected(struct topics *topics);

@@ -46,14 +46,22 @@ void grant_log_confirmed(struct topics *topics)
 {
     struct log_writer *log_writer;
     uint32_t number = 0;
-    if (topics->context->config->min_members <= 1)
-        return;
     while ((log_writer = log_writers_next(topics, &number)) != NULL) {
         if (log_writer->is_live || log_writer == &topics->own)
             continue;
         log_writer->may_lack_grants = true;
         grant_log_warn_member(topics, log_writer->instance); /* its link may still carry entries */
     }
+}
+
+void grant_log_member_missed(struct topics *topics, uint64_t instance)
+{
+    struct log_writer *log_writer = log_writers_find(topics, instance);
+    if (topics->context->config->min_members > 1 || log_writer == NULL ||
+        log_writer->may_lack_grants)
+        return;
+    log_writer->may_lack_grants = true;
+    grant_log_warn_member(topics, instance);
 }
 
 void grant_log_warn_member(struct topics *topics, uint64_t instance)

@@ -1,9 +1,9 @@
 /* grant_log.h - writes grant records to this node's log, and reports who replicates it.
  *
- * With `writes.min_members` above 1, a partition can heal before the isolated node has detected it.
- * That node would then receive later messages from one log before a revocation from another. So a
- * node that has confirmed a write while a member was dead sends it GRANTS_SUSPEND ahead of any
- * entry. Only such a node does: a minority also declares members dead, but confirms nothing. */
+ * When a partition heals, the isolated node could receive later messages from one log before a
+ * revocation from another. So a node that has confirmed a write while a member was dead sends it
+ * GRANTS_SUSPEND ahead of any entry. Only such a node does, because an isolated node also declares
+ * members dead, and must not interrupt their grants unless it has written records itself. */
 #ifndef WEFT_MESH_TOPICS_WRITE_GRANT_LOG_H
 #define WEFT_MESH_TOPICS_WRITE_GRANT_LOG_H
 
@@ -30,6 +30,10 @@ bool grant_log_is_collecting(const struct topics *topics);
 
 /* Records that this node has confirmed a write, which the dead members may lack. */
 void grant_log_confirmed(struct topics *topics);
+
+/* Records that a member which has just returned may lack a write. With `writes.min_members` above
+ * 1 it does nothing, because a node that was away for long has suspended its grants itself. */
+void grant_log_member_missed(struct topics *topics, uint64_t instance);
 
 /* Sends GRANTS_SUSPEND if the member may lack a confirmed write. Called on each confirmation, when
  * it returns and when a link to it comes up, until it has answered a collection. */
