@@ -183,7 +183,7 @@ static void add_floors(struct check_grants *check, const struct world *world,
         add_floor(check, world, node, write->user, revision);
         confirming |= node < 64 ? UINT64_C(1) << node : 0;
     }
-    for (uint32_t node = 0; world->min_members > 1 && node < world->nodes_count; node++)
+    for (uint32_t node = 0; node < world->nodes_count; node++)
         if (confirming != 0 && world->nodes[node].is_ready &&
             !is_connected(world, node, write->node))
             add_floor(check, world, node, write->user, revision)->publishers = confirming;

@@ -7,8 +7,8 @@
  *   - every ready node that the acknowledging node considers alive;
  *   - with `writes.min_members`, a node that ends a suspension, unless a process was lost since;
  *   - in quiet, every node, including those that start later.
- * With `writes.min_members`, the other ready nodes also get a floor, for what is published through
- * a confirming node: it can reach them only after a partition has healed.
+ * The other ready nodes also get a floor, for what is published through a confirming node: it can
+ * reach them only after a partition has healed.
  * A user must not receive anything that was published after a floor was set on the user's node,
  * unless that revision or a higher one grants the channel.
  * Memory: check_grants_clear frees it. */

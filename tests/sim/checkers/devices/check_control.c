@@ -53,7 +53,6 @@ struct sighting {
     uint32_t values[REGISTERS];
     /* when the latest change lost its last copy with a process, or found no copy to apply to */
     uint64_t destroyed_ns[REGISTERS];
-    uint32_t firewalled[REGISTERS]; /* the number of the latest order that met DEFECT_FIREWALL */
 };
 
 struct control {
@@ -61,8 +60,6 @@ struct control {
     struct sighting *sessions;
     uint32_t orders_count, sessions_count;
     uint32_t final_listing;
-    /* [by][of]: the instance, while refused connections are the reason for its state; else 0 */
-    uint64_t refused[INCIDENTS_NODES_MAX][INCIDENTS_NODES_MAX];
 };
 
 /* Raises each register's stamp to that of the latest change in the node's copies of the session. A
@@ -113,21 +110,9 @@ static void on_ending(void *state, struct world *world, uint32_t ending)
     }
 }
 
-static void note_member(struct control *control, const struct world *world, uint32_t by,
-                        const struct mesh_notice *notice)
-{
-    bool is_refused = span_equal(notice->texts[2], span_text("connections refused"));
-    for (uint32_t of = 0; of < world->nodes_count; of++)
-        if (world->nodes[of].instance == notice->values[0])
-            control->refused[by][of] = is_refused ? notice->values[0] : 0;
-}
-
-static void on_notice(void *state, struct world *world, uint32_t node,
-                      const struct mesh_notice *notice)
+static void on_notice(void *state, struct world *world, uint32_t, const struct mesh_notice *notice)
 {
     struct control *control = state;
-    if (notice->code == NOTICE_MEMBER)
-        note_member(control, world, node, notice);
     if (notice->code != NOTICE_SESSION_CLOSED || span_equal(notice->texts[0], span_text("moved")))
         return;
     for (uint32_t i = 0; i < control->sessions_count; i++) {
@@ -225,47 +210,6 @@ static void note_unreached(struct fleet *fleet, const struct order *order)
         if (addresses(order, session) && !is_within_reach(fleet, order->node, session) &&
             !awaits_restart(fleet->world, order->node, session))
             session->destroyed_ns[order->target] = fleet->world->now_ns;
-    }
-}
-
-/* Returns whether the session runs on a node that the caller's node takes for crashed, because a
- * firewall has rejected its connections. A durable session counts only if it is new and unknown to
- * the caller's node, because a command must otherwise reach its replica or be incomplete. */
-static bool is_behind_firewall(const struct fleet *fleet, uint32_t by,
-                               const struct sighting *sighting)
-{
-    const struct world *world = fleet->world;
-    const struct session_id id = sighting->id;
-    bool is_new = sighting->first_ns >= fleet->incidents.onset_ns;
-    if (world->cut_kind == CUT_DROPS || world->nodes[by].core == NULL)
-        return false;
-    const struct mesh *caller = core_mesh(world->nodes[by].core);
-    struct inspect_session session;
-    for (uint32_t of = 0; of < world->nodes_count; of++) {
-        if (world->nodes[of].core == NULL || views_at(world->views, by, of)->state != VIEW_DEAD ||
-            fleet->control->refused[by][of] != world->nodes[of].instance)
-            continue;
-        const struct mesh *mesh = core_mesh(world->nodes[of].core);
-        for (uint32_t cursor = 0; inspect_next_session(mesh, &cursor, &session);)
-            if (session.is_hosted && session_id_equal(session.id, id) &&
-                (inspect_is_clean(mesh, &session) ||
-                 (is_new && !inspect_knows_session(caller, session.key, id))))
-                return true;
-    }
-    return false;
-}
-
-/* Records the sessions that a successful command by filter has missed because of a firewall. */
-static void note_firewalled(struct fleet *fleet, uint32_t number)
-{
-    const struct order *order = &fleet->control->orders[number - 1];
-    if (order->target == LISTING || !session_id_is_none(order->session))
-        return;
-    for (uint32_t i = 0; i < fleet->control->sessions_count; i++) {
-        struct sighting *session = &fleet->control->sessions[i];
-        if (addresses(order, session) && number > session->firewalled[order->target] &&
-            is_behind_firewall(fleet, order->node, session))
-            session->firewalled[order->target] = number;
     }
 }
 
@@ -462,10 +406,8 @@ void check_control_heard(struct fleet *fleet, const struct message *message)
                order->is_done ? "done" : "not done", (int)result.node.bytes,
                result.node.bytes == 0 ? "" : (const char *)result.node.data,
                error_name(result.code), result.applied);
-    if (order->is_done) {
+    if (order->is_done)
         note_unreached(fleet, order);
-        note_firewalled(fleet, number);
-    }
     fleet->unanswered -= number == control->final_listing && order->is_done;
     while (order->target == LISTING && schema_group_next(&node_answer_schema, &body, &part, &error))
         while (schema_group_next(&session_row_schema, &part.rows, &row, &error))
@@ -537,9 +479,7 @@ static void verify_session(struct fleet *fleet, const struct sighting *session)
             continue;
         enum promise promise = target == REGISTER_CLOSED ? PROMISE_CLOSED : PROMISE_CHANGED;
         uint32_t number = (uint32_t)(order - control->orders) + 1;
-        struct loss loss = {.waiver = order_waiver(fleet, session, order),
-                            .defect = session->firewalled[target] == number ? DEFECT_FIREWALL
-                                                                            : DEFECT_NONE};
+        struct loss loss = {.waiver = order_waiver(fleet, session, order)};
         if (written_ns[target] >= order->sent_ns)
             fleet_verify(fleet, promise, true, loss.waiver, "it has lasted");
         else

@@ -67,8 +67,7 @@
     X(NONE, "")                                                                                    \
     X(CLOCK, "clock-skew")             /* an error below a minute misorders two logins */          \
     X(NAMESAKE, "reused-node-name")    /* a copy expires after its host's name was taken */        \
-    X(IDENTIFIER, "packet-identifier") /* the client holds a redelivery's from another copy */     \
-    X(FIREWALL, "rejecting-firewall")  /* a command misses a clean or new session behind it */
+    X(IDENTIFIER, "packet-identifier") /* the client holds a redelivery's from another copy */
 
 enum promise {
 #define PROMISE_ENUM(name, text) PROMISE_##name,
