@@ -106,7 +106,7 @@ struct weft_matching {
  * - WEFT_OK: every matching session has the change, or has ended. `applied` is the sum of all
  *   attempts for a close, and otherwise the largest count of one. `nodes` is of the last attempt.
  *   A node that has been silent for longer than sessions.reconnect is no longer waited for, and
- *   weft_silent_nodes names it. Repeat the command if it returns.
+ *   weft_silent_nodes names it. Its sessions get the change if it returns.
  * - WEFT_TIMEOUT: sessions may have been missed, and `text` has the last reason.
  * - Another error cannot be resolved by repeating; weft_may_have_run applies to all attempts.
  * A repeated close spares the caller's own session.
