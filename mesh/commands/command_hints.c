@@ -353,8 +353,6 @@ static void handle_result(struct commands *commands, struct handoff *handoff,
     bool has_failed = result->code != ERROR_OK || (result->failed > 0 && result->text.bytes > 0);
     bool may_pass =
         result->code != ERROR_VERSION_MISMATCH && result->code != ERROR_UNSATISFIED_CONSTRAINT;
-    if (result->code == ERROR_CLUSTER_ROUTING)
-        return; /* it was not admitted, and the timer repeats it */
     if (has_failed && may_pass && ++handoff->attempts < ATTEMPTS_MAX) {
         schedule_attempt(commands, handoff, RETRY_MS);
         return;

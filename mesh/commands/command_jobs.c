@@ -505,11 +505,10 @@ enum error command_jobs_from_node(struct commands *commands, const struct node *
         !session_id_is_none(command->session) ||
         command_apply_read(&effect, command, message->body, &errmsg) != ERROR_OK)
         return ERROR_INVALID_MESSAGE; /* its coordinator has checked the same */
+    if (command->issued_ms != 0 && !command_hints_admit(commands, node, command))
+        return ERROR_OK; /* it is repeated until it has a result */
     if (command->dry_run || command->phase == COMMAND_PIN) {
         count_matches(commands, &start, &reply);
-        commands_reply_to_node(commands, node, message->correlation, &reply);
-    } else if (command->issued_ms != 0 && !command_hints_admit(commands, node, command)) {
-        command_result_refuse(&reply, ERROR_CLUSTER_ROUTING, "this node is still catching up");
         commands_reply_to_node(commands, node, message->correlation, &reply);
     } else if (commands_begin_once(commands, node, message->correlation, command->id, REPLY_BYTES,
                                    &start.origin.entry) &&

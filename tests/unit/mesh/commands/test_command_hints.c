@@ -373,7 +373,12 @@ Test(command_hints, an_outdated_copy_does_not_make_its_session_match)
     set(controller, BY_ID(id), "shop", "8");
     wait_s(1);
     change(controller, WHERE("shop is '7'", .verb = COMMAND_CLOSE));
-    heal();
+    uint32_t adopter = sessions_find(cluster_nodes[1].mesh->sessions, id) != nullptr ? 1 : 2;
+    cluster_hold(adopter, 0, CHANNEL_FORWARD); /* the hint of the other member comes first */
+    cluster_heal(0);
+    cluster_wait_ms(1500);
+    cluster_release_all();
+    wait_s(15);
     cr_assert_eq(count_matching("shop is '8'"), 1);
 }
 
