@@ -15,6 +15,10 @@ enum { RECORD_BYTES = 142 };
 /* A node that can send a warning considers this one a member, so gossip soon makes that mutual. */
 enum { WARNING_MS = 60000 };
 
+/* A node that is lost after its warning may have sent later values, but not yet the revocation. If
+ * it stays away for this long, the revocation is probably lost with it, and grants resume. */
+enum { WARNER_LOST_MS = 600000 };
+
 static bool record_of(const struct topic *topic, struct stored_grants *record)
 {
     if (topic == NULL || topic->type != TOPIC_ENTRY_GRANT)
@@ -178,6 +182,28 @@ void grant_store_member_joined(struct topics *topics, struct log_writer *member)
         set_suspended(topics, true);
 }
 
+static bool is_awaited_warner(const struct topics *topics, const struct log_writer *log_writer)
+{
+    return log_writer->has_warned &&
+           (log_writer->is_live ||
+            (log_writer->lost_ns != 0 &&
+             topics->context->now_ns - log_writer->lost_ns < WARNER_LOST_MS * MS_NS));
+}
+
+bool grant_store_wants_collection(const struct topics *topics)
+{
+    const struct log_writer *log_writer;
+    bool is_warned = false;
+    if (!topics->grants.is_suspended)
+        return false;
+    for (uint32_t number = 0; (log_writer = log_writers_next(topics, &number)) != NULL;) {
+        if (log_writer->has_warned && log_writer->is_live)
+            return true;
+        is_warned |= is_awaited_warner(topics, log_writer);
+    }
+    return !is_warned;
+}
+
 void grant_store_collected(struct topics *topics)
 {
     struct log_writer *log_writer;
@@ -188,7 +214,7 @@ void grant_store_collected(struct topics *topics)
         if (log_writer->replica.have < log_writer->wanted)
             return;
         members += has_answered && log_writer->replica.have > 0;
-        is_warned |= log_writer->has_warned && log_writer->is_live;
+        is_warned |= is_awaited_warner(topics, log_writer);
         has_answer |= log_writer->has_warned && has_answered;
     }
     if (is_warned && !has_answer)

@@ -6,8 +6,8 @@
  *
  * A node that may have missed a revocation suspends grants: its sessions have no values until it
  * has collected the logs of enough members. With `writes.min_members` above 1, that begins when it
- * is cut off. Otherwise it honors its records while it is cut off, and suspends them only while a
- * node that has warned it with GRANTS_SUSPEND is a member, and has not been collected from.
+ * is cut off. Otherwise it honors its records while it is cut off, and suspends them from when a
+ * member warns it with GRANTS_SUSPEND until it has collected from such a member.
  * Memory: MEMORY_TOPICS. Spans point into the tree and are valid until the next merge. */
 #ifndef WEFT_MESH_TOPICS_STORE_GRANT_STORE_H
 #define WEFT_MESH_TOPICS_STORE_GRANT_STORE_H
@@ -72,6 +72,9 @@ bool grant_store_warned(struct topics *topics, uint64_t peer);
 
 /* Suspends grants if a new member has sent GRANTS_SUSPEND before it became one. */
 void grant_store_member_joined(struct topics *topics, struct log_writer *member);
+
+/* Returns whether grants are suspended, and a collection from the members could end that. */
+bool grant_store_wants_collection(const struct topics *topics);
 
 /* Ends the suspension if the collection that is ending has reached enough members' heads. */
 void grant_store_collected(struct topics *topics);

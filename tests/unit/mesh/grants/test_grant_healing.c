@@ -1,6 +1,6 @@
 /* test_grant_healing.c - with the default writes.min_members, a node that returns from a partition
- * delivers nothing that was written after a revocation. Node 2 is cut off, node 0 revokes, and node
- * 1 writes, so the value and the revocation are in different logs. */
+ * delivers nothing that was written after a revocation. Node 2 is cut off, and the value and the
+ * revocation are in the logs of different nodes. */
 #include <criterion/criterion.h>
 
 #include "proto/topic.h"
@@ -33,17 +33,15 @@ static void partition(void)
     cr_assert_eq(cluster_count(2, COUNTER_grants_suspended), 0, "it honors its last records");
 }
 
-/* Heals the partition so that one member's frames come last, and writes meanwhile. */
+/* Writes a value, and heals the partition so that one member's frames come last. */
 static void heal_with_late(uint32_t late)
 {
+    const struct topic_set set = {.path = span_text("ch/7"), .type = VALUE_STRING};
+    cluster_say(grantees_backends[1], KIND_SET, 0, &topic_set_schema, &set, span_text("x"));
+    cluster_wait_ms(100);
     cluster_hold(late, 2, CHANNEL_FORWARD);
     cluster_heal(2);
-    for (int i = 0; i < 300; i++) {
-        const struct topic_set set = {.path = span_text("ch/7"), .type = VALUE_STRING};
-        if (i % 20 == 0)
-            cluster_say(grantees_backends[1], KIND_SET, 0, &topic_set_schema, &set, span_text("x"));
-        cluster_wait_ms(20);
-    }
+    cluster_wait_ms(6000);
     cluster_release_all();
     cluster_wait_ms(8000);
 }
@@ -77,10 +75,10 @@ Test(grant_healing, nor_does_one_after_the_nodes_have_forgotten_each_other)
         begin();
         partition();
         cluster_wait_ms(700000);
-        for (uint32_t node = 0; node < 2; node++) /* the others have been idle for too long */
+        cluster_crash(1); /* any loss makes node 0 forget the members that were lost long ago */
+        grantees_launch(1, (struct span){});
+        for (uint32_t node = 0; node < 2; node++)
             grantees_await(node);
-        cluster_break_forward(0, 1);
-        cluster_mend_forward(0, 1);
         grantees_set(writer, "ada 2");
         ada = open_tab(2, "ada");
         bob = open_tab(2, "bob");
@@ -98,6 +96,22 @@ Test(grant_healing, nor_does_one_of_a_node_that_has_started_since_the_revocation
     grantees_await(1);
     heal_with_late(0);
     expect_only_bob_receives();
+}
+
+Test(grant_healing, a_second_partition_does_not_end_the_suspension_at_once)
+{
+    partition();
+    grantees_set(0, "ada 2");
+    cluster_hold(0, 2, CHANNEL_FORWARD);
+    cluster_heal(2);
+    for (int i = 0; i < 5000 && cluster_count(2, COUNTER_grants_suspended) == 0; i++)
+        cluster_wait_ms(1);
+    cluster_cut_off(2);
+    cluster_drop_held();
+    cluster_wait_ms(60000);
+    cr_assert_eq(cluster_count(2, COUNTER_grants_suspended), 1);
+    cluster_wait_ms(600000);
+    cr_assert_eq(cluster_count(2, COUNTER_grants_suspended), 0, "the others may never return");
 }
 
 Test(grant_healing, a_partition_without_a_write_suspends_nothing)
