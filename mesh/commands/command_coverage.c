@@ -2,7 +2,6 @@
 #include "mesh/commands/command_coverage.h"
 
 #include "mesh/commands/command_apply.h"
-#include "mesh/commands/command_hints.h"
 #include "mesh/durable/named_control.h"
 #include "mesh/failover/failover.h"
 #include "mesh/service_base/lost_nodes.h"
@@ -71,7 +70,7 @@ void command_coverage_report(const struct commands *commands, const struct comma
                        command->phase == COMMAND_PIN;
     if (only_counts && command_coverage_has_outdated_copies(commands))
         result->gaps |= RESULT_GAP_SETTLING;
-    if (has_disputed_member(commands, command) || command_hints_are_due(commands))
+    if (has_disputed_member(commands, command) || commands->hints.due > 0)
         result->gaps |= RESULT_GAP_SETTLING;
     if (command->arrived_after == 0 && moves->departed_ns != 0)
         result->departed_ms = (commands->env.context->now_ns - moves->departed_ns) / MS_NS + 1;

@@ -69,6 +69,7 @@ static size_t hint_bytes(const struct hint *hint)
 static void free_handoff(struct commands *commands, struct handoff *handoff)
 {
     timer_wheel_cancel(commands->env.context->deadlines, &handoff->retry);
+    commands->hints.due -= handoff->stage != HANDOFF_WAITING;
     list_remove(&commands->hints.handoffs, &handoff->link);
     memory_free(&commands->env.context->memory, MEMORY_TABLES, handoff, sizeof *handoff);
 }
@@ -310,6 +311,8 @@ static void schedule_attempt(struct commands *commands, struct handoff *handoff,
 
 static void set_stage(struct commands *commands, struct handoff *handoff, enum handoff_stage stage)
 {
+    commands->hints.due -= handoff->stage != HANDOFF_WAITING;
+    commands->hints.due += stage != HANDOFF_WAITING;
     handoff->stage = stage;
     handoff->attempts = 0;
     handoff->correlation = 0;
@@ -336,14 +339,6 @@ void command_hints_update(struct commands *commands)
             set_stage(commands, at, is_member ? HANDOFF_REMOTE : HANDOFF_WAITING);
     }
     trim_hints(commands);
-}
-
-bool command_hints_are_due(const struct commands *commands)
-{
-    const struct handoff *at = first_handoff(commands);
-    while (at != NULL && peers_find(commands->env.peers, at->instance) == NULL)
-        at = handoff_of(at->link.next);
-    return at != NULL;
 }
 
 static void handle_result(struct commands *commands, struct handoff *handoff,

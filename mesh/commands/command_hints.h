@@ -41,9 +41,6 @@ bool command_hints_keep_by_id(struct commands *commands, const struct command *c
 /* Starts the handoff to nodes that have returned, and frees the hints of those that have ended. */
 void command_hints_update(struct commands *commands);
 
-/* Returns whether a member has yet to confirm a hint. */
-bool command_hints_are_due(const struct commands *commands);
-
 /* Handles a result. Returns false if the correlation is not that of a hint. */
 bool command_hints_reply(struct commands *commands, uint64_t correlation,
                          const struct result *result);

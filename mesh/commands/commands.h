@@ -32,6 +32,7 @@ struct command_origin {
 struct command_hints {
     struct list kept;              /* the oldest first */
     struct list handoffs;          /* one for each node that lacks some of them */
+    uint32_t due;                  /* of those nodes, how many have returned */
     size_t bytes;                  /* of `kept` */
     uint64_t issued_ms;            /* of the newest */
     uint64_t changes;              /* of the lost nodes, at the last update */
