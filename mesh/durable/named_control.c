@@ -30,11 +30,12 @@ bool named_control_is_moving(const struct durable *durable, const struct session
 bool named_control_has_rival(const struct durable *durable, const struct session *session)
 {
     const struct named *named = durable->table.by_slot[session->slot];
-    if (named == NULL)
-        return directory_locate(durable->env.directory, session->id).instance !=
-               durable->env.context->instance;
-    const struct name_holders holders = name_index_find(durable, &named->key, named->id);
-    return holders.live.instance != 0 || holders.has_pending;
+    if (named != NULL) {
+        const struct name_holders holders = name_index_find(durable, &named->key, named->id);
+        return holders.live.instance != 0 || holders.has_pending;
+    }
+    return directory_locate(durable->env.directory, session->id).instance !=
+           durable->env.context->instance;
 }
 
 uint8_t named_control_gaps(const struct durable *durable)
