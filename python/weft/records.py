@@ -284,10 +284,11 @@ def _names(schema: str, name: str, groups: bytes | None) -> tuple[str, ...]:
     return tuple(row[name] for row in wire.groups_decode(schema, groups or b""))
 
 
-def topic_of(values: dict[str, Any]) -> TopicRow:
-    """Makes a row of fetch()."""
+def topic_of(values: dict[str, Any], with_value: bool) -> TopicRow:
+    """Makes a row of fetch(). The wire omits an empty value, and a path of messages has none."""
     kind = values["type"]
-    value = value_decode(kind, values["value"]) if "value" in values else None
+    has_value = "value" in values or (with_value and "number" not in values)
+    value = value_decode(kind, values.get("value", b"")) if has_value else None
     ttl = values["ttl_ms"] / 1000 if "ttl_ms" in values else None
     return record_of(TopicRow, {**values, "value": value, "version": version_of(values),
                                 "type": named(Type, kind), "ttl": ttl,

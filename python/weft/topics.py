@@ -275,7 +275,7 @@ class Topics:
         page, is_last = await self._fetch_rows(
             timeout, selector=normal_selector(selector), limit=limit, after=after,
             without_values=without_values)
-        return [topic_of(row) for row in page], is_last
+        return [topic_of(row, not without_values) for row in page], is_last
 
     async def _fetch_rows(self, timeout: Duration, **fields: Any
                           ) -> tuple[list[dict[str, Any]], bool]:

@@ -43,6 +43,12 @@ def values_expire(mesh):
             await client.append("a", "y", ttl=86400)
             await client.append("b", "y", ttl=3600)
             same([1800 < row.ttl <= 3600 for row in await client.fetch("+")], [True, True])
+            for empty in "", b"":
+                await client.set(f"empty/{type(empty).__name__}", empty)
+            same([row.value for row in await client.fetch("empty/+")], [b"", ""])
+            same([row.value for row in await client.fetch("empty/+", without_values=True)],
+                 [None, None])
+            await client.remove("empty/+")
             await client.set("a", "x")
             same((await client.fetch("a"))[0].ttl, None)
             seen = []
