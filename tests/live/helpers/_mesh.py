@@ -395,6 +395,7 @@ def run_tests(tests, loads=(), needs=()):
     """Runs each function; prints a line for each; the exit code says whether all held. Loads judge
     what becomes of many at once: not under ASan, whose own speed that would be; under TSan threads
     have to meet. `needs` are those that all the functions have; see need()."""
+    tests, loads = list(tests), list(loads)  # an iterator would be used up by the check below
     passed = failed = skipped = 0
     chosen = sys.argv[1:]
     if unknown := sorted(set(chosen) - {test.__name__ for test in [*tests, *loads]}):
