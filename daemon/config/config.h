@@ -237,7 +237,7 @@ enum config_applies {
     X(SESSIONS_SAFETY, "sessions.safety", TEXT, RELOAD, sessions_safety, 1, 16,                    \
       "`available`: named sessions have `copies.number` replicas. `majority`: a message, "         \
       "subscription or session is acknowledged only when `writes.min_members` nodes hold it, "     \
-      "which must be 2 to 4. Set it equally on all nodes; it takes effect once all run 0.6.0.")    \
+      "which must be 2 to 4. Set it equally on all nodes.")                                        \
     X(WILL_GRACE, "sessions.will_grace", DURATION, RESTART, mesh.will_grace_ms, 0, 3600000,        \
       "How long clients may take to reconnect after their node was lost or has stopped, before "   \
       "their wills are emitted.")                                                                  \

@@ -12,7 +12,6 @@ from typing import Any, NamedTuple
 from weft._service import SQLiteFiles, check_database_name, identify_file
 
 # Readers accept a table without this column, as 0.7.0 created it, and the first claim adds it.
-# 0.7.0's program names its three columns in every statement, so it can share the table.
 CLAIMS_COLUMN = "claims TEXT NOT NULL DEFAULT ''"
 SCHEMA = f"""CREATE TABLE IF NOT EXISTS accounts (
     name TEXT NOT NULL PRIMARY KEY, hash TEXT NOT NULL, roles TEXT NOT NULL, {CLAIMS_COLUMN})"""

@@ -315,6 +315,14 @@ groups:
           summary: "only some nodes have a safety setting"
           todo: "`weftctl check cluster --strict` names the setting. Give all nodes the same value. writes.min_members and sessions.safety take effect with a reload, and topics.file with a restart."
 
+      - alert: WeftNodeTooOld
+        expr: max by (job) (weft_condition{name="node-too-old"}) == 1
+        for: 2m
+        labels: { severity: page }
+        annotations:
+          summary: "a node's release is too old for this cluster"
+          todo: "`weftctl check cluster` names the node and its version. Stop or upgrade it, because it may be serving clients apart from the others."
+
   - name: weft-storage
     rules:
       - alert: WeftTopicsNotSaved

@@ -5,7 +5,7 @@ fullnameOverride: ""
 # The size without autoscaling. With three or more nodes, writes require a majority.
 replicas: 3
 # With `majority`, writes and messages to durable sessions are acknowledged only when most nodes
-# have them on disk. It requires 3 to 7 replicas, all on 0.6.0 or later, and no autoscaling.
+# have them on disk. It requires 3 to 7 replicas, and no autoscaling.
 safety: available
 # Requires keys.clusterKey. Writes then require only config.writes.min_members nodes, by default 1.
 autoscaling:

@@ -139,7 +139,6 @@ def the_defaults_are_restrictive(mesh):
     done = subprocess.run([BUILD / "bin" / "weftd", "--print-config"], capture_output=True,
                           text=True, check=True)
     known = set(re.findall(r'"memory\.(\w+)"', done.stdout))
-    # Earlier releases ignore an unknown variable, but refuse an unknown key.
     in_environment = {name.lower() for name in re.findall(r"WEFT_MEMORY_(\w+)", str(pod))}
     check(set(config["memory"]) | in_environment == known,
           f"the chart sets each of the budgets {known}")

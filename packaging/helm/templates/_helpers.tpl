@@ -95,8 +95,8 @@ mqtts: 8883
 - name: WEFT_ZONE
   valueFrom: { fieldRef: { fieldPath: "metadata.labels['{{ include "weft.zoneLabel" . }}']" } }
 {{- end }}
-{{- /* Defaults of settings that 0.4.0 lacks. An old pod that restarts during an upgrade reads the
-       new configuration file, and would reject them there. `config` overrides them. */}}
+{{- /* These defaults are not in values.yaml, so that `helm upgrade --reuse-values` keeps them
+       although the installed values lack them. `config` overrides them. */}}
 {{- range $key, $value := dict "memory.hints" "64MiB" "memory.subscriptions" "256MiB"
   "reload.interval" "10s" }}
 {{- $parts := splitList "." $key }}
@@ -147,7 +147,7 @@ exec weftd -c /etc/weft/weft.json
 {{- if and (kindIs "map" $quotas) (gt (len (omit $quotas "*")) 1) -}}
 WARNING: Helm sorts the keys of config.quotas, so a session with several of these roles gets the
 quota of the first in this order: {{ omit $quotas "*" | keys | sortAlpha | join ", " }}.
-To choose the order, write a list once all nodes run 0.6.0 or later: [{ role: NAME, sessions: 100 }]
+To choose the order, write a list: [{ role: NAME, sessions: 100 }]
 {{- end -}}
 {{- end -}}
 

@@ -6,13 +6,17 @@ from typing import Any
 
 # Settings with another default, as `weftd --print-config` shows them (files.py), such as
 # "drain.limit": ("0", "auto"). None as the second value means that the setting is gone.
-DEFAULTS: dict[str, tuple[Any, Any]] = {}
+DEFAULTS: dict[str, tuple[Any, Any]] = {
+    "auth.chain": (["anonymous"], ["auto"]),
+    "auth.on_missing": ("abstain", "auto"),
+    "requests.require_read": (False, True),
+}
 
 # Long flags that a help no longer lists (tools.py), such as "weftctl topic set": {"--policy"}.
 FLAGS: dict[str, set[str]] = {}
 
 # Keys of weftctl's JSON output, and counters of `node stats`, that are gone (tools.py).
-KEYS: set[str] = set()
+KEYS: set[str] = {"filter_rewrites_skipped"}
 
 # Lines of COMMANDS in tools.py whose output or exit code differs otherwise, each with the reason.
 OUTPUT: dict[str, str] = {}
