@@ -236,9 +236,11 @@ Test(absent_sessions, a_partition_counts_for_longer_than_unnamed_sessions_last)
     cluster_cut_off(HOST);
     cluster_wait_ms(FAILOVER_MS + cluster_nodes[NEAR].config.session_reconnect_ms);
     expect_missed(HOST);
+    cr_assert_eq(devices_total(COUNTER_sessions_offline), 1);
     cluster_heal(HOST);
     cluster_wait_ms(2 * FAILOVER_MS);
-    expect_closed(1);
+    cr_assert_eq(devices_total(COUNTER_sessions_offline), 0, "the close has arrived as a hint");
+    expect_closed(0);
 }
 
 Test(absent_sessions, a_firewall_that_rejects_connections_hides_no_session)

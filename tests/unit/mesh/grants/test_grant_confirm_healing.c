@@ -1,6 +1,6 @@
-/* test_grant_confirm_healing.c - with the default writes.min_members, a node that returns from a partition
- * delivers nothing that was written after a revocation. Node 2 is cut off, and the value and the
- * revocation are in the logs of different nodes. */
+/* test_grant_confirm_healing.c - with the default writes.min_members, a node that returns from a
+ * partition delivers nothing that was written after a revocation. Node 2 is cut off, and the value
+ * and the revocation are in the logs of different nodes. */
 #include <criterion/criterion.h>
 
 #include "proto/topic.h"
