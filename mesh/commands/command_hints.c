@@ -111,17 +111,22 @@ static bool advance_handoff(struct commands *commands, struct handoff *handoff)
     return has_more;
 }
 
-static void log_forgotten(struct commands *commands, uint64_t instance, struct span why)
+static void log_forgotten(struct commands *commands, const struct handoff *handoff, struct span why)
 {
+    const uint64_t instance = handoff->instance;
+    const struct span fields = span_of(handoff->next->bytes, handoff->next->fields_bytes);
+    struct command command;
+    require(schema_decode(&command_schema, fields, &command) == ERROR_OK);
     const struct lost_node *lost = lost_nodes_find(&commands->env, instance);
     const struct node *node =
         lost != NULL ? &lost->node : peers_find(commands->env.peers, instance);
     struct strbuf text;
     strbuf_start(&text, "node ");
     strbuf_add_span(&text, node != NULL ? peers_name(node) : span_text("?"));
-    strbuf_add(&text, " has missed a command that its sessions still lack: ");
+    strbuf_add(&text, " has not run a command of this controller's session: ");
     strbuf_add_span(&text, why);
-    outbox_notice(commands->env.context->outbox, NOTICE_COMMAND_FORGOTTEN, NULL,
+    outbox_notice(commands->env.context->outbox, NOTICE_COMMAND_FORGOTTEN,
+                  (uint64_t[4]){command.asker.instance, command.asker.serial},
                   (struct span[3]){strbuf_span(&text)});
 }
 
@@ -151,7 +156,7 @@ static bool make_space(struct commands *commands, size_t bytes)
         if (handoff == NULL || handoff->stage != HANDOFF_WAITING ||
             lost_nodes_may_return(&commands->env, handoff->instance))
             return false;
-        log_forgotten(commands, handoff->instance,
+        log_forgotten(commands, handoff,
                       span_text("it has been lost for longer than sessions.hint_window"));
         (void)advance_handoff(commands, handoff);
     }
@@ -353,7 +358,7 @@ static void handle_result(struct commands *commands, struct handoff *handoff,
         return;
     }
     if (has_failed)
-        log_forgotten(commands, handoff->instance, result->text);
+        log_forgotten(commands, handoff, result->text);
     if (handoff->stage == HANDOFF_REMOTE &&
         sessions_moves(commands->env.sessions)->arrivals > handoff->arrivals)
         set_stage(commands, handoff, HANDOFF_LOCAL);
