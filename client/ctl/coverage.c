@@ -109,7 +109,8 @@ static void report_silent(const struct ctl *ctl, cJSON *document)
         return;
     output_error_note("NOTE",
                       "silent, and perhaps only frozen or cut off: %s; sessions there were not "
-                      "reached. Run again when they are back, or use `weftctl node remove`",
+                      "reached. If they return, they get a change or close; repeat anything else. "
+                      "If they are gone, use `weftctl node remove`",
                       names);
     add_names(document, "silent_nodes", names);
 }
@@ -122,7 +123,8 @@ void coverage_report_lost(const struct ctl *ctl, cJSON *document)
         return;
     output_error_note("NOTE",
                       "presumed crashed, because connections are refused: %s; if a firewall "
-                      "rejects them instead, sessions there were missed",
+                      "rejects them instead, sessions there were not reached, and get a change or "
+                      "close when it is repaired",
                       names);
     add_names(document, "presumed_crashed", names);
 }
