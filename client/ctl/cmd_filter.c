@@ -66,14 +66,18 @@ static void write_warnings(const char *text)
     }
 }
 
-void cmd_filter_advise(const char *text)
+int cmd_filter_advise(const char *text, bool is_change)
 {
     struct evaluator evaluator;
     struct diagnostics errors;
     enum error error = evaluator_parse(&evaluator, text, &errors);
     evaluator_clear(&evaluator);
-    if (error == ERROR_OK) /* the node reports errors, because it may run a later release */
-        write_warnings(text);
+    if (error != ERROR_OK)
+        return EXIT_COMPLETE; /* the node decides, because it may run a later release */
+    if (is_change && advice_find_negated_typo(span_text(text), &errors))
+        return report_diagnostics(&errors);
+    write_warnings(text);
+    return EXIT_COMPLETE;
 }
 
 /* Parses the run's filter. Returns EXIT_COMPLETE, or EXIT_ERROR with the reason reported. */

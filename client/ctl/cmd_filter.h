@@ -10,7 +10,8 @@ int cmd_filter_check(struct ctl *ctl);
 /* Prints the sessions in a file that match, in file order. */
 int cmd_filter_match(struct ctl *ctl);
 
-/* Warns of likely mistakes in a filter that is about to be sent. */
-void cmd_filter_advise(const char *text);
+/* Warns of likely mistakes in a filter that is about to be sent. For a change, reports a negated
+ * typo only as the error that the node would return. Returns the exit code. */
+int cmd_filter_advise(const char *text, bool is_change);
 
 #endif
