@@ -253,10 +253,21 @@ Test(transfers, a_takeover_does_not_wait_for_a_joiner_that_is_loading)
     cr_assert(!sequencer_map_is_collecting(cluster_nodes[A].mesh->topics));
 }
 
-/* The values are too small for references, so the copies are whole. */
+/* Paths are never omitted, so long ones make the copies take several slices. */
 static void begin_adoption(void)
 {
-    fill(1, B, 8000, 120);
+    fill(1, B, 0, 0);
+    for (unsigned i = 0; topics < 1400; i++) {
+        if (i % 500 == 0) /* a client receives only so many results without granting more */
+            clients[B] = cluster_open(B, NULL, NULL);
+        char path[1000];
+        (void)snprintf(path, sizeof path, "%0*u", (int)sizeof path - 1, i);
+        path[200] = path[400] = path[600] = path[800] = '/';
+        const struct topic_result result = pubsub_set(clients[B], path, "v");
+        cr_assert_eq(result.code, ERROR_OK);
+        topics += result.instance == mesh_instance(cluster_nodes[B].mesh);
+        cluster_forget(clients[B]);
+    }
     begin_join();
     finish_join(SIZE_MAX);
     cluster_crash(B);
@@ -287,6 +298,7 @@ Test(transfers, adoption_waits_for_confirmations)
     sent[JOINER] = 0;
     cluster_wait_ms(SECOND);
     cr_assert_leq(sent[JOINER], 8 * VALUE_BYTES);
+    cr_assert_lt(cluster_count(A, COUNTER_topics_adopted), 500, "of about 700");
     writers_silence(A, false);
     cluster_wait_ms(SECOND);
     cr_assert_eq(cluster_count(A, COUNTER_topics_adopted) +
