@@ -7,7 +7,7 @@ from typing import Any
 # Settings with another default, as `weftd --print-config` shows them (files.py), such as
 # "drain.limit": ("0", "auto"). None as the second value means that the setting is gone.
 DEFAULTS: dict[str, tuple[Any, Any]] = {
-    "auth.chain": (["anonymous"], ["auto"]),
+    "auth.chain": ("anonymous", "auto"),
     "auth.on_missing": ("abstain", "auto"),
     "requests.require_read": (False, True),
 }

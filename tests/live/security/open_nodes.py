@@ -21,7 +21,8 @@ def a_node_without_its_configuration_is_refused(mesh: Mesh) -> None:
     check(b.wait_exit() == 4, b.log())
     a.wait_log(f"refused name=b .*{REASON}")
     check(REASON in b.log() and " info ready" not in b.log(), b.log())
-    mesh.start("b", "--set", "auth.chain=anonymous", seeds=[a]).wait_log(" info ready")
+    on_purpose = "--set", "auth.chain=anonymous", "--set", 'permissions={"*": ["*"]}'
+    mesh.start("b", *on_purpose, seeds=[a]).wait_log(" info ready")
 
 
 def auth_is_added_node_by_node(mesh: Mesh) -> None:

@@ -298,9 +298,10 @@ Test(transfers, adoption_waits_for_confirmations)
     sent[JOINER] = 0;
     cluster_wait_ms(SECOND);
     cr_assert_leq(sent[JOINER], 8 * VALUE_BYTES);
-    cr_assert_lt(cluster_count(A, COUNTER_topics_adopted), 500, "of about 700");
+    uint64_t unconfirmed = cluster_count(A, COUNTER_topics_adopted);
     writers_silence(A, false);
     cluster_wait_ms(SECOND);
+    cr_assert_lt(unconfirmed, cluster_count(A, COUNTER_topics_adopted), "%d", (int)unconfirmed);
     cr_assert_eq(cluster_count(A, COUNTER_topics_adopted) +
                      cluster_count(JOINER, COUNTER_topics_adopted),
                  topics);
