@@ -115,10 +115,7 @@ struct mesh_user {
     uint64_t name;     /* mesh_config_user_fingerprint */
     uint64_t password; /* its fingerprint, as in mesh_config.revoked; 0: logins are denied */
     const char *roles; /* a,b */
-    uint64_t roles_hash;
-    bool has_changed_roles; /* while this node was running */
-    bool is_shared;         /* it has a line in the shared configuration */
-    bool is_missing; /* it has disappeared from the users file, and `password` was its last */
+    bool is_missing;   /* it has disappeared from the users file, and `password` was its last */
 };
 
 /* What a step does while no handler is registered for it (auth.on_missing). */
@@ -209,7 +206,6 @@ struct mesh_config {
     const uint64_t *revoked;
     const struct mesh_user *users; /* ascending by name */
     uint32_t revoked_count, users_count;
-    bool has_changed_roles;  /* any of the users */
     uint32_t users_grace_ms; /* a durable session outlives a missing user by this much */
     struct mesh_rate rate;   /* of sessions without a role that has its own */
     const struct mesh_role_rate *role_rates;

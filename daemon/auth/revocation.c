@@ -2,8 +2,6 @@
 
 #include <stdlib.h>
 
-#include "proto/hash.h"
-
 /* Also orders struct mesh_user, which begins with its name. */
 static int compare(const void *one, const void *other)
 {
@@ -19,24 +17,13 @@ static void *list_new(size_t count, size_t item_bytes)
     return list;
 }
 
-static void add_user(struct revocation *revocation, const struct revocation *old,
-                     const struct shared_login *login, bool is_shared)
+static void add_user(struct revocation *revocation, const struct shared_login *login)
 {
-    struct mesh_user user = {
+    revocation->users[revocation->users_count++] = (struct mesh_user){
         .name = mesh_config_user_fingerprint(login->name),
         .password = login->proof.bytes == 0 ? 0 : users_fingerprint(login->name, login->proof),
         .roles = login->roles.bytes == 0 ? "" : (const char *)login->roles.data,
-        .roles_hash = hash_fnv1a(HASH_FNV1A_SEED, login->roles),
-        .is_shared = is_shared,
     };
-    const struct mesh_user *former =
-        old->users == NULL ? NULL
-                           : bsearch(&user, old->users, old->users_count, sizeof user, compare);
-    /* A new line counts even with the roles of the file, because sessions may have older ones. */
-    user.has_changed_roles =
-        former != NULL && (former->has_changed_roles || former->roles_hash != user.roles_hash ||
-                           former->is_shared != is_shared);
-    revocation->users[revocation->users_count++] = user;
 }
 
 /* Fills in `users`. A line of the shared configuration overrides the users file. */
@@ -52,10 +39,10 @@ static void list_users(struct revocation *revocation, const struct revocation *o
                                            .proof = span_text(user->hash),
                                            .roles = span_text(user->roles)};
         if (shared_acl_find(lines, lines_count, user->principal) == NULL)
-            add_user(revocation, old, &login, false);
+            add_user(revocation, &login);
     }
     for (uint32_t i = 0; i < lines_count; i++)
-        add_user(revocation, old, &lines[i], true);
+        add_user(revocation, &lines[i]);
     size_t present = revocation->users_count;
     qsort(list, present, sizeof *list, compare);
     for (size_t i = 0; i < old->users_count; i++) {
@@ -121,9 +108,6 @@ void revocation_update(struct revocation *revocation, const struct users *users,
     config->revoked_count = (uint32_t)revocation->revoked_count;
     config->users = revocation->users;
     config->users_count = (uint32_t)revocation->users_count;
-    config->has_changed_roles = false;
-    for (size_t i = 0; i < revocation->users_count; i++)
-        config->has_changed_roles |= revocation->users[i].has_changed_roles;
     revocation_clear(&old);
 }
 

@@ -49,14 +49,14 @@ bool user_changes_update_suspension(struct context *context, struct session *ses
     return true;
 }
 
-/* Reads the roles of the session's user. Returns false unless they have changed on this node. */
-static bool read_changed_roles(const struct mesh_config *config, const struct session *session,
-                               struct roles *roles)
+/* Reads the roles of the session's user. Returns false unless a password has admitted it. */
+static bool read_user_roles(const struct mesh_config *config, const struct session *session,
+                            struct roles *roles)
 {
-    if (!config->has_changed_roles)
+    if (config->users_count == 0)
         return false;
     const struct mesh_user *user = mesh_config_find_user(config, name_of(session));
-    if (user == NULL || user->is_missing || user->password == 0 || !user->has_changed_roles)
+    if (user == NULL || user->is_missing || user->password == 0)
         return false;
     /* A durable session has no credential while it is offline. */
     bool has_password = session->terms != NULL ? session->terms->has_password
@@ -67,7 +67,7 @@ static bool read_changed_roles(const struct mesh_config *config, const struct se
 void user_changes_apply_roles(struct sessions *sessions, struct session *session)
 {
     struct roles roles;
-    if (!read_changed_roles(sessions->context->config, session, &roles) ||
+    if (!read_user_roles(sessions->context->config, session, &roles) ||
         session_overrides_replace_roles(sessions, session, &roles) == ERROR_OK)
         return;
     if (session->terms == NULL || sessions_is_attached(session)) /* else a login comes first */

@@ -31,8 +31,9 @@ enum user_status user_changes_status(const struct context *context, const struct
 bool user_changes_update_suspension(struct context *context, struct session *session,
                                     enum user_status status);
 
-/* Gives the session its user's roles, if a reload or a push has changed them on this node. A
- * controller's changes prevail. If they exceed a limit together, the client must log in again. */
+/* Gives the session the roles that a login at this node would give it now. A node that has just
+ * started cannot know whether they have changed. A controller's changes prevail. If they exceed a
+ * limit together, the client must log in again. */
 void user_changes_apply_roles(struct sessions *sessions, struct session *session);
 
 #endif

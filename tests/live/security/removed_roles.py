@@ -117,6 +117,16 @@ def sessions_of_a_node_that_missed_the_reload_follow_it(mesh):
     wait_roles(mesh, a, 3, "guest")
 
 
+def sessions_that_move_to_a_restarted_node_get_the_roles_of_its_file(mesh):
+    b = start(mesh, "b", f"ada {HASH} staff\n")
+    a = start(mesh, "a", f"ada {HASH} guest\n", seeds=[b])  # it has never read the former roles
+    mesh.wait_agreed(a, b)
+    open_sessions(mesh, b)
+    wait_until(lambda: mesh.counters(b)["copies_due"] == 0, "the unnamed one has a replica")
+    b.kill()
+    wait_roles(mesh, a, 3, "guest")
+
+
 def a_reload_changes_the_roles_of_an_api_key(mesh):
     key, users = api_key(mesh, "staff")
     line = pathlib.Path(users).read_text()
@@ -159,4 +169,5 @@ run_tests([a_removed_role_ends_at_once, renaming_a_role_loses_nothing,
            the_changes_of_a_controller_prevail, sessions_of_a_node_that_missed_the_push_follow_it,
            a_reload_changes_roles_as_a_push_does, each_node_applies_its_own_reload,
            sessions_of_a_node_that_missed_the_reload_follow_it,
+           sessions_that_move_to_a_restarted_node_get_the_roles_of_its_file,
            a_reload_changes_the_roles_of_an_api_key, a_misspelled_role_loses_no_message])

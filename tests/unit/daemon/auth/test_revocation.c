@@ -86,12 +86,9 @@ Test(revocation, a_user_without_a_line_is_missing_unless_it_was_banned)
 Test(revocation, a_reload_changes_roles)
 {
     update("one", NULL);
-    update("one", NULL);
-    cr_assert_not(config.has_changed_roles);
     file_roles = "staff";
     for (int reload = 0; reload < 2; reload++) {
         update("one", NULL);
-        cr_assert(config.has_changed_roles && ada()->has_changed_roles);
         cr_assert_str_eq(ada()->roles, "staff");
     }
 }
@@ -100,11 +97,10 @@ Test(revocation, a_push_changes_roles_until_its_line_is_deleted)
 {
     update("one", NULL);
     update("one", "one");
-    cr_assert(ada()->has_changed_roles, "although the file had the same roles");
     shared_roles = "guest";
     file_roles = "staff";
     update("one", "one");
-    cr_assert(config.has_changed_roles && strcmp(ada()->roles, "guest") == 0);
+    cr_assert(strcmp(ada()->roles, "guest") == 0);
     update("one", NULL);
-    cr_assert(ada()->has_changed_roles && strcmp(ada()->roles, "staff") == 0);
+    cr_assert(strcmp(ada()->roles, "staff") == 0);
 }

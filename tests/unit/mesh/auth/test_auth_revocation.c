@@ -121,14 +121,11 @@ Test(auth_revocation, keeps_a_copy_from_being_resumed)
 
 Test(auth_revocation, a_session_that_fails_over_gets_the_roles_that_its_node_has_missed)
 {
-    const struct mesh_user ada = {.name = mesh_config_user_fingerprint(span_text("ada")),
-                                  .password = OLD,
-                                  .roles = "guest",
-                                  .has_changed_roles = true};
+    const struct mesh_user ada = {
+        .name = mesh_config_user_fingerprint(span_text("ada")), .password = OLD, .roles = "guest"};
     uint32_t client = log_in(OLD);
     cluster_nodes[1].config.users = &ada;
     cluster_nodes[1].config.users_count = 1;
-    cluster_nodes[1].config.has_changed_roles = true;
     cluster_tell(guests[1], MESH_RECONFIGURED);
     client = fail_over(client);
     cr_assert_eq(visitors_answer(client), ERROR_OK);
