@@ -129,6 +129,7 @@ struct handshake {
     uint32_t repeats;       /* of JOIN */
     uint64_t asked_ns;      /* when the oldest unanswered JOIN was sent; 0: there is none */
     uint64_t answered_ns;   /* when the last CHALLENGE arrived */
+    bool is_refusing;       /* its last JOIN tells an open newcomer why it ends */
     bool has_sent_contacts; /* a refusal may concern those, even if the address is a seed by now */
     bool has_same_name;     /* as this node. If both are starting, neither admits the other */
 };

@@ -37,15 +37,43 @@ static bool is_returning(const struct membership *membership, const struct membe
                                : known_peers_has(&membership->join.peers, record->gossip_address);
 }
 
+static void write_reason(struct strbuf *reason, struct span name)
+{
+    strbuf_start(reason, "the cluster requires logins, but ");
+    strbuf_add_span(reason, name);
+    strbuf_add(
+        reason,
+        " has no `auth` settings, and would let every client in; start it with the cluster's "
+        "configuration (-c FILE), or set auth.chain and permissions if it is to be open");
+}
+
 bool open_nodes_refuse(const struct membership *membership, const struct member_record *record,
                        struct strbuf *reason)
 {
     if (!mesh_config_requires_logins(membership->context->config) ||
         is_returning(membership, record) || has_open_member(&membership->members))
         return false;
-    strbuf_start(reason, "the cluster requires logins, but ");
-    strbuf_add_span(reason, record->name);
-    strbuf_add(reason, " has no `auth` settings, and would let every client in; start it with the "
-                       "cluster's configuration (-c FILE), or set auth.chain if it is to be open");
+    write_reason(reason, record->name);
     return true;
+}
+
+void open_nodes_stop_if_starting(struct membership *membership, struct span by, struct span reason)
+{
+    if (!membership->seed_wait.is_ready && open_nodes_is_newcomer(membership))
+        refusal_stop(membership, NOTICE_MESH_REFUSED, by, reason);
+}
+
+void open_nodes_refusal_received(struct membership *membership, struct span by)
+{
+    struct context *context = membership->context;
+    struct strbuf reason;
+    if (!open_nodes_is_newcomer(membership))
+        return;
+    write_reason(&reason, span_text(context->config->name));
+    open_nodes_stop_if_starting(membership, by, strbuf_span(&reason));
+    if (!membership->refusal.is_final &&
+        log_limiter_admit(&membership->log_limiter, membership_refusal_source(by, ERROR_DENIED),
+                          context->now_ns))
+        outbox_notice(context->outbox, NOTICE_REFUSED_BY, NULL,
+                      (struct span[3]){by, strbuf_span(&reason)});
 }

@@ -22,4 +22,10 @@ bool open_nodes_is_newcomer(const struct membership *membership);
 bool open_nodes_refuse(const struct membership *membership, const struct member_record *record,
                        struct strbuf *reason);
 
+/* Stops this node if it is such a newcomer and not ready yet, so that no other seed admits it. */
+void open_nodes_stop_if_starting(struct membership *membership, struct span by, struct span reason);
+
+/* Handles a JOIN with `is_refusal` from the node at that address. */
+void open_nodes_refusal_received(struct membership *membership, struct span by);
+
 #endif

@@ -141,9 +141,24 @@ Test(open_nodes, auth_is_added_node_by_node_while_open_nodes_join_and_restart)
     expect_members(3);
 }
 
-Test(open_nodes, a_node_with_auth_joins_a_lone_open_one)
+Test(open_nodes, a_starting_node_does_not_join_one_that_serves_alone)
 {
     start(0, UNCONFIGURED);
     start(1, SECURED);
-    expect_members(2);
+    cr_assert_eq(world_told_anywhere(world, MEMBER_EVENT_JOINED), 0);
+    for (uint32_t node = 0; node < 2; node++) {
+        cr_assert_not_null(strstr(world->nodes[node].last_refusal, "n0 has no `auth`"));
+        cr_assert_str_eq(refusal_of(node), "");
+    }
+}
+
+/* It has no seeds itself, so only the members dial. If it went on, it would admit the next member
+ * that restarts, and the others would follow that one. */
+Test(open_nodes, a_seed_that_restarts_without_its_configuration_stops)
+{
+    for (uint32_t node = 0; node < 3; node++)
+        start(node, SECURED);
+    restart(0, UNCONFIGURED);
+    cr_assert_not_null(strstr(refusal_of(0), "n0 has no `auth`"));
+    cr_assert_eq(membership_alive(world->nodes[1].membership), 2);
 }
