@@ -94,7 +94,7 @@ static void note_credentials(const struct config *config, FILE *out)
     if (mesh_config_has_step(&config->mesh, "jwt") && !requires_token_type(config))
         fputs(NOTE "tokens that are marked as refresh or offline tokens are denied. If clients "
                    "must log in with them, name the value in jwt.require, as in "
-                   "token_type=access|refresh\n",
+                   "token_type=access|refresh, which every token must then meet\n",
               out);
 }
 
