@@ -427,7 +427,8 @@ static const struct condition_type types[] = {
      "reload, and topics.file with a restart.",
      .holds = do_settings_differ, .quiet_ms = NODE_RESTART_MS},
     {"node-too-old", "A node's release is too old for this cluster",
-     "Stop that node, or upgrade it. It may be serving clients apart from this node.",
+     "Stop that node now. It may be serving clients apart, or ordering writes that this node "
+     "lacks.",
      .holds = is_node_too_old},
 };
 static_assert(sizeof types / sizeof types[0] == STATS_CONDITIONS, "each one has a gauge");

@@ -28,6 +28,13 @@ const struct strbuf *old_nodes_check(struct membership *membership,
     return &old->reason;
 }
 
+static void stop_node(struct membership *membership)
+{
+    const struct old_nodes *old = &membership->old_nodes;
+    refusal_stop(membership, NOTICE_MESH_REFUSED, strbuf_span(&old->address),
+                 strbuf_span(&old->reason));
+}
+
 bool old_nodes_exclude(struct membership *membership, const struct member_record *record)
 {
     if (record->state == MEMBER_DEAD || record->state == MEMBER_LEFT) {
@@ -38,7 +45,7 @@ bool old_nodes_exclude(struct membership *membership, const struct member_record
     if (old_nodes_check(membership, record) == NULL)
         return false;
     if (!membership->join.has_joined)
-        (void)old_nodes_stop_beside(membership);
+        stop_node(membership);
     return true;
 }
 
@@ -49,11 +56,11 @@ const struct old_nodes *old_nodes_running(const struct membership *membership)
                                                                                         : NULL;
 }
 
-bool old_nodes_stop_beside(struct membership *membership)
+bool old_nodes_may_serve(struct membership *membership)
 {
-    const struct old_nodes *old = old_nodes_running(membership);
-    if (old != NULL)
-        refusal_stop(membership, NOTICE_MESH_REFUSED, strbuf_span(&old->address),
-                     strbuf_span(&old->reason));
-    return old != NULL;
+    if (membership->seed_wait.is_established || membership->context->has_met_cluster ||
+        old_nodes_running(membership) == NULL)
+        return true;
+    stop_node(membership);
+    return false;
 }

@@ -7,9 +7,9 @@
  *
  * In the last case, the members disagree on the sequencers of topics. A node that is joining
  * therefore stops, and one that serves leaves the old node out and raises a condition. A starting
- * node also stops if it has found only old nodes, because it would split their cluster by serving
- * alone. It does not stop at the first one, or a forgotten old node could keep members from
- * restarting.
+ * node also stops if it has found an old node but no serving member, because it would split the old
+ * cluster, alone or with others that have just been upgraded. It does not stop at the first one, or
+ * a forgotten old node could keep members from restarting.
  * Memory: fixed size, in struct membership. */
 #ifndef WEFT_MESH_MEMBERSHIP_OLD_NODES_H
 #define WEFT_MESH_MEMBERSHIP_OLD_NODES_H
@@ -38,7 +38,7 @@ bool old_nodes_exclude(struct membership *membership, const struct member_record
 /* Returns the old node that is probably still running, or NULL. */
 const struct old_nodes *old_nodes_running(const struct membership *membership);
 
-/* Stops this node if there is one, and returns whether it did. */
-bool old_nodes_stop_beside(struct membership *membership);
+/* Returns whether a starting node may begin to serve, and otherwise makes it stop. */
+bool old_nodes_may_serve(struct membership *membership);
 
 #endif

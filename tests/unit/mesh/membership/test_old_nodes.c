@@ -104,6 +104,17 @@ Test(old_nodes, a_node_that_only_old_ones_dial_does_not_serve_alone)
     cr_assert_not(membership_has_joined(world->nodes[0].membership));
 }
 
+Test(old_nodes, two_that_are_upgraded_together_do_not_serve_apart_from_the_third)
+{
+    for (uint32_t node = 0; node < 3; node++)
+        world_seed(world, node, (uint32_t[]){0, 1, 2}, 3);
+    start_as(2, "0.7.0");
+    world_start(world, 0);
+    start_as(1, WEFT_VERSION);
+    cr_assert_str_eq(refusal_of(0), REASON("n2"));
+    cr_assert_str_eq(refusal_of(1), REASON("n2"));
+}
+
 Test(old_nodes, a_forgotten_old_node_does_not_keep_a_seed_from_restarting)
 {
     start_as(0, WEFT_VERSION);
