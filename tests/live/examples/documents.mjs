@@ -68,6 +68,7 @@ class Shell {
         [home, sources, tools].forEach(folder => mkdirSync(folder));
         writeFileSync(join(tools, 'weftctl'),
             `#!/bin/sh\nexec ${process.env.WEFT_BIN}/weftctl -t 60s "$@"\n`, { mode: 0o755 });
+        symlinkSync(process.execPath, join(tools, 'node')); // /usr/bin may have an older one
         for (const name of readdirSync(ROOT)) symlinkSync(join(ROOT, name), join(sources, name));
         this.#child = spawn('bash', ['--norc', '-s'], {
             cwd: sources, detached: true, stdio: ['pipe', out, out],
