@@ -85,7 +85,7 @@ def unread_responses_close_their_connections(mesh):
 def ciphertext_of_curve_counts(mesh):
     """Each connection has its own copy of the frame that libzmq is sending."""
     keys = Keys(mesh, "a")
-    node = start(mesh, "memory.queues=16MiB", words=keys.words("a"))
+    node = start(mesh, "memory.queues=16MiB", words=keys.words("a", clients="any"))
     curve = (*zmq.auth.load_certificate(keys.secret("ops")),
              zmq.auth.load_certificate(keys.public("a"))[0])
     readers = [ZeroMq(node, "picture", curve=curve) for _ in range(60)]
