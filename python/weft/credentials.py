@@ -64,7 +64,7 @@ class Credentials:
         if self._ask is None:
             return self._last
         if self._asking is None:
-            self._asking = self._context.copy().run(asyncio.create_task, self._call())
+            self._asking = self._context.copy().run(lambda: asyncio.create_task(self._call()))
             self._asking.add_done_callback(self._asked)
         try:
             return await asyncio.shield(self._asking)
