@@ -6,6 +6,7 @@
 #include "mesh/commands/command_dedup.h"
 #include "mesh/commands/command_jobs.h"
 #include "mesh/durable/named_control.h"
+#include "mesh/emit/subscriptions/barrier_requests.h"
 #include "mesh/node/peer_clock.h"
 #include "mesh/service_base/lost_nodes.h"
 #include "mesh/service_base/session_match.h"
@@ -39,11 +40,19 @@ struct handoff {
     struct list_node link;
     struct deadline retry;
     uint64_t instance;
-    struct hint *next;    /* the first one that it lacks; never NULL */
-    uint64_t correlation; /* of the current attempt */
-    uint64_t arrivals;    /* this node's count of them when that node first returned; 0: not yet */
-    uint32_t attempts;    /* that have failed in this stage */
+    struct hint *next;       /* the first one that it lacks; never NULL */
+    struct hint *revocation; /* the last of those among them; NULL: none */
+    uint64_t correlation;    /* of the current attempt */
+    uint64_t arrivals; /* this node's count of them when that node first returned; 0: not yet */
+    uint32_t attempts; /* that have failed in this stage */
     enum handoff_stage stage;
+};
+
+/* (H5) A node that has announced a revocation to this one. */
+struct pause {
+    struct list_node link;
+    struct deadline expiry;
+    uint64_t instance;
 };
 
 static struct hint *hint_of(struct list_node *link)
@@ -59,6 +68,26 @@ static struct handoff *handoff_of(struct list_node *link)
 static struct handoff *first_handoff(const struct commands *commands)
 {
     return handoff_of(commands->hints.handoffs.first);
+}
+
+static struct handoff *find_handoff(const struct commands *commands, uint64_t instance)
+{
+    struct handoff *handoff = first_handoff(commands);
+    while (handoff != NULL && handoff->instance != instance)
+        handoff = handoff_of(handoff->link.next);
+    return handoff;
+}
+
+static struct pause *pause_of(struct list_node *link)
+{
+    return LIST_ITEM(link, struct pause, link);
+}
+
+static void free_pause(struct commands *commands, struct pause *pause)
+{
+    timer_wheel_cancel(commands->env.context->deadlines, &pause->expiry);
+    list_remove(&commands->hints.pauses, &pause->link);
+    memory_free(&commands->env.context->memory, MEMORY_TABLES, pause, sizeof *pause);
 }
 
 static size_t hint_bytes(const struct hint *hint)
@@ -99,11 +128,40 @@ void command_hints_clear(struct commands *commands)
     while (first_handoff(commands) != NULL)
         free_handoff(commands, first_handoff(commands));
     trim_hints(commands);
+    while (command_hints_is_paused(commands))
+        free_pause(commands, pause_of(commands->hints.pauses.first));
+}
+
+/* (H5) Reports whether the node has all revocations. The notice is urgent, so that it overtakes the
+ * data that has been queued while the link was down. */
+static void send_notice(struct commands *commands, const struct handoff *handoff)
+{
+    struct links *links = commands->env.context->links;
+    const struct link *link = links_of_instance(links, handoff->instance);
+    const struct result fields = {.is_complete = handoff->revocation == NULL};
+    const struct outgoing notice = {
+        .kind = KIND_RESULT, .schema = &result_schema, .fields = &fields, .is_urgent = true};
+    if (link == NULL || !link->forward_up)
+        return;
+    (void)links_send(links, handoff->instance, &notice);
+    if (!fields.is_complete) /* the pause may outlast this handoff, if another one is slower */
+        barrier_expect_pause(commands->emitter, COMMAND_HINTS_PAUSE_MS);
+}
+
+void command_hints_announce(struct commands *commands, uint64_t instance)
+{
+    const struct handoff *handoff = find_handoff(commands, instance);
+    if (handoff != NULL && handoff->revocation != NULL)
+        send_notice(commands, handoff);
 }
 
 /* Moves on to the next hint. After the last one, frees the handoff and returns false. */
 static bool advance_handoff(struct commands *commands, struct handoff *handoff)
 {
+    if (handoff->revocation == handoff->next) {
+        handoff->revocation = NULL;
+        send_notice(commands, handoff);
+    }
     bool has_more = (handoff->next = hint_of(handoff->next->link.next)) != NULL;
     if (!has_more)
         free_handoff(commands, handoff);
@@ -144,6 +202,12 @@ static bool has_node_presumed_gone(const struct service_env *env)
             return true;
     }
     return false;
+}
+
+static bool is_revocation(const struct command *command)
+{
+    return command->verb == COMMAND_CLOSE ||
+           (command->verb == COMMAND_CHANGE_ROLES && command->remove_roles.bytes > 0);
 }
 
 /* Makes space at the expense of nodes that have been lost for longer than sessions.hint_window, so
@@ -195,19 +259,22 @@ static struct hint *append_hint(struct commands *commands, const struct command 
 static deadline_fn retry_handoff;
 
 /* Records that a node lacks this hint and all later ones. Returns false without memory. */
-static bool open_handoff(struct commands *commands, uint64_t instance, struct hint *hint)
+static bool open_handoff(struct commands *commands, uint64_t instance, struct hint *hint,
+                         bool revokes)
 {
-    struct handoff *handoff = first_handoff(commands);
-    while (handoff != NULL && handoff->instance != instance)
-        handoff = handoff_of(handoff->link.next);
-    if (handoff != NULL)
-        return true;
-    handoff = memory_new(&commands->env.context->memory, MEMORY_TABLES, sizeof *handoff);
-    if (handoff == NULL)
-        return false;
-    *handoff = (struct handoff){
-        .retry = deadline_make(retry_handoff, commands), .instance = instance, .next = hint};
-    list_append(&commands->hints.handoffs, &handoff->link);
+    struct handoff *handoff = find_handoff(commands, instance);
+    if (handoff == NULL) {
+        handoff = memory_new(&commands->env.context->memory, MEMORY_TABLES, sizeof *handoff);
+        if (handoff == NULL)
+            return false;
+        *handoff = (struct handoff){
+            .retry = deadline_make(retry_handoff, commands), .instance = instance, .next = hint};
+        list_append(&commands->hints.handoffs, &handoff->link);
+    }
+    if (revokes) {
+        handoff->revocation = hint;
+        send_notice(commands, handoff); /* the link to a lost node may still carry topic logs */
+    }
     return true;
 }
 
@@ -217,11 +284,15 @@ bool command_hints_keep(struct commands *commands, const struct command *command
     /* A late DISCONNECT would end connections that are newer than the command. */
     if (command->verb == COMMAND_DISCONNECT || !has_node_presumed_gone(env))
         return true;
+    /* (H5) A dry run serves only to pause the node until it has heard from the coordinator too. */
+    if (command->dry_run && !is_revocation(command))
+        return true;
     struct hint *hint = append_hint(commands, command, body);
     bool is_kept = hint != NULL;
     for (uint32_t i = 0; i < env->lost_nodes->count && is_kept; i++) {
         if (is_presumed_gone(env, &env->lost_nodes->all[i]))
-            is_kept = open_handoff(commands, env->lost_nodes->all[i].node.instance, hint);
+            is_kept = open_handoff(commands, env->lost_nodes->all[i].node.instance, hint,
+                                   is_revocation(command));
     }
     trim_hints(commands);
     return is_kept;
@@ -381,6 +452,37 @@ bool command_hints_reply(struct commands *commands, uint64_t correlation,
 
 /* ---- receiving ---- */
 
+static void expire_pause(struct deadline *due)
+{
+    free_pause(due->owner, CONTAINER_OF(due, struct pause, expiry));
+}
+
+enum error command_hints_notice_from_node(struct commands *commands, uint64_t sender,
+                                          const struct message *message)
+{
+    struct context *context = commands->env.context;
+    struct pause *pause = pause_of(commands->hints.pauses.first);
+    struct result notice;
+    enum error error = schema_decode(&result_schema, message->fields, &notice);
+    if (error != ERROR_OK)
+        return error;
+    while (pause != NULL && pause->instance != sender)
+        pause = pause_of(pause->link.next);
+    if (pause == NULL && !notice.is_complete && commands->hints.pauses.count < LOST_NODES_MAX &&
+        (pause = memory_new(&context->memory, MEMORY_TABLES, sizeof *pause)) != NULL) {
+        *pause =
+            (struct pause){.expiry = deadline_make(expire_pause, commands), .instance = sender};
+        list_append(&commands->hints.pauses, &pause->link);
+    }
+    if (pause != NULL && notice.is_complete) {
+        free_pause(commands, pause);
+    } else if (pause != NULL) {
+        context_set_timer(context, &pause->expiry, COMMAND_HINTS_PAUSE_MS * MS_NS);
+        barrier_expect_pause(commands->emitter, COMMAND_HINTS_PAUSE_MS);
+    }
+    return ERROR_OK;
+}
+
 bool command_hints_admit(struct commands *commands, const struct node *node,
                          const struct command *hint)
 {
@@ -390,8 +492,11 @@ bool command_hints_admit(struct commands *commands, const struct node *node,
         return true;
     if (hint->members != command_coverage_members(commands) ||
         !is_directory_current(&commands->env) ||
-        (named_control_gaps(commands->durable) & RESULT_GAP_SETTLING) != 0 ||
-        (hints->sender != node->instance && now_ns < hints->turn_ends_ns))
+        (named_control_gaps(commands->durable) & RESULT_GAP_SETTLING) != 0)
+        return false;
+    if (hint->dry_run)
+        return true;
+    if (hints->sender != node->instance && now_ns < hints->turn_ends_ns)
         return false;
     hints->sender = node->instance;
     hints->turn_ends_ns = now_ns + TURN_MS * MS_NS;

@@ -14,6 +14,7 @@
 #include "mesh/commands/command_coverage.h"
 #include "mesh/commands/command_hints.h"
 #include "mesh/durable/named_control.h"
+#include "mesh/emit/subscriptions/barrier_requests.h"
 #include "mesh/failover/failover.h"
 #include "mesh/failover/session_replicas.h"
 #include "mesh/service_base/session_lookup.h"
@@ -187,8 +188,13 @@ static size_t edit_replica(struct commands *commands, struct command_job *job,
 static bool must_skip(const struct commands *commands, const struct command_job *job,
                       const struct session *session)
 {
-    return session == NULL || named_control_is_moving(commands->durable, session) ||
-           (job->issued_ms != 0 && named_control_has_rival(commands->durable, session));
+    if (session == NULL || named_control_is_moving(commands->durable, session))
+        return true;
+    if (job->issued_ms == 0 || !named_control_has_rival(commands->durable, session))
+        return false;
+    /* A pause holds wills back until this hint has run, so the hint must not wait for one. */
+    return !barrier_expects_pause(commands->emitter) ||
+           !named_control_has_lasting_namesake(commands->durable, session);
 }
 
 /* Changes the next slice of sessions. */
@@ -375,12 +381,13 @@ static void reach_stranded(struct commands *commands, struct job_start *start,
 }
 
 /* Keeps the first round that changes sessions for the lost nodes, and returns the gaps. A command
- * with expect_max is kept only by its coordinator, because the others do not have that number. */
+ * with expect_max is a dry run except on its coordinator, because the others lack that number. */
 static uint8_t keep_hint(struct commands *commands, const struct job_start *start)
 {
     struct command hint = *start->command;
     hint.expect_max = start->expect_max;
-    if (hint.arrived_after != 0 || (hint.phase == COMMAND_APPLY_PINNED && hint.expect_max == 0))
+    hint.dry_run = hint.phase == COMMAND_APPLY_PINNED && hint.expect_max == 0;
+    if (hint.arrived_after != 0)
         return 0;
     if (!command_hints_keep(commands, &hint, start->message->body))
         return RESULT_GAP_STRANDED | RESULT_GAP_UNKEPT;

@@ -32,7 +32,8 @@ struct command_origin {
 struct command_hints {
     struct list kept;              /* the oldest first */
     struct list handoffs;          /* one for each node that lacks some of them */
-    uint32_t due;                  /* of those nodes, how many have returned */
+    struct list pauses;            /* one for each node that has a revocation for this one */
+    uint32_t due;                  /* of the handoffs, how many go to a member */
     size_t bytes;                  /* of `kept` */
     uint64_t issued_ms;            /* of the newest */
     uint64_t changes;              /* of the lost nodes, at the last update */
@@ -45,7 +46,7 @@ struct commands {
     struct requests *requests;
     struct failover *failover;
     struct durable *durable;
-    const struct emitter *emitter;
+    struct emitter *emitter;
     struct records *pending; /* commands that wait for other nodes */
     deadline_fn *on_timeout; /* of those: commands_due */
     struct command_dedup *dedup;

@@ -38,6 +38,17 @@ bool named_control_has_rival(const struct durable *durable, const struct session
            durable->env.context->instance;
 }
 
+bool named_control_has_lasting_namesake(const struct durable *durable,
+                                        const struct session *session)
+{
+    const struct named *named = durable->table.by_slot[session->slot];
+    if (named == NULL || named->host.contested_ns == 0)
+        return false;
+    const struct name_holders holders = name_index_find(durable, &named->key, named->id);
+    return !holders.has_same_session && !holders.has_pending &&
+           durable_now_ns(durable) - named->host.contested_ns >= HANDOVER_MERGE_MS * MS_NS;
+}
+
 uint8_t named_control_gaps(const struct durable *durable)
 {
     if (durable->node.stage >= DURABLE_STOPPING)

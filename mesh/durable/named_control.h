@@ -13,6 +13,11 @@ bool named_control_is_moving(const struct durable *durable, const struct session
  * one of the two is about to give way. */
 bool named_control_has_rival(const struct durable *durable, const struct session *session);
 
+/* Returns whether that rival is a different session, and has stayed for longer than a merge takes.
+ * One of the two is then ending, and keeps the name only until it has emitted its will. */
+bool named_control_has_lasting_namesake(const struct durable *durable,
+                                        const struct session *session);
+
 /* Returns bits of enum result_gap for the sessions that await adoption here, or soon elsewhere. */
 uint8_t named_control_gaps(const struct durable *durable);
 

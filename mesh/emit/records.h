@@ -333,6 +333,7 @@ struct emit_peer {
         uint64_t topics_head;
         uint64_t leased_until_ns; /* it may route with this node's consent until then */
         uint64_t correlation, head, write_number; /* of its own request */
+        uint64_t requested_ns;                    /* since when it has been in `requesting` */
         struct retry asked;
         uint64_t asked_number; /* of the barrier in the last request to it */
     } barrier;

@@ -10,6 +10,7 @@
 #include "mesh/loop/backlog.h"
 
 #include "mesh/base/slots.h"
+#include "mesh/commands/command_hints.h"
 #include "mesh/loop/core.h"
 #include "mesh/loop/event_pump.h"
 #include "mesh/loop/lifecycle.h"
@@ -218,12 +219,13 @@ enum backlog_verdict backlog_check(struct mesh *mesh, const struct mesh_input *i
                                             : check_rate_limits(mesh, input, session, message);
 }
 
-static enum backlog_stream stream_of(const struct message *message)
+static enum backlog_stream stream_of(const struct message *message, bool is_paused)
 {
     if (message->kind == KIND_SET || message->kind == KIND_REMOVE)
         return BACKLOG_OPERATIONS;
-    return message->kind == KIND_LOG_ENTRIES && topics_is_log_message(message) ? BACKLOG_LOGS
-                                                                               : BACKLOG_FRAMES;
+    if (message->kind == KIND_LOG_ENTRIES || (is_paused && message->kind == KIND_LOG_SNAPSHOT))
+        return topics_is_log_message(message) ? BACKLOG_LOGS : BACKLOG_FRAMES;
+    return command_hints_pauses_kind(message->kind) ? BACKLOG_PAUSED : BACKLOG_FRAMES;
 }
 
 static bool is_too_early(const struct mesh *mesh, const struct mesh_input *input)
@@ -243,6 +245,8 @@ static bool is_held(struct mesh *mesh, const struct backlog_source *source)
         return is_too_early(mesh, &entry->input);
     if (source->stream == BACKLOG_CALLS || must_flush_held(mesh))
         return false;
+    if (command_hints_is_paused(&mesh->services->commands))
+        return true;
     reader_init(&frame, receive_rest(&entry->input, entry->read));
     return message_next(&frame, &message, &error) &&
            topics_must_wait(mesh->topics, NULL, &message,
@@ -690,14 +694,20 @@ bool backlog_defer_message(struct mesh *mesh, const struct mesh_input *input, ui
                            const struct message *message, size_t from, size_t to)
 {
     struct backlog *backlog = &mesh->backlog;
-    enum backlog_stream stream = stream_of(message);
+    bool is_paused = command_hints_is_paused(&mesh->services->commands);
+    enum backlog_stream stream = stream_of(message, is_paused);
     struct hashmap_key key = backlog_key(stream, input->channel, sender);
     if (stream == BACKLOG_FRAMES || backlog_is_processing_deferred(backlog) ||
-        backlog->work_max == UINT64_MAX)
+        backlog->work_max == UINT64_MAX ||
+        (stream == BACKLOG_PAUSED && !is_paused && is_empty(backlog)))
         return false;
+    /* Only logs are accepted from a dead member. The rest must not wait until it is back. */
+    is_paused = is_paused &&
+                (stream == BACKLOG_LOGS || peers_sender(&mesh->services->peers, sender) != NULL);
     if (source_find(backlog, key) == NULL &&
         (must_flush_held(mesh) ||
-         !topics_must_wait(mesh->topics, NULL, message, mesh->context.now_ns - input->now_ns)))
+         (!is_paused &&
+          !topics_must_wait(mesh->topics, NULL, message, mesh->context.now_ns - input->now_ns))))
         return false;
     bool is_queued = source_add(mesh, key, &backlog->held, input, from, to);
     while (!is_queued && source_find(backlog, key) != NULL && outbox_reclaim(mesh->context.outbox))

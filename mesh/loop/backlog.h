@@ -16,6 +16,7 @@
  *     - a call of a client that is about to be moved, until its earlier ones end (drain.c)
  *     - a client's frame, while a node without seeds starts (lifecycle_holds_clients)
  *     - a request from a node that is not yet known as a member
+ *     - a peer's data, while a revocation that this node has missed is due (command_hints.h)
  *     - everything, while a suspension of grants has yet to reach some sessions
  *
  * The budget counts work (outbox_charge), not time, so equal inputs stop at the same message.
@@ -129,8 +130,15 @@ bool backlog_is_processing_deferred(const struct backlog *backlog);
 
 /* A connection's frames form one stream. A peer's held updates have one stream per kind, because
  * sequencers drop overtaken operations and logs are read in order. A peer's caller has
- * one from its first waiting scan on, for its commands and requests. */
-enum backlog_stream { BACKLOG_FRAMES, BACKLOG_OPERATIONS, BACKLOG_LOGS, BACKLOG_CALLS };
+ * one from its first waiting scan on, for its commands and requests. During a pause for hints, a
+ * peer has one for its emitted messages and requests. */
+enum backlog_stream {
+    BACKLOG_FRAMES,
+    BACKLOG_OPERATIONS,
+    BACKLOG_LOGS,
+    BACKLOG_CALLS,
+    BACKLOG_PAUSED
+};
 
 static inline struct hashmap_key backlog_key(enum backlog_stream stream, enum channel channel,
                                              uint64_t from)

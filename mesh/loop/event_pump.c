@@ -2,6 +2,7 @@
 #include "mesh/loop/event_pump.h"
 
 #include "mesh/auth/auth_handlers.h"
+#include "mesh/commands/command_hints.h"
 #include "mesh/emit/publish/system_events.h"
 #include "mesh/emit/publish/window.h"
 #include "mesh/loop/drain_progress.h"
@@ -66,6 +67,7 @@ static void dispatch_member_event(struct mesh *mesh, const struct member_event *
             break; /* one frame reported both its join and its replacement: REPLACED is next */
         features_member_joined(&mesh->context.features, event->instance,
                                span_text(member->version));
+        command_hints_announce(&mesh->services->commands, event->instance);
         directory_member_joined(mesh->directory, event->instance);
         topics_member_joined(mesh->topics, event->instance);
         services_node_joined(mesh->services, event->instance, span_text(member->name),

@@ -1,6 +1,6 @@
 /* receive_peer.c - dispatches the messages of other nodes. */
 #include "mesh/auth/auth_handlers.h"
-#include "mesh/commands/commands.h"
+#include "mesh/commands/command_hints.h"
 #include "mesh/events/listeners.h"
 #include "mesh/failover/failover.h"
 #include "mesh/failover/session_replicas.h"
@@ -179,6 +179,10 @@ static enum error dispatch_forward_message(struct mesh *mesh, uint64_t sender,
     case KIND_REQUESTS:
     case KIND_RESPONSES:
         return process_pack(mesh, sender, message);
+    case KIND_RESULT:
+        return message->correlation == 0
+                   ? command_hints_notice_from_node(&mesh->services->commands, sender, message)
+                   : dispatch_service_message(mesh, sender, message);
     case KIND_LINK_TEST:
         step_out_receive_test(mesh, sender, message);
         return ERROR_OK;

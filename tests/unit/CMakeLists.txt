@@ -87,6 +87,7 @@ foreach(room "" /auth /base /commands /directory /durable
 endforeach()
 if(TARGET unit_mesh_emit)
   target_sources(unit_mesh_emit PRIVATE mesh/topics/pubsub.c)
+  target_sources(unit_mesh_commands PRIVATE mesh/topics/pubsub.c mesh/emit/emitters.c)
   target_sources(unit_mesh_durable PRIVATE mesh/topics/pubsub.c mesh/emit/emitters.c
                                            mesh/grants/grantees.c)
 endif()

@@ -11,12 +11,19 @@
 #include "mesh/topics/topics.h"
 #include "proto/log.h"
 
+/* Returns whether to stop waiting for retained values, which a pause is probably holding back. */
+static bool skips_values(const struct emitter *emitter, uint64_t since_ns)
+{
+    return barrier_expects_pause(emitter) &&
+           emit_now_ns(emitter) - since_ns >= BARRIER_RETRY_MS / 2 * MS_NS;
+}
+
 static void start_barrier(struct emitter *emitter)
 {
     if (emitter->hooks.on_barrier != NULL)
         emitter->hooks.on_barrier(emitter->hooks.owner);
     emitter->barrier.started++;
-    emitter->barrier.is_partial = false;
+    emitter->barrier.is_partial = emitter->barrier.lacks_values = false;
     emitter->barrier.wants_logs = routing_pause_is_active(emitter);
     emitter->barrier.started_ns = emit_now_ns(emitter);
     emitter->barrier.head = directory_log_version(emitter->env.directory);
@@ -54,7 +61,10 @@ static bool advance_barrier(struct emitter *emitter)
 {
     struct list *awaited = &emitter->barrier.awaited, *lagging = &emitter->barrier.lagging;
     bool is_overdue = emit_now_ns(emitter) - emitter->barrier.started_ns >= BARRIER_WAIT_MS * MS_NS;
-    bool is_complete = retained_is_settled(emitter, emitter->barrier.write_number);
+    bool may_lack_values = skips_values(emitter, emitter->barrier.started_ns);
+    bool has_values = retained_is_settled(emitter, emitter->barrier.write_number) &&
+                      !emitter->barrier.lacks_values;
+    bool has_directories = true;
     struct emit_peer *peer;
     while ((peer = EMIT_ITEM(awaited->first, emit_peer, barrier.awaited)) != NULL) {
         bool waits = is_awaited(emitter, peer);
@@ -62,24 +72,27 @@ static bool advance_barrier(struct emitter *emitter)
             return false;
         peer->barrier.is_silent = waits && !peer->barrier.is_busy;
         emitter->barrier.is_partial = emitter->barrier.is_partial || !peer->barrier.has_answered;
-        is_complete = is_complete && !waits;
+        has_directories = has_directories && !waits;
         list_remove(awaited, &peer->barrier.awaited);
     }
     while ((peer = EMIT_ITEM(lagging->first, emit_peer, barrier.lagging)) != NULL) {
         bool waits = is_lagging(emitter, peer);
-        if (waits && !is_overdue)
+        if (waits && !is_overdue && !may_lack_values)
             return false;
-        is_complete = is_complete && !waits;
+        has_values = has_values && !waits;
         list_remove(lagging, &peer->barrier.lagging);
     }
-    if (!is_complete && !is_overdue)
+    bool is_done = has_directories && (has_values || may_lack_values);
+    if (!is_done && !is_overdue)
         return false;
-    if (!is_complete)
+    if (!is_done)
         count(emitter->env.context, COUNTER_emit_barrier_timeouts);
-    if (emitter->barrier.is_partial || !is_complete)
+    if (emitter->barrier.is_partial || !is_done)
         emitter->barrier.incomplete = emitter->barrier.started;
-    else
+    else if (has_values)
         emitter->barrier.complete = emitter->barrier.started;
+    else
+        emitter->barrier.at_retry = emitter->barrier.started;
     uint64_t now_ns = emit_now_ns(emitter), span_ns = RETAINED_CATCH_UP_MS * MS_NS;
     if (!lost_nodes_any_since(&emitter->env, 0, now_ns > span_ns ? now_ns - span_ns : 0) &&
         emitter->barrier.complete == emitter->barrier.started)
@@ -89,12 +102,12 @@ static bool advance_barrier(struct emitter *emitter)
     return true;
 }
 
-static void send_answer(struct emitter *emitter, const struct emit_peer *peer)
+static void send_answer(struct emitter *emitter, const struct emit_peer *peer, bool is_early)
 {
     struct emit_barrier fields = {.head = directory_log_version(emitter->env.directory)};
     if (peer->survey.wants_logs && !routing_pause_encode_logs(emitter, &fields.logs))
         return; /* the peer repeats its request */
-    fields.expects_retry = emit_now_ns(emitter) < emitter->retained.retry_until_ns;
+    fields.expects_retry = is_early || emit_now_ns(emitter) < emitter->retained.retry_until_ns;
     struct outgoing message = {.kind = KIND_BARRIER_DONE,
                                .correlation = peer->barrier.correlation,
                                .schema = &emit_barrier_schema,
@@ -123,10 +136,11 @@ static void answer_requests(struct emitter *emitter)
         /* Messages that were routed until now may have lacked the peer's interest. */
         if (peer->barrier.write_number == UINT64_MAX)
             peer->barrier.write_number = emitter->retained.write_number;
-        if (!retained_is_settled(emitter, peer->barrier.write_number))
+        bool is_early = !retained_is_settled(emitter, peer->barrier.write_number);
+        if (is_early && !skips_values(emitter, peer->barrier.requested_ns))
             continue;
         list_remove(requesting, at);
-        send_answer(emitter, peer);
+        send_answer(emitter, peer, is_early);
     }
 }
 
@@ -238,6 +252,8 @@ enum error barrier_receive(struct emitter *emitter, struct emit_peer *peer,
         routing_pause_note_answer(emitter, peer, message->correlation, &fields);
         if (fields.expects_retry)
             emitter->barrier.at_retry = emitter->barrier.started;
+        if (fields.expects_retry && barrier_expects_pause(emitter))
+            emitter->barrier.lacks_values = true;
         return receive_answer(emitter, peer, message, fields.head);
     }
     if (message->correlation < peer->barrier.correlation)
@@ -247,10 +263,12 @@ enum error barrier_receive(struct emitter *emitter, struct emit_peer *peer,
     peer->barrier.correlation = message->correlation;
     peer->barrier.head = fields.head;
     peer->survey.wants_logs = fields.wants_logs;
-    if (!list_has(&emitter->barrier.requesting, &peer->barrier.requesting))
+    if (!list_has(&emitter->barrier.requesting, &peer->barrier.requesting)) {
         list_append(&emitter->barrier.requesting, &peer->barrier.requesting);
-    else
+        peer->barrier.requested_ns = emit_now_ns(emitter);
+    } else {
         report_busy(emitter, peer);
+    }
     return ERROR_OK;
 }
 

@@ -19,6 +19,19 @@ static inline bool barrier_has_passed(const struct emitter *emitter, uint64_t nu
  * can still have a routing lease. O(members). */
 bool barrier_is_confirmed(const struct emitter *emitter, uint64_t number);
 
+/* Records that some node may hold topic changes back for that long, until sessions have merged
+ * (mesh/commands/command_hints.h). A merge needs barriers, so those pass without the retained
+ * values meanwhile. They are then not `complete`, and replays wait for one that is. */
+static inline void barrier_expect_pause(struct emitter *emitter, uint32_t pause_ms)
+{
+    emitter->barrier.paused_until_ns = emit_now_ns(emitter) + pause_ms * MS_NS;
+}
+
+static inline bool barrier_expects_pause(const struct emitter *emitter)
+{
+    return emit_now_ns(emitter) < emitter->barrier.paused_until_ns;
+}
+
 /* Sends the last barrier's request to a member, unless one is outstanding. */
 void barrier_ask(struct emitter *emitter, struct emit_peer *peer);
 

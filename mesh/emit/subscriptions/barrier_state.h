@@ -16,7 +16,9 @@ struct barrier {
     uint64_t whole;         /* the last complete one, while no node was absent or catching up */
     struct list awaited, lagging, requesting; /* peers */
     struct retry repeated;                    /* paces barrier_repeat */
-    uint64_t at_retry; /* the latest in which some node expected the retry of an abandoned write */
+    uint64_t at_retry;        /* the latest in which some node expected a value to be stored late */
+    uint64_t paused_until_ns; /* see barrier_expect_pause */
+    bool lacks_values;        /* a member has answered the current one before its writes ended */
 };
 
 #endif

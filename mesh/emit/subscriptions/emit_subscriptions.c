@@ -354,7 +354,7 @@ static bool subscribe(struct emitter *emitter, struct session *session,
         reply.subscription = id;
         reply.is_new = is_new;
         reply.needs_members = fields->delivery > 0 && !reply.is_silent;
-        reply.needs_values = fields->delivery > 0 && replays;
+        reply.needs_values = (fields->delivery > 0 || barrier_expects_pause(emitter)) && replays;
         replies_add(emitter, recipient, reply);
     } else if (is_new && subscription != NULL) {
         free_subscription(emitter, subscription);

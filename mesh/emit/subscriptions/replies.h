@@ -27,7 +27,7 @@ struct reply {
     bool wants_end;
     bool is_silent;     /* no DONE is sent */
     bool needs_members; /* the subscription has level 1 or 2 */
-    bool needs_values;  /* it has that level and a replay, even if it is silent */
+    bool needs_values;  /* it has a replay, even if silent, and that level or a pause */
     bool is_new;        /* it has replaced none */
 
     /* Set by replies_add: */
