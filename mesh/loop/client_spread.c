@@ -12,9 +12,8 @@ static const struct {
 } reasons[STAY_REASONS] = {
     [STAY_NAMED] = {"named or MQTT",
                     "Run " REBALANCE " or set rebalance.auto to true, which makes them reconnect."},
-    [STAY_ONE_NODE] = {"that know only one node",
-                       "Give the clients several addresses, run " REBALANCE
-                       ", or set rebalance.auto to true."},
+    [STAY_ONE_NODE] = {"with one address", "Give the clients several addresses, run " REBALANCE
+                                           ", or set rebalance.auto to true."},
     [STAY_NOT_RESUMABLE] = {"whose sessions end with their connections",
                             "Let the clients reconnect, or restart some of them at other nodes."},
     [STAY_HANDLER] = {"that handle paths", "Start further workers at the other nodes."},

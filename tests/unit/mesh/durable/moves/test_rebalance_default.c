@@ -178,7 +178,7 @@ Test(default_round, clients_that_have_not_agreed_or_would_lose_something_stay)
     uint32_t device = devices_open(0, DURABLE());
     run_s(50);
     cr_assert(count_moves() == 0 && guests_at(0) == 25 && devices_closed(device) == 0);
-    expect_cause(0, "1 named or MQTT, 20 that know only one node, 1 that handle "
+    expect_cause(0, "1 named or MQTT, 20 with one address, 1 that handle "
                     "paths, 1 that could miss emitted messages, 1 that could miss events, 2 that "
                     "match rebalance.exclude");
     cr_assert(cluster_heard(1, NOTICE_CLIENTS_UNEVEN), "the empty node logs it too");
