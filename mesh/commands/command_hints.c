@@ -7,6 +7,7 @@
 #include "mesh/commands/command_jobs.h"
 #include "mesh/durable/named_control.h"
 #include "mesh/emit/subscriptions/barrier_requests.h"
+#include "mesh/node/fixed_limits.h"
 #include "mesh/node/peer_clock.h"
 #include "mesh/service_base/lost_nodes.h"
 #include "mesh/service_base/session_match.h"
@@ -220,6 +221,7 @@ static bool make_space(struct commands *commands, size_t bytes)
         if (handoff == NULL || handoff->stage != HANDOFF_WAITING ||
             lost_nodes_may_return(&commands->env, handoff->instance))
             return false;
+        count(commands->env.context, COUNTER_session_overrides_dropped);
         log_forgotten(commands, handoff,
                       span_text("it has been lost for longer than sessions.hint_window"));
         (void)advance_handoff(commands, handoff);
@@ -454,7 +456,9 @@ bool command_hints_reply(struct commands *commands, uint64_t correlation,
 
 static void expire_pause(struct deadline *due)
 {
-    free_pause(due->owner, CONTAINER_OF(due, struct pause, expiry));
+    struct commands *commands = due->owner;
+    fixed_limits_report(commands->env.context, FIXED_LIMIT_COMMAND_PAUSE, (struct span){});
+    free_pause(commands, CONTAINER_OF(due, struct pause, expiry));
 }
 
 enum error command_hints_notice_from_node(struct commands *commands, uint64_t sender,

@@ -32,6 +32,10 @@ static const struct {
         {COUNTER_filter_indexes_refused,
          "filters use more property keys than can be indexed (16 keys, 128 MiB), so those with "
          "this key test every session; select sessions by fewer different keys"},
+    [FIXED_LIMIT_COMMAND_PAUSE] =
+        {COUNTER_command_pauses_expired,
+         "this node has waited 5 s for a close or a removal of roles that it missed, and delivers "
+         "data again; the affected sessions can receive it until the command has run"},
 };
 
 void fixed_limits_report(struct context *context, enum fixed_limit limit, struct span selector)

@@ -490,4 +490,5 @@ Test(command_hints, a_command_that_cannot_be_kept_is_incomplete_within_the_hint_
     wait_s(120);
     cr_assert(takes_large_command());
     cr_assert(cluster_heard(1, NOTICE_COMMAND_FORGOTTEN));
+    cr_assert_gt(cluster_count(1, COUNTER_session_overrides_dropped), 0);
 }

@@ -349,8 +349,11 @@ Test(hints_pause, a_stalled_handoff_ends_the_pause_after_its_limit)
     heal_while_writing();
     wait_ms(COMMAND_HINTS_PAUSE_MS - 1000);
     cr_assert_null(strstr(received[bob], "new"), "%s", received[bob]);
+    cr_assert_eq(cluster_count(0, COUNTER_command_pauses_expired), 0);
     wait_ms(2000);
     cr_assert(has_received(bob, "value", ":=new") && has_received(bob, "emitted/1", "=new11."));
+    cr_assert_gt(cluster_count(0, COUNTER_command_pauses_expired), 0);
+    cr_assert_not_null(strstr(cluster_said(0, NOTICE_FIXED_LIMIT), "command_pauses_expired"));
 }
 
 Test(hints_pause, the_pause_outlasts_a_member_that_crashes_by_its_limit_at_most)
