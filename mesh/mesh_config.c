@@ -186,6 +186,22 @@ bool mesh_config_requires_logins(const struct mesh_config *config)
     return true;
 }
 
+bool mesh_config_has_public_paths(const struct mesh_config *config)
+{
+    struct roles roles = {};
+    if (mesh_config_has_step(config, "anonymous"))
+        (void)roles_parse(&roles, span_text(config->anonymous_roles));
+    else if (!mesh_config_has_step(config, "allow"))
+        return false;
+    for (uint32_t i = 0; i < config->permissions_count; i++) {
+        const struct mesh_permission *given = &config->permissions[i];
+        if ((strcmp(given->role, "*") == 0 || roles_has(&roles, span_text(given->role))) &&
+            (strcmp(given->entry, "*") == 0 || strcmp(given->entry, "view_mesh") == 0))
+            return true;
+    }
+    return false;
+}
+
 /* Returns false, and the culprit, if one of the texts is no key of a user property. */
 static bool validate_keys(const char *texts, struct span *culprit)
 {

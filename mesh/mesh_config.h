@@ -268,6 +268,10 @@ bool mesh_config_has_step(const struct mesh_config *config, const char *step);
  * What a handler would decide does not count. O(permissions). */
 bool mesh_config_requires_logins(const struct mesh_config *config);
 
+/* Returns whether such a client has view_mesh, and can therefore list the paths of all handlers.
+ * O(permissions). */
+bool mesh_config_has_public_paths(const struct mesh_config *config);
+
 #define MESH_CONFIG_UNKNOWN_ROLE "no permission, limit or quota mentions the role "
 
 /* Returns whether a setting gives the role a meaning; if not, it is probably misspelled. */

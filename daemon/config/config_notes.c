@@ -104,14 +104,20 @@ static void note_required_logins(const struct config *config, FILE *out)
         fputs(NOTE "this node has no auth, so it cannot join a cluster that requires logins. To "
                    "join one, give it the auth and permissions of the other nodes\n",
               out);
-    if (!mesh_config_requires_logins(&config->mesh))
-        return;
-    fputs(NOTE "this node requires logins, so it refuses a new node that has no auth. Start "
-               "further nodes with the same auth and permissions\n",
-          out);
-    if (config->web_on && config->web_token_file[0] == '\0') /* else every reader has a token */
-        fputs(NOTE "this node requires logins, so /metrics omits the series that name paths. To "
-                   "collect them, set web.token_file and let the scraper send that token\n",
+    if (mesh_config_requires_logins(&config->mesh))
+        fputs(NOTE "this node requires logins, so it refuses a new node that has no auth. Start "
+                   "further nodes with the same auth and permissions\n",
+              out);
+}
+
+/* With a token file, every reader has a token. */
+static void note_metrics(const struct config *config, FILE *out)
+{
+    if (config->web_on && config->web_token_file[0] == '\0' &&
+        !mesh_config_has_public_paths(&config->mesh))
+        fputs(NOTE "clients lack view_mesh without a login, so /metrics omits the series that name "
+                   "paths. To collect them, set web.token_file and let the scraper send that "
+                   "token\n",
               out);
 }
 
@@ -122,4 +128,5 @@ void config_notes_print(const struct config *config, FILE *out)
     note_recipients(config, out);
     note_credentials(config, out);
     note_required_logins(config, out);
+    note_metrics(config, out);
 }

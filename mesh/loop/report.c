@@ -352,20 +352,6 @@ static struct span encode_member_rows(struct mesh *mesh)
     return span_of(rows, bytes - writer.left);
 }
 
-static bool has_public_paths(const struct mesh *mesh)
-{
-    const struct mesh_config *config = mesh->context.config;
-    struct roles roles = {};
-    char text[ROLES_TEXT_BYTES_MAX];
-    if (mesh_config_has_step(config, "anonymous"))
-        (void)roles_parse(&roles, span_text(config->anonymous_roles));
-    else if (!mesh_config_has_step(config, "allow"))
-        return false;
-    const struct permission_set guest = permissions_resolve(
-        sessions_permissions(mesh->sessions), roles_print(&roles, text), (struct span){});
-    return permissions_allow_somewhere(&guest, PERMISSION_VIEW_MESH);
-}
-
 void report_stats(struct mesh *mesh, struct mesh_stats *stats)
 {
     struct context *context = &mesh->context;
@@ -388,7 +374,7 @@ void report_stats(struct mesh *mesh, struct mesh_stats *stats)
         .sync = mesh->sync.stats,
         .requests = context->requests,
         .member_rows = encode_member_rows(mesh),
-        .has_public_paths = has_public_paths(mesh),
+        .has_public_paths = mesh_config_has_public_paths(context->config),
     };
     const struct member *blocking = lifecycle_blocking_member(mesh);
     if (blocking != NULL)

@@ -125,7 +125,9 @@ def check_config_notes_the_rules_that_apply(mesh: Mesh) -> None:
         ({**users, "auth.chain": "handler:a,users", "auth.on_missing": "abstain"}, "roles refuses"),
         (jwt, "refresh refuses"), ({**jwt, "jwt.require": "typ=Bearer"}, "refuses"),
         (guests, "read"), ({**guests, "requests.require_read": False}, ""),
-        ({**guests, "permissions": {"*": ["send_to_session", "read"]}}, "")]
+        ({**guests, "permissions": {"*": ["send_to_session", "read"]}}, ""),
+        ({**guests, "web.on": True}, "read metrics"),
+        ({**guests, "web.on": True, "permissions": {"*": ["view_mesh"]}}, "")]
     for config, expected in cases:
         said = weftd(mesh, config, "--check-config").stderr.partition("weftd: advice: ")[0]
         found = [name for name, text in notes.items() if text in said]
