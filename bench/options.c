@@ -240,8 +240,8 @@ static const struct argp_option options[] = {
     {"svg", KEY_SVG, "FILE", 0, "also draw the timeline; scale: the capacity by size", 0},
     {"timeout", KEY_TIMEOUT, "TIME", 0, "timeout of a request or update (default 10s)", 0},
     {"max-failed", KEY_MAX_FAILED, "PERCENT", 0,
-     CALLS ": fail the run if more than this share of calls fails (default 0; a single run of req: "
-           "100)",
+     CALLS ": fail the run if more than this share of calls fails (default 0; a single run of req "
+           "without --check: 100)",
      0},
     {"publishers", KEY_PUBLISHERS, "N", 0,
      "total publishers (default 1; pairs: as many as --clients)", 0},
@@ -655,12 +655,11 @@ static void apply_defaults(const struct arguments *arguments)
     enum workload_engine engine = settings->workload->engine;
     bool is_single = settings->mode == MODE_SINGLE;
     settings->protocol = settings->workload->protocol;
-    if (engine == ENGINE_CALLS && !(is_single && bench_is(settings, "req"))) {
+    bool is_strict = engine == ENGINE_CALLS && !(is_single && bench_is(settings, "req"));
+    if (is_strict)
         settings->checks |= settings->path == NULL && settings->route != ROUTE_NOWHERE;
-        if (!is_given(arguments, KEY_MAX_FAILED))
-            settings->failed_percent_max = 0;
-    }
-    if (settings->fails_over && !is_given(arguments, KEY_MAX_FAILED))
+    if ((is_strict || settings->checks || settings->fails_over) &&
+        !is_given(arguments, KEY_MAX_FAILED))
         settings->failed_percent_max = 0;
     if (bench_is(settings, "broadcast") && !is_given(arguments, KEY_HANDLERS))
         settings->handlers = 10;

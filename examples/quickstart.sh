@@ -230,7 +230,7 @@ echo "The client on c received: $(grep closed_by "$state/open.out")"
 # ---- scaling under load ------------------------------------------------------------------------
 
 say "A load follows the cluster, checks every answer, and prints a line each second."
-words=(req -s "$a" --follow --timeline -r 1000 -d 5m --warmup 0s --check --max-failed 0)
+words=(req -s "$a" --follow --timeline -r 1000 -d 5m --warmup 0s --check)
 printf '$ weftbench %s &\n' "${words[*]}"
 weftbench "${words[@]}" 2> >(tee "$state/load.err") >"$state/load.out" &
 load=$!
@@ -275,7 +275,7 @@ if [ "$keep" = yes ]; then
     echo "  weftctl -s $b cluster status"
     echo "  weftctl -s $b session open &"
     echo "  weftctl -s $c session ls"
-    echo "  weftbench req -s $a,$b,$c -c 50 -d 10s --check --max-failed 0"
+    echo "  weftbench req -s $a,$b,$c -c 50 -d 10s --check"
     say "To stop the nodes: $(printf %q "$0") --stop"
     say "To chat from one node to another, open both:"
     echo "  http://$web_a/examples/chat.html"

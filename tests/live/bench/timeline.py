@@ -41,7 +41,7 @@ def the_load_follows_a_cluster_that_grows_and_shrinks(mesh: Mesh) -> None:
     a = mesh.start("a")
     mesh.wait_ready(a)
     svg = os.path.join(mesh.folder, "run.svg")
-    load = start_load(mesh, f"req -s {a.clients} --follow -c 24 -r 200 --check --max-failed 0 "
+    load = start_load(mesh, f"req -s {a.clients} --follow -c 24 -r 200 --check "
                             f"--svg {svg}")
     b = mesh.start("b", "--set", "drain.limit=25s", seeds=[a])
     load.wait_log("-- node b joined")

@@ -10,7 +10,8 @@ from _mesh import BIN, check, run_tests, wait_until
 
 def timeouts_count_in_percentiles_and_summary(mesh):
     runs = []
-    for name, words in ("plain", []), ("strict", ["--max-failed", "1"]):
+    for name, words, code in (("plain", [], 0), ("strict", ["--max-failed", "1"], 1),
+                              ("checked", ["--check"], 1)):
         node = mesh.start(name)
         mesh.wait_ready(node)
         path = os.path.join(mesh.folder, f"{name}.json")
@@ -19,12 +20,12 @@ def timeouts_count_in_percentiles_and_summary(mesh):
             "--warmup", "0s", "--timeout", "500ms", "--json", path, *words])
         wait_until(lambda: mesh.counters(node)["requests_ok"] > 20, "requests succeed")
         node.signal(signal.SIGSTOP)
-        runs.append((node, bench, path))
+        runs.append((node, bench, path, code))
     time.sleep(3)  # the fault: several timeouts long
-    for code, (node, bench, path) in enumerate(runs):
+    for node, bench, path, code in runs:
         node.signal(signal.SIGCONT)
         bench.signal(signal.SIGINT)
-        check(bench.wait_exit() == code, f"only the threshold fails a run:\n{bench.out()}")
+        check(bench.wait_exit() == code, f"the run exits with {code}:\n{bench.out()}")
         with open(path, encoding="utf-8") as file:
             result = json.load(file)
         check(result["failed_percent"] > 1, f"the share of failures: {result}")

@@ -19,7 +19,7 @@ wait "$first" || { cat "$out"; exit 1; }
     { echo "the second run exited with $code: $second"; exit 1; }
 for text in "hi from the handler on b" "value *prices/tea *4.2" "closed_by_controller" \
     "latency us" "PASS" "^balanced: " "drained moved=[1-9]" "^120 of 120 sessions" \
-    "--max-failed 0 &" "-- node d joined" "-- node d left" "; 4 nodes"; do
+    "--check &" "-- node d joined" "-- node d left" "; 4 nodes"; do
     grep -q -- "$text" "$out" || { cat "$out"; echo "missing: $text"; exit 1; }
 done
 "$WEFT_SOURCE/examples/quickstart.sh" --keep >"$out" 2>&1 || { cat "$out"; exit 1; }
