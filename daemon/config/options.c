@@ -28,6 +28,7 @@ enum {
     OPTION_CHECK_TOKEN,
     OPTION_PRINT,
     OPTION_BACKUP,
+    OPTION_STALE,
     OPTION_VERIFY,
     OPTION_RESTORE,
     OPTION_SHARD,
@@ -72,6 +73,8 @@ static const struct argp_option flags[] = {
     {.doc = "Backup, without starting a node:", .group = 7},
     {"backup", OPTION_BACKUP, "FILE", 0,
      "save topics.file and shared.file, also while their node runs; - is standard output", 7},
+    {"stale", OPTION_STALE, NULL, 0,
+     "with --backup: also if the node is cut off from its cluster, or cannot write its files", 7},
     {"verify", OPTION_VERIFY, "FILE", 0, "check a backup, topics file or shared file: exit 0 or 1",
      7},
     {"restore", OPTION_RESTORE, "FILE", 0, "create topics.file and shared.file from a backup", 7},
@@ -206,6 +209,9 @@ static error_t parse_flag(int flag, char *argument, struct argp_state *state)
     case OPTION_BACKUP:
         set_action(state, OPTIONS_BACKUP, argument);
         return 0;
+    case OPTION_STALE:
+        options->accepts_stale = true;
+        return 0;
     case OPTION_VERIFY:
         set_action(state, OPTIONS_VERIFY, argument);
         return 0;
@@ -218,6 +224,8 @@ static error_t parse_flag(int flag, char *argument, struct argp_state *state)
     case ARGP_KEY_END:
         if (options->shard != NULL && options->action != OPTIONS_RESTORE)
             argp_error(state, "--shard requires --restore");
+        if (options->accepts_stale && options->action != OPTIONS_BACKUP)
+            argp_error(state, "--stale requires --backup");
         return 0;
     case ARGP_KEY_ARG:
         argp_error(state, "unexpected argument '%.80s': weftd takes only flags", argument);

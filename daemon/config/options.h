@@ -23,6 +23,7 @@ struct options {
     const char *token_file;        /* of --check-token */
     const char *backup_path;       /* of --backup, --verify or --restore; NULL: none */
     const char *shard;             /* of --shard; NULL: none */
+    bool accepts_stale;            /* --stale */
     uint64_t file_stamp;           /* options_file_stamp before the file was first read */
     char seeds[CONFIG_LIST_BYTES]; /* all --seed together */
     size_t count;

@@ -51,6 +51,7 @@ struct pass {
     struct backup_file output;
     struct backup_file sessions; /* of a restore; a backup has them in `output` */
     uint8_t block[BLOCK_FILE_BLOCK_MAX];
+    bool accepts_stale; /* --stale */
 };
 
 static void add_report(struct pass *pass, const char *format, ...)
@@ -382,20 +383,36 @@ static uint64_t read_term(const char *path)
     return term;
 }
 
+/* Returns false, and reports why, if the files lack recent changes and the user has not allowed
+ * that. */
+static bool is_current_enough(struct pass *pass, const struct config *config)
+{
+    static const char *const reasons[STALE_CAUSES] = {
+        [STALE_UNSAVED] = "the node's files are stale, because it cannot write them; see its log, "
+                          "and use `weftctl cluster backup`, which reads the nodes' memory",
+        [STALE_CUT_OFF] = "the node's files may be stale, because it has lost most of its cluster; "
+                          "back up one of the other nodes, or if they are gone for good, run "
+                          "`weftctl node remove` for each",
+    };
+    enum stale_cause cause = pass->accepts_stale ? STALE_CAUSES : stale_lock_find_cause(config);
+    if (cause != STALE_CAUSES)
+        add_report(pass, "%s. To copy the files as they are, add --stale", reasons[cause]);
+    return cause == STALE_CAUSES;
+}
+
 /* Copies the node's files. Returns false, and reports why, if they are damaged or stale. */
 static bool copy_node_files(struct pass *pass, const struct config *config, const char *path)
 {
-    bool is_stopped = pass->fd >= 0 && !pass->is_live, was_stale = stale_lock_is_held(config);
+    bool is_stopped = pass->fd >= 0 && !pass->is_live;
+    if (!is_current_enough(pass, config))
+        return false;
     backup_file_write_shared(&pass->output, span_of(pass->shared.block, pass->shared.bytes));
     if (pass->fd >= 0 && !(scan_source(pass, true) && scan_sessions_file(pass)))
         add_report(pass, "; back up another node, or restart this one, which rewrites the file");
-    else if (was_stale || stale_lock_is_held(config))
-        add_report(pass, "the node's files are stale, because it cannot write them; see its log, "
-                         "and use `weftctl cluster backup`, which reads the nodes' memory");
     else if (is_stopped && strcmp(path, "-") != 0 && read_term(path) > pass->term)
         add_report(pass, "%.400s has newer data than this stopped node; choose another name", path);
     else
-        return true;
+        return is_current_enough(pass, config);
     return false;
 }
 
@@ -435,11 +452,14 @@ static enum backup_result create_backup(struct pass *pass, const struct config *
     return BACKUP_OK;
 }
 
-enum backup_result backup_create(const struct config *config, const char *path,
+enum backup_result backup_create(const struct config *config, const char *path, bool accepts_stale,
                                  char report[BACKUP_REPORT_BYTES])
 {
     struct pass *pass = new_pass(report);
-    return pass == NULL ? BACKUP_FAILED : end_pass(pass, create_backup(pass, config, path));
+    if (pass == NULL)
+        return BACKUP_FAILED;
+    pass->accepts_stale = accepts_stale;
+    return end_pass(pass, create_backup(pass, config, path));
 }
 
 /* ---- restore ---- */
@@ -700,7 +720,7 @@ int backup_run(const struct options *options, struct config *config)
     else if (!options_merge(options, config, &error))
         snprintf(report, sizeof(report), "%.1400s", error.text);
     else if (options->action == OPTIONS_BACKUP)
-        result = backup_create(config, path, report);
+        result = backup_create(config, path, options->accepts_stale, report);
     else
         result = backup_restore(config, path, options->shard, report);
     if (result != BACKUP_OK || strcmp(path, "-") == 0)

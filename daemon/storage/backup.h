@@ -19,8 +19,9 @@ enum { BACKUP_REPORT_BYTES = 3 * DISK_ERRMSG_BYTES };
 /* Each of these three writes a summary or the error into `report`. */
 
 /* Copies topics.file, its sessions file and shared.file into a backup, which replaces an earlier
- * one atomically. The path "-" is standard output. Fails if a file is damaged or stale. */
-enum backup_result backup_create(const struct config *config, const char *path,
+ * one atomically. The path "-" is standard output. Fails if a file is damaged, or if it is stale
+ * and that is not accepted. */
+enum backup_result backup_create(const struct config *config, const char *path, bool accepts_stale,
                                  char report[BACKUP_REPORT_BYTES]);
 
 /* Checks all of a backup, a topics file, a sessions file or a shared file. */

@@ -27,21 +27,33 @@ void stale_lock_close(struct stale_lock *lock)
     lock->fd = -1;
 }
 
-void stale_lock_set(struct stale_lock *lock, bool is_stale)
+static struct flock range_of(const struct stale_lock *lock, enum stale_cause cause, short type)
 {
-    struct flock range = {
-        .l_type = is_stale ? F_RDLCK : F_UNLCK, .l_start = lock->offset, .l_len = 1};
-    if (lock->fd >= 0 && is_stale != lock->is_held && fcntl(lock->fd, F_OFD_SETLK, &range) == 0)
-        lock->is_held = is_stale;
+    return (struct flock){
+        .l_type = type, .l_start = lock->offset + (off_t)cause * INT32_MAX, .l_len = 1};
 }
 
-bool stale_lock_is_held(const struct config *config)
+void stale_lock_set(struct stale_lock *lock, enum stale_cause cause, bool is_stale)
+{
+    struct flock range = range_of(lock, cause, is_stale ? F_RDLCK : F_UNLCK);
+    if (lock->fd >= 0 && is_stale != lock->is_held[cause] &&
+        fcntl(lock->fd, F_OFD_SETLK, &range) == 0)
+        lock->is_held[cause] = is_stale;
+}
+
+static bool is_locked(const struct stale_lock *lock, enum stale_cause cause)
+{
+    struct flock range = range_of(lock, cause, F_WRLCK);
+    return lock->fd >= 0 && fcntl(lock->fd, F_OFD_GETLK, &range) == 0 && range.l_type != F_UNLCK;
+}
+
+enum stale_cause stale_lock_find_cause(const struct config *config)
 {
     struct stale_lock lock;
+    enum stale_cause cause = STALE_UNSAVED;
     stale_lock_open(&lock, config);
-    struct flock range = {.l_type = F_WRLCK, .l_start = lock.offset, .l_len = 1};
-    bool is_held =
-        lock.fd >= 0 && fcntl(lock.fd, F_OFD_GETLK, &range) == 0 && range.l_type != F_UNLCK;
+    while (cause < STALE_CAUSES && !is_locked(&lock, cause))
+        cause++;
     stale_lock_close(&lock);
-    return is_held;
+    return cause;
 }

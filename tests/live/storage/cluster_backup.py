@@ -174,6 +174,7 @@ def stale_files_do_not_replace_a_backup(mesh):
     a.wait_log(" topics-not-kept ")
     check("stale" in weftd(*files(mesh, "a"), "--backup", path, code=1), "a full disk is reported")
     check(path.read_bytes() == good, "the earlier backup is kept")
+    weftd(*files(mesh, "a"), "--backup", f"{path}-of-a", "--stale")
     weftd(*files(mesh, "b"), "--backup", path)  # in the same directory
     resource.prlimit(a.pid, resource.RLIMIT_FSIZE, limits)
     a.wait_log(" topics-kept ")
@@ -188,9 +189,46 @@ def stale_files_do_not_replace_a_backup(mesh):
         weftd(*files(mesh, "b"), "--backup", f"{path}-of-b")
 
 
+def a_node_without_most_members_needs_stale(mesh):
+    a, b, c = start_cluster(mesh, "abc")
+    path = pathlib.Path(mesh.folder, "backup")
+    command = *files(mesh, "a"), "--backup", path
+
+    def wait_code(code):
+        wait_until(lambda: subprocess.run([f"{BIN}/weftd", *command], capture_output=True,
+                                          check=False).returncode == code, f"it exits with {code}")
+
+    c.kill()
+    mesh.wait_agreed(a, b)
+    weftd(*command)
+    b.signal(signal.SIGSTOP)
+    wait_code(1)
+    _mqtt.connect(a).publish("later", retain=True)
+    good = path.read_bytes()
+    check("lost most of its cluster" in weftd(*command, code=1), "the error has the reason")
+    check(path.read_bytes() == good, "the earlier backup is kept")
+    weftd(*command, "--stale")
+    check(path.read_bytes() != good, "--stale replaces it")
+    b.kill()
+    for name in "bc":
+        mesh.ctl(a, "node", "remove", name)
+    wait_code(0)
+    check("requires --backup" in weftd("--stale", code=2), "the flag alone is an error")
+
+
+def the_last_node_of_a_shrunk_cluster_is_backed_up(mesh):
+    a, *others = start_cluster(mesh, "abc")
+    for node in others:
+        node.signal(signal.SIGTERM)
+        check(node.wait_exit() == 0, f"{node.name} leaves")
+    mesh.wait_agreed(a)
+    weftd(*files(mesh, "a"), "--backup", f"{mesh.folder}/backup")
+
+
 run_tests([five_nodes_under_load_restore_onto_three, what_moves_to_a_node_that_was_read_is_saved,
            a_large_inbox_is_restored_on_one_shard, a_change_of_members_fails_the_backup,
            missing_nodes_leave_the_old_file, a_backup_requires_configure,
            a_cluster_that_lost_its_data_does_not_destroy_the_backup,
            a_majority_that_may_lack_sessions_is_refused, stale_files_do_not_replace_a_backup,
+           a_node_without_most_members_needs_stale, the_last_node_of_a_shrunk_cluster_is_backed_up,
            a_joiner_counts_the_nodes_that_were_lost_before_it])

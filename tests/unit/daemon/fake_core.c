@@ -139,6 +139,11 @@ bool mesh_lacks_members(const struct mesh *mesh)
     return false;
 }
 
+bool mesh_is_cut_off(const struct mesh *)
+{
+    return false;
+}
+
 enum mesh_stage mesh_stage(const struct mesh *mesh)
 {
     (void)mesh;

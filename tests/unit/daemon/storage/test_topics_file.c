@@ -361,7 +361,7 @@ Test(topics_file, a_read_error_at_any_page_is_reported_and_destroys_nothing)
         disk.failures = UINT32_MAX;
         cr_assert_eq(backup_verify("topics", report), BACKUP_FAILED);
         cr_assert_not_null(strstr(report, strerror(EIO)), "%s", report);
-        cr_assert_eq(backup_create(&config, "backup", report), BACKUP_FAILED);
+        cr_assert_eq(backup_create(&config, "backup", false, report), BACKUP_FAILED);
         cr_assert_neq(access("backup", F_OK), 0);
         cr_assert_eq(run_node(true), at > 0, "only the header is indispensable");
         cr_assert_not_null(strstr(log_text, strerror(EIO)), "%s", log_text);
@@ -476,7 +476,7 @@ static void make_good_backup(void)
     make_good_file();
     put_file("topics", &good);
     cr_assert(shared_file_write("shared", span_text("documents")));
-    cr_assert_eq(backup_create(&config, "backup", report), BACKUP_OK, "%s", report);
+    cr_assert_eq(backup_create(&config, "backup", false, report), BACKUP_OK, "%s", report);
     get_file("backup", &good);
     remove_files();
 }
@@ -535,7 +535,7 @@ Test(topics_file, a_large_shared_file_is_restored)
     config.topics_file[0] = '\0';
     documents[sizeof(documents) - 1] = 7;
     cr_assert(shared_file_write("shared", span_of(documents, sizeof(documents))));
-    cr_assert_eq(backup_create(&config, "backup", report), BACKUP_OK, "%s", report);
+    cr_assert_eq(backup_create(&config, "backup", false, report), BACKUP_OK, "%s", report);
     cr_assert_eq(unlink("shared"), 0);
     cr_assert_eq(backup_restore(&config, "backup", NULL, report), BACKUP_OK, "%s", report);
     cr_assert(shared_file_read("shared", &shared, errmsg));
