@@ -17,10 +17,6 @@ const struct safety_setting safety_settings[] = {
     {"shared.file", "shared", SAFETY_FILE, .is_in_chart = true,
      .consequence = "The node ignores the shared configuration, so a user or permission is revoked "
                     "only by editing the files of every node."},
-    /* An MQTT client leaves a silent node after up to twice its keepalive, usually 60 s. */
-    {"sessions.will_grace", "135s", SAFETY_TEXT,
-     .consequence = "When a node falls silent, the wills of its clients are published before those "
-                    "with a keepalive of 60 s have noticed and reconnected."},
     {"stop.delay", "3s", SAFETY_TEXT, .is_in_chart = true,
      .consequence =
          "A load balancer still sends new connections to a node that is stopping, and they fail."},
@@ -30,11 +26,6 @@ const struct safety_setting safety_settings[] = {
     {"rebalance.auto", "true", SAFETY_LITERAL,
      .consequence = "A new or restarted node gets only clients that were given several nodes, and "
                     "no named, MQTT or offline sessions. With false, it gets no share at all."},
-    {"mqtt.silent_close", "true", SAFETY_LITERAL,
-     .consequence = "Some MQTT clients give up instead of reconnecting when their node stops."},
-    {"mqtt.payloads", "content_type", SAFETY_TEXT,
-     .consequence = "A binary MQTT 5 payload that happens to be valid JSON or text reaches native "
-                    "clients as such, despite its Content Type."},
     {0},
 };
 

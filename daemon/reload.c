@@ -268,13 +268,10 @@ static void apply_config(struct loop *loop, const struct settings_fresh *fresh,
         config_get(loop->config, key, now);
         config_get(fresh->config, key, then);
         bool is_live = is_reloadable(key, fresh->keys);
-        bool was_set = loop->config->origins[key] != CONFIG_DEFAULT;
         if (is_live) /* some defaults depend on whether other keys are set */
             loop->config->origins[key] = fresh->config->origins[key];
-        bool is_name = key == CONFIG_NAME && then[0] == '\0';  /* the node has chosen its name */
-        bool has_new_meaning = key == CONFIG_REBALANCE_AUTO && /* unset differs from false */
-                               was_set != (fresh->config->origins[key] != CONFIG_DEFAULT);
-        if ((strcmp(now, then) == 0 && !has_new_meaning) || is_name)
+        bool is_name = key == CONFIG_NAME && then[0] == '\0'; /* the node has chosen its name */
+        if (strcmp(now, then) == 0 || is_name)
             continue;
         logger_name_list_add(is_live ? changes->applied : changes->restart, config_key_name(key));
         if (is_live)

@@ -82,7 +82,7 @@ void mesh_config_defaults(struct mesh_config *config)
         .session_reconnect_ms = 60000,
         .session_expiry_max_ms = UINT32_C(30) * 24 * 3600 * 1000,
         .users_grace_ms = 86400000, /* a nightly job that fails is noticed within a day */
-        .will_grace_ms = 15000,
+        .will_grace_ms = MESH_WILL_GRACE_AUTO,
         .hint_window_ms = 3600000,
         .hint_memory_max = UINT64_C(256) * 1024 * 1024,
         .copies_number = 1, /* a second costs as much again, and helps if two nodes die at once */
@@ -120,7 +120,7 @@ void mesh_config_defaults(struct mesh_config *config)
         .rooms_node_grace_ms = 120000, /* clients notice it after up to 90 s */
         .rooms_users_max = 1000,
         .rooms_everyone = "",
-        .rebalances_by_default = true,
+        .rounds = MESH_ROUNDS_DEFAULT,
         .rebalance_rate = 100,
         .rebalance_exclude = "",
         .queue_memory_max = UINT64_C(1024) * 1024 * 1024,

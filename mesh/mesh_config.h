@@ -129,6 +129,14 @@ enum mesh_file { MESH_FILE_TOPICS, MESH_FILE_SESSIONS, MESH_FILES };
 
 struct log_lines;
 
+/* Which rebalancing round a change of the members starts. The first two are the values false and
+ * true of rebalance.auto. */
+enum mesh_rounds : uint8_t {
+    MESH_ROUNDS_NONE,
+    MESH_ROUNDS_FULL,
+    MESH_ROUNDS_DEFAULT, /* see default_round.h */
+};
+
 struct mesh_config {
     const char *name;                                              /* unique in the mesh */
     const char *cluster;                                           /* the mesh's name */
@@ -216,11 +224,10 @@ struct mesh_config {
     const struct mesh_quota *quotas;
     const struct mesh_prefix_quota *prefix_quotas;
     uint32_t quotas_count, prefix_quotas_count;
-    bool inbox_drops_oldest;    /* a full inbox drops its oldest message instead of a new one */
-    bool logs_connections;      /* each connect and disconnect is logged */
-    bool only_counts_rates;     /* calls over these limits are counted, but executed */
-    bool rebalances;            /* a change of the members starts a round */
-    bool rebalances_by_default; /* rebalance.auto is not set: see default_round.h */
+    bool inbox_drops_oldest; /* a full inbox drops its oldest message instead of a new one */
+    bool logs_connections;   /* each connect and disconnect is logged */
+    bool only_counts_rates;  /* calls over these limits are counted, but executed */
+    enum mesh_rounds rounds;
     bool rebalances_by_zone;
     uint32_t rebalance_rate;       /* clients per second, in the cluster */
     const char *rebalance_exclude; /* a filter; empty: none */
@@ -300,6 +307,9 @@ bool mesh_config_validate(const struct mesh_config *config, char errmsg[MESH_CON
 
 /* The default of drain_limit_ms: a brief drain, which moves only connected clients. */
 #define MESH_DRAIN_AUTO UINT32_MAX
+
+/* The default of will_grace_ms: see will_grace.h. */
+constexpr uint32_t MESH_WILL_GRACE_AUTO = UINT32_MAX;
 
 /* Returns how long a drain may last. A brief one fits the 10 s that container runtimes allow. */
 static inline uint32_t mesh_config_drain_ms(const struct mesh_config *config)

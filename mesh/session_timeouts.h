@@ -106,6 +106,7 @@ enum {
     RESTORATION_MS = 60000, /* above the longest pause of a reconnecting library */
 
     /* A will waits (will.c): */
+    WILL_RECONNECT_MS = 15000, /* by default, for a client that knows of a loss (will_grace.h) */
     WILL_CROSSING_MS = 2000,   /* for the grace period, if a slow login ends this soon after it */
     WILL_WITHHELD_MS = 120000, /* for an evicted client; MQTT libraries back off that far */
     WILL_POSTPONE_MS = 4000,   /* for a pending login with its name .. */

@@ -40,6 +40,7 @@ FIELDS(client_hello) = {
     FIELD(client_hello, 44, takes_progress, BOOL, OPTIONAL, 0),
     FIELD(client_hello, 45, takes_any_node, BOOL, OPTIONAL, 0),
     FIELD(client_hello, 46, nodes, TEXT, OPTIONAL, MOVE_NODES_BYTES_MAX),
+    FIELD(client_hello, 47, ping_interval_s, UINT, OPTIONAL, UINT16_MAX),
 };
 SCHEMA(client_hello);
 

@@ -63,6 +63,7 @@ struct client_hello {
     bool closes_at_limit;       /* from a front end whose protocol cannot refuse a single message */
     struct session_id previous; /* with a name: the session whose connection was lost */
     uint16_t keepalive_s;       /* from a front end that enforces it */
+    uint16_t ping_interval_s;   /* with a will: the client's own keepalive interval */
     uint8_t mqtt_version;       /* from the MQTT front end: the protocol level of CONNECT */
     bool resends_calls;   /* it sends the messages after GOODBYE's received_seq to the next node */
     bool takes_mergeable; /* it wants MESSAGE_MERGEABLE and MESSAGE_UNCONFLATED */

@@ -100,6 +100,7 @@ FIELDS(durable_record) = {
     FIELD(durable_record, 43, may_be_outdated, BOOL, OPTIONAL, 0),
     FIELD(durable_record, 44, missing_password, UINT, OPTIONAL, UINT64_MAX),
     FIELD(durable_record, 45, missing_ms, UINT, OPTIONAL, UINT32_MAX),
+    FIELD(durable_record, 46, keepalive_s, UINT, OPTIONAL, UINT16_MAX),
 };
 SCHEMA(durable_record);
 

@@ -168,6 +168,7 @@ struct durable_record {
     bool is_substitute;   /* it replaces an unreachable session, and has not sent WELCOME yet */
     uint32_t expiry_s, will_delay_s; /* as in HELLO */
     uint16_t window;
+    uint16_t keepalive_s; /* as in struct session_terms */
     struct span will, will_value;
     uint64_t expires_in_ms, will_in_ms, grace_ms; /* without a connection: the times left */
     uint64_t will_limit_ms;    /* left for pending logins to postpone the will; 0: none has yet */

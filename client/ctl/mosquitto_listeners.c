@@ -456,7 +456,6 @@ struct mosquitto_policy mosquitto_listeners_translate(struct mosquitto_conf *con
     chosen.password_file = NULL;
     conversion_set_text(conversion, "mqtt.plain_host", "none");
     conversion_set(conversion, "mqtt.websocket", cJSON_CreateFalse());
-    conversion_set(conversion, "mqtt.silent_close", cJSON_CreateTrue()); /* as mosquitto does */
     for (struct listener *at = listeners; at < listeners + count; at++) {
         struct mosquitto_policy next = chosen;
         next.uses_identity |= at->policy.uses_identity;

@@ -174,7 +174,8 @@ void config_defaults(struct config *config)
         .mqtt_aliases_max = 32,
         .trusts_loopback = true,
         .mqtt_host = "127.0.0.1",
-        .mqtt_payloads = "auto",
+        .mqtt_closes_silently = true,
+        .mqtt_payloads = "content_type",
         .auth_chain = "auto",
         .on_missing = "auto",
         .inbox_overflow = "drop_newest",
@@ -261,11 +262,28 @@ static const char *config_expectation(enum config_type type)
     return "text";
 }
 
+/* The defaults that are no value of their key's type. They have a name, so that a printed
+ * configuration behaves like its source. */
+static const struct {
+    const char *text;
+    uint32_t value;
+} words[CONFIG_KEYS] = {
+    [CONFIG_DRAIN_LIMIT] = {"auto", MESH_DRAIN_AUTO},
+    [CONFIG_WILL_GRACE] = {"auto", MESH_WILL_GRACE_AUTO},
+    [CONFIG_REBALANCE_AUTO] = {"default", MESH_ROUNDS_DEFAULT},
+};
+
+bool config_is_word(enum config_key key, const char *text)
+{
+    return words[key].text != nullptr && strcmp(text, words[key].text) == 0;
+}
+
 static bool config_refuse(const struct config_row *row, const char *text, const char *expected,
                           struct config_error *error)
 {
-    return config_fail(error, "%s is '%.80s'; it must be %s%s", row->name, text, expected,
-                       row == &rows[CONFIG_DRAIN_LIMIT] ? ", or auto" : "");
+    const char *word = words[row - rows].text;
+    return config_fail(error, "%s is '%.80s'; it must be %s%s%s", row->name, text, expected,
+                       word != nullptr ? ", or " : "", word != nullptr ? word : "");
 }
 
 static bool config_refuse_range(const struct config_row *row, const char *text,
@@ -357,7 +375,7 @@ static void config_store(struct config *config, const struct config_row *row, ui
 {
     uint32_t narrow = (uint32_t)value;
     enum logger_level level = (enum logger_level)value;
-    bool is_on = value != 0;
+    uint8_t state = (uint8_t)value;
     void *member = config_member(config, row);
     switch (row->type) {
     case CONFIG_TEXT:
@@ -377,7 +395,7 @@ static void config_store(struct config *config, const struct config_row *row, ui
         memcpy(member, &value, sizeof(value));
         break;
     case CONFIG_SWITCH:
-        memcpy(member, &is_on, sizeof(is_on));
+        memcpy(member, &state, sizeof(state));
         break;
     case CONFIG_LEVEL:
         memcpy(member, &level, sizeof(level));
@@ -415,8 +433,8 @@ bool config_set(struct config *config, enum config_key key, const char *text,
     } else if (row->type == CONFIG_REAL) {
         if (!config_set_real(config, row, text, error))
             return false;
-    } else if (key == CONFIG_DRAIN_LIMIT && strcmp(text, "auto") == 0) {
-        config_store(config, row, MESH_DRAIN_AUTO, text);
+    } else if (config_is_word(key, text)) {
+        config_store(config, row, words[key].value, text);
     } else {
         uint64_t value = 0;
         if (!config_parse(row, text, &value))
@@ -436,7 +454,6 @@ void config_get(const struct config *config, enum config_key key, char text[CONF
     uint32_t narrow = 0;
     uint64_t wide = 0;
     double real = 0;
-    bool is_on = false;
     switch (row->type) {
     case CONFIG_TEXT:
     case CONFIG_PATH:
@@ -458,9 +475,8 @@ void config_get(const struct config *config, enum config_key key, char text[CONF
         snprintf(text, CONFIG_VALUE_BYTES, "%g", real);
         return;
     case CONFIG_SWITCH:
-        memcpy(&is_on, member, sizeof(is_on));
-        snprintf(text, CONFIG_VALUE_BYTES, "%s", is_on ? "true" : "false");
-        return;
+        wide = *(const uint8_t *)member;
+        break;
     case CONFIG_LEVEL:
         snprintf(text, CONFIG_VALUE_BYTES, "%s", logger_level_names[config->log_level]);
         return;
@@ -471,8 +487,10 @@ void config_get(const struct config *config, enum config_key key, char text[CONF
         snprintf(text, CONFIG_VALUE_BYTES, "%s", ((const struct role_limits *)member)->text);
         return;
     }
-    if (key == CONFIG_DRAIN_LIMIT && wide == MESH_DRAIN_AUTO)
-        snprintf(text, CONFIG_VALUE_BYTES, "auto");
+    if (words[key].text != nullptr && wide == words[key].value)
+        snprintf(text, CONFIG_VALUE_BYTES, "%s", words[key].text);
+    else if (row->type == CONFIG_SWITCH)
+        snprintf(text, CONFIG_VALUE_BYTES, "%s", wide != 0 ? "true" : "false");
     else if (row->type == CONFIG_DURATION)
         units_format_duration_ms(wide, text);
     else if (row->type == CONFIG_SIZE || row->type == CONFIG_SIZE64)
@@ -678,7 +696,6 @@ void config_apply_reloadable(struct config *config)
     mesh->non_mqtt_roles = config->non_mqtt_roles;
     mesh->mqtt_requests = config->mqtt_requests;
     mesh->rooms_everyone = config->rooms_everyone;
-    mesh->rebalances_by_default = config->origins[CONFIG_REBALANCE_AUTO] == CONFIG_DEFAULT;
     mesh->rebalance_exclude = config->rebalance_exclude;
     mesh->permissions = config->permissions.entries;
     mesh->permissions_count = config->permissions.count;
@@ -716,7 +733,9 @@ static cJSON *config_value(const struct config *config, enum config_key key)
             return cJSON_CreateNumber(real);
         break;
     case CONFIG_SWITCH:
-        return cJSON_CreateBool(strcmp(text, "true") == 0);
+        if (!config_is_word(key, text))
+            return cJSON_CreateBool(strcmp(text, "true") == 0);
+        break;
     case CONFIG_LISTS:
     case CONFIG_RATES:
         return cJSON_Parse(text);

@@ -49,7 +49,7 @@ enum config_type {
     CONFIG_DURATION, /* uint32_t, milliseconds; 250ms 2s 5m 1h */
     CONFIG_SIZE,     /* uint32_t, bytes; 128 4KiB 1MiB */
     CONFIG_SIZE64,   /* uint64_t */
-    CONFIG_SWITCH,   /* bool */
+    CONFIG_SWITCH,   /* bool, or an enum of one byte that begins with false and true */
     CONFIG_LEVEL,    /* enum logger_level */
     CONFIG_LISTS,    /* struct config_permissions; an object of lists of texts */
     CONFIG_RATES,    /* struct role_limits; an object of objects */
@@ -240,7 +240,8 @@ enum config_applies {
       "which must be 2 to 4. Set it equally on all nodes.")                                        \
     X(WILL_GRACE, "sessions.will_grace", DURATION, RESTART, mesh.will_grace_ms, 0, 3600000,        \
       "How long clients may take to reconnect after their node was lost or has stopped, before "   \
-      "their wills are emitted.")                                                                  \
+      "their wills are emitted. `auto` is 15 s, plus twice the client's keepalive interval if "    \
+      "it has to notice the loss by itself.")                                                      \
     X(MESSAGE_BYTES, "messages.max_bytes", SIZE, RESTART, mesh.message_bytes_max, 1048576,         \
       SETTING_MESSAGE_BYTES_MAX,                                                                   \
       "Largest message, value, request or response, with its path and headers. The lowest value "  \
@@ -346,9 +347,9 @@ enum config_applies {
       "Time for clients and offline sessions to move to other nodes after `stop.delay`. 0 stops "  \
       "the node immediately. With `auto`, SIGTERM moves only connected, unnamed clients, and "     \
       "lets requests finish, for 5 s at most.")                                                    \
-    X(REBALANCE_AUTO, "rebalance.auto", SWITCH, RELOAD, mesh.rebalances, 0, 1,                     \
+    X(REBALANCE_AUTO, "rebalance.auto", SWITCH, RELOAD, mesh.rounds, 0, 1,                         \
       "What moves once membership has been stable for 30 s after a change. `true`: a full "        \
-      "rebalancing round. Explicitly `false`: nothing. Not set: only clients that were given "     \
+      "rebalancing round. `false`: nothing. `default`: only clients that were given "              \
       "several nodes and lose nothing by it, within their zone.")                                  \
     X(REBALANCE_BY_ZONE, "rebalance.by_zone", SWITCH, RELOAD, mesh.rebalances_by_zone, 0, 1,       \
       "Full rounds balance each zone by itself, and move no session to another zone.")             \
@@ -675,6 +676,9 @@ enum config_type config_key_type(enum config_key key);
  * returns false and changes nothing. The error then begins with the key. */
 bool config_set(struct config *config, enum config_key key, const char *text,
                 enum config_origin origin, struct config_error *error);
+
+/* Returns whether the text is the word that this key takes besides the values of its type. */
+bool config_is_word(enum config_key key, const char *text);
 
 /* Writes the text form of a key's value, which config_set accepts. */
 void config_get(const struct config *config, enum config_key key, char text[CONFIG_VALUE_BYTES]);

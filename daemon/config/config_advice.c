@@ -21,8 +21,6 @@ static bool needs_advice(const struct config *config, const struct safety_settin
     enum config_key key = config_find(setting->key);
     if (key == CONFIG_KEYS || config->origins[key] != CONFIG_DEFAULT)
         return false;
-    if (strncmp(setting->key, "mqtt.", strlen("mqtt.")) == 0)
-        return config->mqtt_on; /* otherwise the line would open the MQTT port */
     return key != CONFIG_SHARED_FILE || address_is_loopback(config->host) ||
            config_has_curve(config);
 }

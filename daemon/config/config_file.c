@@ -146,7 +146,7 @@ static bool config_file_set(struct config_walk *walk, const char *name, const cJ
     if (!config_set(walk->config, key, text, CONFIG_FILE, &inner))
         return config_file_fail(walk, position, inner.text);
     enum config_type type = config_key_type(key);
-    if (cJSON_IsString(value) &&
+    if (cJSON_IsString(value) && !config_is_word(key, text) &&
         (type == CONFIG_NUMBER || type == CONFIG_REAL || type == CONFIG_SWITCH))
         config_warn(walk->config, "%.200s:%u:%u: %s should be %s", walk->path, position.line,
                     position.column, name, describe_type(type));

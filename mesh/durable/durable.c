@@ -7,6 +7,7 @@
 #include "mesh/durable/host/hosting.h"
 #include "mesh/durable/host/named_login.h"
 #include "mesh/durable/host/will.h"
+#include "mesh/durable/host/will_grace.h"
 #include "mesh/durable/majority/quorum.h"
 #include "mesh/durable/majority/routing_lease.h"
 #include "mesh/durable/moves/handover.h"
@@ -263,7 +264,7 @@ bool durable_session_ended(struct durable *durable, struct session *session)
     struct named *named = durable->table.by_slot[session->slot];
     durable->work.has_work = true;
     if (named != NULL && session->leaving.withholds_will) {
-        uint32_t grace_ms = durable->env.context->config->will_grace_ms;
+        uint32_t grace_ms = will_grace_ms(durable->env.context->config);
         named->host.grace_ns = durable_now_ns(durable) +
                                (grace_ms > WILL_WITHHELD_MS ? grace_ms : WILL_WITHHELD_MS) * MS_NS;
     }

@@ -93,9 +93,9 @@ static const char *explain_spread(const struct mesh *mesh, const struct client_s
     const char *remedy;
     if (mesh->context.counters[COUNTER_rebalance_active] != 0)
         return add_cause(why, "a round is running", "Wait for its end.");
-    if (!config->rebalances && !config->rebalances_by_default)
+    if (config->rounds == MESH_ROUNDS_NONE)
         return add_cause(why, "rebalance.auto is false", "Run " REBALANCE ".");
-    if (!config->rebalances && is_zone_even)
+    if (config->rounds == MESH_ROUNDS_DEFAULT && is_zone_even)
         return add_cause(why, "default rounds stay within a zone",
                          "Run " REBALANCE " to move clients between zones, or set "
                          "rebalance.by_zone if they are to stay.");
@@ -103,7 +103,7 @@ static const char *explain_spread(const struct mesh *mesh, const struct client_s
         (mesh->round.due_ns != 0 && mesh->round.repeats == 0))
         return add_cause(why, "the members have just changed",
                          "A round begins when they have been stable for 30 s.");
-    if (config->rebalances)
+    if (config->rounds == MESH_ROUNDS_FULL)
         return add_cause(why,
                          "clients have connected unevenly, return to their nodes or cannot move",
                          "Check the load balancer and rebalance.exclude, and run " REBALANCE ".");
@@ -122,7 +122,7 @@ static const char *describe_spread(const struct mesh *mesh, bool only_if_fuller,
     const struct mesh_config *config = mesh->context.config;
     struct client_spread spread = client_spread_measure(mesh, true);
     bool is_zone_even = spread.is_even;
-    if (!config->rebalances_by_zone && (is_zone_even || config->rebalances))
+    if (!config->rebalances_by_zone && (is_zone_even || config->rounds == MESH_ROUNDS_FULL))
         spread = client_spread_measure(mesh, false);
     strbuf_start(why, "");
     if (spread.is_even || (only_if_fuller && (uint64_t)spread.own * spread.members <= spread.total))

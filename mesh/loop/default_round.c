@@ -1,4 +1,4 @@
-/* default_round.c - moves clients to new members while rebalance.auto is not set. A round always
+/* default_round.c - moves clients to new members if rebalance.auto is `default`. A round always
  * ends, because it asks only the clients that were connected when it began, and each of them
  * once. */
 #include "mesh/loop/default_round.h"
@@ -274,7 +274,7 @@ static void finish_stalled(struct mesh *mesh, bool has_excess)
 
 static bool may_run(const struct mesh *mesh)
 {
-    return mesh->context.config->rebalances_by_default && !mesh->context.config->rebalances;
+    return mesh->context.config->rounds == MESH_ROUNDS_DEFAULT;
 }
 
 /* Returns whether this node is serving, and nothing else is moving clients. */

@@ -1,4 +1,4 @@
-/* default_round.h - gives new members their share of the clients, unless rebalance.auto is set.
+/* default_round.h - gives new members their share of the clients, if rebalance.auto is `default`.
  *
  * Nobody has asked for this round, so it must disturb nobody. It sends an optional MOVE with one
  * receiver to clients that lose nothing by moving and take any node. A client that cannot

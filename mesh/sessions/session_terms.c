@@ -23,6 +23,8 @@ bool session_terms_set(struct sessions *sessions, struct session *session,
     writer_span(&writer, hello->will_value);
     terms->expiry_s = grant_expiry(sessions, hello->expiry_s);
     terms->will_delay_s = hello->will_delay_s;
+    if (hello->will.bytes > 0)
+        terms->keepalive_s = hello->keepalive_s > 0 ? hello->keepalive_s : hello->ping_interval_s;
     terms->previous = hello->previous;
     terms->mqtt_version = hello->mqtt_version & 0x7f;
     terms->is_old_bridge = hello->mqtt_version > 0x7f && terms->mqtt_version < 5;

@@ -18,6 +18,7 @@ struct session_terms {
     uint64_t will_number;    /* the login whose will this copy has emitted; 0: none */
     /* While it is suspended (user_changes.h): its user's last password, and when it ends. */
     uint64_t missing_password, missing_until_ns;
+    uint16_t keepalive_s; /* of a client with a will; 0: unknown, or it has none */
     uint8_t mqtt_version; /* as in HELLO, without the flag of a bridge */
     bool is_old_bridge;   /* it has that flag, and a version before MQTT 5 */
     bool is_fresh;

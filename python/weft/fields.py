@@ -40,7 +40,8 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
         (43, "takes_mergeable", "bool", False, False, 0),
         (44, "takes_progress", "bool", False, False, 0),
         (45, "takes_any_node", "bool", False, False, 0),
-        (46, "nodes", "text", False, False, 2048)],
+        (46, "nodes", "text", False, False, 2048),
+        (47, "ping_interval_s", "uint", False, False, 65535)],
     "client_welcome": [
         (1, "version", "uint", True, False, 255),
         (2, "session", "id", True, False, 0),

@@ -433,6 +433,8 @@ class Session:
         def encode() -> bytes:
             fields.update(takes_any_node=self.servers.has_several(),  # known after the lookup
                           nodes=self.servers.wanted_nodes())
+            if "will" in fields:
+                fields.update(ping_interval_s=math.ceil(min(self._silence.interval(), 0xffff)))
             return wire.message(Kind.HELLO, fields_of(fields, "client_hello"), self._offered(), 1,
                                 wire.WANTS_ANSWER)
         encode()  # a wrong option raises here, before a server is dialled

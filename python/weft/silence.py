@@ -32,6 +32,10 @@ class Silence:
         self._timer: asyncio.TimerHandle | None = None
         self._is_asked = False
 
+    def interval(self) -> float:
+        """Returns the seconds of silence after which the node gets a PING."""
+        return self._patience or (SILENCE_S if self._servers.has_others() else SILENCE_ALONE_S)
+
     def begin(self, channel: Channel) -> None:
         """Watches the node at the other end of the channel."""
         self.stop()
@@ -51,7 +55,7 @@ class Silence:
         """Looks at a channel. due: when it was to do so"""
         now = self._loop.time()
         silent, was_asleep = now - channel.heard, now - due > ASLEEP_S
-        patience = self._patience or (SILENCE_S if self._servers.has_others() else SILENCE_ALONE_S)
+        patience = self.interval()
         if silent < patience:
             self._is_asked = False
             self._wait(channel, patience - silent)

@@ -29,8 +29,7 @@ CONFIG_HEAD = """\
 // tests/install/chart.py.
 """
 # The safety settings that the chart's defaults lack, because an upgrade must not change them.
-COMPOSE = {"config": {"expect_strict": True, "sessions": {"will_grace": "135s"},
-                      "rebalance": {"auto": True}}}
+COMPOSE = {"config": {"expect_strict": True, "rebalance": {"auto": True}}}
 LABELS = {"team": "live"}
 EVERYTHING = {
     "fullnameOverride": "live", "replicas": 5,

@@ -359,6 +359,7 @@ class Durable(EmitTest):
         self.assertEqual([second.get(name) for name in (
             "name", "is_fresh", "expiry_s", "token", "will_value", "will_delay_s")],
             ["w", None, 3600, None, b"offline", 2])
+        self.assertEqual(second["ping_interval_s"], 5)
         self.assertEqual(wire.groups_decode("emit", second["will"]),
                          [{"path": "state/w", "type": Type.STRING, "retain": True}])
 

@@ -455,6 +455,7 @@ test('a will is sent with HELLO; detach follows the last ACK; replaced is final'
     const { fields } = await mesh.heard('HELLO');
     assert.deepEqual([readGroups(fields.will, 'emit'), fields.will_value, fields.will_delay_s],
         [[{ path: 'state/w', type: 2, retain: true }], text('offline'), 2]);
+    assert.equal(fields.ping_interval_s, 5, 'it knows several nodes');
     await subscribe('jobs/1', { delivery: 1 });
     mesh.say(job(1));
     await client.detach();

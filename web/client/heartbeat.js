@@ -35,6 +35,11 @@ export class IdlePolicy {
         this.#times = [Date.now(), ...this.#times].slice(0, 4);
     }
 
+    /** The idle time that the client announces for its will, in seconds. A page can be hidden. */
+    get announcedS() {
+        return (isService && this.#hasOthers() ? SHORT_IDLE_MS : LONG_IDLE_MS) / 1000;
+    }
+
     /** @param {boolean} isUploading a proxy that buffers whole messages would hide its progress */
     idleMs(isUploading) {
         const isVisible = globalThis.document?.visibilityState === 'visible';

@@ -398,6 +398,7 @@ export class Session {
                 can_move: true, returns_at_once: true, ...resumed, ...this.#named,
                 takes_any_node: this.#addresses.hasOthers, nodes: this.#addresses.wantedNodes,
                 previous: (this.#named && this.id) || undefined,
+                ping_interval_s: this.#named?.will && this.#idlePolicy.announcedS,
             },
             body: this.offered(),
         };

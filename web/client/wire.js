@@ -91,6 +91,7 @@ export const TABLES = {
         '44 takes_progress bool',
         '45 takes_any_node bool',
         '46 nodes text 2048',
+        '47 ping_interval_s uint 65535',
     ],
     client_welcome: [
         '1 version! uint 255',

@@ -20,6 +20,13 @@ static uint64_t idle_timeout_ns(const struct weft_client *client)
     return client_ms_to_ns(timeout_ms);
 }
 
+void keepalive_fill_hello(const struct weft_client *client, struct client_hello *hello)
+{
+    uint64_t interval_s = (idle_timeout_ns(client) - 1) / client_ms_to_ns(1000) + 1;
+    if (hello->will.bytes > 0)
+        hello->ping_interval_s = interval_s < UINT16_MAX ? (uint16_t)interval_s : UINT16_MAX;
+}
+
 /* Returns the shared liveness of the client's node, updated with this client's last frame. */
 static struct node_liveness *node_of(const struct weft_client *client)
 {

@@ -5,6 +5,7 @@
 
 #include "client/lib/net/tcp_stream.h"
 
+struct client_hello;
 struct weft_client;
 
 enum {
@@ -22,6 +23,9 @@ struct keepalive {
     bool is_failing_over; /* the last node timed out */
     struct traffic seen;  /* at the last check */
 };
+
+/* Sets `ping_interval_s`, so that the client's will waits until it has noticed a silent node. */
+void keepalive_fill_hello(const struct weft_client *client, struct client_hello *hello);
 
 /* Restarts the idle timer, when the session opens or a PONG arrives. */
 void keepalive_begin(struct weft_client *client);

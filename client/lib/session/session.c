@@ -258,6 +258,7 @@ void session_send_hello(struct weft_client *client)
     credentials_fill_hello(client, &hello);
     hello.takes_addresses = !client->options.no_reconnect;
     destination_fill_hello(client, &hello);
+    keepalive_fill_hello(client, &hello);
     if (client->named.name != NULL)
         hello.previous = client->session;
     if (client->has_session) {

@@ -6,6 +6,7 @@
 #include "mesh/durable/host/expiry.h"
 #include "mesh/durable/host/host_state.h"
 #include "mesh/durable/host/will.h"
+#include "mesh/durable/host/will_grace.h"
 #include "mesh/durable/moves/handover.h"
 #include "mesh/durable/name_index.h"
 #include "mesh/durable/named.h"
@@ -167,7 +168,7 @@ static void end_connection(struct durable *durable, struct named *named)
     /* A client whose credentials were revoked logs in again at once, if it has the new ones. */
     if (session->reason == CLOSE_REASON_NODE_STOPPING ||
         session->reason == CLOSE_REASON_ACCESS_DENIED || is_refused || is_unroutable)
-        host->grace_ns = now_ns + durable->env.context->config->will_grace_ms * MS_NS;
+        host->grace_ns = now_ns + will_grace_ms(durable->env.context->config) * MS_NS;
     if (named_recipient(durable, named)->holds_welcome) /* GOODBYE must not come first */
         send_queue_unblock(&session->outbound);
     /* A substitute session is reported as new until its client has certainly read a WELCOME. A

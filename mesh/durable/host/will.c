@@ -1,6 +1,7 @@
 /* will.c - permissions are checked when the will is emitted, not when it is registered. */
 #include "mesh/durable/host/will.h"
 
+#include "mesh/durable/host/will_grace.h"
 #include "mesh/durable/name_index.h"
 #include "mesh/durable/named.h"
 #include "mesh/durable/recovery/isolation.h"
@@ -96,7 +97,7 @@ void will_force_reconnect(struct durable *durable, struct session *session, cons
     struct named *named = session == NULL ? NULL : durable->table.by_slot[session->slot];
     if (named == NULL || named->host.life != HOST_CONNECTED)
         return;
-    named->host.grace_ns = context->now_ns + context->config->will_grace_ms * MS_NS;
+    named->host.grace_ns = context->now_ns + will_grace_ms(context->config) * MS_NS;
     sessions_close(durable->env.sessions, session, CLOSE_REASON_CONNECTION_LOST, span_text(why));
 }
 
@@ -298,7 +299,7 @@ static void allow_for_connect_timeout(struct durable *durable, struct named *nam
     if (named->session->terms->was_login_slow && host->grace_ns == 0 &&
         named->session->reason == CLOSE_REASON_CONNECTION_LOST &&
         now_ns - host->connected_ns < WILL_CROSSING_MS * MS_NS)
-        host->grace_ns = now_ns + durable->env.context->config->will_grace_ms * MS_NS;
+        host->grace_ns = now_ns + will_grace_ms(durable->env.context->config) * MS_NS;
 }
 
 /* Returns whether a stall of this node can be the reason why the client has no connection. A will
@@ -329,8 +330,14 @@ static bool may_have_met_stall(const struct durable *durable, const struct named
 static void allow_for_stall(const struct durable *durable, struct named *named, uint64_t due_ns)
 {
     struct hosted_part *host = &named->host;
-    uint64_t grace_ms = DURABLE_TICK_MS + durable->env.context->config->will_grace_ms;
-    uint64_t until_ns = durable->node.stalled_ns + grace_ms * MS_NS;
+    const struct mesh_config *config = durable->env.context->config;
+    /* A client that has not given up by the end of the stall gets its answer, and stays. */
+    uint64_t stall_ns = durable->node.resumed_ns - durable->node.stalled_ns;
+    uint64_t detection_ns =
+        will_grace_detection_ms(config, named->session->terms->keepalive_s) * MS_NS;
+    uint64_t until_ns = durable->node.stalled_ns +
+                        (detection_ns < stall_ns ? detection_ns : stall_ns) +
+                        (DURABLE_TICK_MS + will_grace_ms(config)) * MS_NS;
     uint64_t backlog_ns = durable->node.resumed_ns + STALL_BACKLOG_MS * MS_NS;
     /* After a longer stall the period is over. It is still recorded, because emit_will then looks
      * for a device that has returned under another name. */
@@ -362,7 +369,7 @@ void will_update(struct durable *durable, struct named *named)
     /* While this node lacked writes.min_members it refused logins, so the client may have had no
      * node to return to. Its grace period starts again when the members are back. */
     uint64_t rejoined_ns = majority_since_ns(durable);
-    uint64_t rejoin_grace_ns = rejoined_ns + durable->env.context->config->will_grace_ms * MS_NS;
+    uint64_t rejoin_grace_ns = rejoined_ns + will_grace_ms(durable->env.context->config) * MS_NS;
     bool has_met_outage =
         host->grace_ns != 0 || (host->connected_ns < rejoined_ns && now_ns < rejoin_grace_ns);
     if (has_met_outage && rejoined_ns != 0 && host->grace_ns < rejoin_grace_ns)

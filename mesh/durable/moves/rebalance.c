@@ -42,7 +42,7 @@ void rebalance_set_hooks(struct durable *durable, struct rebalance_hooks hooks)
 void rebalance_members_changed(struct durable *durable)
 {
     durable->rebalance.changed_ns = durable_now_ns(durable);
-    if (!durable->env.context->config->rebalances)
+    if (durable->env.context->config->rounds != MESH_ROUNDS_FULL)
         return;
     durable->rebalance.auto_ns = durable_now_ns(durable) + REBALANCE_STABLE_MS * MS_NS;
     member_status_review_in(durable, REBALANCE_STABLE_MS);
@@ -349,8 +349,8 @@ void rebalance_update(struct durable *durable)
         durable_arm(durable, &durable->status.timer, round->auto_ns);
     } else if (round->auto_ns != 0 && own->round_state != REBALANCE_RUNNING) {
         round->auto_ns = 0;
-        if (durable->env.context->config->rebalances && own->state == STATUS_SERVING &&
-            durable->env.peers->count > 1)
+        if (durable->env.context->config->rounds == MESH_ROUNDS_FULL &&
+            own->state == STATUS_SERVING && durable->env.peers->count > 1)
             start_round(durable, 0);
     }
     if (own->round_state != REBALANCE_RUNNING)

@@ -4,7 +4,7 @@
  * the published counts, each computes the same means and moves only its own excess. The first node
  * to see the cluster balanced or stalled publishes that, which ends the round everywhere.
  * With rebalance.by_zone, a node considers only the members of its zone, so each zone has its own
- * rounds. While rebalance.auto is not set, mesh/loop/default_round.h replaces automatic ones. */
+ * rounds. By default, mesh/loop/default_round.h replaces the automatic ones. */
 #ifndef WEFT_MESH_DURABLE_MOVES_REBALANCE_H
 #define WEFT_MESH_DURABLE_MOVES_REBALANCE_H
 

@@ -6,6 +6,7 @@
 #include "mesh/durable/host/hosting.h"
 #include "mesh/durable/host/login_state.h"
 #include "mesh/durable/host/will.h"
+#include "mesh/durable/host/will_grace.h"
 #include "mesh/durable/moves/handover.h"
 #include "mesh/durable/name_index.h"
 #include "mesh/durable/named.h"
@@ -51,7 +52,8 @@ static struct client_hello terms_of(const struct durable_record *record)
     return (struct client_hello){.expiry_s = record->expiry_s,
                                  .will = record->will,
                                  .will_value = record->will_value,
-                                 .will_delay_s = record->will_delay_s};
+                                 .will_delay_s = record->will_delay_s,
+                                 .keepalive_s = record->keepalive_s};
 }
 
 /* The claim comes last, and no event is queued before it. After a failure, other modules and nodes
@@ -195,9 +197,12 @@ static void start_timers(struct durable *durable, struct hosted_part *host,
         expires_ms = EXPIRY_RIVAL_MS;
     host->expires_ns = now_ns + expires_ms * MS_NS;
     host->will_ns = now_ns + will_ms * MS_NS;
-    bool keeps_grace = is_handover || record->grace_ms > config->will_grace_ms;
+    uint64_t grace_ms = will_grace_ms(config);
+    if (record->is_connected)
+        grace_ms += will_grace_detection_ms(config, record->keepalive_s);
+    bool keeps_grace = is_handover || record->grace_ms > grace_ms;
     if (!is_handover || record->grace_ms > 0)
-        host->grace_ns = now_ns + (keeps_grace ? record->grace_ms : config->will_grace_ms) * MS_NS;
+        host->grace_ns = now_ns + (keeps_grace ? record->grace_ms : grace_ms) * MS_NS;
 }
 
 static void note_absent_copies(struct durable *durable, struct named *named,

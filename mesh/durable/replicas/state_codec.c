@@ -78,6 +78,7 @@ static struct durable_record describe(const struct durable *durable, const struc
         .missing_ms = left_ms(durable, terms->missing_until_ns),
         .expiry_s = terms->expiry_s,
         .will_delay_s = terms->will_delay_s,
+        .keepalive_s = terms->keepalive_s,
         .window = named->session->window,
         .will = terms->will_state != WILL_NONE ? terms->will : (struct span){0},
         .will_value = terms->will_state != WILL_NONE ? terms->will_value : (struct span){0},
@@ -116,7 +117,7 @@ static size_t measure_record(const struct durable *durable, const struct named *
         DURABLE_NODES_MAX * sizeof(uint64_t);
     return 2 * nested + sessions_extras(session)->overrides.bytes +
            sessions_extras(session)->pushed.bytes + session->terms->will.bytes +
-           session->terms->will_value.bytes + 416;
+           session->terms->will_value.bytes + 424;
 }
 
 static struct span write_record(const struct durable *durable, const struct named *named,

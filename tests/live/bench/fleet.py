@@ -57,7 +57,7 @@ def lost_sessions_messages_and_statuses_are_counted(mesh):
 
 
 def a_refused_login_is_reported_while_it_is_retried(mesh):
-    nodes = mqtt_cluster(mesh, 1, "sessions.max=10")
+    nodes = mqtt_cluster(mesh, 1, "sessions.max=10", "mqtt.silent_close=false")
     bench = mesh.run("weftbench", [os.path.join(BIN, "weftbench"), "fleet", "-c", "30",
                                    "-s", f"{nodes[0].host}:{PORT}", "--timeout", "120s"])
     bench.wait_log("could not log in to .*CONNACK")

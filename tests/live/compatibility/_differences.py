@@ -9,7 +9,11 @@ from typing import Any
 DEFAULTS: dict[str, tuple[Any, Any]] = {
     "auth.chain": ("anonymous", "auto"),
     "auth.on_missing": ("abstain", "auto"),
+    "mqtt.payloads": ("auto", "content_type"),
+    "mqtt.silent_close": (False, True),
+    "rebalance.auto": (False, "default"),
     "requests.require_read": (False, True),
+    "sessions.will_grace": ("15s", "auto"),
 }
 
 # Long flags that a help no longer lists (tools.py), such as "weftctl topic set": {"--policy"}.

@@ -63,7 +63,7 @@ def init_writes_the_checklist(mesh: Mesh) -> None:
                     "--dns-name", "localhost"], cwd=mesh.folder, capture_output=True, check=True)
     path = pathlib.Path(mesh.folder, "new/node/weft.json")
     written = json.loads(weftd(path, "--print-config").stdout)
-    check(len(checklist()) >= 9, f"{checklist()}")
+    check(len(checklist()) >= 7, f"{checklist()}")
     for key, value in checklist().items():
         check(written[key]["value"] == value, f"{key}: {written[key]}")
 
@@ -72,7 +72,7 @@ def only_a_clustered_node_gets_advice(mesh: Mesh) -> None:
     path = write(mesh, "a", {})
     check(weftd(path, "--check-config").stderr == "", "a single node gets none")
     for setting in ("expect=2", "writes.min_members=2", f"seeds={SEEDS[0]}"):
-        check("sessions.will_grace" in parse(advice(path, "--set", setting)), setting)
+        check("stop.delay" in parse(advice(path, "--set", setting)), setting)
 
 
 def an_explicit_default_declines_it(mesh: Mesh) -> None:
@@ -85,7 +85,6 @@ def an_explicit_default_declines_it(mesh: Mesh) -> None:
 def the_lines_suit_the_rest_of_the_file(mesh: Mesh) -> None:
     pasted = paste(write(mesh, "a", {"seeds": SEEDS, "topics.file": f"{mesh.folder}/topics"}))
     check(pasted["expect"] == 3 and pasted["shared.file"] == f"{mesh.folder}/shared", f"{pasted}")
-    check(not any(key.startswith("mqtt.") for key in pasted), "they would enable MQTT")
     keyless = {"seeds": SEEDS, "host": "0.0.0.0", "advertise": "127.0.0.1", "insecure": True,
                "auth.chain": "anonymous", "permissions": {"*": ["read"]}}
     check("shared.file" not in paste(write(mesh, "b", keyless)), "it requires keys")

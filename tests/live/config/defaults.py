@@ -99,9 +99,12 @@ def the_printed_values_mean_the_same(mesh: Mesh) -> None:
     config = {"auth.users_file": write(mesh, "users", ""), "permissions": EVERYONE}
     printed = json.loads(weftd(mesh, config, "--print-config").stdout)
     values = {key: printed[key]["value"]
-              for key in ("auth.chain", "auth.on_missing", "requests.require_read")}
-    check(list(values.values()) == ["auto", "auto", True], f"{values}")
-    again = json.loads(weftd(mesh, {**config, **values}, "--print-config").stdout)
+              for key in ("auth.chain", "auth.on_missing", "requests.require_read",
+                          "sessions.will_grace", "rebalance.auto")}
+    check(list(values.values()) == ["auto", "auto", True, "auto", "default"], f"{values}")
+    done = weftd(mesh, {**config, **values}, "--print-config")
+    again = json.loads(done.stdout)
+    check(all(again[key]["value"] == values[key] for key in values) and not done.stderr, f"{done}")
     check(printed["auth.chain"]["effective"] == again["auth.chain"]["effective"] == "users",
           f"{again['auth.chain']}")
 

@@ -77,8 +77,8 @@ def every_kind_of_output_has_the_recommended_settings(mesh):
         config = yaml.safe_load((helm / "values.yaml").read_text())["config"]
         check(settings["rebalance.auto"]["value"] and config["rebalance"] == {"auto": True}, config)
         check(settings["expect_strict"]["value"] and config["expect_strict"], config)
-        check(config["sessions"] == {"will_grace": "135s"}, config)
-        check(settings["sessions.will_grace"]["value"] == "135s", settings["sessions.will_grace"])
+        check("sessions" not in config and settings["sessions.will_grace"]["from"] == "default",
+              "the default suits every keepalive")
         secret = next(yaml.safe_load_all((helm / "secrets.yaml").read_text()))["stringData"]
         check(secret["tokens"] == (helm / "admin/metrics-token").read_text(), "only the token")
 

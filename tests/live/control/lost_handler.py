@@ -72,7 +72,7 @@ async def only_programs_and_operators_pass_a_missing_handler(mesh):
         await expect(a, "eve", "later", "wrong")
         await expect(a, "boss", "later", "wrong")
         await expect(a, "boss", "allowed")
-        check(_mqtt.Client(a).login("pump", user="eve", password="secret").code == 0x88, "MQTT")
+        check(not _mqtt.Client(a).try_login("pump", user="eve", password="secret"), "MQTT")
         async with await start_gate(a):
             await expect(a, "eve", "denied")
     a.wait_log(r"login-denied .*step=handler:gate .*no authentication handler is registered")
@@ -84,7 +84,7 @@ async def no_later_step_admits_a_user_past_a_missing_handler(mesh):
         node = _mqtt.start(mesh, name, *words(mesh, chain, "auth.anonymous_roles=user"))
         mesh.wait_ready(node)
         for options in {}, {"user": "eve", "password": "secret"}:
-            check(_mqtt.Client(node).login("pump", **options).code == 0x88, f"{chain}: {options}")
+            check(not _mqtt.Client(node).try_login("pump", **options), f"{chain}: {options}")
 
 
 @in_loop
@@ -164,7 +164,7 @@ async def a_crashed_program_keeps_its_step_and_can_return(mesh):
 @in_loop
 async def a_mandatory_step_fails_temporarily_on_every_transport(mesh):
     settings = words(mesh, GATED, "auth.on_missing=deny", "auth.failures_per_address=2")
-    a = _mqtt.start(mesh, "a", *settings)
+    a = _mqtt.start(mesh, "a", *settings, *_mqtt.WITH_REASONS)
     b = _web.start(mesh, "b", *settings, "--set", "web.api=true", seeds=[a])
     mesh.wait_agreed(a, b)
 

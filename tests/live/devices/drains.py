@@ -35,7 +35,7 @@ def overlapping_requests_end_with_offline(mesh: Mesh) -> None:
             break
         earlier, held = later, meter.message()
     check(outcome(later.result()) == "OFFLINE", f"it is refused: {later.result()}")
-    meter.expect_closed(_mqtt.SHUTTING_DOWN)
+    meter.expect_closed(None)
     check(not meter.messages and a.wait_exit() == 0, "the refused request does not arrive")
 
 
@@ -74,7 +74,7 @@ def overlapping_calls_end_with_an_error(mesh: Mesh) -> None:
     a, b, meter = start(mesh)
     held: list[asyncio.Event] = []
     asyncio.run(run())
-    meter.expect_closed(_mqtt.SHUTTING_DOWN)
+    meter.expect_closed(None)
     check(a.wait_exit() == 0, "the node exits with 0")
 
 

@@ -81,7 +81,7 @@ def a_controller_subscribes_a_device_only_to_values(mesh: Mesh) -> None:
 
 
 def a_content_type_makes_messages_and_wills_binary(mesh: Mesh) -> None:
-    [a] = _mqtt.cluster(mesh, 1, *_mqtt.settings("mqtt.payloads=content_type"))
+    [a] = _mqtt.cluster(mesh, 1)
     protobuf = "application/x-protobuf"
     device = _mqtt.connect(a, will=_mqtt.Will("will", b" 1", 1, True, {"content_type": protobuf}))
     device.publish("typed", b" 1", retain=True, content_type=protobuf)

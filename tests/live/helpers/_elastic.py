@@ -15,7 +15,9 @@ class Elastic(Cluster):
     """MQTT nodes on free ports, with the three oldest as seeds, and their offline sessions."""
 
     def __init__(self, mesh, count, *settings, has_files=False):
-        self.settings, self.has_files = ("drain.limit=25s", *settings), has_files
+        # The tests tell evictions from other closes by their reason codes.
+        self.settings = "drain.limit=25s", "mqtt.silent_close=false", *settings
+        self.has_files = has_files
         super().__init__(mesh, self.start_node, count)
 
     def start_node(self, index, *settings, name=None, words=(), **options):

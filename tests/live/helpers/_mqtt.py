@@ -323,6 +323,17 @@ class Client:
         self.connack = self.expect(CONNACK)
         return self.connack
 
+    def try_login(self, name: Text, **options: Any) -> bool:
+        """Logs in. Returns False if the node refuses temporarily, in either of its two ways."""
+        self.send(connect_packet(self.version, name, **options))
+        got = self.step()
+        if got is None or (got.kind, got.code) == (CONNACK, 0x88 if self.version == V5 else 3):
+            self.close()
+            return False
+        check((got.kind, got.code) == (CONNACK, 0), f"{name!r} may connect: {got}")
+        self.connack = got
+        return True
+
     def subscribe(self, text: Text, options: int = 1, **properties: Any) -> None:
         code = self.try_subscribe([(text, options)], **properties)[0]
         check(code == options & 3, f"the subscription to {text!r} is granted: {code:#x}")
@@ -377,8 +388,9 @@ class Client:
         self.close()
         return code
 
-    def expect_closed(self, *codes: int) -> None:
-        """Requires the end of the connection, in MQTT 5 with one of these reason codes."""
+    def expect_closed(self, *codes: Optional[int]) -> None:
+        """Requires the end of the connection, in MQTT 5 with one of these reason codes. None stands
+        for no DISCONNECT."""
         code = self.wait_closed()
         check(code in (codes if self.version == V5 else [None]), f"closed with {codes}: {code}")
 
@@ -436,6 +448,10 @@ def expect_messages(reader: Client, writer: Client, payloads: Sequence[bytes]) -
 
 def settings(*pairs: str) -> list[str]:
     return [word for pair in pairs for word in ("--set", pair)]
+
+
+# For tests of the codes with which a node refuses or disconnects a client that should try again.
+WITH_REASONS = settings("mqtt.silent_close=false")
 
 
 def start(mesh: Mesh, name: str, *words: str, **options: Any) -> Node:

@@ -9,7 +9,6 @@ from _mesh import Mesh, Node, check, wait_until
 from _mqtt import HOUR_S, Client
 
 PORT = 1883
-UNAVAILABLE = 0x88
 
 
 def mqtt_cluster(mesh: Mesh, count: int, *settings: str, has_files: bool = False) -> Cluster:
@@ -29,9 +28,8 @@ def return_to(node: Node, name: str, acknowledges: bool = True, **options: Any) 
     def attempt() -> Client | None:
         client = Client(node)
         client.acknowledges = acknowledges
-        code = client.login(name, clean=False, session_expiry=HOUR_S, **options).code
-        check(code in (0, UNAVAILABLE), f"{client.connack}")
-        return client if code == 0 else None
+        is_in = client.try_login(name, clean=False, session_expiry=HOUR_S, **options)
+        return client if is_in else None
 
     client: Client = wait_until(attempt, f"{name} connects to {node.name}")
     check(client.connack.is_present, f"the session {name} is present at {node.name}")

@@ -45,7 +45,8 @@ def start(mesh, count, settings):
     # Under sanitizers the harness sets these by flags, which take precedence over the file.
     pairs = [f"{key}={settings[key]}" for key in ("sessions.max", "requests.in_flight")
              if key in settings]
-    return _mqtt.cluster(mesh, count, "-c", configure(mesh, settings), *_mqtt.settings(*pairs))
+    return _mqtt.cluster(mesh, count, "-c", configure(mesh, settings), *_mqtt.settings(*pairs),
+                         *_mqtt.WITH_REASONS)
 
 
 def reload(mesh, node, settings):

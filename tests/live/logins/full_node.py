@@ -4,7 +4,7 @@ import signal
 
 import _web
 from _mesh import check, run_tests, wait_until
-from _mqtt import Client, cluster, connect, resume, settings
+from _mqtt import WITH_REASONS, Client, cluster, connect, resume, settings
 from _users import as_root, hash_of, write_users
 
 QUOTA_EXCEEDED = 0x97
@@ -13,7 +13,7 @@ EVE, BOB = ({"user": name, "password": "secret"} for name in ("eve", "bob"))
 
 def offline_sessions_lock_nobody_out(mesh):
     words = [*write_users(mesh, {"eve": hash_of("secret"), "bob": hash_of("secret")}),
-             *settings("sessions.max=20", f"topics.file={mesh.folder}/topics")]
+             *settings("sessions.max=20", f"topics.file={mesh.folder}/topics"), *WITH_REASONS]
     [a] = cluster(mesh, 1, *words)
     connect(a, "meter", persistent=True, **BOB).disconnect()
     for number in range(19):
@@ -32,7 +32,7 @@ def offline_sessions_lock_nobody_out(mesh):
 
 
 def a_refused_login_ends_no_session_elsewhere(mesh):
-    a, b = cluster(mesh, 2, *settings("sessions.max=5"))
+    a, b = cluster(mesh, 2, *settings("sessions.max=5"), *WITH_REASONS)
     meter = connect(a, "meter", persistent=True)
     others = [connect(b, f"other-{number}") for number in range(5)]
     check(Client(b).login("meter").code == QUOTA_EXCEEDED, "a clean start needs a slot")

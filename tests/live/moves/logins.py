@@ -14,7 +14,7 @@ BAD_CREDENTIALS, UNAVAILABLE = 0x86, 0x88
 
 def start(mesh, count):
     """The step `allow` admits every login that gets past the handler."""
-    return _mqtt.cluster(mesh, count, *_mqtt.settings(
+    return _mqtt.cluster(mesh, count, *_mqtt.WITH_REASONS, *_mqtt.settings(
         "auth.chain=anonymous,handler:shop,allow", "auth.on_timeout=abstain",
         "auth.step_timeout=25s", 'permissions={"*": ["*"]}'))
 

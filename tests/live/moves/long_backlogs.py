@@ -17,7 +17,7 @@ from _side_by_side import run_side_by_side
 COUNT = 60  # three times Paho's window, and about six seconds at each of the limits
 SETTINGS = {
     "auth.chain": ["anonymous", "allow"], "auth.anonymous_roles": ["operator"],
-    "permissions": {"*": ["*"]}, "mqtt.silent_close": True, "drain.limit": "25s",
+    "permissions": {"*": ["*"]}, "drain.limit": "25s",
 }
 LIMITS = {
     "calls": {"sessions.calls_per_second": 10},

@@ -1,4 +1,4 @@
-"""With mqtt.silent_close, third-party MQTT clients return after a disconnect and a drain."""
+"""By default, third-party MQTT clients return after a disconnect and a drain."""
 
 import shutil
 import signal
@@ -6,11 +6,11 @@ import signal
 import _mqtt
 from _mesh import check, run_tests, wait_until
 
-SILENT = _mqtt.settings("mqtt.silent_close=true", "drain.limit=25s")
+DRAINING = _mqtt.settings("drain.limit=25s")
 
 
 def only_final_reasons_are_sent(mesh):
-    a, _ = _mqtt.cluster(mesh, 2, *SILENT, "--set", "stop.delay=1s")
+    a, _ = _mqtt.cluster(mesh, 2, *DRAINING, "--set", "stop.delay=1s")
     for verb, code in (("disconnect", None), ("close", 0x98)):
         device = _mqtt.connect(a, verb)
         mesh.ctl(a, "session", verb, "-f", f"$Name is '{verb}'", "--yes")
@@ -22,7 +22,7 @@ def only_final_reasons_are_sent(mesh):
 
 
 def temporary_refusals_have_no_connack(mesh):
-    [a] = _mqtt.cluster(mesh, 1, *SILENT, *_mqtt.settings(
+    [a] = _mqtt.cluster(mesh, 1, *DRAINING, *_mqtt.settings(
         "auth.chain=anonymous,handler:absent", "auth.on_missing=deny", 'permissions={"*": ["*"]}'))
     for version in (_mqtt.V3, _mqtt.V5):
         device = _mqtt.Client(a, version)
@@ -31,7 +31,7 @@ def temporary_refusals_have_no_connack(mesh):
 
 
 def mosquitto_sub_returns(mesh):
-    a, b = _mqtt.cluster(mesh, 2, *SILENT)
+    a, b = _mqtt.cluster(mesh, 2, *DRAINING)
     devices = [mesh.run(f"sub{version}", [
         "mosquitto_sub", "-h", a.mqtt[0], "-p", str(a.mqtt[1]), "-V", version, "-t", "news",
         "-q", "1", "-c", "-i", version]) for version in ("311", "5")]
@@ -49,7 +49,7 @@ def mosquitto_sub_returns(mesh):
     all_receive("disconnected")
     a.signal(signal.SIGTERM)
     check(a.wait_exit() == 0, "the node drains")
-    mesh.start("a", "--mqtt", *SILENT, "--set", f"mqtt.port={a.mqtt[1]}", seeds=[b])
+    mesh.start("a", "--mqtt", *DRAINING, "--set", f"mqtt.port={a.mqtt[1]}", seeds=[b])
     all_receive("drained")
 
 

@@ -9,10 +9,10 @@ from typing import Any
 
 import _partitions
 from _mesh import Mesh, Node, check, run_tests, wait_until
-from _mqtt import (PUBACK, PUBREC, PUBREL, SHUTTING_DOWN, TAKEN_OVER, V5, Client, Will, connect,
+from _mqtt import (PUBACK, PUBREC, PUBREL, TAKEN_OVER, V5, Client, Will, connect,
                    connect_packet, expect_messages, publish_packet, remaining_messages)
 from _mqtt_checker import History, Life, Message, find
-from _mqtt_nodes import UNAVAILABLE, mqtt_cluster, return_to
+from _mqtt_nodes import mqtt_cluster, return_to
 from _python import until, weft
 
 GRACE_S = 10  # enough to reconnect on a busy machine
@@ -166,7 +166,7 @@ def a_rolling_restart_loses_nothing_and_sends_no_wills(mesh: Mesh) -> None:
         nodes.wait_replicated()
         writer = connect(following)
         leaving.signal(signal.SIGTERM)
-        device.expect_closed(SHUTTING_DOWN)
+        device.expect_closed(None)
         publish_numbers(writer, 10 * at, 10 * at + 5)
         device = return_to(following, "device", will=will)
         check(leaving.wait_exit() == 0, f"{leaving.name} stops cleanly")
@@ -203,11 +203,11 @@ def a_session_moves_under_load_and_has_one_connection(mesh: Mesh) -> None:
         found = expect_messages(reader, writer, numbered(0, 50 * move + 50))
     check(len({got.id for got in found}) == 300, "each message has its own identifier")
 
-    def race(node: Node) -> int:
-        """Returns the code that ends the connection. The winner's ends by a later takeover."""
+    def race(node: Node) -> bool:
+        """Returns whether the client is refused or taken over, as the winner is later too."""
         client = Client(node)
-        code = client.login("twin", clean=False, session_expiry=60).code
-        return code or client.wait_closed() or 0
+        return (not client.try_login("twin", clean=False, session_expiry=60) or
+                client.wait_closed() == TAKEN_OVER)
 
     with concurrent.futures.ThreadPoolExecutor() as pool:
         ends = [pool.submit(race, node) for node in nodes]
@@ -216,7 +216,7 @@ def a_session_moves_under_load_and_has_one_connection(mesh: Mesh) -> None:
                                      code=None)["total"] == 1, "one session remains")
         check(not all(end.done() for end in ends), "one connection remains")
         connect(nodes[0], "twin")
-        check({end.result() for end in ends} <= {TAKEN_OVER, UNAVAILABLE}, f"{ends}")
+        check(all(end.result() for end in ends), f"{ends}")
 
 
 def a_cluster_restarts_from_its_files(mesh: Mesh) -> None:
@@ -282,7 +282,7 @@ def a_minority_acknowledges_nothing(mesh: Mesh) -> None:
         device.close()
         writer.send(publish_packet(V5, "data", qos=1))
         check((got := writer.receive()) is None or got.kind != PUBACK, f"no PUBACK: {got}")
-        check(Client(a).login("new").code == UNAVAILABLE, "new clients are refused")
+        check(not Client(a).try_login("new"), "new clients are refused")
         local.ping()
         check(not local.messages, f"neither the message nor the will is sent: {local.messages}")
     finally:

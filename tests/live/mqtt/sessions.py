@@ -326,7 +326,7 @@ def topics_are_shared_with_native_clients(mesh: Mesh) -> None:
 
 
 def a_single_node_restarts_from_its_file(mesh: Mesh) -> None:
-    words = settings(f"topics.file={mesh.folder}/topics")
+    words = settings(f"topics.file={mesh.folder}/topics", "mqtt.silent_close=false")
     [a] = cluster(mesh, 1, *words)
     reader = connect(a, "reader", persistent=True, acknowledges=False, will=Will("t/will"))
     reader.subscribe("t/#", 2, subscription_id=5)

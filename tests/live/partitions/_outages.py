@@ -14,8 +14,8 @@ from _faults import FaultSoak
 
 LONGEST_S = 24  # beyond failure detection and the grace period of wills
 # Those of `weftctl init --safety majority`, besides what FaultSoak sets, with a shorter wait.
-SETTINGS = ["sessions.safety=majority", "drain.limit=25s", "mqtt.silent_close=true",
-            "topics.wait=4s", "log.connections=true", *SMALL[1::2]]
+SETTINGS = ["sessions.safety=majority", "drain.limit=25s", "topics.wait=4s",
+            "log.connections=true", *SMALL[1::2]]
 
 
 def names(nodes):

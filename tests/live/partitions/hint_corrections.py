@@ -10,8 +10,8 @@ import subprocess
 
 import _partitions
 from _mesh import BIN, check, run_tests, wait_until
-from _mqtt import (DISCONNECT, PUBREC, V3, connect, expect_messages, publish_packet,
-                   settings, start, subscribe_packet)
+from _mqtt import (PUBREC, V3, connect, expect_messages, publish_packet, settings, start,
+                   subscribe_packet)
 from _mqtt_nodes import mqtt_cluster, return_to
 from _python import LIMIT_S, until, weft
 
@@ -38,7 +38,7 @@ def an_unconfirmed_subscription_closes_the_connection(mesh):
     _partitions.cut([a], [b])
     device.subscribe("telemetry", 0)
     device.send(subscribe_packet(device.version, [("command", 1)], 9))
-    check(device.receive().kind == DISCONNECT, "there is no SUBACK")
+    check(device.receive() is None, "there is no SUBACK")
     _partitions.heal()
 
 

@@ -297,8 +297,8 @@ static void configure(struct world *world, struct world_node *n)
     /* The tables of many nodes lie in one process: there is room for what a run can fill. */
     n->config.gossip.members_max = world->nodes_count + (world->store == NULL ? NAMES_SPARE : 0);
     n->config.sessions_max = world->sessions_max > 0 ? world->sessions_max : SESSIONS_MAX;
-    if (world->will_grace_ms > 0)
-        n->config.will_grace_ms = world->will_grace_ms;
+    /* Simulated clients notice a silent node within seconds, whatever keepalive they announce. */
+    n->config.will_grace_ms = world->will_grace_ms > 0 ? world->will_grace_ms : WORLD_WILL_GRACE_MS;
     n->config.requests_in_flight_max = REQUESTS_MAX;
     if ((n - world->nodes) % 3 == 2) /* its turns end behind each message of a frame */
         n->config.work_budget = 3 * 32;

@@ -30,6 +30,8 @@ enum { WORLD_NODES_MAX = 10000, WORLD_WATCHERS_MAX = 24, WORLD_CHECK_BYTES = 32 
 #define WORLD_GATE "gate"
 #define WORLD_GRACE_MS 12000 /* sessions outlive their logins for so long */
 
+enum { WORLD_WILL_GRACE_MS = 15000 }; /* sessions.will_grace */
+
 #define WORLD_HINT_WINDOW_MS 60000 /* with --outlast */
 
 /* One stream of randomness for each concern, so that a new fault does not change the others. */
@@ -213,7 +215,7 @@ struct world {
     uint32_t queue_messages; /* of each session at most; 0: the default */
     uint32_t queue_bytes;    /* likewise */
     uint32_t sessions_max;   /* of each node; 0: more than a run needs */
-    uint32_t will_grace_ms;  /* 0: the default */
+    uint32_t will_grace_ms;  /* 0: WORLD_WILL_GRACE_MS */
     bool drains_briefly;     /* --brief-drains, for world_stop */
     bool flaps;              /* --flap, for workload_grants.c */
     bool syncs_always;       /* --fsync: nodes that have files wait for them */

@@ -47,7 +47,7 @@ void node_emit_welcome(struct node *node, const struct client_hello *hello,
     log_if(node, hello->is_fresh, " fresh");
     log_if(node, hello->token.bytes > 0 || hello->reconnect_ms > 0, " token");
     if (schema_group_next(&emit_schema, &groups, &will, &error)) {
-        log_if(node, true, " delay=%u will=", hello->will_delay_s);
+        log_if(node, true, " ping=%u delay=%u will=", hello->ping_interval_s, hello->will_delay_s);
         log_emit(node, will, hello->will_value);
     }
     log_if(node, true, ";");

@@ -22,7 +22,7 @@ enum {
     FLEET_INFLIGHT_MAX = 12, /* unanswered messages of a publisher */
     FLEET_HELD_MAX = 4096,   /* deliveries that a subscriber has not acknowledged */
     FLEET_OUTPUT_BYTES = 64 * 1024,
-    FLEET_GRACE_MS = 15000,    /* the default of sessions.will_grace */
+    FLEET_GRACE_MS = WORLD_WILL_GRACE_MS,
     FLEET_HALF_OPEN_MS = 2200, /* a node learns of a broken connection within this time */
 };
 

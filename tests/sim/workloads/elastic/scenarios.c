@@ -101,7 +101,8 @@ static void launch_nodes(struct stage *stage, uint32_t count)
         stage->world->sessions_max = stage->sessions_max;
         world_start(stage->world, node);
         stage->world->nodes[node].config.inbox_memory_max = stage->inbox_bytes;
-        stage->world->nodes[node].config.rebalances = stage->rebalances;
+        stage->world->nodes[node].config.rounds =
+            stage->rebalances ? MESH_ROUNDS_FULL : MESH_ROUNDS_DEFAULT;
     }
 }
 

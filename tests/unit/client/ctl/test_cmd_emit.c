@@ -44,7 +44,7 @@ Test(cmd_emit, names_the_session)
     support_emit(0);
     play_run(&play, "-s $S session open --name n --expiry 1h --fresh --will state/n=off --count 1");
     cr_assert_eq(play.code, EXIT_COMPLETE, "%s", play.err);
-    expect_received("HELLO n expiry=3600 fresh delay=0 will=state/n off delivery=1;");
+    expect_received("HELLO n expiry=3600 fresh ping=60 delay=0 will=state/n off delivery=1;");
 }
 
 Test(cmd_emit, usage_errors_come_before_any_connection)

@@ -61,6 +61,8 @@ uint32_t devices_hello(uint32_t node, struct device device)
         .expiry_s = device.expiry_s,
         .will_delay_s = device.will_delay_s,
         .window = device.window,
+        .keepalive_s = device.keepalive_s,
+        .ping_interval_s = device.ping_interval_s,
         .is_fresh = device.is_fresh,
         .resends_calls = device.resends_calls,
     };

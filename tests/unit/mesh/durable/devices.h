@@ -13,6 +13,7 @@ struct device {
     const char *principal; /* it logs in with a token; NULL: anonymously */
     uint32_t expiry_s, will_delay_s;
     uint16_t window;
+    uint16_t keepalive_s, ping_interval_s; /* as an MQTT client and a library announce it */
     bool is_fresh, resends_calls;
     bool has_will; /* the retained level 1 message status=offline */
 };

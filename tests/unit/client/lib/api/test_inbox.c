@@ -449,11 +449,12 @@ Test(inbox, a_named_session_is_fresh_once_keeps_its_will_and_is_replaced_for_goo
     cr_assert_eq(weft_set_name(scene.client, "n", 60, true), WEFT_OK);
     cr_assert_eq(weft_set_will(scene.client, "w//", &value, &options, 5), WEFT_OK);
     scene_expect(scene.first.emit.log,
-                 "HELLO n expiry=60 fresh delay=5 will=w off delivery=1 retain;");
+                 "HELLO n expiry=60 fresh ping=60 delay=5 will=w off delivery=1 retain;");
     cr_assert_not(weft_is_resumed(scene.client));
     cr_assert_eq(weft_set_name(scene.client, "m", 0, false), WEFT_INVALID_ARGUMENT);
     node_goodbye(&scene.first, 0, CLOSE_REASON_QUEUE_LIMIT_REACHED, NULL);
-    scene_expect(scene.first.emit.log, "HELLO n expiry=60 delay=5 will=w off delivery=1 retain;");
+    scene_expect(scene.first.emit.log, /* WELCOME has named other nodes, so it pings sooner */
+                 "HELLO n expiry=60 ping=5 delay=5 will=w off delivery=1 retain;");
     node_goodbye(&scene.first, 1, CLOSE_REASON_REPLACED, NULL);
     scene_until(scene.closed == WEFT_CLOSED_REPLACED);
 }

@@ -145,7 +145,7 @@ Test(default_round, two_senders_do_not_overfill_a_receiver)
 Test(default_round, an_automatic_round_that_succeeds_logs_no_uneven_spread)
 {
     for (uint32_t node = 0; node < CLUSTER_NODES; node++)
-        cluster_nodes[node].config.rebalances = true;
+        cluster_nodes[node].config.rounds = MESH_ROUNDS_FULL;
     devices_start(3);
     (void)open_guests(0, 60, "eu");
     run_s(90);
@@ -222,7 +222,7 @@ Test(default_round, stays_within_a_zone)
 
 Test(default_round, does_not_run_with_an_explicit_false)
 {
-    cluster_nodes[0].config.rebalances_by_default = false;
+    cluster_nodes[0].config.rounds = MESH_ROUNDS_NONE;
     devices_start(2);
     (void)open_guests(0, 30, "eu");
     run_s(50);
