@@ -141,7 +141,13 @@ Test(null_callbacks, discard_an_answer)
 {
     send_all();
     node_until(&node, weft_context_of(client), is_idle());
-    cr_assert_gt(node.requests, 6, "a request without a callback is retried too");
+}
+
+Test(null_callbacks, do_not_prevent_the_retries_of_a_request)
+{
+    client->options.request_timeout_ms = 60000; /* so that no stall ends the call first */
+    CALL(weft_request_when_handled, "a", NULL, NULL, 60000, NULL);
+    node_until(&node, weft_context_of(client), node.requests > 1);
 }
 
 Test(null_callbacks, discard_a_timeout)
