@@ -23,7 +23,6 @@
 
 #include "mesh/events/event_sender.h"
 #include "mesh/events/event_subscriptions.h"
-#include "mesh/node/retry.h"
 #include "mesh/service_base/caller_filter.h"
 #include "mesh/service_base/tombstones.h"
 
@@ -33,6 +32,9 @@ enum { FIRST_SLICE_MS = 2000, NEXT_SLICE_MS = 6000, DOUBLINGS_MAX = 3 };
 
 #define FULL_WAIT_NS (20 * MS_NS)     /* a client reads about 1,000 events meanwhile */
 #define LAGGING_WAIT_NS (100 * MS_NS) /* restarting costs all slices: not more often */
+
+/* Overload stretches the timeout of a slice only while it lasts, which is checked this often. */
+#define OVERLOADED_WAIT_NS (500 * MS_NS)
 
 /* How long the sessions of a lost node are remembered after `gone`: as long as the directory keeps
  * them. If the node returns later, they are reported as opened. */
@@ -121,8 +123,9 @@ static void send_listen(struct event_service *events, struct event_feed *feed)
     }
     feed->state = FEED_REQUESTED;
     uint32_t wait_ms = feed->slice == 0 ? FIRST_SLICE_MS : NEXT_SLICE_MS;
-    context_set_timer(events->env.context, &feed->deadline,
-                      retry_pause_ns(events->env.context, wait_ms << feed->timeouts, 0));
+    retry_reset(&feed->request); /* `timeouts` doubles the pause beyond the usual limit */
+    retry_sent(&feed->request, events->env.context, wait_ms << feed->timeouts);
+    context_set_timer(events->env.context, &feed->deadline, feed->request.pause_ms * MS_NS);
     if (feed->instance == events->env.context->instance) {
         event_sender_listen(events, feed->instance, &listen);
         return;
@@ -610,6 +613,10 @@ static void feed_due(struct event_service *events, struct event_feed *feed)
     }
     switch (feed->state) {
     case FEED_REQUESTED: /* no reply came */
+        if (!retry_is_due(&feed->request, events->env.context)) {
+            context_set_timer(events->env.context, &feed->deadline, OVERLOADED_WAIT_NS);
+            break;
+        }
         feed->timeouts += feed->timeouts < DOUBLINGS_MAX;
         event_receiver_begin(events, feed);
         break;

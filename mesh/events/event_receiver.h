@@ -14,6 +14,7 @@
 
 #include "mesh/events/event_snapshot.h"
 #include "mesh/events/events.h"
+#include "mesh/node/retry.h"
 #include "proto/event.h"
 
 struct event_subscription;
@@ -46,6 +47,7 @@ struct event_feed {
     struct event_snapshot_list sessions; /* of this node, as the client knows them */
     uint32_t epoch, slice;               /* of the stream; slice: the one awaited */
     uint64_t sequence;                   /* of the last event of the epoch */
+    struct retry request;                /* the last LISTEN */
     uint32_t timeouts;                   /* of slices, since it was last LIVE */
     uint64_t lost_ns;
     uint8_t name_bytes, zone_bytes; /* the node's, for events after it is lost */

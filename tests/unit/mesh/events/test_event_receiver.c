@@ -295,3 +295,22 @@ Test(event_receiver, a_snapshot_completes_on_a_link_that_delays_every_slice)
     cr_assert_eq(feed->state, FEED_LIVE);
     cr_assert_eq(cluster_count(0, COUNTER_session_event_resyncs), 2);
 }
+
+Test(event_receiver, a_listen_lost_during_overload_is_repeated_when_the_overload_has_ended)
+{
+    struct context *context = &cluster_nodes[0].mesh->context;
+    (void)heard_events_listen(0, "has tier", "tier");
+    struct event_feed *feed =
+        event_receiver_find(subscription_at(0), mesh_instance(cluster_nodes[2].mesh));
+    cr_assert_not_null(feed);
+    context->lateness = (struct lateness){.level_ns = 1500 * MS_NS, .noted_ns = context->now_ns};
+    cr_assert_eq(context_stretch(context), 9); /* a timeout of 18 s, if the overload lasted */
+    cluster_hold(0, 2, CHANNEL_FORWARD);
+    event_receiver_begin(&cluster_nodes[0].mesh->services->events, feed);
+    cluster_wait_ms(300);
+    cluster_drop_held();
+    cluster_wait_ms(3000);
+    cr_assert_eq(feed->state, FEED_REQUESTED, "the overload still stretches the timeout");
+    cluster_wait_ms(3500);
+    cr_assert_eq(feed->state, FEED_LIVE);
+}
