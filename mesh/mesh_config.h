@@ -180,10 +180,13 @@ struct mesh_config {
     uint32_t work_budget; /* work budget of one loop iteration: mesh/loop/backlog.h */
     bool persists_topics; /* the daemon has a topics file: mesh_persist_changes */
     bool syncs_always;    /* acknowledgements wait for that file: mesh/node/disk_sync.h */
+    bool syncs_alone;     /* they do so only if no peer can confirm them */
     bool has_crashed;     /* the previous run did not write all its changes to that file */
-    uint32_t topics_wait_ms; /* then it serves clients with fewer members than `expect` */
-    bool expects_strictly;   /* unless it has no data, and has met no serving member */
-    bool steps_out;          /* if its links to most members are broken; see step_out.h */
+    uint32_t topics_wait_ms;   /* then it serves clients with fewer members than `expect` */
+    bool expects_strictly;     /* unless it has no data, and has met no serving member */
+    bool awaits_last_members;  /* `expect` is unset: see mesh/service_base/last_members.h */
+    bool requires_larger_side; /* see mesh/topics/write/larger_side.h */
+    bool steps_out;            /* if its links to most members are broken; see step_out.h */
     bool is_shared; /* takes part in the shared configuration; else acts as if it lacked support */
     /* The persisted shared documents, as groups of struct shared_document, from which the
      * reloadable part below is derived. They must stay valid until mesh_new returns. */
@@ -245,6 +248,9 @@ struct mesh_config {
     const struct log_lines *log_lines; /* the result of LOG_LINES; NULL: none */
     /* Returns the roles (a,b) stored with a principal's password or key, for EXPLAIN. Optional. */
     const char *(*find_roles)(const void *owner, struct span principal);
+    /* Returns whether host:port belongs to this machine, and no process listens there. Unlike a
+     * refused connection, which may come from a firewall, that proves a member's end. Optional. */
+    bool (*is_port_vacant)(const void *owner, const char *address);
     const void *owner;
 };
 
