@@ -32,6 +32,7 @@ static const struct notice_form forms[] = {
 #define NOTICES_STILL_ALONE .values = {"seeds"}
 #define NOTICES_SYNCED .values = {"handlers", "sessions", "topics", "took_ms"}
 #define NOTICES_FEW_MEMBERS .values = {"alive", "expect"}
+#define NOTICES_AWAITING_MEMBERS .texts = {"names", "why"}, .values = {"limit_s"}
 #define NOTICES_UNREADY .texts = {"why", "seed"}, NOTICES_FEW_MEMBERS
 #define NOTICES_USERS_MISSING                                                                      \
     .texts = {"principal"}, .values = {"sessions"}, .is_rate_limited = true

@@ -135,6 +135,11 @@ static inline const char *mesh_denial_text(uint64_t denial)
       "The node is not ready because fewer than `expect` members are alive. Repeated every 30 "    \
       "s.",                                                                                        \
       "waiting for more nodes; bring up the missing ones or lower expect")                         \
+    /* texts: names, why; values: limit_s; every 30 s until READY */                               \
+    X(AWAITING_MEMBERS, info, "awaiting-members", "names why limit_s",                             \
+      "After a stop of all nodes, this one waits for the members that were running when it "       \
+      "stopped. `names` is empty if only another member is waiting. Repeated every 30 s.",         \
+      "")                                                                                          \
     /* texts: why, seed; values: alive, expect; in place of FEW_MEMBERS */                         \
     X(UNREADY, warn, "unready", "why seed alive expect",                                           \
       "The node stays unready until it joins its cluster: `seed` has refused it, or it has no "    \
@@ -420,9 +425,8 @@ static inline const char *mesh_denial_text(uint64_t denial)
       "always")                                                                                    \
     /* texts: path */                                                                              \
     X(WRITES_DISCARDED, warn, "writes-discarded", "path",                                          \
-      "A member has returned with a write to a topic that this node has written too, and that "    \
-      "write is lost, or has replaced a retained value of this node that may be later. Logged "    \
-      "for the first such topic of each return.",                                                  \
+      "A member has returned with a write to a topic that this node has written too, so one of "   \
+      "the two values was replaced. Logged for the first such topic of each return.",              \
       "both sides of a partition accepted writes; set writes.min_members to prevent that")         \
     /* texts: counter, selector, why; values: total */                                             \
     X(FIXED_LIMIT, info, "fixed-limit", "counter selector why total",                              \

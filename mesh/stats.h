@@ -22,7 +22,7 @@ enum mesh_stage {
 
 enum {
     STATS_MEMORY_KINDS = 9,
-    STATS_CONDITIONS = 14,
+    STATS_CONDITIONS = 15,
     STATS_MEMBERS_MAX = 1000, /* encoding them takes less than a millisecond */
 };
 

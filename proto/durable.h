@@ -83,6 +83,8 @@ enum durable_op_type {
     /* Only in a file: `bytes` are the directory path and value of the tombstone `handle`. Without
      * them, the tombstones below `handle` are obsolete. `rank` is 1 for names, and 0 for closes. */
     DURABLE_TOMBSTONE = 37,
+    /* Only in a file: `bytes` list the writer's members; see mesh/service_base/last_members.h. */
+    DURABLE_MEMBERS = 38,
     /* A client that claims to be that of the session `id` tried to log in `age_ms` ago. */
     DURABLE_POSTPONE = 30,
     /* Begins a block of a file that was written before the previous block had been synced. */

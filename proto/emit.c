@@ -28,7 +28,6 @@ SCHEMA(emit_header);
 
 FIELDS(emit_result) = {
     FIELD(emit_result, 1, dropped, UINT, OPTIONAL, UINT32_MAX),
-    FIELD(emit_result, 2, is_unstored, BOOL, OPTIONAL, 0),
 };
 SCHEMA(emit_result);
 

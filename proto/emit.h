@@ -48,7 +48,6 @@ struct emit_header {
 /* KIND_EMITTED: an EMIT has succeeded. */
 struct emit_result {
     uint32_t dropped; /* subscribers whose inbox was full */
-    bool is_unstored; /* MQTT only: the topic store had no space for the retained value */
 };
 
 /* KIND_DELIVER: an emitted message, or a replayed value. Body: the value. The fields from

@@ -52,8 +52,9 @@ struct emit_barrier {
     /* In a BARRIER: the sender had declared the receiver dead, and routed nothing to it meanwhile.
      * Unless the correlation is 0, a BARRIER_DONE with the same fields confirms this report. */
     bool was_absent;
-    bool was_dead;   /* the same, even if it had no interest: sessions may have moved without it */
-    bool wants_logs; /* BARRIER: the sender is catching up after a partition */
+    bool was_dead; /* the same, even if it had no interest: sessions may have moved without it */
+    uint64_t topics_known; /* with those: how much of the receiver's topics log it then had */
+    bool wants_logs;       /* BARRIER: the sender is catching up after a partition */
     /* The answer to that. For each other member, and each lost node with unreachable sessions: its
      * instance (u64), how much of its directory log the sender has (u64), and whether it is a
      * member with which the sender has caught up (u8). */

@@ -187,7 +187,7 @@ static bool parts_read(struct topic_entry *entry, struct reader *reader)
     return entry->parts.bytes <= TOPIC_PARTS_BYTES_MAX;
 }
 
-/* A SET's parts are opaque, except for the identity of the write and the TTL. */
+/* A SET's parts are opaque, except for the identity of the write, its time and the TTL. */
 static void set_parts_decode(struct topic_entry *entry)
 {
     struct topic_parts parts;
@@ -198,12 +198,15 @@ static void set_parts_decode(struct topic_entry *entry)
                                       .seq = parts.seq,
                                       .settled = parts.settled,
                                       .is_keyed = parts.is_keyed,
-                                      .ttl_ms = parts.ttl_ms};
+                                      .ttl_ms = parts.ttl_ms,
+                                      .published_ms = parts.published_ms};
     entry->is_identified = !session_id_is_none(parts.producer);
     entry->ttl_ms = parts.ttl_ms;
     entry->is_emitted = parts.is_emitted;
     entry->is_retry = parts.is_retry;
-    if ((entry->is_identified || entry->ttl_ms != 0) &&
+    entry->written_ms = parts.published_ms;
+    entry->is_dated = parts.published_ms != 0;
+    if ((entry->is_identified || entry->ttl_ms != 0 || entry->is_dated) &&
         schema_measure(&topic_parts_schema, &known) == entry->parts.bytes)
         entry->transient_bytes = (uint16_t)(PARTS_LENGTH_BYTES + entry->parts.bytes);
 }
@@ -249,8 +252,11 @@ static bool parts_decode(struct topic_entry *entry)
     entry->value_type = parts.type;
     entry->from = parts.from;
     entry->base_n = parts.number;
-    if (entry->type == TOPIC_ENTRY_PIECE)
+    if (entry->type == TOPIC_ENTRY_PIECE) {
         entry->ttl_ms = parts.ttl_ms;
+        entry->written_ms = parts.published_ms;
+        entry->is_dated = parts.published_ms != 0;
+    }
     entry->is_identified = !session_id_is_none(parts.producer);
     entry->is_erased = parts.is_erased;
     if (entry->type == TOPIC_ENTRY_AMENDMENT && (parts.number == 0 || parts.amends_term == 0 ||
@@ -278,7 +284,11 @@ static bool is_well_formed(struct topic_entry *entry)
         return false;
     if (has_parts(entry->type))
         return parts_decode(entry);
-    return entry->type == TOPIC_ENTRY_REMOVED ? entry->rest.bytes == 0 : set_decode(entry);
+    if (entry->type == TOPIC_ENTRY_SET)
+        return set_decode(entry);
+    entry->is_dated = entry->n >= TOPIC_REMOVAL_MS_MIN;
+    entry->written_ms = entry->is_dated ? entry->n : 0;
+    return entry->rest.bytes == 0;
 }
 
 bool topic_entry_next(struct span *rest, struct topic_entry *entry, enum error *error)

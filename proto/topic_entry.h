@@ -8,7 +8,7 @@
  *      +-------+------+----------+------+----------+----+------------+------+---------+
  *      SET        value type u8, policy u8, has u8, [creator: instance u64, serial u64], [parts],
  *                 value
- *      REMOVED    nothing
+ *      REMOVED    nothing; an `n` from TOPIC_REMOVAL_MS_MIN on is its time, like `published_ms`
  *      SERVING    nothing, and no path: the first entry of every log
  *      MESSAGE    parts, value
  *      RULE       parts; the path is a selector
@@ -23,7 +23,7 @@
  *
  * `has` has a bit for the creator (1) and one for the parts (2). Parts are a u16 length and that
  * many bytes; in the types from MESSAGE on, they are the fields of struct topic_parts. In a SET,
- * they hold the identity of the write and the TTL, and are dropped when the value is stored. Other
+ * they hold the identity of the write, its time and the TTL, and are dropped when it is stored. Other
  * parts of a SET are stored and forwarded, for later versions.
  *
  * `bytes` counts what follows it. `position` is the entry's version in its log, stored because a
@@ -45,6 +45,9 @@ enum {
     TOPIC_ENTRY_BYTES_MAX = TOPIC_ENTRY_HEAD_BYTES + PATH_BYTES_MAX + 3 + 16 + 2 +
                             TOPIC_PARTS_BYTES_MAX + LARGE_MESSAGE_BYTES_MAX
 };
+
+/* No term has so many writes, and every clock that was ever set is beyond it. */
+constexpr uint64_t TOPIC_REMOVAL_MS_MIN = UINT64_C(1) << 39;
 
 enum topic_entry_type {
     TOPIC_ENTRY_SET = 1,
@@ -94,7 +97,7 @@ struct topic_parts {
     bool is_emitted;   /* SET: a retained message, with the next two as in struct emit */
     uint8_t delivery;
     struct span headers;
-    uint64_t published_ms; /* emitted SET: on the shared clock; 0: no member was absent */
+    uint64_t published_ms; /* SET, PIECE: on the shared clock; 0: no member was absent */
 };
 extern const struct schema topic_parts_schema;
 
@@ -124,6 +127,10 @@ struct topic_entry {
     bool is_emitted;            /* only decoded: as in the parts of a SET */
     bool is_retry;              /* only decoded: as in the parts of a SET */
     uint64_t ttl_ms;            /* only decoded: as in the parts of a SET or PIECE */
+    /* Of a SET, PIECE or REMOVED: its time, if it is dated. Not encoded, but a writer may pass the
+     * time of an undated entry here. */
+    uint64_t written_ms;
+    bool is_dated; /* only decoded */
     /* only decoded: the bytes of a SET's `rest` that topic_entry_store leaves out */
     uint16_t transient_bytes;
     struct session_id creator; /* SET; none: the topic outlives the session */
@@ -142,7 +149,7 @@ bool topic_entry_receipt(const struct topic_entry *entry, struct topic_receipt *
  * false if it has none. */
 bool topic_entry_stored_parts(struct span rest, size_t value_at, struct topic_parts *parts);
 
-/* Copies a decoded entry's `rest` without the identity and TTL of a SET, which are stored
+/* Copies a decoded entry's `rest` without the identity, time and TTL of a SET, which are stored
  * elsewhere. `copy` must have topic_entry_stored_bytes. */
 void topic_entry_store(const struct topic_entry *entry, uint8_t *copy);
 

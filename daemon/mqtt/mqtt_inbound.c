@@ -21,7 +21,6 @@ struct mqtt_reply {
     uint8_t reason;
     uint8_t type : 4;
     uint8_t is_ready : 1;
-    uint8_t is_unstored : 1; /* as in struct emit_result */
 };
 
 /* ---- packet identifiers of QoS 2 ---- */
@@ -89,30 +88,6 @@ static uint64_t add_reply(struct mqtt_session *session, struct mqtt_reply reply)
     return mqtt_output_call(MQTT_CALL_REPLY, replies->end++);
 }
 
-/* Acknowledges a retained message that was not stored, with a Reason String. Returns false if the
- * client does not accept one [MQTT-3.1.2-29] [MQTT-3.4.2-2]. */
-static __attribute__((noinline)) bool send_unstored(struct mqtt_session *session,
-                                                    struct mqtt_reply reply)
-{
-    const struct mqtt_property why = {
-        .id = MQTT_REASON_STRING,
-        .value = span_text("delivered, but not retained: the topic store or a quota is full")};
-    size_t properties = 3 + why.value.bytes;
-    size_t body_bytes = 3 + mqtt_packet_varint_bytes(properties) + properties;
-    if (session->version != MQTT_V5 || !session->wants_reasons ||
-        mqtt_packet_bytes(body_bytes) > session->packet_bytes_max)
-        return false;
-    struct bytebuf *packets = &session->context->to_client;
-    struct writer writer = mqtt_output_begin(packets, mqtt_packet_bytes(body_bytes));
-    mqtt_packet_put_header(&writer, (enum mqtt_type)reply.type, body_bytes);
-    mqtt_packet_put_u16(&writer, reply.id);
-    writer_u8(&writer, reply.reason);
-    mqtt_packet_put_varint(&writer, properties);
-    mqtt_packet_put_property(&writer, &why);
-    mqtt_output_commit(packets, &writer);
-    return true;
-}
-
 /* Completes a reply, and sends all that no earlier one holds up. */
 static inline void complete_reply(struct mqtt_session *session, uint32_t serial,
                                   enum mqtt_reason reason)
@@ -126,8 +101,6 @@ static inline void complete_reply(struct mqtt_session *session, uint32_t serial,
         /* A refusal ends a QoS 2 exchange [MQTT-4.3.3-9]. */
         if (reply.type == MQTT_PUBREC && reply.reason != MQTT_SUCCESS)
             (void)remove_unreleased(session, reply.id);
-        if (reply.is_unstored && send_unstored(session, reply))
-            continue;
         mqtt_output_ack(session, (enum mqtt_type)reply.type,
                         (struct mqtt_ack){.id = reply.id, .reason = reply.reason});
     }
@@ -378,14 +351,6 @@ static enum mqtt_reason reason_of_error(unsigned code)
 static bool is_pending(const struct mqtt_replies *replies, uint64_t serial)
 {
     return (uint32_t)serial - replies->first < replies->end - replies->first;
-}
-
-void mqtt_inbound_on_result(struct mqtt_session *session, uint64_t serial, struct span fields)
-{
-    struct emit_result result;
-    if (is_pending(&session->replies, serial) &&
-        schema_decode(&emit_result_schema, fields, &result) == ERROR_OK)
-        reply_at(&session->replies, (uint32_t)serial)->is_unstored = result.is_unstored;
 }
 
 void mqtt_inbound_on_answer(struct mqtt_session *session, uint64_t serial, enum error code,

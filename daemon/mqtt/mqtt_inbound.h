@@ -9,9 +9,6 @@
 void mqtt_inbound_on_publish(struct mqtt_session *session, const struct mqtt_packet *packet);
 void mqtt_inbound_on_pubrel(struct mqtt_session *session, struct mqtt_ack ack);
 
-/* Notes what the acknowledgment reports of an EMITTED. Call it before mqtt_inbound_on_answer. */
-void mqtt_inbound_on_result(struct mqtt_session *session, uint64_t serial, struct span fields);
-
 /* Begins to skip a PUBLISH above the size limit, once `input` has its packet identifier. Before
  * version 5 a client cannot learn the limit, and would resend the packet after each disconnect. */
 void mqtt_inbound_on_oversized(struct mqtt_session *session, const struct mqtt_packet *packet,

@@ -382,8 +382,6 @@ static void handle_answer(struct mqtt_session *session, const struct message *me
             mqtt_inbound_on_loss(session, code, outcome.text);
         break;
     case MQTT_CALL_REPLY:
-        if (message->kind == KIND_EMITTED && message->fields.bytes > 0)
-            mqtt_inbound_on_result(session, serial, message->fields);
         mqtt_inbound_on_answer(session, serial, code, outcome.text);
         break;
     case MQTT_CALL_FILTER:

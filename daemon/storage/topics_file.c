@@ -524,7 +524,9 @@ static void log_if_due(struct topics_file *file, struct logger *logger, int reas
     log_unsaved(file, logger, reason,
                 file->syncs_always && topics_file_unsaved_s(file, now_ns) > 0
                     ? "the node is not ready, and acknowledges no writes until the file is complete"
-                    : "the node keeps serving, and writes everything as soon as it can");
+                    : "the node keeps serving, and writes everything as soon as it can; "
+                      "meanwhile it acknowledges only what a peer confirms, unless topics.fsync "
+                      "is interval");
 }
 
 static void topics_file_log_failure(struct topics_file *file, struct logger *logger,

@@ -679,15 +679,10 @@ void durable_update(struct durable *durable)
     }
 }
 
-static void track_saved_tickets(struct durable *durable)
-{
-    session_file_track_tickets(&durable->file, durable->env.context, durable->serials.ticket - 1);
-}
-
 void durable_file_synced(struct durable *durable)
 {
     struct durable_peer *peer;
-    track_saved_tickets(durable);
+    session_file_track_tickets(durable);
     durable->work.has_work = true;
     for (uint32_t slot = 0; (peer = slots_next(&durable->peers.all, &slot)) != NULL;) {
         uint64_t before = peer->in.saved.synced;
@@ -711,7 +706,7 @@ void durable_flush(struct durable *durable)
     inbox_stage_update(durable);
     bool is_taken = durable->serials.taken == durable->serials.ticket;
     durable->serials.ticket += is_taken;
-    track_saved_tickets(durable);
+    session_file_track_tickets(durable);
     peer_stream_flush(durable);
     durable->work.has_output = false;
     /* No acknowledgment will come for a ticket that needed no holder. */

@@ -395,8 +395,10 @@ void named_changed(struct durable *durable, struct named *named, unsigned change
     if (!host->is_stored)
         return;
     named_mark_unsaved(durable, named);
+    const struct mesh_config *config = durable->env.context->config;
     if (host->holder_count == 0 && !host->must_place && !named_commit_is_blocked(durable) &&
-        !durable->env.context->config->syncs_always && durable->quorum.replicas == 0)
+        !config->syncs_always && !(config->syncs_alone && named->session->is_durable) &&
+        durable->quorum.replicas == 0)
         return;
     if ((change & RECIPIENT_CHANGED_LAZILY) == 0) {
         if (host->dirty != &durable->table.urgent)

@@ -269,6 +269,8 @@ void grant_confirm_node_joined(struct grants *grants, uint64_t instance)
 static void advance(struct grants *grants, struct pending_grants *pending)
 {
     struct context *context = grants->env.context;
+    if (pending->batch == 0) /* the last peer may have been lost since the write began */
+        pending->batch = disk_sync_request(grants->env.context, MESH_FILE_TOPICS);
     bool is_new_round =
         pending->replies.nodes == NULL || hash_members(grants) != pending->members_hash;
     if (is_new_round && !begin_round(grants, pending)) {
@@ -293,7 +295,6 @@ void grant_confirm_begin(struct grants *grants, struct pending_grants *pending, 
     uint64_t wait_ms = timeout_ms < GRANT_CONFIRM_MS ? timeout_ms : GRANT_CONFIRM_MS;
     pending->ends_ns = pending->started_ns + wait_ms * MS_NS;
     pending->head = grant_log_push(grants->env.topics);
-    pending->batch = disk_sync_request(grants->env.context, MESH_FILE_TOPICS);
     advance(grants, pending);
 }
 

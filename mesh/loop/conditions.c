@@ -231,6 +231,21 @@ static bool is_quorum_too_small(struct mesh *mesh, struct strbuf *detail)
     return quorum > 1 && quorum <= nodes / 2;
 }
 
+static bool is_on_smaller_side(struct mesh *mesh, struct strbuf *detail)
+{
+    const struct lost_nodes *lost = &mesh->services->lost_nodes;
+    if (!topics_is_on_smaller_side(mesh->topics))
+        return false;
+    for (uint32_t i = 0; i < lost->count; i++) {
+        if (!lost_node_is_absent(&lost->all[i]))
+            continue;
+        strbuf_add(detail,
+                   detail->bytes == 0 ? "this node's side is not the larger without " : ", ");
+        strbuf_add_span(detail, peers_name(&lost->all[i].node));
+    }
+    return true;
+}
+
 static bool is_expect_too_high(struct mesh *mesh, struct strbuf *detail)
 {
     uint32_t expect = mesh->context.config->expect, nodes = count_nodes(mesh);
@@ -430,6 +445,10 @@ static const struct condition_type types[] = {
      "Stop that node now. It may be serving clients apart, or ordering writes that this node "
      "lacks.",
      .holds = is_node_too_old},
+    {"smaller-side", "Conditional writes and appends are refused",
+     "Restore the connection to those nodes, or start them. For a machine that is gone for good, "
+     "run `weftctl node remove NAME`.",
+     .holds = is_on_smaller_side, .is_critical = true},
 };
 static_assert(sizeof types / sizeof types[0] == STATS_CONDITIONS, "each one has a gauge");
 

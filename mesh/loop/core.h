@@ -57,6 +57,8 @@ struct mesh {
     uint64_t synced_ns;                    /* when the stage became EXPECTING */
     uint64_t few_next_ns;                  /* when the next warning of too few members is due */
     uint64_t slow_next_ns;                 /* the same of a long synchronization */
+    uint64_t awaited_next_ns;              /* the same of last_members.h; 0: none was logged */
+    bool awaits_members;                   /* those keep it unready */
     uint32_t synced_topics;                /* as last logged */
     enum mesh_address_limit address_limit; /* address limit of the client frame being read */
     uint32_t lag_us;                       /* event loop lag, as last reported by the daemon */

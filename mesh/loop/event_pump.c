@@ -72,6 +72,9 @@ static void dispatch_member_event(struct mesh *mesh, const struct member_event *
         topics_member_joined(mesh->topics, event->instance);
         services_node_joined(mesh->services, event->instance, span_text(member->name),
                              span_text(member->zone));
+        if (peers_find(&mesh->services->peers, event->instance) != NULL)
+            peers_set_address(peers_find(&mesh->services->peers, event->instance),
+                              span_text(member->gossip_address));
         shared_config_members_joined(mesh->shared, event->instance);
         report_members_changed(mesh, true);
         break;
@@ -288,6 +291,8 @@ static void notify_missing_topics(struct mesh *mesh)
 void event_pump_run(struct mesh *mesh)
 {
     event_pump_dispatch(mesh);
+    if (mesh->services->lost_nodes.published != mesh->services->lost_nodes.changes)
+        lost_nodes_publish(&mesh->services->env);
     services_update(mesh->services);
     topics_advance(mesh->topics);
     notify_missing_topics(mesh);

@@ -64,6 +64,38 @@ static bool has_waited(const struct mesh *mesh)
            mesh->context.now_ns - mesh->synced_ns >= config->topics_wait_ms * MS_NS;
 }
 
+/* Records and returns whether this node lacks a member that may have newer files than its own. If
+ * it has no list of them, or had members when it stopped, it also waits while a member does. The
+ * node that stopped last does not, because nobody has newer files. */
+static bool update_awaiting(struct mesh *mesh)
+{
+    const struct service_env *env = &mesh->services->env;
+    bool may_wait = mesh->context.config->awaits_last_members &&
+                    !topics_has_met_serving_member(mesh->topics) &&
+                    (mesh->few_next_ns == 0 || !has_waited(mesh));
+    bool awaits_own =
+        may_wait && last_members_count_awaited(env, mesh->context.now_ns - mesh->started_ns) > 0;
+    bool does_member_wait = topics_set_awaiting(mesh->topics, awaits_own);
+    return awaits_own || (may_wait && does_member_wait &&
+                          (last_members_has_any(env) || !membership_had_cluster(mesh->membership)));
+}
+
+/* Repeats a line that names those members. */
+static void log_awaited(struct mesh *mesh)
+{
+    struct strbuf names;
+    if (mesh->context.now_ns < mesh->awaited_next_ns)
+        return;
+    mesh->awaited_next_ns = mesh->context.now_ns + FEW_INTERVAL_NS;
+    last_members_name_awaited(&mesh->services->env, &names);
+    const struct span texts[3] = {
+        strbuf_span(&names),
+        span_text("members that were running when the cluster stopped may have newer data; start "
+                  "them, or start this node with --expect 1 to serve without them")};
+    const uint64_t values[4] = {mesh->context.config->topics_wait_ms / 1000};
+    outbox_notice(mesh->context.outbox, NOTICE_AWAITING_MEMBERS, values, texts);
+}
+
 /* Warns if the node becomes ready only because a wait has timed out. One that has met no peer at
  * all has logged ALONE. */
 static void warn_if_incomplete(struct mesh *mesh, uint32_t alive)
@@ -73,6 +105,9 @@ static void warn_if_incomplete(struct mesh *mesh, uint32_t alive)
         why = "members were lost before all their topics had arrived";
     else if (alive < mesh->context.config->expect && has_waited(mesh))
         why = "topics.wait has passed with fewer members than expect";
+    else if (mesh->awaited_next_ns != 0 && has_waited(mesh) &&
+             !topics_has_met_serving_member(mesh->topics))
+        why = "topics.wait has passed without the members that were running when it stopped";
     else if (alive > 1 && mesh->context.config->seeds > 0 &&
              membership_lacks_seeds(mesh->membership) &&
              !topics_has_met_serving_member(mesh->topics) &&
@@ -153,6 +188,8 @@ const char *lifecycle_obstacle(const struct mesh *mesh)
         return "stepped out: rejoining";
     if (mesh->stage < MESH_READY && refusing_seed(mesh) != NULL)
         return "refused by a seed";
+    if (mesh->stage == MESH_EXPECTING && mesh->awaits_members)
+        return "waiting for the members that were running when it stopped";
     bool is_strict = mesh->stage == MESH_EXPECTING && config->expects_strictly &&
                      has_waited(mesh) && membership_alive(mesh->membership) < config->expect;
     return is_strict && is_blank(mesh) ? "empty, and no serving member is reachable" : NULL;
@@ -201,13 +238,17 @@ static void confirm_files(struct mesh *mesh)
 static void open_if_complete(struct mesh *mesh)
 {
     uint32_t alive = membership_alive(mesh->membership);
-    if ((alive < mesh->context.config->expect && !has_waited(mesh) &&
-         !completes_majority(mesh, alive)) ||
-        lifecycle_obstacle(mesh) != NULL) {
+    if (mesh->awaits_members) {
+        log_awaited(mesh);
+    } else if ((alive < mesh->context.config->expect && !has_waited(mesh) &&
+                !completes_majority(mesh, alive)) ||
+               lifecycle_obstacle(mesh) != NULL) {
         warn_few_members(mesh);
     } else if (emitter_is_synced(mesh->services->emitter) && topics_open(mesh->topics) &&
                durable_open(mesh->services->durable, topics_restore_was_outdated(mesh->topics))) {
         mesh->stage = MESH_READY;
+        last_members_settle(&mesh->services->env, topics_has_met_serving_member(mesh->topics));
+        lost_nodes_publish(&mesh->services->env);
         sessions_set_ready(mesh->sessions, true);
         warn_if_incomplete(mesh, alive);
         membership_set_ready(mesh->membership);
@@ -229,6 +270,8 @@ void lifecycle_ready_update(struct mesh *mesh)
         warn_refused_join(mesh);
     if (mesh->stage == MESH_SYNCING || mesh->stage == MESH_EXPECTING)
         update_sync_stage(mesh);
+    if (mesh->stage < MESH_READY)
+        mesh->awaits_members = update_awaiting(mesh);
     if (mesh->stage == MESH_EXPECTING)
         open_if_complete(mesh);
     if (mesh->stage == MESH_READY)
@@ -241,6 +284,7 @@ bool lifecycle_holds_clients(const struct mesh *mesh)
     if (mesh->stage >= MESH_READY || config->seeds > 0 || mesh->backlog.has_stop)
         return false;
     bool is_waiting_for_members =
-        mesh->stage == MESH_EXPECTING && membership_alive(mesh->membership) < config->expect;
+        mesh->stage == MESH_EXPECTING &&
+        (membership_alive(mesh->membership) < config->expect || mesh->awaits_members);
     return !is_waiting_for_members && mesh->context.now_ns - mesh->started_ns < HOLD_CLIENTS_NS;
 }

@@ -84,6 +84,7 @@ struct services *services_new(struct context *context, struct sessions *sessions
                                          .topics = topics,
                                          .peers = &services->peers,
                                          .lost_nodes = &services->lost_nodes,
+                                         .last_members = &services->last_members,
                                          .tombstones = &services->tombstones,
                                          .status = &services->status};
     struct requests *requests = &services->requests;
@@ -179,6 +180,7 @@ void services_destroy(struct services **services)
     command_hints_clear(&self->commands);
     tombstones_clear(&self->env);
     lost_reports_clear(&self->env);
+    last_members_clear(&self->env);
     grant_confirm_clear(&self->grants);
     listeners_clear(&self->events);
     event_subscriptions_clear(&self->events);

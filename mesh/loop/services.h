@@ -14,12 +14,14 @@
 #include "mesh/grants/grants.h"
 #include "mesh/presence/presence.h"
 #include "mesh/requests/requests.h"
+#include "mesh/service_base/last_members.h"
 #include "mesh/service_base/lost_nodes.h"
 #include "mesh/service_base/tombstones.h"
 
 struct services {
     struct service_env env;
     struct lost_nodes lost_nodes;
+    struct last_members last_members;
     struct tombstones tombstones;
     struct peers peers;
     struct node_status status;

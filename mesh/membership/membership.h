@@ -101,6 +101,10 @@ void membership_preload(struct membership *membership, const struct membership *
 size_t membership_persist_peers(const struct membership *membership, char *text);
 void membership_restore_peers(struct membership *membership, struct span text);
 
+/* Returns whether that text named a cluster. It does not after a restore from a backup, or if an
+ * operator has detached the node by deleting its state file. */
+bool membership_had_cluster(const struct membership *membership);
+
 /* Dials the seeds and restored peers, or listens for members. Call it once, at the first input. */
 void membership_start(struct membership *membership);
 

@@ -53,7 +53,7 @@ uint64_t disk_sync_force(struct context *context, enum mesh_file file)
 
 uint64_t disk_sync_request(struct context *context, enum mesh_file file)
 {
-    return context->config->syncs_always ? disk_sync_force(context, file) : 0;
+    return context_syncs_writes(context) ? disk_sync_force(context, file) : 0;
 }
 
 bool disk_sync_is_done(const struct context *context, enum mesh_file file, uint64_t batch)
@@ -64,9 +64,15 @@ bool disk_sync_is_done(const struct context *context, enum mesh_file file, uint6
 uint64_t disk_sync_track(struct context *context, enum mesh_file file,
                          struct disk_progress *progress, uint64_t value)
 {
-    bool is_new = true;
     if (!context->config->syncs_always)
         return progress->synced = value;
+    return disk_sync_track_forced(context, file, progress, value);
+}
+
+uint64_t disk_sync_track_forced(struct context *context, enum mesh_file file,
+                                struct disk_progress *progress, uint64_t value)
+{
+    bool is_new = true;
     for (int i = 0; i < 2; i++) {
         if (progress->pending[i].value > progress->synced &&
             disk_sync_is_done(context, file, progress->pending[i].batch))
@@ -114,6 +120,12 @@ bool disk_sync_is_failing(const struct context *context)
 {
     return context->config->syncs_always &&
            context->counters[COUNTER_topics_file_unsaved_seconds] > 0;
+}
+
+bool disk_sync_refuses_writes(const struct context *context)
+{
+    return context->counters[COUNTER_topics_file_unsaved_seconds] > 0 &&
+           context_syncs_writes(context);
 }
 
 uint64_t disk_sync_seal(struct context *context, enum mesh_file file)

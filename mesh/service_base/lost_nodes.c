@@ -7,6 +7,8 @@
  *      that a member whose clock is ahead cannot start it again. */
 #include "mesh/service_base/lost_nodes.h"
 
+#include "mesh/topics/topics.h"
+
 /* A node that refuses connections is declared dead well within this time. An older refusal had
  * another cause, such as a proxy's restart. */
 #define REFUSAL_NS (10000 * MS_NS)
@@ -117,9 +119,11 @@ static void store_record(const struct service_env *env, const struct lost_node *
 
 void lost_nodes_expire(const struct service_env *env)
 {
+    bool keeps_absent = topics_is_on_smaller_side(env->topics);
     for (uint32_t i = env->lost_nodes->count; i-- > 0;) {
-        if (is_obsolete(env, &env->lost_nodes->all[i]))
-            delete_record(env, &env->lost_nodes->all[i]);
+        struct lost_node *lost = &env->lost_nodes->all[i];
+        if (is_obsolete(env, lost) && !(keeps_absent && lost_node_is_absent(lost)))
+            delete_record(env, lost);
     }
     if (env->lost_nodes->count == 0)
         lost_nodes_clear(env);
@@ -136,6 +140,64 @@ void lost_nodes_clear(const struct service_env *env)
 
 /* ---- what this node sees ---- */
 
+static void note_stop(const struct service_env *env, struct lost_node *lost)
+{
+    if (!lost->has_stopped)
+        note_change(env);
+    lost->has_stopped = true;
+}
+
+bool lost_nodes_is_port_vacant(const struct service_env *env, const struct node *node)
+{
+    const struct mesh_config *config = env->context->config;
+    return config->is_port_vacant != NULL && node->gossip_address[0] != '\0' &&
+           config->is_port_vacant(config->owner, node->gossip_address);
+}
+
+void lost_nodes_probe_ports(const struct service_env *env)
+{
+    for (uint32_t i = 0; i < env->lost_nodes->count; i++) {
+        struct lost_node *lost = &env->lost_nodes->all[i];
+        if (lost_node_is_absent(lost) && lost_nodes_is_port_vacant(env, &lost->node))
+            note_stop(env, lost);
+    }
+}
+
+void lost_nodes_recall(const struct service_env *env, uint64_t instance, struct span address,
+                       bool has_stopped)
+{
+    struct lost_node *lost = lost_nodes_find(env, instance);
+    if (lost == NULL)
+        return;
+    if (lost->node.gossip_address[0] == '\0')
+        peers_set_address(&lost->node, address);
+    if (has_stopped)
+        note_stop(env, lost);
+}
+
+static const struct node *with_lower_name(const struct node *node, const struct node *other)
+{
+    return span_compare(peers_name(other), peers_name(node)) < 0 ? other : node;
+}
+
+void lost_nodes_publish(const struct service_env *env)
+{
+    struct lost_nodes *table = env->lost_nodes;
+    const struct node *first = peers_next(env->peers, NULL);
+    uint64_t absent[LOST_NODES_MAX] MEMORY_UNINITIALIZED;
+    uint32_t absent_count = 0;
+    table->published = table->changes;
+    for (const struct node *node = first; (node = peers_next(env->peers, node)) != NULL;)
+        first = with_lower_name(first, node);
+    for (uint32_t i = 0; i < table->count; i++) {
+        if (!lost_node_is_absent(&table->all[i]))
+            continue;
+        absent[absent_count++] = table->all[i].node.instance;
+        first = with_lower_name(first, &table->all[i].node);
+    }
+    topics_set_absent(env->topics, absent, absent_count, first->instance);
+}
+
 void lost_nodes_gone(const struct service_env *env, uint64_t instance, uint64_t incarnation,
                      bool has_stopped, bool keeps_file)
 {
@@ -143,6 +205,8 @@ void lost_nodes_gone(const struct service_env *env, uint64_t instance, uint64_t 
     const struct node *node = peers_find(env->peers, instance);
     struct lost_node *lost = lost_nodes_find(env, instance);
     uint64_t now_ns = env->context->now_ns;
+    if (has_stopped && lost != NULL)
+        note_stop(env, lost);
     if (is_permanent && lost != NULL) {
         lost->state = LOST_ENDED;
         lost->source = LOST_LEARNED;
@@ -162,6 +226,7 @@ void lost_nodes_gone(const struct service_env *env, uint64_t instance, uint64_t 
         .lost_ms = shared_clock_ms(env->context),
         .lost_ns = now_ns,
         .evidence = is_refusing ? LOST_REFUSING : LOST_SILENT,
+        .has_stopped = has_stopped || lost_nodes_is_port_vacant(env, node),
     };
     env->lost_nodes->changes++;
     store_record(env, &record);
@@ -232,6 +297,7 @@ static struct lost_node record_of(const struct service_env *env, const struct lo
         .lost_ms =
             report->lost_ms < shared_clock_ms(context) ? report->lost_ms : shared_clock_ms(context),
         .evidence = report->evidence,
+        .has_stopped = report->has_stopped,
     };
     uint64_t ago_ms = shared_clock_ms(context) - record.lost_ms;
     uint64_t ago_ns = ago_ms < INT64_MAX / MS_NS ? ago_ms * MS_NS : INT64_MAX;
@@ -270,6 +336,9 @@ void lost_nodes_merge(const struct service_env *env, const struct lost_report *r
     if (known != NULL && known->source == LOST_LEARNED &&
         known->incarnation == record.incarnation && known->evidence < record.evidence)
         known->evidence = record.evidence;
+    if (known != NULL && record.has_stopped)
+        note_stop(env, known);
+    record.has_stopped = known != NULL ? known->has_stopped : record.has_stopped;
     if ((known != NULL && !is_newer(&record, known)) || is_obsolete(env, &record) ||
         peers_find(env->peers, report->instance) != NULL ||
         peers_named(env->peers, report->name) != NULL)
@@ -288,6 +357,7 @@ void lost_nodes_merge(const struct service_env *env, const struct lost_report *r
         merged.state = record.state;
         merged.incarnation = record.incarnation;
         merged.evidence = known->evidence;
+        merged.has_stopped = known->has_stopped;
         record = merged;
     }
     store_record(env, &record);

@@ -53,6 +53,7 @@ struct lost_report {
     enum lost_state state;
     struct span name;
     enum lost_evidence evidence;
+    bool has_stopped; /* as in struct lost_node */
 };
 
 struct lost_node {
@@ -63,6 +64,9 @@ struct lost_node {
     uint64_t lost_ns; /* 1 if that was before the clock began */
     uint64_t age_ns;  /* of the loss at lost_ns, which is not 0 only in that case */
     enum lost_evidence evidence;
+    /* It has left, or its port on this machine is vacant. It may return with its files, but it is
+     * on no side of a partition. */
+    bool has_stopped;
     uint64_t list_ns;  /* when lost_reports.c lists it in the directory; 0: it need not */
     uint32_t replaced; /* its durable sessions whose clients have had to take new ones since */
     bool
@@ -73,6 +77,7 @@ struct lost_nodes {
     struct lost_node *all; /* in no order; a change of the table moves them */
     uint32_t count, capacity;
     uint64_t changes;       /* counts those of the table and of the members */
+    uint64_t published;     /* `changes` at the last lost_nodes_publish */
     uint64_t returned_ns;   /* when a lost node last became a member again; 0: never */
     uint64_t declared_ns;   /* when a member was last declared dead; 0: never */
     bool is_unreplaced;     /* a member was declared dead, and none has joined since */
@@ -93,6 +98,12 @@ static inline bool lost_node_is_presumed_crashed(const struct lost_node *lost)
     return lost != NULL && lost->state == LOST_EXPECTED && lost->evidence == LOST_REFUSING;
 }
 
+/* Returns whether the node may be serving on another side of a partition. No time ends that. */
+static inline bool lost_node_is_absent(const struct lost_node *lost)
+{
+    return lost->state == LOST_EXPECTED && !lost->has_stopped && lost->source <= LOST_LEARNED;
+}
+
 void lost_nodes_clear(const struct service_env *env);
 
 /* Record membership changes. Call both while peers.h has the node. One that has stopped is
@@ -104,6 +115,20 @@ void lost_nodes_returned(const struct service_env *env, uint64_t instance);
 /* Records that a node's host has refused a connection. Commands then no longer wait for its unnamed
  * sessions. It stays expected, because firewalls and proxies refuse connections too. */
 void lost_nodes_refused(const struct service_env *env, uint64_t instance);
+
+/* Returns whether the node is on this machine, and nothing listens on its port. */
+bool lost_nodes_is_port_vacant(const struct service_env *env, const struct node *node);
+
+/* Notes which absent nodes have stopped, by their ports. */
+void lost_nodes_probe_ports(const struct service_env *env);
+
+/* Adds what last_members.h knows to the record of that instance, if there is one. */
+void lost_nodes_recall(const struct service_env *env, uint64_t instance, struct span address,
+                       bool has_stopped);
+
+/* Passes the absent nodes on to topics. Call it before they execute a write, if `changes` has
+ * passed `published`. */
+void lost_nodes_publish(const struct service_env *env);
 
 /* Merges what a member or the file reports, unless this node knows better. */
 void lost_nodes_merge(const struct service_env *env, const struct lost_report *report,
@@ -128,7 +153,8 @@ void lost_nodes_forget_restored(const struct service_env *env, uint64_t instance
 bool lost_nodes_remove(const struct service_env *env, struct span name, bool is_dry,
                        bool *is_changed);
 
-/* Deletes the records that no report and no tombstone of membership can refer to any more. */
+/* Deletes the records that no report and no tombstone of membership can refer to any more. The
+ * smaller side of a partition keeps its absent nodes, or time would make it a larger side too. */
 void lost_nodes_expire(const struct service_env *env);
 
 /* Schedules a review for that time, unless one is due earlier. */

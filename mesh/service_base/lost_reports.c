@@ -6,7 +6,7 @@
  * differ in their pseudo-session. Only the shards of members count. The evidence (u8) follows the
  * row there. Its bit UNSHARED marks a report from a cluster that has had no named sessions. Such a
  * cluster does not depend on wall clocks, so except in a removal, the time is the age of the loss
- * at the last join.
+ * at the last join. A last byte of 1 marks a node that is known to have stopped.
  *
  * An ENDED record is listed while any node is absent, because that one has missed the end and will
  * expect it. It is also listed while a member lists the node as expected. For example, a node that
@@ -15,6 +15,7 @@
  * listed once the node has stranded sessions, so that the warning outlasts a rolling restart. */
 #include "mesh/service_base/lost_reports.h"
 
+#include "mesh/topics/topics.h"
 #include "proto/entry_letters.h"
 #include "proto/envelope.h"
 
@@ -37,7 +38,8 @@ static const uint8_t report_path[9] = {LETTER_ABSENT};
 static struct lost_report report_of(const struct lost_node *lost)
 {
     return (struct lost_report){lost->node.instance, lost->incarnation,       lost->lost_ms,
-                                lost->state,         peers_name(&lost->node), lost->evidence};
+                                lost->state,         peers_name(&lost->node), lost->evidence,
+                                lost->has_stopped};
 }
 
 static size_t encode_row(const struct lost_report *report, struct writer *writer)
@@ -56,6 +58,7 @@ static size_t encode_row(const struct lost_report *report, struct writer *writer
 static bool decode_row(struct reader *reader, struct lost_report *report)
 {
     report->evidence = LOST_UNJUDGED;
+    report->has_stopped = false;
     report->instance = reader_u64(reader);
     report->incarnation = reader_u64(reader);
     report->lost_ms = reader_u64(reader);
@@ -106,6 +109,7 @@ static bool read_entry(const struct service_env *env, const struct handler *entr
     if (tail % UNSHARED <= LOST_REFUSING)
         report->evidence = (enum lost_evidence)(tail % UNSHARED);
     *is_shared = (tail & UNSHARED) == 0;
+    report->has_stopped = reader.left > 0 && reader_u8(&reader) == 1;
     if (has_age(report, *is_shared)) {
         uint64_t now_ms = shared_clock_ms(env->context);
         report->lost_ms = report->lost_ms < now_ms ? now_ms - report->lost_ms : 0;
@@ -187,7 +191,7 @@ static void list_record(const struct service_env *env, struct lost_node *lost)
 {
     struct lost_report report = report_of(lost);
     struct directory_entry entry = entry_of(env, lost->node.instance);
-    uint8_t value[ROW_HEAD_BYTES + NAME_BYTES_MAX + 1];
+    uint8_t value[ROW_HEAD_BYTES + NAME_BYTES_MAX + 2];
     struct writer writer;
     if (lost->list_ns == 0)
         lost->list_ns = turn_ns(env);
@@ -198,8 +202,9 @@ static void list_record(const struct service_env *env, struct lost_node *lost)
     if (has_age(&report, env->lost_nodes->is_shared))
         report.lost_ms = age_at_last_join_ms(env, lost);
     writer_init(&writer, value, sizeof value);
-    entry.value = span_of(value, encode_row(&report, &writer) + 1);
+    entry.value = span_of(value, encode_row(&report, &writer) + 1 + report.has_stopped);
     writer_u8(&writer, (uint8_t)(report.evidence + (env->lost_nodes->is_shared ? 0U : UNSHARED)));
+    writer_u8(&writer, report.has_stopped);
     (void)directory_put(env->directory, &entry); /* without memory, the next review tries again */
 }
 
@@ -231,6 +236,7 @@ void lost_reports_review(const struct service_env *env)
         table->is_shared = table->is_shared || (is_shared && report.state == LOST_EXPECTED);
         lost_nodes_merge(env, &report, LOST_LEARNED);
     }
+    lost_nodes_probe_ports(env);
     lost_nodes_expire(env);
     timer_wheel_cancel(env->context->deadlines, &table->review);
     bool has_absent = lost_nodes_any_may_return(env, 0);
@@ -247,8 +253,12 @@ void lost_reports_review(const struct service_env *env)
     withdraw_entries(env);
     env->context->counters[COUNTER_nodes_absent] = expected;
     if (has_entries || table->count > 0)
-        lost_nodes_review_at(env, env->context->now_ns +
-                                      (has_entries || expected > 0 ? POLL_MS : IDLE_MS) * MS_NS);
+        lost_nodes_review_at(
+            env,
+            env->context->now_ns +
+                (has_entries || expected > 0 || topics_is_on_smaller_side(env->topics) ? POLL_MS
+                                                                                       : IDLE_MS) *
+                    MS_NS);
 }
 
 static void review_due(struct deadline *due)

@@ -81,6 +81,14 @@ bool peers_joined(struct peers *peers, uint64_t instance, struct span name, stru
     return true;
 }
 
+void peers_set_address(struct node *node, struct span address)
+{
+    size_t bytes = address.bytes < sizeof node->gossip_address ? address.bytes : 0;
+    if (bytes > 0)
+        memcpy(node->gossip_address, address.data, bytes);
+    node->gossip_address[bytes] = '\0';
+}
+
 void peers_gone(struct peers *peers, uint64_t instance)
 {
     struct node *node = peers_find(peers, instance);

@@ -30,6 +30,7 @@ struct node {
     uint8_t name_bytes, zone_bytes;
     char name[NAME_BYTES_MAX], zone[NAME_BYTES_MAX];
     struct copy_window copies;
+    char gossip_address[ADDRESS_BYTES_MAX + 1]; /* empty: not known */
 };
 
 struct peers {
@@ -46,6 +47,9 @@ void peers_clear(struct peers *peers);
 
 /* Adds a member, or updates the names of a known one. Returns false if the table is full. */
 bool peers_joined(struct peers *peers, uint64_t instance, struct span name, struct span zone);
+
+/* Sets `gossip_address`, to an empty one if the text is too long. */
+void peers_set_address(struct node *node, struct span address);
 
 /* Removes a member. Does nothing if there is none. */
 void peers_gone(struct peers *peers, uint64_t instance);

@@ -31,6 +31,7 @@ struct service_env {
     struct filter_engine *filters;
     struct peers *peers;
     struct lost_nodes *lost_nodes;
+    struct last_members *last_members;
     struct tombstones *tombstones;
     const struct node_status *status;
 };

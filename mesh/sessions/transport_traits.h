@@ -25,8 +25,8 @@ struct transport_traits {
     /* It gets GOODBYE when its login expires or is revoked. Other connections are only closed,
      * because released JavaScript clients do not reconnect after GOODBYE. */
     bool receives_login_end;
-    /* A retained message that does not fit into the topic store is still delivered, because most
-     * devices could not learn of a refusal. */
+    /* A retained message of level 0 that does not fit into the topic store is still delivered,
+     * because the device could not learn of a refusal. */
     bool delivers_unstored;
     /* Its front end answers CLIENT_PING_AFTER_INPUT, even if the client is gone. */
     bool confirms_input;

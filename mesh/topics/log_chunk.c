@@ -7,9 +7,9 @@
 #include "mesh/topics/index/log_writers.h"
 #include "mesh/topics/index/receipts.h"
 #include "mesh/topics/sent_prefixes.h"
+#include "mesh/topics/store/later_writes.h"
 #include "mesh/topics/store/references.h"
 #include "mesh/topics/store/topic_merge.h"
-#include "mesh/topics/write/writes.h"
 
 enum {
     GROUP_LENGTH_BYTES = 4,
@@ -193,7 +193,8 @@ enum error log_chunk_merge(struct topics *topics, struct log_writer *log_writer,
     enum error error;
     while (topic_entry_next(&entries, &entry, &error)) {
         topics->is_catching_up = log_writers_is_catching_up(topics, log_writer, true);
-        writes_keep_later(topics, log_writer, &entry);
+        if (entry.is_dated)
+            later_writes_keep(topics, log_writer, &entry);
         error = topic_merge_entry(topics, log_writer, &entry);
         topics->is_catching_up = false;
         delivery_report_missed(topics);

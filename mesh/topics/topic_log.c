@@ -16,6 +16,7 @@
 #include "mesh/topics/index/receipts.h"
 #include "mesh/topics/join_trial.h"
 #include "mesh/topics/log_chunk.h"
+#include "mesh/topics/store/later_writes.h"
 #include "mesh/topics/store/topic_merge.h"
 #include "mesh/topics/store/topic_quota.h"
 #include "mesh/topics/write/collect_requests.h"
@@ -58,7 +59,8 @@ static uint64_t run_merge(struct topics *topics, struct log_writer *log_writer, 
             continue;
         }
         topics->is_catching_up |= entry.is_retry; /* no message accompanies such a value */
-        writes_keep_later(topics, log_writer, &entry);
+        if (entry.is_dated)
+            later_writes_keep(topics, log_writer, &entry);
         *failure = topic_merge_entry(topics, log_writer, &entry);
         if (*failure != ERROR_OK)
             break;

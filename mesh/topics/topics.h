@@ -59,7 +59,22 @@ void topics_seal(struct topics *topics);
 /* Another member declared this node dead, and may have taken over its topics. */
 void topics_declared_dead(struct topics *topics);
 /* The same, if that member reports it on its new link and this node has not noticed it yet. */
-void topics_death_reported(struct topics *topics, uint64_t peer);
+void topics_death_reported(struct topics *topics, uint64_t peer, uint64_t known);
+
+/* Returns `known` for such a report: how much of a returning member's log the others built on. */
+uint64_t topics_known_of(struct topics *topics, uint64_t peer);
+
+/* Sets the lost members that may still be running, and the instance that has the lowest name among
+ * them and the live ones. See write/larger_side.h. */
+void topics_set_absent(struct topics *topics, const uint64_t *instances, uint32_t count,
+                       uint64_t tiebreaker);
+
+/* Returns whether this node refuses conditional writes and appends because of them. */
+bool topics_is_on_smaller_side(const struct topics *topics);
+
+/* Records whether this starting node waits for members that may have newer files, and returns
+ * whether another member does. See write/cold_start.h. */
+bool topics_set_awaiting(struct topics *topics, bool awaits_members);
 
 /* Returns whether clients may be admitted: this node has what the other members had on disk. */
 bool topics_open(struct topics *topics);

@@ -9,7 +9,9 @@
 #include "mesh/topics/index/sequencer_map.h"
 #include "mesh/topics/index/views.h"
 #include "mesh/topics/view_coordinator.h"
+#include "mesh/topics/write/cold_start.h"
 #include "mesh/topics/write/collector.h"
+#include "mesh/topics/write/larger_side.h"
 #include "mesh/topics/write/orphans.h"
 #include "mesh/topics/write/quorum.h"
 #include "mesh/topics/write/sequencer_takeover.h"
@@ -350,6 +352,15 @@ enum error view_change_received(struct topics *topics, uint64_t sender,
     struct log_writer *peer = log_writers_find(topics, sender);
     if (peer == NULL || !peer->is_live || peer == &topics->own)
         return ERROR_OK;
+    if (fields.op == LOG_VIEW_SIDE_QUERY || fields.op == LOG_VIEW_SIDE_CONFIRM) {
+        if (larger_side_received(topics, peer, &fields, message->body))
+            sequencer_takeover_member_back(topics);
+        return ERROR_OK;
+    }
+    if (fields.op == LOG_VIEW_WAIT_ENDED) {
+        cold_start_wait_ended(topics, peer, fields.sees_more);
+        return ERROR_OK;
+    }
     note_state(topics, peer, &fields);
     if (fields.op == LOG_VIEW_POLL)
         poll_received(topics, peer, &fields);

@@ -153,6 +153,8 @@ static uint64_t add_hint(void *self, struct target *target, struct emit_message 
     queue->ring_bytes = inbox->capacity * sizeof *inbox->ring;
     named_mark_unsaved(durable, queue->named);
     mark_dirty(durable, queue);
+    if (durable->replicator.targets[0].count == 0)
+        session_file_await_disk(durable, queue->ticket);
     return durable->serials.ticket;
 }
 

@@ -3,7 +3,7 @@
  *
  * A power cut can keep an unsynced block and lose the one before it. The later block's marks would
  * then cover messages that the inbox lacks, and their publishers' retries would be acknowledged and
- * dropped as duplicates. With `topics.fsync: always`, such a block is therefore *tentative*, and a
+ * dropped as duplicates. If commits wait for the disk, such a block is therefore *tentative*, and a
  * change in it is skipped if it builds on missing entries. Nothing in it was acknowledged yet.
  *
  * After a damaged block, acknowledged changes can be missing in the same way. The later ones are
@@ -17,6 +17,7 @@
 #include "mesh/durable/storage/shard_file.h"
 #include "mesh/durable/storage/state_draft.h"
 #include "mesh/durable/storage/tombstone_file.h"
+#include "mesh/service_base/last_members.h"
 #include "mesh/service_base/lost_reports.h"
 
 /* An idle node records that it is running, because expiry timers stand still while it is not. */
@@ -87,6 +88,19 @@ static void write_nodes(struct durable *durable, enum durable_channel channel)
     *saved = current;
 }
 
+/* Does the same for the list of last_members.h, which a drained node needs too. */
+static void write_members(struct durable *durable, enum durable_channel channel)
+{
+    const struct span list = last_members_save(&durable->env);
+    uint64_t *saved = &durable->file.members_saved[channel];
+    uint64_t current = durable->env.last_members->changes;
+    if (*saved == current || (channel == DURABLE_DUMP && (*saved != 0 || list.bytes == 0)))
+        return;
+    op_stream_write(&durable->file.writers[channel],
+                    &(struct durable_op){.type = DURABLE_MEMBERS, .bytes = list});
+    *saved = current;
+}
+
 /* Moves chunks into the block until it is full. */
 static size_t fill_block(struct durable *durable, enum durable_channel channel, uint8_t *block)
 {
@@ -102,7 +116,8 @@ static size_t fill_block(struct durable *durable, enum durable_channel channel, 
         const struct durable_op tentative = {.type = DURABLE_TENTATIVE};
         if (!disk_sync_is_done(context, MESH_FILE_SESSIONS, durable->file.batch))
             schema_group_encode(&durable_op_schema, &tentative, &writer);
-        if (context->config->syncs_always)
+        if (context->config->syncs_always ||
+            (context->config->syncs_alone && context->disk.files[MESH_FILE_SESSIONS].is_awaited))
             durable->file.batch = context->disk.files[MESH_FILE_SESSIONS].sealed + 1;
     }
     while (ops->first != NULL && MESH_PERSIST_BYTES_MAX - writer.left <
@@ -129,6 +144,36 @@ void session_file_init(struct durable *durable, uint64_t salt)
         op_stream_writer_init(&durable->file.writers[channel], memory, salt);
         op_stream_reader_init(&durable->file.readers[channel], &durable->emitter->store, salt);
     }
+}
+
+void session_file_await_disk(struct durable *durable, uint64_t ticket)
+{
+    if (durable->env.context->config->syncs_alone && ticket > durable->file.unreplicated &&
+        ticket > durable->emitter->gate.committed)
+        durable->file.unreplicated = ticket;
+}
+
+void session_file_track_tickets(struct durable *durable)
+{
+    struct context *context = durable->env.context;
+    struct session_file *file = &durable->file;
+    (void)disk_sync_track(context, MESH_FILE_SESSIONS, &file->tickets, durable->serials.ticket - 1);
+    if (file->unreplicated > file->own.synced)
+        (void)disk_sync_track_forced(context, MESH_FILE_SESSIONS, &file->own, file->unreplicated);
+}
+
+uint64_t session_file_last_saved(const struct durable *durable)
+{
+    const struct session_file *file = &durable->file;
+    if (file->unreplicated <= file->own.synced)
+        return file->tickets.synced;
+    /* Tickets commit in order, so a full disk would also stop the sessions that have replicas. The
+     * others are being copied to a new one. */
+    if (durable->env.context->counters[COUNTER_topics_file_unsaved_seconds] > 0 &&
+        durable->replicator.targets[0].count > 0)
+        return file->tickets.synced;
+    uint64_t committed = durable->emitter->gate.committed;
+    return file->own.synced > committed ? file->own.synced : committed;
 }
 
 void session_file_clear(struct durable *durable)
@@ -168,6 +213,7 @@ size_t session_file_changes(struct durable *durable, uint8_t *block)
         op_stream_forget(ops);
     }
     write_nodes(durable, DURABLE_CHANGES);
+    write_members(durable, DURABLE_CHANGES);
     shard_file_write(durable, DURABLE_CHANGES, ops);
     durable->file.is_continuing = false;
     if (ops->first == NULL && !is_clock_due(durable))
@@ -224,6 +270,7 @@ size_t session_file_all(struct durable *durable, uint8_t *block, uint32_t *curso
         shard_file_clear(durable, DURABLE_DUMP);
         op_stream_forget(&durable->file.writers[DURABLE_CHANGES]); /* the new file lacks them */
         durable->file.dumping = durable->file.nodes_saved[DURABLE_DUMP] = 0;
+        durable->file.members_saved[DURABLE_DUMP] = 0;
     }
     if (durable->file.dumping != 0 && ops->first == NULL)
         finish_dump(durable);
@@ -232,6 +279,7 @@ size_t session_file_all(struct durable *durable, uint8_t *block, uint32_t *curso
         if (*cursor != UINT32_MAX)
             tombstone_file_write(durable, DURABLE_DUMP, ops);
         write_nodes(durable, DURABLE_DUMP);
+        write_members(durable, DURABLE_DUMP);
         shard_file_write(durable, DURABLE_DUMP, ops);
         *cursor = ops->first == NULL ? *cursor : UINT32_MAX;
     }
@@ -260,6 +308,10 @@ static void restore_op(struct durable *durable, const struct op_reader *reader,
         tombstone_file_read(durable, op);
     if (op->type == DURABLE_EXPECTED)
         lost_reports_load(&durable->env, op->bytes);
+    if (op->type == DURABLE_MEMBERS) {
+        last_members_load(&durable->env, op->bytes);
+        durable->file.members_saved[DURABLE_CHANGES] = durable->env.last_members->changes;
+    }
     if (op->type == DURABLE_DROP && named != NULL)
         named_destroy(durable, named);
     if (op->type != DURABLE_STATE || !state_codec_is_valid(op) || op->kept_bytes > 0)

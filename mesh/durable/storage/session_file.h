@@ -13,6 +13,8 @@
 struct session_file {
     struct list unsaved;
     struct disk_progress tickets;
+    uint64_t unreplicated;    /* the last ticket with a change that no replica will confirm */
+    struct disk_progress own; /* of such tickets */
     struct op_writer writers[DURABLE_CHANNELS];
     struct op_reader readers[DURABLE_CHANNELS];
     struct state_draft drafts[DURABLE_CHANNELS];
@@ -24,12 +26,13 @@ struct session_file {
     bool is_continuing;  /* the last block of changes was full */
     uint32_t round_left; /* sessions */
     uint64_t written_ns; /* of the last block */
-    uint64_t batch;      /* with `topics.fsync: always`, the one that syncs it */
+    uint64_t batch;      /* the one that syncs it, if commits wait for that */
     uint64_t dumping;    /* handle of the session whose dump spans blocks; 0: none */
     uint32_t dumping_slot;
     bool is_dump_outdated;
-    uint64_t nodes_saved[DURABLE_CHANNELS]; /* 1 + lost_nodes.changes then; 0: not yet */
-    uint64_t run_base_ms, run_since_ns;     /* see durable_run_ms */
+    uint64_t nodes_saved[DURABLE_CHANNELS];   /* 1 + lost_nodes.changes then; 0: not yet */
+    uint64_t members_saved[DURABLE_CHANNELS]; /* last_members.changes then */
+    uint64_t run_base_ms, run_since_ns;       /* see durable_run_ms */
 };
 
 void session_file_init(struct durable *durable, uint64_t salt);
@@ -60,12 +63,14 @@ static inline void session_file_end_drain(struct session_file *file, bool is_emp
     file->is_emptied = is_emptied;
 }
 
-/* Advances `tickets`, given the last ticket that has been closed. */
-static inline void session_file_track_tickets(struct session_file *file, struct context *context,
-                                              uint64_t closed)
-{
-    (void)disk_sync_track(context, MESH_FILE_SESSIONS, &file->tickets, closed);
-}
+/* Lets the ticket commit only once it is on disk, because no replica will confirm it. */
+void session_file_await_disk(struct durable *durable, uint64_t ticket);
+
+/* Records what is on disk, and requests the fsyncs for which closed tickets wait. */
+void session_file_track_tickets(struct durable *durable);
+
+/* Returns the last ticket that need not wait for the disk. */
+uint64_t session_file_last_saved(const struct durable *durable);
 
 size_t session_file_changes(struct durable *durable, uint8_t *block);
 size_t session_file_all(struct durable *durable, uint8_t *block, uint32_t *cursor);

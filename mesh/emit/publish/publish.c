@@ -100,11 +100,20 @@ static enum error check_retained(struct emitter *emitter, const struct session *
     return errmsg == NULL ? ERROR_OK : refuse(text, ERROR_TOPIC_EXISTS_MISMATCH, errmsg);
 }
 
-/* Refuses a retained message that the topic store has no space for, before its delivery. */
+static bool may_be_unstored(const struct session *session, const struct emit *emit)
+{
+    return emit->delivery == 0 && transport_traits_of(session->transport)->delivers_unstored;
+}
+
+/* Refuses a retained message that cannot be stored, before its delivery. */
 static enum error check_storage(struct emitter *emitter, const struct session *session,
                                 const struct emit *emit, struct span value, struct strbuf *text)
 {
-    if (emit->clears || transport_traits_of(session->transport)->delivers_unstored)
+    if (emit->delivery > 0 && disk_sync_refuses_writes(emitter->env.context))
+        return refuse(text, ERROR_CLUSTER_REPARTITION,
+                      "this node cannot write topics.file, so it cannot retain a message; nothing "
+                      "was delivered");
+    if (emit->clears || may_be_unstored(session, emit))
         return ERROR_OK;
     const char *errmsg = retained_values_check_space(emitter->env.topics, emit->path, value.bytes);
     return errmsg == NULL ? ERROR_OK : refuse(text, ERROR_LIMIT_REACHED, errmsg);
@@ -213,8 +222,7 @@ static struct window_entry *add_entry(struct emitter *emitter, const struct sess
     struct window_entry *entry = window_add(emitter, message, emitter->window.seq);
     emit_message_release(&emitter->store.pool, message);
     entry->sender = session->id;
-    entry->may_be_unstored =
-        emit->retain && transport_traits_of(session->transport)->delivers_unstored;
+    entry->may_be_unstored = emit->retain && may_be_unstored(session, emit);
     entry->may_modify =
         emit->retain && is_permitted(emitter, session, PERMISSION_MODIFY_TOPIC, emit->path);
     return entry;

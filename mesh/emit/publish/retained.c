@@ -171,16 +171,18 @@ static void finish_entries(struct emitter *emitter, struct retained_path *path)
     }
 }
 
-/* Returns the time that orders a value among those of another side of a partition, or 0 while no
- * member is absent. A will can fall due long after its client has moved to the other side. It gets
- * the lowest time, which its sequencer raises to that of the value that it replaces. */
+/* Returns the time that orders a value among those of another side of a partition, or 0 to leave
+ * that to its sequencer. A will can fall due long after its client has moved to the other side. It
+ * gets the lowest time, which its sequencer raises to that of the value that it replaces. */
 static uint64_t published_ms(struct emitter *emitter, const struct window_entry *entry)
 {
     struct context *context = emitter->env.context;
+    if (entry->token != 0)
+        return 1;
     if (!lost_nodes_any_since(&emitter->env, 0, UINT64_MAX))
         return 0;
     uint64_t added_ns = entry->deadline_ns - context->config->emit_timeout_ms * MS_NS;
-    return entry->token != 0 ? 1 : shared_clock_ms(context) - (context->now_ns - added_ns) / MS_NS;
+    return shared_clock_ms(context) - (context->now_ns - added_ns) / MS_NS;
 }
 
 static void start_write(struct emitter *emitter, struct retained_path *path)

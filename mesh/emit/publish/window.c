@@ -209,10 +209,9 @@ static void settle_key(struct emitter *emitter, struct recipient *recipient,
 void window_send_result(struct emitter *emitter, struct session *session, uint64_t correlation,
                         struct emit_result result)
 {
-    bool is_plain = result.dropped == 0 && !result.is_unstored;
     const struct outgoing message = {.kind = KIND_EMITTED,
                                      .correlation = correlation,
-                                     .schema = is_plain ? NULL : &emit_result_schema,
+                                     .schema = result.dropped == 0 ? NULL : &emit_result_schema,
                                      .fields = &result};
     sessions_send(emitter->env.sessions, session, &message);
 }
@@ -238,9 +237,8 @@ static void answer_entry(struct emitter *emitter, struct window_entry *entry, en
         return;
     recipient->unanswered -= entry->is_awaited;
     if (code == ERROR_OK && entry->is_awaited)
-        window_send_result(
-            emitter, recipient->session, entry->correlation,
-            (struct emit_result){.dropped = entry->dropped, .is_unstored = entry->is_unstored});
+        window_send_result(emitter, recipient->session, entry->correlation,
+                           (struct emit_result){.dropped = entry->dropped});
     else if (code != ERROR_OK && (entry->is_awaited || window_may_report(emitter, recipient)))
         sessions_send_error(emitter->env.sessions, recipient->session, entry->correlation, code,
                             span_text(text));

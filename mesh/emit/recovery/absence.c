@@ -126,6 +126,7 @@ void absence_node_joined(struct emitter *emitter, struct emit_peer *peer)
         lost_nodes_may_return(env, peer->instance) || lost_nodes_is_removed(env, peer->instance);
     if (fields->was_absent)
         emitter->absence.returned_ns = peer->returned_ns = emit_now_ns(emitter);
+    fields->topics_known = topics_known_of(env->topics, peer->instance);
     peer->report.id = emit_now_ns(emitter);
     peer->report.is_due = fields->was_absent || fields->was_dead;
     absence_report(emitter, peer);
@@ -161,5 +162,5 @@ void absence_receive(struct emitter *emitter, struct emit_peer *peer, const stru
     if (fields->was_absent)
         retained_values_note_absence(emitter->env.topics, peer->instance);
     note_report(emitter, peer);
-    topics_death_reported(emitter->env.topics, peer->instance);
+    topics_death_reported(emitter->env.topics, peer->instance, fields->topics_known);
 }

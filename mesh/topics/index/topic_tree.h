@@ -66,6 +66,9 @@ struct topic {
     /* The log that holds the entry, its position there, and its neighbors in that log's list. */
     struct log_writer *log_writer;
     uint64_t position;
+    /* SET, REMOVED: see later_writes.h. Of another node's undated write, it is not known. */
+    uint64_t written_ms : 63;
+    bool is_dated : 1;
     struct topic *older, *newer;
     union {
         struct topic_owner *owner; /* SET: the session whose end removes it; NULL: none */

@@ -188,7 +188,8 @@ void views_send(struct topics *topics, const struct log_writer *peer, struct log
                                                    views_has_lost_coordinator(topics));
     const struct outgoing message = {
         .kind = KIND_LOG_VIEW, .schema = &log_view_schema, .fields = &fields, .body = body};
-    if (fields.op == LOG_VIEW_PROMISE || fields.op == LOG_VIEW_CONFIRM)
+    if (fields.op == LOG_VIEW_PROMISE || fields.op == LOG_VIEW_CONFIRM ||
+        fields.op == LOG_VIEW_SIDE_CONFIRM)
         disk_sync_send(context, peer->instance, &message);
     else
         (void)links_send(context->links, peer->instance, &message); /* all requests are repeated */

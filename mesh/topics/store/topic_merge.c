@@ -136,6 +136,12 @@ static bool is_message(const struct topic_entry *entry)
            entry->type == TOPIC_ENTRY_AMENDMENT;
 }
 
+static void note_time(struct topic *topic, const struct topic_entry *entry)
+{
+    topic->written_ms = entry->written_ms & INT64_MAX;
+    topic->is_dated = entry->is_dated;
+}
+
 static void install_entry(struct topics *topics, struct topic *topic, struct log_writer *log_writer,
                           const struct topic_entry *entry, struct topic_owner *owner, bool existed)
 {
@@ -153,6 +159,7 @@ static void install_entry(struct topics *topics, struct topic *topic, struct log
     topic->version =
         (struct topic_version){.term = entry->term, .instance = entry->instance, .n = entry->n};
     topic->position = entry->position;
+    note_time(topic, entry);
     if (exists && (!existed || topic->policy != entry->policy))
         topic_tree_rekey(&topics->tree, topic);
     topic->value_type = entry->value_type;
@@ -349,6 +356,7 @@ static enum error merge_piece(struct topics *topics, struct log_writer *log_writ
     topic->version = version;
     topic->is_emitted = false;
     topic->position = entry->position;
+    note_time(topic, entry);
     list_enter(topic, log_writer);
     topics->hash += hash_of(topic);
     if (entry->n > 1) {
@@ -421,15 +429,6 @@ static bool read_emit_parts(const struct topic *topic, struct topic_parts *parts
            parts->is_emitted;
 }
 
-uint64_t topic_merge_next_published_ms(const struct topics *topics, const struct topic_set *set)
-{
-    struct topic_parts last;
-    bool is_earlier =
-        read_emit_parts(topic_tree_find(&topics->tree, TOPIC_ENTRY_SET, set->path), &last) &&
-        set->published_ms < last.published_ms;
-    return is_earlier ? last.published_ms : set->published_ms;
-}
-
 /* Returns whether a returning member wrote the entry, and this node has written the topic since it
  * declared that member dead. With views, such an entry was never acknowledged. */
 static bool is_rival(const struct topics *topics, const struct log_writer *log_writer,
@@ -441,69 +440,12 @@ static bool is_rival(const struct topics *topics, const struct log_writer *log_w
            topic->position > log_writer->lost_head;
 }
 
-/* Returns the write that sends a retained message to the path's sequencer again. The mode lets it
- * replace only an earlier one. */
-static struct topic_set resubmission_of(const struct topic *topic, const struct topic_parts *parts)
-{
-    return (struct topic_set){.path = topic_tree_path(topic),
-                              .type = topic->value_type,
-                              .mode = TOPIC_SET_UPDATE,
-                              .rights = TOPIC_PERMISSION_UPDATE | TOPIC_PERMISSION_MODIFY,
-                              .ttl_ms = parts->ttl_ms,
-                              .is_emitted = true,
-                              .delivery = parts->delivery,
-                              .headers = parts->headers,
-                              .principal = parts->principal,
-                              .published_ms = parts->published_ms};
-}
-
 bool topic_merge_is_outdated(const struct topic *topic, const struct topic_set *set)
 {
     struct topic_parts last;
     return set->is_emitted && set->mode == TOPIC_SET_UPDATE &&
            (!read_emit_parts(topic, &last) || !topic->is_emitted || last.published_ms == 0 ||
             last.published_ms >= set->published_ms);
-}
-
-/* Versions do not order the two sides of a partition by time, so a device that has changed sides
- * could be left with its older retained value. If the later message has the lower version, the
- * path's sequencer therefore writes it again. No other node may, because it could supersede a write
- * that the sequencer has acknowledged since the partition ended. */
-const struct topic *topic_merge_keep_later(struct topics *topics,
-                                           const struct log_writer *log_writer,
-                                           const struct topic_entry *entry,
-                                           struct topic_set *resubmission)
-{
-    if (!entry->is_emitted || !topics->is_catching_up)
-        return NULL;
-    const struct topic *topic = topic_tree_find(&topics->tree, TOPIC_ENTRY_SET, entry->path);
-    struct topic_parts own, rival;
-    if (!is_rival(topics, log_writer, entry, topic) ||
-        topics->context->now_ns - log_writer->returned_ns >= RETAINED_CATCH_UP_MS * MS_NS ||
-        !read_emit_parts(topic, &own) || !topic->is_emitted || own.published_ms == 0 ||
-        schema_decode(&topic_parts_schema, entry->parts, &rival) != ERROR_OK)
-        return NULL;
-    /* A rival without a time was sent before its node noticed the partition. At equal times, the
-     * topic may have the rival's previous message, written again here. */
-    bool is_own_later = own.published_ms > rival.published_ms;
-    if (is_own_later == (compare_entry(entry, topic) < 0))
-        return NULL;
-    struct topic_entry later = is_own_later ? topic_merge_entry_of(topic) : *entry;
-    struct topic_parts *parts = is_own_later ? &own : &rival;
-    own.ttl_ms = expiry_index_left_ms(topics, topic);
-    parts->is_retry = true;
-    later.rest = (struct span){0};
-    if (entry->term > topics->term)
-        topics->term = entry->term;
-    uint64_t sequencer = sequencer_map_find(topics, topic->path_hash);
-    if (sequencer == topics->own.instance) {
-        topic_merge_next_version(topics, NULL, &later);
-        (void)topic_merge_write_parts(topics, &later, parts); /* otherwise the versions decide */
-    } else if (is_own_later && sequencer == entry->instance && rival.published_ms != 0) {
-        *resubmission = resubmission_of(topic, &own);
-        return topic;
-    }
-    return NULL;
 }
 
 static void report_discarded(struct topics *topics, struct log_writer *log_writer, struct span path)
@@ -667,14 +609,15 @@ struct topic_entry topic_merge_entry_with_ttl(const struct topics *topics,
 {
     struct topic_parts stored, fields = {0};
     bool was_emitted = read_emit_parts(topic, &stored);
-    if (!was_emitted && !expiry_index_has(topic))
+    bool is_dated = topic->is_dated && topic_tree_has_value(topic);
+    if (!was_emitted && !expiry_index_has(topic) && !is_dated)
         return stored_entry(topic);
     if (was_emitted && topic->is_emitted)
         fields = (struct topic_parts){.is_emitted = true,
                                       .delivery = stored.delivery,
                                       .headers = stored.headers,
-                                      .principal = stored.principal,
-                                      .published_ms = stored.published_ms};
+                                      .principal = stored.principal};
+    fields.published_ms = is_dated ? topic->written_ms : 0;
     if (expiry_index_has(topic)) {
         fields.at_ms = topics->context->wall_ms;
         fields.ttl_ms = expiry_index_left_ms(topics, topic);
@@ -808,6 +751,8 @@ enum error topic_merge_write(struct topics *topics, struct topic_entry *entry)
     writer_init(&writer, encoded, bytes);
     topic_entry_encode(entry, &writer);
     require(!writer.is_bad && topic_entry_next(&run, &merged, &error));
+    if (!merged.is_dated)
+        merged.written_ms = entry->written_ms;
     error = topic_merge_entry(topics, &topics->own, &merged);
     if (error != ERROR_OK)
         return error;
@@ -834,7 +779,8 @@ enum error topic_merge_write_parts(struct topics *topics, struct topic_entry *en
 static enum error write_again(struct topics *topics, const struct topic *topic, bool is_renewed)
 {
     uint8_t parts[TOPIC_MERGE_TTL_BYTES] MEMORY_UNINITIALIZED;
-    bool has_ttl = expiry_index_has(topic) || (topic_tree_has_value(topic) && topic->is_emitted);
+    bool has_ttl = expiry_index_has(topic) ||
+                   (topic_tree_has_value(topic) && (topic->is_emitted || topic->is_dated));
     struct topic_entry entry =
         has_ttl ? topic_merge_entry_with_ttl(topics, topic, parts) : topic_merge_entry_of(topic);
     topics->has_logged_parts = topics->has_logged_parts || has_ttl;
@@ -852,4 +798,34 @@ enum error topic_merge_write_copy(struct topics *topics, const struct topic *top
 enum error topic_merge_reaffirm(struct topics *topics, const struct topic *topic)
 {
     return write_again(topics, topic, views_is_inherited(topics, topic));
+}
+
+enum error topic_merge_write_removal(struct topics *topics, const struct topic *topic,
+                                     uint64_t time_ms, bool is_dated)
+{
+    struct topic_entry entry = {
+        .type = TOPIC_ENTRY_REMOVED, .path = topic_tree_path(topic), .written_ms = time_ms};
+    topic_merge_next_version(topics, NULL, &entry); /* a new term: see persist.forgotten */
+    if (is_dated) /* without a time, it still yields to any later write */
+        entry.n = time_ms > TOPIC_REMOVAL_MS_MIN ? time_ms : TOPIC_REMOVAL_MS_MIN;
+    return topic_merge_write(topics, &entry);
+}
+
+enum error topic_merge_write_anew(struct topics *topics, const struct topic *topic)
+{
+    struct topic_parts stored, parts = {};
+    if (!topic_tree_has_value(topic))
+        return topic_merge_write_removal(topics, topic, topic->written_ms, true);
+    if (topic->is_emitted && read_emit_parts(topic, &stored))
+        parts = (struct topic_parts){.is_emitted = true,
+                                     .delivery = stored.delivery,
+                                     .headers = stored.headers,
+                                     .principal = stored.principal,
+                                     .is_retry = true}; /* no message accompanies it */
+    parts.ttl_ms = expiry_index_left_ms(topics, topic);
+    parts.published_ms = topic->written_ms;
+    struct topic_entry entry = entry_with_parts(topic, (struct span){});
+    topic_merge_next_version(topics, NULL, &entry);
+    topics->has_logged_parts = true;
+    return topic_merge_write_parts(topics, &entry, &parts);
 }

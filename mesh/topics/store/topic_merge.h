@@ -41,18 +41,9 @@ struct topic_entry topic_merge_entry_with_ttl(const struct topics *topics,
                                               const struct topic *topic,
                                               uint8_t parts[TOPIC_MERGE_TTL_BYTES]);
 
-/* Writes the later of two retained messages again, and returns NULL. If the entry supersedes one
- * that its sequencer may never receive, returns the topic, whose value the caller must resubmit. */
-const struct topic *topic_merge_keep_later(struct topics *topics,
-                                           const struct log_writer *log_writer,
-                                           const struct topic_entry *entry,
-                                           struct topic_set *resubmission);
-
-/* Returns whether the write is a resubmitted retained message that must not replace the topic. */
+/* Returns whether the write is a retained message that a member of the previous release has
+ * resubmitted after a partition, and that must not replace the topic. */
 bool topic_merge_is_outdated(const struct topic *topic, const struct topic_set *set);
-
-/* Returns the time for a retained message's entry, which is not before that of its predecessor. */
-uint64_t topic_merge_next_published_ms(const struct topics *topics, const struct topic_set *set);
 
 /* topic_merge_drop frees an entry locally. topic_merge_end_value turns it into a history head with
  * that version, and notifies subscribers that its value is gone. */
@@ -86,5 +77,12 @@ enum error topic_merge_write_copy(struct topics *topics, const struct topic *top
  * quorum confirms that this node still sequenced it. A version of an earlier era gets a new one,
  * or an unacknowledged entry from a view in between could supersede it. */
 enum error topic_merge_reaffirm(struct topics *topics, const struct topic *topic);
+
+/* Removes a value, or renews a tombstone, in a new term. See later_writes.h for its time. */
+enum error topic_merge_write_removal(struct topics *topics, const struct topic *topic,
+                                     uint64_t time_ms, bool is_dated);
+
+/* Writes a value or tombstone again in a new term, dated with the time that it has. */
+enum error topic_merge_write_anew(struct topics *topics, const struct topic *topic);
 
 #endif

@@ -22,6 +22,8 @@ static void send_heads(struct topics *topics, const struct log_writer *member)
                                      .term = topics->sequencers.is_open ? topics->term : 0,
                                      .has_crashed = !topics->sequencers.is_open &&
                                                     topics->context->config->has_crashed,
+                                     .awaits_members = topics->sequencers.awaits_members,
+                                     .deaths = member->side.deaths,
                                      .reads = TOPIC_ENTRY_TYPES - 1};
     if (topics->histories.count > 0 || topics->context->config->persists_topics)
         response.wall_ms = topics->context->wall_ms;

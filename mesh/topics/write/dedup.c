@@ -6,6 +6,7 @@
 #include "mesh/topics/index/eras.h"
 #include "mesh/topics/index/receipts.h"
 #include "mesh/topics/index/views.h"
+#include "mesh/topics/write/larger_side.h"
 #include "mesh/write_timeouts.h"
 
 enum {
@@ -148,8 +149,10 @@ static bool is_in_doubt(const struct topics *topics, const struct topic_set *set
         return topic_tree_find_message(&topics->tree, set->path, &receipt->version) == NULL;
     if (set->mode != TOPIC_SET_APPEND && set->constraint == TOPIC_CONSTRAINT_NONE)
         return false;
-    return receipts_is_restored(receipt) || (receipt->position > writer->doubted_after &&
-                                             receipt->position <= writer->doubted_until);
+    return receipts_is_restored(receipt) ||
+           (receipt->position > writer->doubted_after &&
+            receipt->position <= writer->doubted_until) ||
+           (writer == &topics->own && larger_side_is_doubted(topics, receipt->position));
 }
 
 /* Returns whether another sequencer may have continued the path without this write. */

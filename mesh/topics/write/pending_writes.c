@@ -1,5 +1,5 @@
-/* pending_writes.c - every operation in use has a timer, unless it is parked for a collection or a
- * view, whose timers then expire it. */
+/* pending_writes.c - every operation in use has a timer, unless it is parked for a collection, a
+ * view or an agreement of the larger side, whose timers then expire it. */
 #include "mesh/topics/write/pending_writes.h"
 
 #include "mesh/node/links.h"
@@ -24,6 +24,10 @@ const char *const pending_waited_too_long =
 const char *const pending_was_superseded =
     "the topic has been changed under another sequencer since the update was sent; nothing was "
     "done; try again";
+
+const char *const pending_disk_fails =
+    "this node or the topic's sequencer cannot write topics.file, and has no peer that could keep "
+    "the write instead, or topics.fsync is always; nothing was done";
 
 enum { MISROUTED_BUCKETS = 1024 }; /* paths that share one wait for a round trip needlessly */
 
@@ -203,6 +207,8 @@ void pending_writes_activate(struct topics *topics, struct pending_write *operat
         list_remove(&topics->operations->unsynced, &operation->link);
     if (operation->state == OPERATION_AWAITS_PEER)
         list_remove(&topics->own.waiting, &operation->link);
+    if (operation->state == OPERATION_AWAITS_SIDE)
+        list_remove(&topics->side.waiting, &operation->link);
     if (log_writer != NULL)
         list_remove(&log_writer->waiting, &operation->link);
     timer_wheel_cancel(topics->context->deadlines, &operation->deadline);
@@ -399,6 +405,15 @@ void pending_writes_await_peer(struct topics *topics, struct pending_write *oper
     operation->batch = disk_sync_request(topics->context, MESH_FILE_TOPICS); /* in parallel */
     operation->state = OPERATION_AWAITS_PEER;
     list_append(&topics->own.waiting, &operation->link);
+    set_timeout(topics, operation, SET_REPLY_MS * MS_NS);
+}
+
+void pending_writes_await_side(struct topics *topics, struct pending_write *operation)
+{
+    operation->batch = disk_sync_request(topics->context, MESH_FILE_TOPICS); /* in parallel */
+    operation->state = OPERATION_AWAITS_SIDE;
+    list_append(&topics->side.waiting, &operation->link);
+    topics->side.last_waiting = operation->position;
     set_timeout(topics, operation, SET_REPLY_MS * MS_NS);
 }
 
@@ -623,6 +638,7 @@ void pending_writes_check(const struct topics *topics)
     }
     require(count == all->count && parked == all->parked.count && bytes == all->parked_bytes);
     require(collecting == 0 || topics->is_sealed || topics->views.is_enabled ||
+            topics->side.held_paths != 0 || topics->sequencers.has_changed ||
             sequencer_map_is_collecting(topics));
     require(walking == all->walking);
 }

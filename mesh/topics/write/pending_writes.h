@@ -4,6 +4,7 @@
  *     ACTIVE <-> AWAITS_LOG      succeeded; waits until the sequencer's log is here up to it
  *     ACTIVE <-> AWAITS_OTHERS   that log came without the entry; waits for the superseding one
  *     ACTIVE <-> AWAITS_PEER     executed here; waits until a peer has this node's log up to it
+ *     ACTIVE <-> AWAITS_SIDE     likewise, until the larger side has; see larger_side.h
  *     ACTIVE <-> PARKED          not executed; its sequencer is collecting or unreachable
  *     any     -> FREE            pending_writes_finish, pending_writes_release
  *
@@ -32,6 +33,7 @@ enum operation_state {
     OPERATION_AWAITS_LOG,
     OPERATION_AWAITS_OTHERS,
     OPERATION_AWAITS_PEER,
+    OPERATION_AWAITS_SIDE,
     OPERATION_AWAITS_DISK,
 };
 
@@ -55,6 +57,8 @@ struct pending_write {
     /* FORWARDED: the target will not execute it later. REMOVE: nor will the next round start
      * later. */
     uint64_t begin_by_ns;
+    uint64_t written_ms; /* AWAITS_SIDE: the time of the write to the topic with this key */
+    uint32_t topic_key;
     struct topic_result result;
     struct deadline deadline;
     struct list_node link; /* in the list of free, parked or waiting ones */
@@ -77,6 +81,7 @@ struct pending_write {
 extern const char *const pending_was_not_sent;
 extern const char *const pending_waited_too_long;
 extern const char *const pending_was_superseded;
+extern const char *const pending_disk_fails;
 
 bool pending_writes_init(struct topics *topics);
 void pending_writes_clear(struct topics *topics);
@@ -99,8 +104,8 @@ uint64_t pending_writes_renumber(struct topics *topics, struct pending_write *op
 /* Finishes the operations whose batch is on disk. */
 void pending_writes_finish_synced(struct topics *topics);
 
-/* Free the operation. pending_writes_finish first sends its result to the session. With
- * `topics.fsync: always`, it defers both until a successful write is on this node's disk. */
+/* Free the operation. pending_writes_finish first sends its result to the session. If
+ * writes wait for the disk (disk_sync.h), it defers both until a successful one is there. */
 void pending_writes_release(struct topics *topics, struct pending_write *operation);
 void pending_writes_finish(struct topics *topics, struct pending_write *operation);
 
@@ -136,6 +141,9 @@ void pending_writes_await_log(struct topics *topics, struct pending_write *opera
 
 /* Waits until a peer has this node's log up to the operation's position. */
 void pending_writes_await_peer(struct topics *topics, struct pending_write *operation);
+
+/* Waits until the larger side has this node's log up to the operation's position. */
+void pending_writes_await_side(struct topics *topics, struct pending_write *operation);
 
 /* Returns the oldest operation that waits for a peer, if its position is at most `position`. */
 struct pending_write *pending_writes_next_confirmed(struct topics *topics, uint64_t position);

@@ -107,7 +107,7 @@ static bool topic_take(struct topics *topics, struct pending_write *operation, s
     uint64_t target = find_target(topics, round, topic->path_hash);
     if (target != 0 && target != topics->own.instance)
         return batch_add(topics, round, target, path, topic->key);
-    enum error error = target == 0 ? ERROR_CLUSTER_REPARTITION : sequencer_remove(topics, path);
+    enum error error = target == 0 ? ERROR_CLUSTER_REPARTITION : sequencer_remove(topics, path, 0);
     if (error == ERROR_OK) {
         operation->result.count++;
         return true;
@@ -138,7 +138,7 @@ static void gather_own(struct topics *topics, struct pending_write *operation, s
             cursor_set(operation, path);
         return;
     }
-    enum error error = target == 0 ? ERROR_CLUSTER_REPARTITION : sequencer_remove(topics, path);
+    enum error error = target == 0 ? ERROR_CLUSTER_REPARTITION : sequencer_remove(topics, path, 0);
     if (error == ERROR_OK)
         operation->result.count++;
     else if (error != ERROR_NO_SUCH_TOPIC)
@@ -246,6 +246,12 @@ void removals_continue(struct topics *topics, struct pending_write *operation)
                                      operation->begin_by_ns <= topics->context->now_ns};
     if (!sequencer_map_has_min_members(topics)) {
         finish(topics, operation, ERROR_CLUSTER_REPARTITION);
+        return;
+    }
+    if (disk_sync_refuses_writes(topics->context) && operation->result.count == 0) {
+        operation->result = (struct topic_result){.code = ERROR_CLUSTER_REPARTITION,
+                                                  .text = span_text(pending_disk_fails)};
+        pending_writes_finish(topics, operation);
         return;
     }
     if (write_acks_is_superseded(topics, operation)) {

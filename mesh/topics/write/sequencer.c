@@ -8,6 +8,7 @@
 #include "mesh/topics/index/sequencer_map.h"
 #include "mesh/topics/index/views.h"
 #include "mesh/topics/store/history_merge.h"
+#include "mesh/topics/store/later_writes.h"
 #include "mesh/topics/store/topic_merge.h"
 #include "mesh/topics/store/topic_quota.h"
 #include "mesh/topics/write/dedup.h"
@@ -234,20 +235,24 @@ static bool can_log_delta(const struct topic *topic, const struct topic_entry *e
     return has_base && session_id_equal(owner, entry->creator);
 }
 
+static uint64_t date_of(const struct topics *topics, const struct topic_entry *entry)
+{
+    return later_writes_are_dated(topics) ? entry->written_ms : 0;
+}
+
 static enum error write_entry(struct topics *topics, struct topic_entry *entry,
                               const struct topic_set *set, uint64_t ttl_ms)
 {
-    if (!dedup_is_identified(set) && ttl_ms == 0 && !set->is_emitted)
+    if (!dedup_is_identified(set) && ttl_ms == 0 && !set->is_emitted &&
+        !later_writes_are_dated(topics))
         return topic_merge_write(topics, entry);
-    struct topic_parts parts = {.ttl_ms = ttl_ms};
+    struct topic_parts parts = {.ttl_ms = ttl_ms, .published_ms = date_of(topics, entry)};
     if (set->is_emitted) {
         parts.is_emitted = true;
         parts.delivery = set->delivery;
         parts.headers = set->headers;
         parts.principal = set->principal;
         parts.is_retry = set->mode == TOPIC_SET_UPDATE; /* no message accompanies it */
-        if (set->published_ms != 0)
-            parts.published_ms = topic_merge_next_published_ms(topics, set);
     }
     topic_entry_identify(&parts, set);
     topics->has_logged_parts = true;
@@ -259,7 +264,8 @@ static enum error write_append(struct topics *topics, const struct topic *topic,
                                struct topic_entry *entry, const struct topic_set *set)
 {
     struct span before = topic_tree_value(topic), delta = entry->value;
-    struct topic_parts parts = {.from = (uint32_t)before.bytes};
+    struct topic_parts parts = {.from = (uint32_t)before.bytes,
+                                .published_ms = date_of(topics, entry)};
     struct writer writer;
     if (can_log_delta(topic, entry)) {
         entry->type = TOPIC_ENTRY_PIECE;
@@ -295,6 +301,17 @@ static bool shortens_lifetime(const struct topics *topics, const struct topic *t
            (!expiry_index_has(topic) || set->ttl_ms < expiry_index_left_ms(topics, topic));
 }
 
+/* Returns the time of a SET. A retained message may bring its own, and sequencer_clear_owner writes
+ * nothing new. Neither precedes the version that it replaces. */
+static uint64_t time_of(struct topics *topics, const struct topic *topic,
+                        const struct topic_set *set)
+{
+    uint64_t last_ms = topic == NULL ? 0 : topic->written_ms;
+    if (set->published_ms == 0)
+        return later_writes_time_ms(topics, topic, set->until_ms);
+    return set->published_ms > last_ms ? set->published_ms : last_ms;
+}
+
 static void write_value(struct topics *topics, const struct topic *topic,
                         const struct topic_set *set, struct span body, struct topic_result *result)
 {
@@ -302,6 +319,7 @@ static void write_value(struct topics *topics, const struct topic *topic,
                                 .path = set->path,
                                 .value_type = set->type,
                                 .policy = set->policy,
+                                .written_ms = time_of(topics, topic, set),
                                 .value = value_in(set, body)};
     bool is_append = set->mode == TOPIC_SET_APPEND && topic_tree_has_value(topic);
     size_t bytes = entry.value.bytes + (is_append ? topic_tree_value(topic).bytes : 0);
@@ -420,6 +438,7 @@ void sequencer_clear_owner(struct topics *topics, const struct topic *topic)
         .rights = TOPIC_PERMISSION_UPDATE | TOPIC_PERMISSION_MODIFY,
         .era = eras_current(topics),
         .ttl_ms = expiry_index_left_ms(topics, topic),
+        .published_ms = 1, /* the value keeps its time */
     };
     struct topic_result result;
     if (target == topics->own.instance) {
@@ -439,9 +458,9 @@ void sequencer_clear_owner(struct topics *topics, const struct topic *topic)
     pending_writes_release(topics, operation);
 }
 
-enum error sequencer_remove(struct topics *topics, struct span path)
+static enum error remove_topic(struct topics *topics, struct span path, const struct topic *topic,
+                               uint64_t time_ms)
 {
-    const struct topic *topic = topic_tree_find(&topics->tree, TOPIC_ENTRY_SET, path);
     uint64_t hash = topic_path_hash(path);
     if (sequencer_map_find(topics, hash) != topics->own.instance ||
         sequencer_map_must_wait(topics, hash))
@@ -455,9 +474,13 @@ enum error sequencer_remove(struct topics *topics, struct span path)
         return ERROR_LIMIT_REACHED;
     if (!topic_tree_has_value(topic))
         return ERROR_NO_SUCH_TOPIC;
-    struct topic_entry entry = {.type = TOPIC_ENTRY_REMOVED, .path = topic_tree_path(topic)};
-    topic_merge_next_version(topics, NULL, &entry); /* a new term: see persist.forgotten */
-    return topic_merge_write(topics, &entry);
+    return topic_merge_write_removal(topics, topic, time_ms, later_writes_are_dated(topics));
+}
+
+enum error sequencer_remove(struct topics *topics, struct span path, uint64_t until_ms)
+{
+    const struct topic *topic = topic_tree_find(&topics->tree, TOPIC_ENTRY_SET, path);
+    return remove_topic(topics, path, topic, later_writes_time_ms(topics, topic, until_ms));
 }
 
 /* A new term would outrank what another side of a partition has written, or a cluster that this
@@ -470,7 +493,7 @@ enum error sequencer_expire(struct topics *topics, const struct topic *topic)
     bool is_latest =
         version->instance == topics->own.instance && !eras_has_begun_since(topics, version->term);
     if (is_latest || version->n == UINT64_MAX)
-        return sequencer_remove(topics, topic_tree_path(topic));
+        return remove_topic(topics, topic_tree_path(topic), topic, topic->written_ms);
     if (sequencer_map_must_wait(topics, topic->path_hash))
         return ERROR_CLUSTER_REPARTITION;
     struct topic_entry entry = {.type = TOPIC_ENTRY_REMOVED,

@@ -13,9 +13,9 @@ const char *sequencer_validate(const struct topic_set *set, struct span body, en
 void sequencer_set(struct topics *topics, const struct topic_set *set, struct span body,
                    struct topic_result *result);
 
-/* Removes a topic or history. On ERROR_NO_SUCH_TOPIC, ERROR_CLUSTER_REPARTITION and
- * ERROR_LIMIT_REACHED nothing has changed. */
-enum error sequencer_remove(struct topics *topics, struct span path);
+/* Removes a topic or history. `until_ms` is a peer's deadline, or 0. On ERROR_NO_SUCH_TOPIC,
+ * ERROR_CLUSTER_REPARTITION and ERROR_LIMIT_REACHED nothing has changed. */
+enum error sequencer_remove(struct topics *topics, struct span path, uint64_t until_ms);
 
 /* The same for a value whose TTL or session has ended. The removal supersedes only this version,
  * and none that was written where this node cannot see it. */

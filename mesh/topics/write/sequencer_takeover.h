@@ -76,4 +76,7 @@ void sequencer_takeover_check(const struct topics *topics);
 /* Handles the last chunk of a log. If a collection needed it, the heads are requested again. */
 void sequencer_takeover_snapshot_ended(struct topics *topics, const struct log_writer *dead);
 
+/* Repeats the first collection, on a node that admits no clients yet. */
+void sequencer_takeover_join_again(struct topics *topics);
+
 #endif

@@ -4,8 +4,8 @@
  * To learn it, the node pulls its own log from a peer after a push. Every release responds to such
  * a pull with its position, which confirms all earlier entries.
  *
- * Without a serving peer, no confirmation is needed and writes count as unreplicated. With fewer
- * than `writes.min_members`, they are refused instead.
+ * Without a serving peer, writes count as unreplicated, and wait for the disk (disk_sync.h). With
+ * fewer members than `writes.min_members`, they are refused instead.
  *
  * While views apply, a quorum must have that position (quorum.h), and peers' writes wait too. */
 #ifndef WEFT_MESH_TOPICS_WRITE_WRITE_ACKS_H

@@ -6,7 +6,8 @@
  *      rerouted unless the sequencer returned it; in doubt the reply is OUTCOME_UNKNOWN.
  * (W3) OK means that this node's tree has the write or a later version. So does a second node's:
  *      the sequencer's if it was forwarded, and otherwise a peer's, see write_acks.h.
- *      While views apply, a quorum has it, and every later view builds on it. */
+ *      While views apply, a quorum has it, and every later view builds on it. Otherwise the larger
+ *      side has a conditional write or an append, see larger_side.h. */
 #include "mesh/topics/write/writes.h"
 
 #include "mesh/node/peer_clock.h"
@@ -20,6 +21,7 @@
 #include "mesh/topics/store/topic_merge.h"
 #include "mesh/topics/store/topic_quota.h"
 #include "mesh/topics/write/dedup.h"
+#include "mesh/topics/write/larger_side.h"
 #include "mesh/topics/write/quorum.h"
 #include "mesh/topics/write/removals.h"
 #include "mesh/topics/write/sequencer.h"
@@ -41,9 +43,6 @@ static const char *const too_many_wait =
 static const char *const stalled =
     "the update waited for 5 s: this node was stalled, or subscribers or other nodes were too "
     "slow; nothing was done; try again";
-static const char *const disk_fails =
-    "topics.fsync is always, and this node or the topic's sequencer cannot write topics.file; "
-    "nothing was done";
 static const char *const is_unsynced =
     "the write was executed, but this node could not sync topics.file in time; it may be lost";
 static const char *const is_unknown =
@@ -144,6 +143,29 @@ static void forward_set(struct topics *topics, struct pending_write *operation, 
         pending_writes_finish_unsent(topics, operation, target);
 }
 
+/* Returns whether a SET of one of this node's paths must be parked. */
+static bool must_park(struct topics *topics, const struct topic_set *set, uint64_t hash)
+{
+    return sequencer_map_must_wait(topics, hash) || larger_side_holds_back(topics, set, hash);
+}
+
+static bool is_on_smaller_side(const struct topics *topics, const struct topic_set *set)
+{
+    return larger_side_governs(topics, set) && larger_side_is_smaller(topics);
+}
+
+static void execute_set(struct topics *topics, struct pending_write *operation,
+                        const struct topic_set *set, struct span body)
+{
+    if (larger_side_governs(topics, set)) {
+        larger_side_execute(topics, operation, set, body);
+        return;
+    }
+    sequencer_set(topics, set, body, &operation->result);
+    write_acks_note_executed(topics, operation);
+    write_acks_finish(topics, operation);
+}
+
 /* Executes a valid SET here, parks it, or forwards it. */
 static void route_set(struct topics *topics, struct session *session, const struct topic_set *set,
                       const struct message *message)
@@ -154,16 +176,21 @@ static void route_set(struct topics *topics, struct session *session, const stru
     struct pending_write *operation;
     bool is_behind = pending_writes_has_misrouted(topics, hash);
     bool can_execute =
-        target == topics->own.instance && !is_behind && !sequencer_map_must_wait(topics, hash);
+        target == topics->own.instance && !is_behind && !must_park(topics, set, hash);
     if (!sequencer_map_has_min_members(topics)) {
         reply_error(topics, session, message->correlation, ERROR_CLUSTER_REPARTITION,
                     too_few_members);
     } else if (target == 0) {
         reply_error(topics, session, message->correlation, ERROR_CLUSTER_REPARTITION, no_sequencer);
-    } else if (disk_sync_is_failing(topics->context)) {
-        reply_error(topics, session, message->correlation, ERROR_CLUSTER_REPARTITION, disk_fails);
+    } else if (disk_sync_refuses_writes(topics->context)) {
+        reply_error(topics, session, message->correlation, ERROR_CLUSTER_REPARTITION,
+                    pending_disk_fails);
+    } else if (is_on_smaller_side(topics, set)) {
+        larger_side_note_refusal(topics);
+        reply_error(topics, session, message->correlation, ERROR_CLUSTER_REPARTITION,
+                    larger_side_refusal);
     } else if (can_execute && !write_acks_is_needed(topics) &&
-               !topics->context->config->syncs_always) {
+               !context_syncs_writes(topics->context)) {
         sequencer_set(topics, set, message->body, &result);
         if (result.code == ERROR_OK)
             count(topics->context, COUNTER_writes_unreplicated);
@@ -171,9 +198,7 @@ static void route_set(struct topics *topics, struct session *session, const stru
     } else if ((operation = pending_writes_take(topics, session, message->correlation)) == NULL) {
         reply_error(topics, session, message->correlation, ERROR_LIMIT_REACHED, too_many_wait);
     } else if (can_execute) {
-        sequencer_set(topics, set, message->body, &operation->result);
-        write_acks_note_executed(topics, operation);
-        write_acks_finish(topics, operation);
+        execute_set(topics, operation, set, message->body);
     } else if (target != topics->own.instance && !is_behind) {
         forward_set(topics, operation, target, set, message->body);
     } else if (!pending_writes_store_message(topics, operation, &topic_set_schema, set,
@@ -235,6 +260,7 @@ enum error writes_set_from_session(struct topics *topics, struct session *sessio
     set.until_ms = pending_writes_until_ms(topics, 0);
     set.era = eras_current(topics);
     set.is_emitted = false;
+    set.published_ms = 0;
     if (errmsg == NULL && set.until_ms == 0) {
         error = ERROR_CLUSTER_REPARTITION;
         errmsg = stalled;
@@ -267,15 +293,6 @@ void writes_set_own(struct topics *topics, struct topic_set *set, struct span va
         reply_error(topics, NULL, token, ERROR_CLUSTER_REPARTITION, too_many_wait);
     else
         route_set(topics, NULL, set, &message);
-}
-
-void writes_keep_later(struct topics *topics, const struct log_writer *log_writer,
-                       const struct topic_entry *entry)
-{
-    struct topic_set set MEMORY_UNINITIALIZED;
-    const struct topic *topic = topic_merge_keep_later(topics, log_writer, entry, &set);
-    if (topic != NULL)
-        writes_set_own(topics, &set, topic_tree_value(topic), WRITES_NO_TOKEN);
 }
 
 enum error writes_keep_from_session(struct topics *topics, struct session *session,
@@ -402,18 +419,18 @@ static const char *refusal_reason(struct topics *topics, uint64_t sender, struct
         return pending_waited_too_long;
     if (!sequencer_map_has_min_members(topics))
         return too_few_members;
-    if (disk_sync_is_failing(topics->context))
-        return disk_fails;
+    if (disk_sync_refuses_writes(topics->context))
+        return pending_disk_fails;
     if (topics->views.is_enabled && pending_writes_count(topics) == OPERATIONS_MAX)
         return too_many_wait;
     return eras_is_superseded(topics, sender, path, era) ? pending_was_superseded : NULL;
 }
 
 /* Returns the node that must first finish collecting, or be reached or lost; 0: none. */
-static uint64_t awaited_for(struct topics *topics, uint64_t path_hash)
+static uint64_t awaited_for(struct topics *topics, const struct topic_set *set)
 {
-    uint64_t target = sequencer_map_find(topics, path_hash);
-    bool must_wait = target == topics->own.instance ? sequencer_map_must_wait(topics, path_hash)
+    uint64_t path_hash = topic_path_hash(set->path), target = sequencer_map_find(topics, path_hash);
+    bool must_wait = target == topics->own.instance ? must_park(topics, set, path_hash)
                                                     : pending_writes_may_await(topics, target);
     return must_wait ? target : 0;
 }
@@ -424,7 +441,7 @@ static uint64_t awaited_for_any(struct topics *topics, struct span paths, enum e
     uint64_t awaited = 0;
     while (schema_group_next(&topic_path_schema, &paths, &path, error)) {
         if (awaited == 0)
-            awaited = awaited_for(topics, topic_path_hash(path.path));
+            awaited = awaited_for(topics, &(struct topic_set){.path = path.path});
     }
     return awaited;
 }
@@ -469,12 +486,23 @@ static void set_for_node(struct topics *topics, uint64_t instance, uint64_t corr
         sequencer_handover_give_back(topics, instance, correlation, set, body);
         return;
     }
+    if (reason == NULL && is_on_smaller_side(topics, set)) {
+        larger_side_note_refusal(topics);
+        reason = larger_side_refusal;
+    }
+    struct pending_write *operation = NULL;
+    if (reason == NULL && larger_side_governs(topics, set) &&
+        (operation = pending_writes_take(topics, NULL, correlation)) == NULL)
+        reason = too_many_wait;
     if (reason != NULL) {
         refuse_node(topics, instance, correlation, reason);
-        return;
+    } else if (operation != NULL) {
+        operation->from = instance;
+        larger_side_execute(topics, operation, set, body);
+    } else {
+        sequencer_set(topics, set, body, &result);
+        reply_to_node(topics, instance, correlation, &result);
     }
-    sequencer_set(topics, set, body, &result);
-    reply_to_node(topics, instance, correlation, &result);
 }
 
 static enum error set_received(struct topics *topics, uint64_t instance,
@@ -487,7 +515,7 @@ static enum error set_received(struct topics *topics, uint64_t instance,
     set.until_ms = pending_writes_until_ms(topics, set.until_ms);
     if (topics->views.is_enabled || !topics->sequencers.is_open)
         eras_learn(topics, set.era); /* the sender may serve a view that is not here yet */
-    uint64_t awaited = awaited_for(topics, topic_path_hash(set.path));
+    uint64_t awaited = awaited_for(topics, &set);
     if (awaited != 0 && refusal_reason(topics, instance, set.path, set.until_ms, set.era) == NULL)
         park_from_node(topics, instance, awaited, &topic_set_schema, &set, message);
     else
@@ -507,8 +535,8 @@ static void remove_for_node(struct topics *topics, uint64_t instance, uint64_t c
             refusal_reason(topics, instance, path.path, fields->until_ms, fields->era);
         if (reason == NULL && fields->values_only && removals_has_history(topics, path.path))
             continue;
-        enum error verdict =
-            reason != NULL ? ERROR_CLUSTER_REPARTITION : sequencer_remove(topics, path.path);
+        enum error verdict = reason != NULL ? ERROR_CLUSTER_REPARTITION
+                                            : sequencer_remove(topics, path.path, fields->until_ms);
         if (verdict == ERROR_OK)
             result.count++;
         else if (verdict != ERROR_NO_SUCH_TOPIC)
@@ -568,7 +596,7 @@ static void unpark_peer_write(struct topics *topics, struct pending_write *opera
         awaited = awaited_for_any(topics, body, &error);
     } else {
         pending_writes_load_message(operation, &topic_set_schema, &set, &body);
-        awaited = awaited_for(topics, topic_path_hash(set.path));
+        awaited = awaited_for(topics, &set);
     }
     uint64_t until_ms = operation->is_remove ? fields.until_ms : set.until_ms;
     if (awaited != 0 && until_ms > topics->context->now_ns / MS_NS &&
@@ -612,6 +640,9 @@ static void unpark_set(struct topics *topics, struct pending_write *operation)
         finish_code(topics, operation, ERROR_CLUSTER_REPARTITION, no_sequencer);
     } else if (awaits_grants(topics, pending_writes_session(topics, operation), &set)) {
         finish_code(topics, operation, ERROR_NOT_READY, sessions_grants_suspended);
+    } else if (is_on_smaller_side(topics, &set)) {
+        larger_side_note_refusal(topics);
+        finish_code(topics, operation, ERROR_CLUSTER_REPARTITION, larger_side_refusal);
     } else if (pending_writes_has_misrouted(topics, hash)) {
         require(pending_writes_park_behind(topics, operation, set.until_ms)); /* as below */
     } else if (!is_own) {
@@ -619,15 +650,13 @@ static void unpark_set(struct topics *topics, struct pending_write *operation)
             set.era = eras_current(topics); /* it leaves only now */
         (void)pending_writes_renumber(topics, operation);
         forward_set(topics, operation, target, &set, body);
-    } else if (sequencer_map_must_wait(topics, hash)) {
+    } else if (must_park(topics, &set, hash)) {
         /* it was parked a moment ago, so it fits */
         require(pending_writes_park(topics, operation));
     } else if (eras_is_superseded(topics, topics->own.instance, set.path, set.era)) {
         finish_code(topics, operation, ERROR_CLUSTER_REPARTITION, pending_was_superseded);
     } else {
-        sequencer_set(topics, &set, body, &operation->result);
-        write_acks_note_executed(topics, operation);
-        write_acks_finish(topics, operation);
+        execute_set(topics, operation, &set, body);
     }
 }
 
@@ -636,6 +665,7 @@ void writes_unpark(struct topics *topics)
     if (topics->sequencers.has_moved)
         pending_writes_mark_misrouted(topics);
     topics->sequencers.has_changed = topics->sequencers.has_moved = false;
+    larger_side_release_paths(topics);
     for (uint32_t count = pending_writes_parked_count(topics); count > 0; count--) {
         struct pending_write *operation = pending_writes_first_parked(topics);
         if (operation->from != 0)
@@ -798,7 +828,7 @@ void writes_on_timer(struct deadline *due)
         complete_or_await(topics, operation);
     else if (operation->state == OPERATION_PARKED)
         expire_parked(topics, operation);
-    else if (operation->state == OPERATION_AWAITS_PEER)
+    else if (operation->state == OPERATION_AWAITS_PEER || operation->state == OPERATION_AWAITS_SIDE)
         pending_writes_finish_unconfirmed(topics, operation);
     else if (operation->state == OPERATION_AWAITS_DISK)
         finish_code(topics, operation, ERROR_OUTCOME_UNKNOWN, is_unsynced);

@@ -24,10 +24,6 @@ enum error writes_set_from_session(struct topics *topics, struct session *sessio
 void writes_set_own(struct topics *topics, struct topic_set *set, struct span value,
                     uint64_t token);
 
-/* Precedes the merge of a peer's entry, so that the later of two retained messages prevails. */
-void writes_keep_later(struct topics *topics, const struct log_writer *log_writer,
-                       const struct topic_entry *entry);
-
 /* Handles a KEEP from a local session. On ERROR_OK the session receives DONE or ERROR. */
 enum error writes_keep_from_session(struct topics *topics, struct session *session,
                                     const struct message *message);

@@ -594,7 +594,7 @@ Test(topic_log, are_asked_before_a_topic_is_said_to_be_none)
     while (sequencer_map_find(topics, topic_path_hash(span_text(path))) != topics->own.instance)
         path[0]++;
     cr_assert(sequencer_map_must_wait(topics, topic_path_hash(span_text(path))));
-    cr_assert_eq(sequencer_remove(topics, span_text(path)), ERROR_CLUSTER_REPARTITION);
+    cr_assert_eq(sequencer_remove(topics, span_text(path), 0), ERROR_CLUSTER_REPARTITION);
     answer_collection();
-    cr_assert_eq(sequencer_remove(topics, span_text(path)), ERROR_NO_SUCH_TOPIC);
+    cr_assert_eq(sequencer_remove(topics, span_text(path), 0), ERROR_NO_SUCH_TOPIC);
 }

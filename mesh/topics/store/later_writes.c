@@ -1,0 +1,60 @@
+/* later_writes.c - a write is never dated before the version that it replaces. Only concurrent
+ * writes can therefore have their times and their versions in opposite order. */
+#include "mesh/topics/store/later_writes.h"
+
+#include "mesh/topics/index/sequencer_map.h"
+#include "mesh/topics/store/topic_merge.h"
+#include "mesh/write_timeouts.h"
+
+/* How long after a reunion the other side's entries can take to arrive, unless this node is still
+ * collecting them. At other times, a later write with a lower version only shows a wrong clock. */
+constexpr uint64_t REUNION_NS = 60000 * MS_NS;
+
+uint64_t later_writes_time_ms(struct topics *topics, const struct topic *topic, uint64_t until_ms)
+{
+    struct context *context = topics->context;
+    if (topics->later.read_ns != context->now_ns) {
+        topics->later.read_ns = context->now_ns;
+        topics->later.clock_ms = shared_clock_ms(context);
+        topics->later.until_ms = context->now_ns / MS_NS + SET_BEGIN_MS;
+    }
+    uint64_t latest_ms = topics->later.until_ms, time_ms = topics->later.clock_ms;
+    if (until_ms != 0 && until_ms < latest_ms && latest_ms - until_ms < time_ms)
+        time_ms -= latest_ms - until_ms;
+    return topic != nullptr && topic->written_ms > time_ms ? topic->written_ms : time_ms;
+}
+
+void later_writes_note_reunion(struct topics *topics, uint64_t known)
+{
+    topics->later.reunion_ns = topics->context->now_ns;
+    if (known > topics->later.known && known <= log_head(&topics->log))
+        topics->later.known = known;
+}
+
+static bool is_reuniting(const struct topics *topics)
+{
+    return topics->later.reunion_ns != 0 && !topics->views.is_enabled &&
+           (topics->context->now_ns - topics->later.reunion_ns < REUNION_NS ||
+            sequencer_map_is_collecting(topics));
+}
+
+void later_writes_keep(struct topics *topics, struct log_writer *log_writer,
+                       const struct topic_entry *entry)
+{
+    if (!is_reuniting(topics) || topics->is_sealed)
+        return;
+    struct topic *topic = topic_tree_find(&topics->tree, TOPIC_ENTRY_SET, entry->path);
+    const struct topic_version version = {entry->term, entry->instance, entry->n};
+    if (topic == nullptr || topic->log_writer != &topics->own ||
+        topic->written_ms <= entry->written_ms ||
+        topic_version_compare(&version, &topic->version) <= 0 ||
+        (!topic->is_dated && topic->position <= topics->later.known))
+        return;
+    if (entry->term > topics->term)
+        topics->term = entry->term;
+    if (topic_merge_write_anew(topics, topic) != ERROR_OK)
+        return; /* without memory, the versions decide */
+    /* The entry's writer may have a still later write, and then does the same. This node must have
+     * that answer before it lets a client build on the topic. */
+    log_writer->was_apart = topics->later.has_rewritten = true;
+}
