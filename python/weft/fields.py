@@ -303,8 +303,7 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
         (1, "name", "text", False, False, 32768),
         (2, "value", "bytes", False, False, 32768)],
     "emit_result": [
-        (1, "dropped", "uint", False, False, 4294967295),
-        (2, "is_unstored", "bool", False, False, 0)],
+        (1, "dropped", "uint", False, False, 4294967295)],
     "emit_delivery": [
         (1, "path", "text", False, False, 1024),
         (2, "type", "uint", False, False, 255),

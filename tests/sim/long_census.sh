@@ -39,6 +39,14 @@ done
 expect 1 -DN=3 -DREACH
 [ "${WEFT_SIZE:-}" != full ] || expect 0 -DN=5 -DMESSAGES=1 -DLOGINS=2
 
+model=$(dirname "$model")/larger_side.pml
+expect 0 -DN=2
+expect 0 -DN=3
+for rule in CONFIRMATION AGREEMENT SILENCE DEATHS; do
+    expect 1 -DN=3 "-DNO_$rule"
+done
+expect 1 -DN=3 -DREACH
+
 model=$(dirname "$model")/collection.pml
 storage=-DCOLLAPSE # these states fit without hash compaction, which can miss some
 expect 0 -DN=2

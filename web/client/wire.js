@@ -384,7 +384,6 @@ export const TABLES = {
     ],
     emit_result: [
         '1 dropped uint 4294967295',
-        '2 is_unstored bool',
     ],
     emit_delivery: [
         '1 path text 1024',

@@ -1,0 +1,150 @@
+/* test_larger_side.c - conditional writes and appends succeed only on the larger side. */
+#include <criterion/criterion.h>
+
+#include "mesh/loop/core.h"
+#include "mesh/loop/services.h"
+#include "tests/unit/mesh/topics/writers.h"
+
+enum { X = 0, S = 1, T = 2 }; /* S sequences `path`, and T succeeds it */
+
+static struct span path;
+
+static void open_cluster(void)
+{
+    cluster_begin();
+    for (uint32_t i = 0; i < CLUSTER_NODES; i++)
+        cluster_nodes[i].config.requires_larger_side = true;
+    messages_open();
+    path = writers_path(S, T);
+    cr_assert_eq(pubsub_set(clients[X], (const char *)path.data, "free").code, ERROR_OK);
+}
+
+TestSuite(larger_side, .init = open_cluster, .fini = cluster_end);
+
+/* `change` is the expected value, which has four bytes, and the new one. */
+static uint64_t swap_at(uint32_t node, const char *change)
+{
+    const struct topic_set set = {
+        .path = path, .constraint = TOPIC_CONSTRAINT_VALUE_IS, .expected_bytes = 4};
+    return writers_send(clients[node], set, change);
+}
+
+static uint64_t append_at(uint32_t node, const char *piece)
+{
+    return writers_send(clients[node], (struct topic_set){.path = path, .mode = TOPIC_SET_APPEND},
+                        piece);
+}
+
+static unsigned code_at(uint32_t node, uint64_t correlation)
+{
+    cluster_wait_ms(100);
+    return writers_result(clients[node], correlation).code;
+}
+
+static bool is_vacant(const void *, const char *address)
+{
+    for (uint32_t i = 0; i < CLUSTER_NODES; i++) {
+        if (strcmp(address, cluster_nodes[i].config.gossip_address) == 0)
+            return cluster_nodes[i].mesh == nullptr;
+    }
+    return false;
+}
+
+Test(larger_side, the_last_seat_is_sold_once)
+{
+    cluster_cut_off(S);
+    cluster_wait_ms(15 * SECOND);
+    uint64_t refused = swap_at(S, "freebob");
+    cr_assert_eq(code_at(S, refused), ERROR_CLUSTER_REPARTITION);
+    struct span text = writers_result(clients[S], refused).text;
+    cr_assert_not_null(memmem(text.data, text.bytes, "weftctl node remove", 19));
+    cr_assert_eq(code_at(S, append_at(S, "+")), ERROR_CLUSTER_REPARTITION);
+    cr_assert_eq(cluster_count(S, COUNTER_writes_refused_smaller_side), 2);
+    cr_assert_eq(pubsub_set(clients[S], "plain", "works").code, ERROR_OK);
+    cr_assert_eq(code_at(X, swap_at(X, "freeada")), ERROR_OK);
+    cluster_heal(S);
+    cluster_wait_ms(5 * SECOND);
+    writers_expect_value(path, "ada");
+    cr_assert_eq(code_at(S, append_at(S, "!")), ERROR_OK);
+    writers_expect_value(path, "ada!");
+}
+
+Test(larger_side, a_write_before_the_detection_is_not_acknowledged_and_does_not_prevail)
+{
+    /* S detects the partition long after the others. */
+    cluster_nodes[S].config.gossip.suspicion_factor = 40;
+    cluster_cut_off(S);
+    while (cluster_count(T, COUNTER_deaths) == 0 || cluster_count(X, COUNTER_deaths) == 0)
+        cluster_wait_ms(10);
+    cr_assert_eq(code_at(X, swap_at(X, "freeada")), ERROR_OK);
+    cr_assert_eq(cluster_count(S, COUNTER_deaths), 0);
+    uint64_t later = swap_at(S, "freebob");
+    cluster_wait_ms(30 * SECOND);
+    cr_assert_eq(code_at(S, later), ERROR_OUTCOME_UNKNOWN);
+    cluster_heal(S);
+    cluster_wait_ms(5 * SECOND);
+    writers_expect_value(path, "ada");
+}
+
+Test(larger_side, a_firewall_that_rejects_makes_no_second_larger_side)
+{
+    for (uint32_t i = 0; i < CLUSTER_NODES; i++)
+        cluster_nodes[i].config.is_port_vacant = is_vacant;
+    cluster_cut_off(S);
+    for (uint32_t i = 0; i < CLUSTER_NODES; i++)
+        cluster_refuse(i);
+    cluster_wait_ms(15 * SECOND);
+    cr_assert_eq(code_at(S, swap_at(S, "freebob")), ERROR_CLUSTER_REPARTITION);
+}
+
+Test(larger_side, crashed_members_on_this_machine_do_not_count)
+{
+    cluster_nodes[X].config.is_port_vacant = is_vacant;
+    writers_kill(S);
+    writers_kill(T);
+    cr_assert_eq(code_at(X, swap_at(X, "freeada")), ERROR_OK);
+}
+
+Test(larger_side, crashed_members_elsewhere_count_until_they_are_removed)
+{
+    const struct command remove = {.verb = COMMAND_REMOVE_NODE,
+                                   .node = span_text(cluster_nodes[S].config.name)};
+    writers_kill(S);
+    cr_assert_eq(code_at(X, append_at(X, "1")), ERROR_OK);
+    writers_kill(T);
+    cr_assert_eq(code_at(X, append_at(X, "2")), ERROR_CLUSTER_REPARTITION);
+    cr_assert_eq(cluster_command(clients[X], &remove, 5).code, ERROR_OK);
+    cr_assert_eq(code_at(X, append_at(X, "3")), ERROR_OK, "of two, it has the lower name");
+    writers_expect_value(path, "free13");
+}
+
+Test(larger_side, a_tie_goes_to_the_lowest_name)
+{
+    cluster_nodes[X].config.is_port_vacant = cluster_nodes[S].config.is_port_vacant = is_vacant;
+    writers_kill(T);
+    cluster_cut_off(S);
+    cluster_wait_ms(15 * SECOND);
+    cr_assert_eq(code_at(S, swap_at(S, "freebob")), ERROR_CLUSTER_REPARTITION);
+    cr_assert_eq(code_at(X, swap_at(X, "freeada")), ERROR_OK);
+}
+
+Test(larger_side, the_smaller_side_does_not_forget_the_others)
+{
+    cluster_nodes[S].config.hint_window_ms = 1000;
+    cluster_cut_off(S);
+    cluster_wait_ms(15 * SECOND);
+    struct lost_nodes *lost = &cluster_nodes[S].mesh->services->lost_nodes;
+    for (uint32_t i = 0; i < lost->count; i++)
+        lost->all[i].age_ns = UINT64_C(48) * 3600 * SECOND * MS_NS;
+    cluster_wait_ms(61 * SECOND);
+    clients[S] = cluster_open(S, nullptr, nullptr);
+    cr_assert_eq(code_at(S, swap_at(S, "freebob")), ERROR_CLUSTER_REPARTITION);
+}
+
+Test(larger_side, both_sides_accept_if_that_is_configured)
+{
+    cluster_nodes[S].config.requires_larger_side = false;
+    cluster_cut_off(S);
+    cluster_wait_ms(15 * SECOND);
+    cr_assert_eq(code_at(S, swap_at(S, "freebob")), ERROR_OK);
+}
