@@ -254,6 +254,28 @@ bool address_of_interface(const char *name, int family, union socket_address *fo
     return is_found;
 }
 
+bool address_is_local(const struct address *address)
+{
+    struct ifaddrs *all = nullptr;
+    union socket_address wanted;
+    socklen_t bytes = address_to_socket(address, &wanted);
+    if (bytes > 0 && address_is_loopback(address->host))
+        return true;
+    if (bytes == 0 || libc_overrides_list_interfaces(&all) != 0)
+        return false;
+    bool is_found = false;
+    for (const struct ifaddrs *one = all; one != nullptr && !is_found; one = one->ifa_next) {
+        union socket_address own = {};
+        if (one->ifa_addr == nullptr || one->ifa_addr->sa_family != wanted.any.sa_family)
+            continue;
+        memcpy(&own, one->ifa_addr, bytes);
+        own.v4.sin_port = wanted.v4.sin_port; /* both families have it at the same offset */
+        is_found = address_socket_equal(&own, &wanted);
+    }
+    freeifaddrs(all);
+    return is_found;
+}
+
 bool address_outside(const char *host, char found[ADDRESS_HOST_BYTES])
 {
     struct ifaddrs *all = NULL;

@@ -67,6 +67,9 @@ size_t address_resolve(const struct address *name, struct address *found, size_t
  * lo, which can also carry public addresses, only loopback counts. Returns false if it has none. */
 bool address_of_interface(const char *name, int family, union socket_address *found);
 
+/* Returns whether a numeric host is a loopback address, or that of one of our interfaces. */
+bool address_is_local(const struct address *address);
+
 /* Finds this machine's first address that is not loopback, of the family of host (0.0.0.0 or ::).
  * Returns false if there is none. */
 bool address_outside(const char *host, char found[ADDRESS_HOST_BYTES]);

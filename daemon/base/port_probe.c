@@ -122,3 +122,30 @@ void port_probe_expire(struct port_probe *port_probe, uint64_t now_ns)
             port_probe_end(port_probe, &port_probe->probes[i]);
     }
 }
+
+/* With SO_REUSEADDR, only a listener makes bind fail: connections that a dead process left behind
+ * do not. This socket never listens, so it does not keep a starting node from binding either.
+ * A successful bind does not prove that the address is local, because of ip_nonlocal_bind. */
+bool port_probe_is_vacant(const struct port_probe *port_probe, const char *own_host,
+                          const char *address)
+{
+    struct address parsed;
+    union socket_address local;
+    const int on = 1;
+    if (!address_parse(address, 0, &parsed) || parsed.port == 0)
+        return false;
+    if (!address_is_numeric(parsed.host) && strcmp(parsed.host, own_host) == 0)
+        memcpy(parsed.host, port_probe->source.host, sizeof parsed.host);
+    else if (strcmp(parsed.host, "localhost") == 0)
+        snprintf(parsed.host, sizeof parsed.host, "127.0.0.1");
+    socklen_t bytes = address_to_socket(&parsed, &local);
+    if (bytes == 0 || !address_is_local(&parsed))
+        return false;
+    int fd = socket(local.any.sa_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (fd < 0)
+        return false;
+    bool is_vacant = setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) == 0 &&
+                     bind(fd, &local.any, bytes) == 0;
+    close(fd);
+    return is_vacant;
+}

@@ -1,5 +1,5 @@
 /* port_probe.h - uses a plain TCP connection to find out what libzmq does not report: that a
- * connection is refused, or how a peer greets. */
+ * connection is refused, or how a peer greets. It also tests whether a local port is vacant. */
 #ifndef WEFT_DAEMON_BASE_PORT_PROBE_H
 #define WEFT_DAEMON_BASE_PORT_PROBE_H
 
@@ -48,5 +48,11 @@ bool port_probe_on_ready(struct port_probe *port_probe, struct core_input *core,
 
 /* Closes probes that are older than PORT_PROBE_TIMEOUT_NS. */
 void port_probe_expire(struct port_probe *port_probe, uint64_t now_ns);
+
+/* Returns whether `address` (host:port) belongs to this machine, and no process listens there. It
+ * sends nothing, so a firewall cannot change the result, and it never blocks. Of names, it knows
+ * only localhost and `own_host`, the name of the address that port_probe_init was given. */
+bool port_probe_is_vacant(const struct port_probe *port_probe, const char *own_host,
+                          const char *address);
 
 #endif
