@@ -3,7 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "common/safety_settings.h"
+#include "common/deployment_settings.h"
 #include "common/units.h"
 #include "daemon/base/log_catalog.h"
 #include "daemon/config/config.h"
@@ -45,13 +45,10 @@ static void print_settings(void)
     }
 }
 
-static void print_safety_settings(void)
+static void print_deployment_settings(void)
 {
-    const struct safety_site site = {.nodes = 3, .file_prefix = SAFETY_DATA_DIR "/"};
-    char json[SAFETY_VALUE_BYTES];
-    for (const struct safety_setting *setting = safety_settings; setting->key != NULL; setting++)
-        printf("safety\t%s\t%s\t%s\n", setting->key, safety_settings_format(setting, &site, json),
-               setting->consequence);
+    for (const struct deployment_setting *row = deployment_settings; row->key != nullptr; row++)
+        printf("deployment\t%s\t%s\t%s\n", row->key, row->json, row->consequence);
 }
 
 static void print_events(void)
@@ -87,7 +84,7 @@ static void print_metrics(void)
 int main(void)
 {
     print_settings();
-    print_safety_settings();
+    print_deployment_settings();
     print_events();
     print_metrics();
     return 0;

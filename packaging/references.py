@@ -23,6 +23,7 @@ MARK = "<!-- Generated below this line by the build target `references`. Do not 
 PROGRAMS = ("weftd", "weftctl", "weftbench", "weftsim", "weft-hooks")
 SKIPPED = 77
 # Flags that are not spelled like their setting.
+DERIVED = dict.fromkeys(("topics.file", "shared.file"), "see description")
 FLAGS = {"seeds": "--seed", "web.on": "--web", "curve.key_file": "--key",
          "curve.peers": "--peers", "curve.clients": "--clients"}
 # Sections by the first part of a setting's name. All other settings go into the first one.
@@ -75,8 +76,8 @@ def configuration(data: str, weftd: help_text.Help) -> list[str]:
         title = next((title for title, parts in SECTIONS.items() if key.split(".")[0] in parts),
                      next(iter(SECTIONS)))
         sections[title].append([code(key) + (f", {code(flag)}" if flag in flags else ""),
-                                code(default), setting_range(kind, least, most), reloads,
-                                description])
+                                DERIVED.get(key) or code(default),
+                                setting_range(kind, least, most), reloads, description])
     heads = ("Setting, flag", "Default", "Range", "Reloadable", "Description")
     return [f"## {title}\n\n{table(heads, rows)}" for title, rows in sections.items()]
 
@@ -85,9 +86,9 @@ def checklist(data: str) -> list[str]:
     known = {key: (code(default) or "none", reloads or "no")
              for key, _, default, _, _, reloads, _ in rows_of(data, "setting")}
     rows = [[code(f'"{key}": {value},'), *known[key], consequence]
-            for key, value, consequence in rows_of(data, "safety")]
-    heads = ("Line for three nodes", "Default", "Reloadable", "Consequence of the default")
-    return ["## Safety settings", table(heads, rows)]
+            for key, value, consequence in rows_of(data, "deployment")]
+    heads = ("Line", "Default", "Reloadable", "Consequence of the default")
+    return ["## Deployment settings", table(heads, rows)]
 
 
 def labels(data: str, metric: str) -> str:

@@ -14,8 +14,8 @@
 
 #include "client/ctl/cmd_key.h"
 #include "client/ctl/private_ca.h"
+#include "common/deployment_settings.h"
 #include "common/keystore.h"
-#include "common/safety_settings.h"
 
 enum {
     HOSTS_MAX = 64,         /* a node has no more seeds */
@@ -28,7 +28,8 @@ enum {
     MAJORITY_HOSTS_MIN = 3, /* fewer have no majority while one restarts */
     MAJORITY_HOSTS_MAX = 7, /* at most four nodes hold a session */
     FILES_MAX = 20,
-    SETTINGS_MAX = SAFETY_SETTINGS_MAX + 8,
+    SETTINGS_MAX = DEPLOYMENT_SETTINGS_MAX + 12,
+    VALUE_BYTES = DATA_DIR_BYTES_MAX + 16,
     TEXT_BYTES = 32 * 1024, /* these limits keep every file below it */
 };
 
@@ -52,7 +53,7 @@ struct setup {
     size_t settings_count;
     struct setup_setting {
         const char *key;
-        char json[SAFETY_VALUE_BYTES];
+        char json[VALUE_BYTES];
         bool is_written;
     } settings[SETTINGS_MAX];
     size_t files_count;
@@ -190,7 +191,7 @@ static int parse_options(const struct ctl *ctl, struct setup *setup)
     setup->folder = ctl->words[0];
     setup->dns_name = ctl_flag(ctl, FLAG_DNS_NAME);
     setup->release = ctl_flag(ctl, FLAG_HELM);
-    setup->data_dir = data_dir == NULL ? SAFETY_DATA_DIR : data_dir;
+    setup->data_dir = data_dir == NULL ? "/var/lib/weft" : data_dir;
     if ((hosts == NULL) == (setup->release == NULL))
         return output_error_usage("give either --hosts HOST,.. or --helm RELEASE");
     if (setup->dns_name == NULL || !add_name(setup, setup->dns_name))
@@ -226,14 +227,25 @@ static void add_min_members(struct setup *setup)
     add_setting(setup, "writes.min_members", json);
 }
 
-static void add_safety_settings(struct setup *setup)
+/* The size is known, so even the first start can wait for all nodes. The files are named, so that
+ * a backup finds them outside the service too. The chart derives all but expect_strict. */
+static void add_cluster_settings(struct setup *setup)
 {
-    struct safety_site site = {.nodes = setup->hosts_count};
-    char json[SAFETY_VALUE_BYTES];
-    (void)snprintf(site.file_prefix, sizeof site.file_prefix, "%s/", setup->data_dir);
-    for (const struct safety_setting *setting = safety_settings; setting->key != NULL; setting++) {
-        if (setup->release == NULL || !setting->is_in_chart)
-            add_setting(setup, setting->key, safety_settings_format(setting, &site, json));
+    char json[VALUE_BYTES];
+    bool is_chart = setup->release != nullptr;
+    (void)snprintf(json, sizeof json, "%u", setup->hosts_count);
+    if (!is_chart)
+        add_setting(setup, "expect", json);
+    add_setting(setup, "expect_strict", "true");
+    if (!is_chart) {
+        (void)snprintf(json, sizeof json, "\"%s/topics\"", setup->data_dir);
+        add_setting(setup, "topics.file", json);
+        (void)snprintf(json, sizeof json, "\"%s/shared\"", setup->data_dir);
+        add_setting(setup, "shared.file", json);
+    }
+    for (const struct deployment_setting *row = deployment_settings; row->key != nullptr; row++) {
+        if (!is_chart || !row->is_in_chart)
+            add_setting(setup, row->key, row->json);
     }
 }
 
@@ -317,7 +329,7 @@ static void add_host_files(struct setup *setup)
     (void)add_file(setup, "node", MODE_DIRECTORY);
     add_node_keys(setup);
     add_node_certificate(setup);
-    add_safety_settings(setup);
+    add_cluster_settings(setup);
     add_min_members(setup);
     if (setup->needs_majority) {
         add_setting(setup, "sessions.safety", "\"majority\"");
@@ -383,7 +395,7 @@ static void add_helm_files(struct setup *setup)
            "config:\n"
            "  web: { token_file: /keys/secret/tokens }\n",
            setup->release, setup->release, setup->web_names, setup->release);
-    add_safety_settings(setup);
+    add_cluster_settings(setup);
     /* For a majority, the chart derives writes.min_members from its replicas. */
     if (!setup->needs_majority && setup->min_members > 0)
         add_min_members(setup);

@@ -1,4 +1,4 @@
-"""`weftd --check-config` advises on the safety settings that `weftctl init` writes."""
+"""`weftd --check-config` advises on the deployment settings that `weftctl init` writes."""
 
 import json
 import pathlib
@@ -13,7 +13,7 @@ SEEDS = ["127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3"]  # never dialed
 
 def weftd(path: pathlib.Path, *words: str, **env: str) -> subprocess.CompletedProcess[str]:
     done = subprocess.run([f"{BIN}/weftd", "-c", str(path), *words], capture_output=True,
-                          text=True, check=False, env=env)
+                          text=True, check=False, env={"HOME": str(path.parent), **env})
     check(done.returncode == 0, f"{done}")
     return done
 
@@ -51,7 +51,7 @@ def a_cluster_starts_with_the_pasted_lines(mesh: Mesh) -> None:
     paths = [write(mesh, name, sections) for name in ("a", 'b "quoted"')]
     for path in paths:
         pasted = paste(path, "--seed", SEEDS[0])
-        check(pasted.keys() == checklist().keys() and pasted["expect"] == 2, f"{pasted}")
+        check(pasted.keys() == checklist().keys(), f"{pasted}")
     quick_stop = "--set", "stop.delay=0", "--set", "drain.limit=0"
     a = mesh.start("a", "-c", str(paths[0]), *quick_stop)
     mesh.wait_agreed(a, mesh.start("b", "-c", str(paths[1]), *quick_stop, seeds=[a]))
@@ -63,33 +63,24 @@ def init_writes_the_checklist(mesh: Mesh) -> None:
                     "--dns-name", "localhost"], cwd=mesh.folder, capture_output=True, check=True)
     path = pathlib.Path(mesh.folder, "new/node/weft.json")
     written = json.loads(weftd(path, "--print-config").stdout)
-    check(len(checklist()) >= 7, f"{checklist()}")
+    check(len(checklist()) >= 3, f"{checklist()}")
     for key, value in checklist().items():
         check(written[key]["value"] == value, f"{key}: {written[key]}")
 
 
 def only_a_clustered_node_gets_advice(mesh: Mesh) -> None:
     path = write(mesh, "a", {})
-    check(weftd(path, "--check-config").stderr == "", "a single node gets none")
+    check(advice(path) == "", "a single node gets none")
     for setting in ("expect=2", "writes.min_members=2", f"seeds={SEEDS[0]}"):
         check("stop.delay" in parse(advice(path, "--set", setting)), setting)
 
 
 def an_explicit_default_declines_it(mesh: Mesh) -> None:
     path = write(mesh, "a", {"seeds": SEEDS, "mqtt.on": True, "rebalance": {"auto": False}})
-    left = parse(advice(path, "--set", "drain.limit=0", WEFT_EXPECT_STRICT="false"))
-    check(checklist().keys() - left.keys() == {"rebalance.auto", "drain.limit", "expect_strict"},
-          f"{left}")
-
-
-def the_lines_suit_the_rest_of_the_file(mesh: Mesh) -> None:
-    pasted = paste(write(mesh, "a", {"seeds": SEEDS, "topics.file": f"{mesh.folder}/topics"}))
-    check(pasted["expect"] == 3 and pasted["shared.file"] == f"{mesh.folder}/shared", f"{pasted}")
-    keyless = {"seeds": SEEDS, "host": "0.0.0.0", "advertise": "127.0.0.1", "insecure": True,
-               "auth.chain": "anonymous", "permissions": {"*": ["read"]}}
-    check("shared.file" not in paste(write(mesh, "b", keyless)), "it requires keys")
+    left = parse(advice(path, "--set", "drain.limit=0"))
+    check(checklist().keys() - left.keys() == {"rebalance.auto", "drain.limit"}, f"{left}")
+    check(advice(path, "--set", "drain.limit=0", WEFT_STOP_DELAY="0") == "", "so does a variable")
 
 
 run_tests([a_cluster_starts_with_the_pasted_lines, init_writes_the_checklist,
-           only_a_clustered_node_gets_advice, an_explicit_default_declines_it,
-           the_lines_suit_the_rest_of_the_file])
+           only_a_clustered_node_gets_advice, an_explicit_default_declines_it])
