@@ -22,6 +22,7 @@
 #include "daemon/base/signals.h"
 #include "daemon/config/config_advice.h"
 #include "daemon/config/config_notes.h"
+#include "daemon/config/state_folder.h"
 #include "daemon/exit_code.h"
 #include "daemon/loop.h"
 #include "daemon/reload.h"
@@ -177,6 +178,12 @@ static void report_few_descriptors(struct loop *loop)
     logger_end(&line);
 }
 
+static bool is_port_vacant(const void *owner, const char *address)
+{
+    const struct loop *loop = owner;
+    return port_probe_is_vacant(&loop->port_probe, loop->config->host, address);
+}
+
 /* Creates the core and runs the loop. From here on, messages go to the log. */
 static int run_loop(struct loop *loop, struct ports *ports, const struct access_tokens *tokens)
 {
@@ -185,6 +192,7 @@ static int run_loop(struct loop *loop, struct ports *ports, const struct access_
     reload_export_update(&loop->exported_settings, loop->config);
     loop->config->mesh.log_lines = &loop->log_lines;
     loop->config->mesh.find_roles = stored_roles_find;
+    loop->config->mesh.is_port_vacant = is_port_vacant;
     loop->config->mesh.owner = loop;
     loop->config->mesh.persists_topics = loop->topics_file.path != NULL;
     reload_update_revoked(loop);
@@ -430,7 +438,7 @@ static void check_as_service(const struct options *options, char **argv)
         bool is_service = dup2(ends[1], STDERR_FILENO) >= 0 && close(STDOUT_FILENO) == 0 &&
                           initgroups(service->pw_name, service->pw_gid) == 0 &&
                           setgid(service->pw_gid) == 0 && setuid(service->pw_uid) == 0;
-        if (is_service)
+        if (is_service && setenv("STATE_DIRECTORY", "/var/lib/weft", 1) == 0) /* as its unit does */
             execv("/proc/self/exe", argv);
         _exit(EXIT_STOPPED);
     }
@@ -469,16 +477,36 @@ static int check_token(const struct options *options, const struct config *confi
     return status;
 }
 
+/* A check creates no folder, and a folder that does not exist yet has no files to check. */
+static bool open_topics_files(struct config *config, struct files *files, bool is_run,
+                              struct config_error *error)
+{
+    if (is_run ? !state_folder_create(config, error) : !state_folder_check(config, error))
+        return false;
+    return state_folder_is_missing(config) ||
+           (topics_file_open(&files->topics, config, is_run, error) &&
+            topics_file_open_sessions(&files->sessions, config, is_run, error));
+}
+
+/* The default folder is named after the address, so a node that uses it also has our ports. */
+static int fail_as_duplicate(const struct config *config)
+{
+    struct config_error error;
+    config_fail(&error,
+                "cannot listen on port %u of %s: another node runs there, with its data in %s; "
+                "stop it, or choose another --port",
+                config->port, config->host, config->state_folder);
+    return fail(EXIT_CANNOT_LISTEN, error.text);
+}
+
 /* Reads all other files that the configuration names, and looks up its addresses. */
-static bool read_files(struct config *config, struct ports *ports, struct files *files, bool is_run,
+static bool read_files(struct config *config, struct ports *ports, struct files *files,
                        struct config_error *error)
 {
     return users_read(&files->users, config->users_file, error) &&
            shared_reload_read(&files->shared, config, &files->users, files->keyring, error) &&
            jwt_verifier_read(config, shared_reload_documents(&files->shared), &files->jwt, error) &&
-           ports_resolve(ports, config, error) && gateway_check(config, &files->tokens, error) &&
-           topics_file_open(&files->topics, config, is_run, error) &&
-           topics_file_open_sessions(&files->sessions, config, is_run, error);
+           ports_resolve(ports, config, error) && gateway_check(config, &files->tokens, error);
 }
 
 int main(int argc, char **argv)
@@ -500,16 +528,24 @@ int main(int argc, char **argv)
         return print(&config);
     }
     bool is_there = options.action != OPTIONS_RUN || ports_await(&config);
-    if (!read_files(&config, &ports, &files, options.action == OPTIONS_RUN, &error)) {
+    if (!read_files(&config, &ports, &files, &error)) {
         keyring_destroy(&files.keyring);
         return fail(is_there ? EXIT_USAGE : EXIT_CANNOT_LISTEN, error.text);
+    }
+    bool is_run = options.action == OPTIONS_RUN;
+    if (options.action != OPTIONS_CHECK_TOKEN &&
+        !open_topics_files(&config, &files, is_run, &error)) {
+        keyring_destroy(&files.keyring);
+        bool is_duplicate =
+            is_run && files.topics.path == nullptr && state_folder_is_in_use(&config);
+        return is_duplicate ? fail_as_duplicate(&config) : fail(EXIT_USAGE, error.text);
     }
     stored_roles_warn(&config, &config.mesh, &files.users, files.keyring, files.shared.acl);
     if (options.action == OPTIONS_CHECK_TOKEN)
         return check_token(&options, &config, &files);
     zmq_version(&major, &minor, &patch);
     bool is_new_enough = ZMQ_MAKE_VERSION(major, minor, patch) >= ZMQ_OLDEST;
-    if (options.action == OPTIONS_RUN && is_new_enough)
+    if (is_run && is_new_enough)
         return run(&options, &config, &ports, &files);
     keyring_destroy(&files.keyring);
     if (options.action == OPTIONS_CHECK)

@@ -11,13 +11,15 @@
 
 /* Values name files and never include their content. random_seed is hidden, because session
  * resumption tokens could be derived from it. auth.chain has its effective steps, so that nodes can
- * be compared. */
+ * be compared, and `expect` its effective number, because released tools compute with it. */
 static void format_exported_value(const struct config *config, enum config_key key,
                                   char text[CONFIG_VALUE_BYTES])
 {
     config_get(config, key, text);
     if (key == CONFIG_AUTH_CHAIN)
         snprintf(text, CONFIG_VALUE_BYTES, "%s", config->mesh.auth_chain);
+    if (key == CONFIG_EXPECT)
+        snprintf(text, CONFIG_VALUE_BYTES, "%u", config->mesh.expect);
     enum { SHOWN_BYTES = 32 * 1024 }; /* released clients decode no longer value */
     if (strlen(text) >= SHOWN_BYTES)
         memcpy(text, "(too long to show)", sizeof("(too long to show)"));

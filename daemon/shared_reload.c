@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/param.h>
+#include <unistd.h>
 
 #include "common/permission_hint.h"
 #include "daemon/loop.h"
@@ -287,11 +288,12 @@ static void apply_expect(struct span documents, struct config *config)
 {
     enum config_origin *origin = &config->origins[CONFIG_EXPECT];
     if (*origin != CONFIG_SHARED)
-        config->local_expect = (struct config_local_number){config->mesh.expect, *origin};
+        config->local_expect = (struct config_local_number){config->expect, *origin};
     uint32_t shared = MIN(shared_text_highest_expect(documents), config->mesh.gossip.members_max);
     bool is_shared = shared > 0 && *origin <= CONFIG_SHARED;
-    config->mesh.expect = is_shared ? shared : config->local_expect.value;
+    config->expect = is_shared ? shared : config->local_expect.value;
     *origin = is_shared ? CONFIG_SHARED : config->local_expect.origin;
+    config_apply_expect(config);
 }
 
 /* -- start -- */
@@ -313,8 +315,10 @@ static bool load_documents(struct shared_settings *shared, const struct config *
 {
     char errmsg[DISK_ERRMSG_BYTES];
     struct config_error inner;
-    struct shared_file file;
-    if (!shared_file_read(config->shared_file, &file, errmsg))
+    struct shared_file file = {};
+    /* The default file is in the folder of topics.file, which is checked with that. */
+    bool is_new = !config_names_shared_file(config) && access(config->shared_file, F_OK) != 0;
+    if (!is_new && !shared_file_read(config->shared_file, &file, errmsg))
         return config_fail_key(config, CONFIG_SHARED_FILE, error, "shared.file: %s", errmsg);
     bool is_valid =
         verify_versions(file.documents, &inner) ||

@@ -18,6 +18,7 @@ enum { VALUE_BYTES = 24, NAMES_BYTES = 512 };
 /* Settings with which a client's rights, limits or data would depend on its node. */
 static const char equal_settings[] =
     "quotas,limits,topics.quotas,topics.max,writes.min_members,copies.number,rooms.everyone,"
+    "writes.require_larger_side,"
     "messages.max_bytes,memory.topics,memory.history,memory.grants,memory.subscriptions,"
     "sessions.calls_per_second,sessions.bytes_per_second,sessions.limits_only_count,"
     "sessions.expiry_max,sessions.inbox_messages,sessions.inbox_bytes,sessions.inbox_overflow,"
@@ -218,14 +219,15 @@ static const char *print_settings_notes(const struct weft_result *settings)
     return NULL;
 }
 
-/* After a full shutdown, `expect` nodes would serve without the sessions in the others' files. */
-static void print_low_expect(const struct weft_result *settings, bool includes_default)
+/* After a full shutdown, `expect` nodes would serve without the sessions in the others' files.
+ * The default, which nodes report as 1, waits for all members that were alive. */
+static void print_low_expect(const struct weft_result *settings)
 {
     struct weft_node_answer answer;
     char value[VALUE_BYTES];
     for (struct weft_rows nodes = settings->nodes; weft_next_node(&nodes, &answer);) {
         unsigned long expect = strtoul(find_setting(answer.rows, "expect", value), NULL, 10);
-        if ((expect > 1 || includes_default) && expect < settings->nodes_asked &&
+        if (expect > 1 && expect < settings->nodes_asked &&
             *find_setting(answer.rows, "topics.file", value) != '\0') {
             PRINT_NOTE(
                 "expect is %lu with %u nodes; raise it, as with `weftctl cluster expect %u`, "
@@ -268,7 +270,7 @@ const char *safety_notes_print(const struct ctl *ctl, const struct weft_result *
                   "other clients need no permission to receive those requests");
     print_unequal(settings, "mqtt.calls", "MQTT clients there cannot call handlers");
     bool is_strict = ctl_flag(ctl, FLAG_STRICT) != NULL;
-    print_low_expect(settings, is_strict);
+    print_low_expect(settings);
     const char *weakness = highest > 1 ? print_settings_notes(settings) : NULL;
     if (is_strict && print_lacking(settings, "topics.file",
                                    "a restart of all nodes can lose their durable sessions"))

@@ -35,6 +35,7 @@ bool config_permissions_read(struct config_permissions *permissions, const char 
 enum { CONFIG_PORT_CLIENTS = 7310, CONFIG_PORT_GOSSIP = 7311 };
 enum { CONFIG_PORT_WEB = 8310, CONFIG_PORT_MQTT = 1883, CONFIG_PORT_MQTT_TLS = 8883 };
 enum { CONFIG_PORT_MAX = 65533 }; /* of the clients; gossip and forward have the next two */
+enum { CONFIG_EXPECT_AUTO = 0 };
 enum { CONFIG_TEXT_BYTES = 256, CONFIG_LIST_BYTES = 4096, CONFIG_ERROR_BYTES = 1024 };
 enum { CONFIG_VALUE_BYTES = CONFIG_PERMISSIONS_BYTES };        /* of any value as text */
 enum { CONFIG_WARNINGS_MAX = 16, CONFIG_WARNING_BYTES = 400 }; /* further ones are left out */
@@ -112,9 +113,11 @@ enum config_applies {
     X(SEEDS, "seeds", LIST_OF, RESTART, seeds, 0, 4095,                                            \
       "Gossip addresses of up to 64 nodes, as `HOST[:7311]`. All addresses of a name are "         \
       "tried.")                                                                                    \
-    X(EXPECT, "expect", NUMBER, RELOAD, mesh.expect, 1, 10000,                                     \
-      "Number of live members, including this node, required before the node is ready. "           \
-      "`weftctl cluster expect` overrides the file's value on all nodes.")                         \
+    X(EXPECT, "expect", NUMBER, RELOAD, expect, 1, 10000,                                          \
+      "Number of live members, including this node, required before the node is ready. With "      \
+      "`auto`, a restarting node waits for the members that were alive when it stopped, until a "  \
+      "serving member answers or `topics.wait` ends; `--expect 1` skips that. `weftctl cluster "   \
+      "expect` overrides the file's value on all nodes.")                                          \
     X(EXPECT_STRICT, "expect_strict", SWITCH, RELOAD, mesh.expects_strictly, 0, 1,                 \
       "Keeps a node without data unready beyond `topics.wait`, until it has synchronized with a "  \
       "serving member or has met `expect` members.")                                               \
@@ -178,17 +181,21 @@ enum config_applies {
       "`principal`, or a claim such as `claim.team`. A list of objects with `role`, or an object " \
       "by role; the first match applies.")                                                         \
     X(SHARED_FILE, "shared.file", PATH, RESTART, shared_file, 0, 255,                              \
-      "File in which this node stores the shared configuration. If empty, only local files "       \
-      "apply. Requires CURVE keys on a non-loopback address.")                                     \
+      "File in which this node stores the shared configuration. It requires a loopback address "   \
+      "or CURVE keys. With those, it defaults to `shared` in the node's state folder, or to "      \
+      "`FILE.shared` if `topics.file` is set to FILE. If set to empty, only local files apply.")   \
     X(TOPICS_FILE, "topics.file", PATH, RESTART, topics_file, 0, 255,                              \
-      "File in which this node persists all topics. If empty, topics are lost when the last "      \
-      "node stops.")                                                                               \
+      "File in which this node persists all topics, with its durable sessions beside it. It "      \
+      "defaults to `topics` in the state folder `CLUSTER_HOST_PORT`, which is in "                 \
+      "`$STATE_DIRECTORY`, `$XDG_STATE_HOME/weft` or `~/.local/state/weft`. If set to empty, as "  \
+      "by `--memory`, or unset with `port` 0, the data is lost when the last node stops.")         \
     X(TOPICS_MAX, "topics.max", NUMBER, RESTART, mesh.topics_max, 1, SETTING_TOPICS_MAX,           \
       "Maximum topics in the cluster, including retained messages. Further ones fail with "        \
       "`LIMIT_REACHED`. Set it equally on all nodes, because the smallest value applies.")         \
     X(TOPICS_FSYNC, "topics.fsync", TEXT, RESTART, topics_fsync, 0, 16,                            \
-      "`interval` syncs `topics.file` once per second. With `always`, acknowledgements wait for "  \
-      "the disk.")                                                                                 \
+      "`interval` syncs `topics.file` once per second. `auto` also syncs before it acknowledges "  \
+      "a write that no live peer can confirm. With `always`, all acknowledgements wait for the "   \
+      "disk.")                                                                                     \
     X(TOPICS_FSYNC_DELAY, "topics.fsync_delay", DURATION, RESTART, topics_fsync_delay_ms, 0, 50,   \
       "Least time between the starts of two fsyncs that acknowledgements wait for. More writes "   \
       "then share each one, which saves CPU time and adds up to this much latency.")               \
@@ -196,14 +203,17 @@ enum config_applies {
       "Removed, erased and overwritten data leaves `topics.file` within this time, plus one "      \
       "rewrite of the file at 16 MiB/s. If 0, it stays until the next compaction.")                \
     X(TOPICS_WAIT, "topics.wait", DURATION, RESTART, mesh.topics_wait_ms, 1000, 86400000,          \
-      "With `topics.file`, the time after which the node serves clients even if fewer than "       \
-      "`expect` members are alive.")                                                               \
+      "The time after which a node with files serves clients even if the members that `expect` "   \
+      "asks for are not alive.")                                                                   \
     X(STEP_OUT, "links.step_out", SWITCH, RELOAD, mesh.steps_out, 0, 1,                            \
       "Lets a node whose links to most members are broken stop serving until they work again, "    \
       "provided that a majority works without it.")                                                \
     X(MIN_MEMBERS, "writes.min_members", NUMBER, RELOAD, mesh.min_members, 1, 10000,               \
       "A node that sees fewer members, including itself, refuses topic writes and is not ready. "  \
       "A write is acknowledged once this many nodes have it.")                                     \
+    X(LARGER_SIDE, "writes.require_larger_side", SWITCH, RELOAD, mesh.requires_larger_side, 0, 1,  \
+      "Conditional writes and appends succeed only on the larger side of a partition. With "       \
+      "`false`, both sides accept them, and those of one side can be lost when it ends.")          \
     X(AUTH_THREADS, "auth.threads", NUMBER, RESTART, mesh.auth_threads, 1, 32,                     \
       "Threads that verify passwords. Each uses the memory cost of a hash, by default 64 MiB.")    \
     X(SESSIONS_MAX, "sessions.max", NUMBER, RESTART, mesh.sessions_max, 1, SETTING_SESSIONS_MAX,   \
@@ -590,6 +600,7 @@ struct config {
     char curve_clients[CONFIG_TEXT_BYTES], curve_client_key_file[CONFIG_TEXT_BYTES];
     char curve_cluster_key_file[CONFIG_TEXT_BYTES], curve_cluster_keys[CONFIG_LIST_BYTES];
     uint32_t reload_interval_ms;
+    uint32_t expect; /* or CONFIG_EXPECT_AUTO; mesh.expect is at least 1 */
     char seeds[CONFIG_LIST_BYTES];
     char auth_chain[CONFIG_LIST_BYTES], anonymous_roles[CONFIG_LIST_BYTES];
     char derived_chain[sizeof "curve,certificate,users,jwt,anonymous"]; /* what `auto` means */
@@ -602,6 +613,7 @@ struct config {
     char inbox_overflow[CONFIG_TEXT_BYTES], topics_quotas[CONFIG_LIST_BYTES];
     struct mesh_prefix_quota prefix_quotas[MESH_PREFIX_QUOTAS_MAX]; /* topics_quotas, parsed */
     char shared_file[CONFIG_TEXT_BYTES], topics_file[CONFIG_TEXT_BYTES];
+    char state_folder[CONFIG_TEXT_BYTES]; /* of the default topics_file; empty: it is not used */
     char topics_fsync[CONFIG_TEXT_BYTES], sessions_safety[CONFIG_TEXT_BYTES];
     uint32_t topics_fsync_delay_ms, topics_purge_ms;
     char rooms_everyone[CONFIG_TEXT_BYTES];
@@ -697,6 +709,14 @@ bool config_environment(struct config *config, struct config_error *error);
 /* Returns whether the node has a CURVE key: its own, or the cluster's. */
 bool config_has_curve(const struct config *config);
 
+/* Returns whether the node may take part in the shared configuration. Documents have password
+ * hashes, and without keys any program that reaches the forward port counts as a node. */
+bool config_allows_shared_file(const struct config *config);
+
+/* Returns whether a setting names shared.file. Only then does the node rely on pushed users, keys
+ * and permissions: the default file neither adds a login step nor silences a warning. */
+bool config_names_shared_file(const struct config *config);
+
 /* Return whether any auth key is set; whether permissions is set. */
 bool config_has_auth(const struct config *config);
 bool config_has_permissions(const struct config *config);
@@ -723,6 +743,9 @@ const char *config_exposed_mqtt_host(const struct config *config);
 
 /* Copies the reloadable settings into config->mesh. Call it after config_set of such a key. */
 void config_apply_reloadable(struct config *config);
+
+/* Does the same for `expect` alone. */
+void config_apply_expect(struct config *config);
 
 /* Returns whether a running node can apply a change of this key. */
 bool config_is_reloadable(enum config_key key);

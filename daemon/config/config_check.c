@@ -5,6 +5,7 @@
 
 #include "common/permission_hint.h"
 #include "daemon/config/config_gossip.h"
+#include "daemon/config/state_folder.h"
 #include "proto/envelope.h"
 
 enum { SESSION_HOLDERS_MAX = 4 }; /* a session has a host and at most three replicas */
@@ -149,12 +150,9 @@ static bool check_curve(const struct config *config, struct config_error *error)
                            has_clients ? "" : " curve.clients");
 }
 
-/* Documents have password hashes, and nodes take them from each other. Without keys, any program
- * that reaches the forward port counts as a node. */
 static bool check_shared(const struct config *config, struct config_error *error)
 {
-    if (config->shared_file[0] == '\0' || address_is_loopback(config->host) ||
-        config_has_curve(config))
+    if (config->shared_file[0] == '\0' || config_allows_shared_file(config))
         return true;
     return config_fail_key(
         config, CONFIG_SHARED_FILE, error,
@@ -201,7 +199,7 @@ static bool check_jwt(struct config *config, struct config_error *error)
     if (!has_step)
         return true;
     if (config->jwt_keys[0] == '\0' && config->jwt_jwks_url[0] == '\0' &&
-        config->shared_file[0] == '\0')
+        !config_names_shared_file(config))
         return config_fail_key(
             config, CONFIG_AUTH_CHAIN, error,
             "auth.chain has the step jwt; set jwt.keys to the file with its keys, or "
@@ -260,7 +258,7 @@ static bool check_access(const struct config *config, struct config_error *error
                                "form PREFIX=SIZE, such as teams/+=64MiB, without ** or #",
                                valid + 1);
     if (mesh_config_has_step(&config->mesh, "users") && config->users_file[0] == '\0' &&
-        config->shared_file[0] == '\0')
+        !config_names_shared_file(config))
         return config_fail_key(config, CONFIG_AUTH_CHAIN, error,
                                "auth.chain has the step users; set auth.users_file");
     return true;
@@ -377,9 +375,6 @@ static void warn_weak_guarantees(struct config *config)
     for (uint32_t i = 0; i < config->permissions.count; i++)
         uses_grants =
             uses_grants || strstr(config->permissions.entries[i].entry, "*{grant.") != NULL;
-    if (uses_grants && config->topics_file[0] == '\0')
-        config_warn(config, "permissions uses grants, and topics.file is not set: after a restart "
-                            "of all nodes, nobody has grants until the backend sends them again");
     if (config->mesh.sessions_need_majority && config->mesh.expect >= 2 * SESSION_HOLDERS_MAX)
         config_warn(config, "sessions.safety majority supports up to seven nodes, but expect is "
                             "higher: a partition can lose acknowledged data");
@@ -616,9 +611,6 @@ static void warn_mqtt(struct config *config)
     if (has_ca && !has_step && !config->mqtt_requires_certificate)
         config_warn(config, "mqtt.client_ca is set, but auth.chain has no step certificate: "
                             "clients can log in without one");
-    if (config->mqtt_on && config->topics_file[0] == '\0')
-        config_warn(config, "MQTT is enabled, and topics.file is not set: retained messages and "
-                            "persistent sessions are lost when the last node stops");
 }
 
 /* Warns of files with secrets that every user of this machine can read. */
@@ -636,12 +628,15 @@ static void warn_readable_secrets(struct config *config)
 
 static bool check_fsync(struct config *config, struct config_error *error)
 {
+    bool is_auto = strcmp(config->topics_fsync, "auto") == 0;
+    bool has_file = config->topics_file[0] != '\0';
     config->mesh.syncs_always = strcmp(config->topics_fsync, "always") == 0;
-    if (!config->mesh.syncs_always && strcmp(config->topics_fsync, "interval") != 0)
+    config->mesh.syncs_alone = is_auto && has_file;
+    if (!is_auto && !config->mesh.syncs_always && strcmp(config->topics_fsync, "interval") != 0)
         return config_fail_key(config, CONFIG_TOPICS_FSYNC, error,
-                               "topics.fsync is '%.16s'; it must be interval or always",
+                               "topics.fsync is '%.16s'; it must be auto, interval or always",
                                config->topics_fsync);
-    if (config->mesh.syncs_always && config->topics_file[0] == '\0')
+    if (config->mesh.syncs_always && !has_file)
         return config_fail_key(config, CONFIG_TOPICS_FSYNC, error,
                                "topics.fsync is always, which needs a file; set topics.file");
     return true;
@@ -753,18 +748,26 @@ static bool check_sizes(struct config *config, struct config_error *error)
            check_holds(config, CONFIG_QUEUES, mesh->queue_memory_max, 16, error);
 }
 
+bool config_check_files(struct config *config, struct config_error *error)
+{
+    remove_schemes(config);
+    return check_names(config, error) && parse_host(config, error) &&
+           state_folder_resolve(config, error);
+}
+
 bool config_check_all(struct config *config, struct config_error *error)
 {
     const struct gossip_config *gossip = &config->mesh.gossip;
-    remove_schemes(config);
+    if (!config_check_files(config, error))
+        return false;
     enable_if_configured(config, CONFIG_WEB_ON, &config->web_on);
     enable_if_configured(config, CONFIG_MQTT_ON, &config->mqtt_on);
     config_apply_reloadable(config);
-    if (!check_names(config, error) || !parse_host(config, error) || !check_host(config, error) ||
-        !check_advertise(config, error) || !check_curve(config, error) ||
-        !check_shared(config, error) || !check_access(config, error) || !check_jwt(config, error) ||
-        !check_web(config, error) || !check_mqtt(config, error) || !parse_seeds(config, error) ||
-        !check_fsync(config, error) || !check_session_safety(config, error))
+    if (!check_host(config, error) || !check_advertise(config, error) ||
+        !check_curve(config, error) || !check_shared(config, error) ||
+        !check_access(config, error) || !check_jwt(config, error) || !check_web(config, error) ||
+        !check_mqtt(config, error) || !parse_seeds(config, error) || !check_fsync(config, error) ||
+        !check_session_safety(config, error))
         return false;
     if (!check_sizes(config, error))
         return false;

@@ -3,8 +3,25 @@
 #include "daemon/config/config_notes.h"
 
 #include <string.h>
+#include <unistd.h>
 
 #define NOTE "weftd: note: "
+
+/* The caller has checked that the folder can be written. */
+static void note_default_files(const struct config *config, FILE *out)
+{
+    if (config->state_folder[0] != '\0')
+        fprintf(out,
+                NOTE "the node keeps its data in %s, which this user can write. To choose another "
+                     "place, set topics.file; for none, pass --memory\n",
+                config->state_folder);
+    if (config->shared_file[0] != '\0' && !config_names_shared_file(config) &&
+        access(config->shared_file, F_OK) != 0)
+        fprintf(out,
+                NOTE "the cluster's shared configuration, if it has one, will begin to apply to "
+                     "this node, and be stored in %s. To ignore it, set shared.file to \"\"\n",
+                config->shared_file);
+}
 
 static void note_chain(const struct config *config, FILE *out)
 {
@@ -123,6 +140,7 @@ static void note_metrics(const struct config *config, FILE *out)
 
 void config_notes_print(const struct config *config, FILE *out)
 {
+    note_default_files(config, out);
     note_chain(config, out);
     note_missing_handler(config, out);
     note_recipients(config, out);

@@ -19,6 +19,7 @@ enum {
     OPTION_ADVERTISE,
     OPTION_SEED,
     OPTION_EXPECT,
+    OPTION_MEMORY,
     OPTION_WEB,
     OPTION_MQTT,
     OPTION_SET,
@@ -42,7 +43,9 @@ static const struct argp_option flags[] = {
     {.doc = "Listening:", .group = 2},
     {"host", OPTION_HOST, "HOST", 0, "name or address to listen on (default 127.0.0.1)", 2},
     {"port", OPTION_PORT, "N", 0,
-     "N clients, N+1 gossip, N+2 forward (default 7310); 0: any free ports", 2},
+     "N clients, N+1 gossip, N+2 forward (default 7310); 0: any free ports, and no files unless "
+     "topics.file is set",
+     2},
     {"advertise", OPTION_ADVERTISE, "HOST", 0,
      "host advertised to peers and clients (default --host, else the first external address)", 2},
     {"insecure", OPTION_INSECURE, NULL, 0,
@@ -59,10 +62,17 @@ static const struct argp_option flags[] = {
      "public keys of clients; or any: accept every key, and let auth decide who may connect", 6},
     {.doc = "Joining a cluster:", .group = 3},
     {"seed", OPTION_SEED, "HOST[:7311],..", 0, "gossip addresses of any nodes in the cluster", 3},
-    {"expect", OPTION_EXPECT, "N", 0, "report ready only when N members are alive (default 1)", 3},
+    {"expect", OPTION_EXPECT, "N", 0,
+     "report ready only when N members are alive (default auto: after a restart, wait for the "
+     "members that were alive at the stop)",
+     3},
     {.doc = "Configuration:", .group = 4},
     {"config", 'c', "FILE", 0, "JSON with comments; - is standard input", 4},
     {"set", OPTION_SET, "KEY=VALUE", 0, "any setting, as in --set gossip.period_ms=400", 4},
+    {"memory", OPTION_MEMORY, NULL, 0,
+     "keep no topics and sessions on disk (default: in $STATE_DIRECTORY, $XDG_STATE_HOME/weft or "
+     "~/.local/state/weft)",
+     4},
     {"check-config", OPTION_CHECK, NULL, 0, "validate the configuration: exit 0 or 2", 4},
     {"check-token", OPTION_CHECK_TOKEN, "FILE", 0,
      "verify a JWT (- is standard input), and print its principal, roles and claims or the failed "
@@ -93,7 +103,7 @@ static const char manual[] =
     "Examples:\n"
     "  weftd                                      one node, on 127.0.0.1:7310\n"
     "  weftd --port 7320 --seed :7311             a second one joins it\n"
-    "  weftd --port 0 --seed :7311                a third, on free ports\n"
+    "  weftd --port 0 --seed :7311                a third, on free ports and without files\n"
     "  weftd -c weft.json --host 10.0.0.12 --insecure --seed 10.0.0.11,10.0.0.13\n"
     "                                             with auth, permissions in the file\n"
     "  weftd --key eu-a.key_secret --peers peers --clients clients\n"
@@ -192,6 +202,9 @@ static error_t parse_flag(int flag, char *argument, struct argp_state *state)
         return 0;
     case OPTION_SEED:
         options_seed(state, argument);
+        return 0;
+    case OPTION_MEMORY:
+        options_set(state, "topics.file=");
         return 0;
     case OPTION_SET:
         options_set(state, argument);

@@ -71,7 +71,7 @@ static bool gateway_has_local_proxy(const struct trusted_proxies *proxies)
 static void gateway_warn_open(struct config *config, const struct trusted_proxies *proxies)
 {
     if (config_accepts_web_sessions(config) && config_is_open(config) &&
-        config->shared_file[0] == '\0' && gateway_has_local_proxy(proxies))
+        !config_names_shared_file(config) && gateway_has_local_proxy(proxies))
         config_warn(
             config,
             "web.proxies includes this machine, so remote clients can connect with all "
@@ -244,7 +244,7 @@ void gateway_report(struct gateway *gateway, struct core_input *core,
 static void gateway_log_open(struct gateway *gateway, const struct config *config,
                              struct logger *logger)
 {
-    bool is_open = config_is_open(config) && config->shared_file[0] == '\0';
+    bool is_open = config_is_open(config) && !config_names_shared_file(config);
     if (atomic_exchange(&gateway->counters.proxied, 0) == 0 || !is_open || gateway->has_logged_open)
         return;
     gateway->has_logged_open = true;

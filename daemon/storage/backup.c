@@ -16,6 +16,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "daemon/config/config_check.h"
+#include "daemon/config/state_folder.h"
 #include "daemon/storage/backup_file.h"
 #include "daemon/storage/backup_shard.h"
 #include "daemon/storage/shared_file.h"
@@ -436,6 +438,10 @@ static enum backup_result create_backup(struct pass *pass, const struct config *
     if (config->topics_file[0] == '\0' && config->shared_file[0] == '\0')
         return refuse(pass, "--backup",
                       "needs topics.file or shared.file; pass the node's configuration with -c");
+    if (state_folder_is_missing(config))
+        return refuse(pass, config->state_folder,
+                      "does not exist; pass the node's configuration with -c, and run this as the "
+                      "node's user, with its STATE_DIRECTORY if it has one");
     const char *refusal = backup_file_check_path(&pass->output, path);
     if (refusal != NULL)
         return refuse(pass, strcmp(path, "-") == 0 ? "standard output" : path, refusal);
@@ -660,6 +666,11 @@ static enum backup_result restore_source(struct pass *pass, const struct config 
     if (pass->kind == BLOCK_FILE_FOREIGN || pass->kind == BLOCK_FILE_SESSIONS ||
         pass->reader.bytes == 0)
         return refuse(pass, pass->path, "is not a backup or a topics file");
+    struct config_error error;
+    if (!state_folder_create(config, &error)) {
+        add_report(pass, "%s", error.text);
+        return BACKUP_REFUSED;
+    }
     enum backup_result result = init_targets(pass, config, targets);
     if (result == BACKUP_OK)
         result = collect_shard(pass);
@@ -717,7 +728,7 @@ int backup_run(const struct options *options, struct config *config)
         snprintf(report, sizeof(report), "the path is longer than %d bytes", CONFIG_TEXT_BYTES - 1);
     else if (options->action == OPTIONS_VERIFY)
         result = backup_verify(path, report);
-    else if (!options_merge(options, config, &error))
+    else if (!options_merge(options, config, &error) || !config_check_files(config, &error))
         snprintf(report, sizeof(report), "%.1400s", error.text);
     else if (options->action == OPTIONS_BACKUP)
         result = backup_create(config, path, options->accepts_stale, report);

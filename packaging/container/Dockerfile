@@ -19,6 +19,9 @@ RUN --mount=type=bind,from=build,source=/weft/build/release/packages,target=/pac
     rm -rf /var/lib/apt/lists/* && \
     install -d -o 7310 -g 7310 -m 700 /var/lib/weft /keys
 USER 7310:7310
+# For a configuration that does not set topics.file.
+ENV STATE_DIRECTORY=/var/lib/weft
+VOLUME /var/lib/weft
 # Clients, nodes (two ports), HTTP (health checks, metrics, the dashboard), and MQTT without and with
 # TLS if the configuration enables it.
 EXPOSE 7310 7311 7312 8310 1883 8883

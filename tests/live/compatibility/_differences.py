@@ -9,11 +9,15 @@ from typing import Any
 DEFAULTS: dict[str, tuple[Any, Any]] = {
     "auth.chain": ("anonymous", "auto"),
     "auth.on_missing": ("abstain", "auto"),
+    "expect": (1, "auto"),
     "mqtt.payloads": ("auto", "content_type"),
     "mqtt.silent_close": (False, True),
     "rebalance.auto": (False, "default"),
     "requests.require_read": (False, True),
     "sessions.will_grace": ("15s", "auto"),
+    "shared.file": ("", "/state/weft_127.0.0.1_7310/shared"),
+    "topics.file": ("", "/state/weft_127.0.0.1_7310/topics"),
+    "topics.fsync": ("interval", "auto"),
 }
 
 # Long flags that a help no longer lists (tools.py), such as "weftctl topic set": {"--policy"}.

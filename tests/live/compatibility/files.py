@@ -2,6 +2,7 @@
 file. The tests named stored_* open the files of every release."""
 
 import json
+import os
 import pathlib
 import subprocess
 from typing import Any
@@ -15,7 +16,7 @@ from stored_settings import check_logins
 
 def defaults(programs: pathlib.Path) -> dict[str, Any]:
     out = subprocess.run([programs / "weftd", "--print-config"], capture_output=True, text=True,
-                         check=True).stdout
+                         check=True, env={**os.environ, "STATE_DIRECTORY": "/state"}).stdout
     return {key: entry["value"] for key, entry in json.loads(out).items()}
 
 

@@ -29,7 +29,7 @@ Test(config_check_mqtt, any_setting_enables_it_without_the_web_port)
 {
     cr_assert_str_eq(check("mqtt.payloads=binary"), "");
     cr_assert(config_has_plain_mqtt(&config) && !config.web_on);
-    cr_assert_not_null(strstr(config.warnings[0], "topics.file is not set"));
+    cr_assert_eq(config.warnings_count, 0);
     cr_assert_str_eq(check("mqtt.on=false mqtt.host=0.0.0.0 web.port=1"), "");
     cr_assert(!config.mqtt_on && config.web_on && config.warnings_count == 0);
 }

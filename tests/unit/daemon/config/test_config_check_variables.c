@@ -46,10 +46,10 @@ Test(config_check_variables, claims_that_no_login_can_have)
     cr_expect_str_eq(WARNING(entry, "auth.chain", "handler:backend", NULL), "");
 }
 
-Test(config_check_variables, grants_that_can_be_lost_or_outlive_a_revocation)
+Test(config_check_variables, grants_that_can_outlive_a_revocation)
 {
     const char *entry = "read:*{grant.channel}";
-    cr_expect_not_null(strstr(WARNING(entry, NULL), "topics.file is not set"));
+    cr_expect_str_eq(WARNING(entry, NULL), "");
     cr_expect_not_null(
         strstr(WARNING(entry, "topics.file", "t", "expect", "4", "writes.min_members", "2", NULL),
                "set it to 3"));
