@@ -166,8 +166,8 @@ static const struct argp_option options[] = {
      "CA certificates (PEM) for wss:// and --tls, which it implies (default SSL_CERT_FILE, else "
      "the system's)",
      0},
-    {"spawn", KEY_SPAWN, "N", 0, "start N local nodes, and stop them afterwards (instead of -s)",
-     0},
+    {"spawn", KEY_SPAWN, "N", 0,
+     "start N local nodes without files, and stop them afterwards (instead of -s)", 0},
     {"cpu-limit", KEY_CPU_LIMIT, "PERCENT", 0,
      "limit each node that --spawn or scale starts to this share of a core; scale then measures "
      "the capacity instead of estimating it",

@@ -4,7 +4,7 @@
 How long N nodes started at once need to see each other; how long after kill -9 of one the last of
 the others knows; what an idle node costs. Everything runs on the loopback interface of a network
 namespace of its own, so that its counters hold this traffic and no other. Serf runs with its
-defaults for a LAN, weftd with its defaults. Times end when the last log line was read here.
+defaults for a LAN, weftd without files. Times end when the last log line was read here.
 
     bench/peers/membership.py --bin build/release/bin
 
@@ -43,7 +43,8 @@ class Weft:
 
     def words(self, number):
         host = f"127.0.1.{number}"
-        line = [self.program, "--name", f"n{number}", "--host", host, "--port", "7310"]
+        line = [self.program, "--name", f"n{number}", "--host", host, "--port", "7310",
+                "--set", "topics.file="]
         return line if number == 1 else line + ["--seed", "127.0.1.1:7311"]
 
 

@@ -86,7 +86,7 @@ def make_certificate(folder: str) -> None:
 
 def list_brokers(options: argparse.Namespace, folder: str, shape: str) -> dict[str, list[str]]:
     """Returns the commands of the brokers that support the shape."""
-    weft, mosquitto = ["--mqtt"], MOSQUITTO
+    weft, mosquitto = ["--mqtt", "--set", "topics.file="], MOSQUITTO
     flashmq = f"{FLASHMQ}{FLASHMQ_LISTENER}port {ADDRESS[1]}\n}}\n"
     if shape == "secure":
         cert, key = f"{folder}/cert.pem", f"{folder}/key.pem"

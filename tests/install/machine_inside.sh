@@ -42,9 +42,9 @@ if [ "$1" = services ]; then # with their configurations as they are installed
     weftctl apikey accounts --role accounts 2>&1 >users | grep -o 'weft_.*' |
         install -o weft-accounts -m 600 /dev/stdin /etc/weft-accounts/password
     cp /packages/examples/weftd.json .
-    weftd -c weftd.json --port 7320 --set mqtt.port=1885 2>logins.log &
-    weftd --mqtt 2>local.log &
-    weftd --port 7330 --set mqtt.port=1884 2>remote.log &
+    weftd --memory -c weftd.json --port 7320 --set mqtt.port=1885 2>logins.log &
+    weftd --memory --mqtt 2>local.log &
+    weftd --memory --port 7330 --set mqtt.port=1884 2>remote.log &
     sed -i s/:7310/:7320/ /etc/weft-accounts/accounts.env
     as_service accounts weft-accounts add pump-7 --role device --generate >pump-7 || fail "add"
     for name in accounts archive bridge; do start_service $name; done
@@ -63,15 +63,15 @@ next(sqlite3.connect('/var/lib/weft-archive/archive.db').execute('SELECT 1 FROM 
     exit
 fi
 
-[ "$(weftd -c /etc/weft/weft.json --check-config 2>&1)" = "the configuration is good" ] ||
-    fail "the configuration as it is installed"
+[ "$(weftd -c /etc/weft/weft.json --check-config 2>&1 | grep -v '^weftd: note: ')" = \
+    "the configuration is good" ] || fail "the configuration as it is installed"
 
 # The first node runs as the service does: with its command, as its user, in its folder.
 command=$(sed -n 's/^ExecStart=//p' /usr/lib/systemd/system/weftd.service)
 # shellcheck disable=SC2086 # a command line
 (cd /etc/weft && exec setpriv --reuid weft --regid weft --clear-groups $command) 2>a.log &
-weftd --port 7320 --seed :7311 2>b.log &
-weftd --port 7330 --seed :7311 2>c.log &
+weftd --memory --port 7320 --seed :7311 2>b.log &
+weftd --memory --port 7330 --seed :7311 2>c.log &
 weftctl -t 30s check cluster --nodes 3 || fail "three nodes"
 
 # What root may read, the service may not.

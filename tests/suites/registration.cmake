@@ -54,6 +54,8 @@ function(weft_test name)
   if(name MATCHES "^live_")
     list(APPEND arg_ENVIRONMENT "PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/live/helpers")
   endif()
+  # A node that keeps its data by default must not use the developer's home.
+  list(APPEND arg_ENVIRONMENT "STATE_DIRECTORY=" "XDG_STATE_HOME=${CMAKE_BINARY_DIR}/state/${name}")
   add_test(NAME ${name} COMMAND ${wrappers} ${WEFT_RUN} ${first} ${arg_COMMAND})
   set_tests_properties(${name} PROPERTIES
     LABELS "${arg_LABEL};${arg_SUITE}" TIMEOUT ${arg_TIMEOUT} SKIP_RETURN_CODE 77

@@ -19,7 +19,7 @@ EVERYONE = {"*": ["read", "view_mesh"], "admin": ["*"]}
 
 def weftd(mesh: Mesh, config: dict[str, Any], action: str) -> subprocess.CompletedProcess[str]:
     done = subprocess.run([f"{BIN}/weftd", "-c", write(mesh, "checked.json", config), action],
-                          capture_output=True, text=True, check=False, env={})
+                          capture_output=True, text=True, check=False, env={"HOME": mesh.folder})
     check(done.returncode == 0, f"{done}")
     return done
 

@@ -140,7 +140,7 @@ def an_address_may_come_later(mesh):
     need("namespaces")
     alone = ["unshare", "--user", "--map-root-user", "--net"]
     node = mesh.run("weftd", [*alone, "sh", "-c", "ip link set lo up && ip addr flush lo && "
-                              f"exec {WEFTD} --port 7310"])
+                              f"exec {WEFTD} --memory --port 7310"])
     node.wait_log("waiting up to 30 s for 127.0.0.1")
     subprocess.run(["nsenter", "--target", str(node.pid), "--user", "--net",
                     "--preserve-credentials", "ip", "address", "add", "127.0.0.1/8", "dev", "lo"],

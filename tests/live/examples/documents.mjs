@@ -73,7 +73,7 @@ class Shell {
         this.#child = spawn('bash', ['--norc', '-s'], {
             cwd: sources, detached: true, stdio: ['pipe', out, out],
             env: { ...process.env, HOME: home, TMPDIR: home, PYTHONUNBUFFERED: '1',
-                PYTHONDONTWRITEBYTECODE: '1',
+                PYTHONDONTWRITEBYTECODE: '1', STATE_DIRECTORY: '', XDG_STATE_HOME: '',
                 // Debian's python3 is the one that has its packages.
                 PATH: `${tools}:${process.env.WEFT_BIN}:/usr/bin:${process.env.PATH}` },
         });

@@ -195,6 +195,16 @@ class Node(Process):
         return int(getattr(self, which).rsplit(":", 1)[1])
 
 
+def configures_topics_file(words, folder):
+    """Returns whether the configuration file among these flags of weftd sets topics.file."""
+    for flag, path in zip(words, words[1:]):
+        if flag in ("-c", "--config"):
+            with contextlib.suppress(OSError), open(os.path.join(folder or "", path), "rb") as file:
+                if re.search(rb'"topics(\.file"|"\s*:\s*\{[^}]*"file")', file.read()):
+                    return True
+    return False
+
+
 class Mesh:
     def __init__(self):
         self.processes = []
@@ -203,6 +213,7 @@ class Mesh:
 
     def __enter__(self):
         self.folder = tempfile.mkdtemp(prefix="weft-live-")
+        os.environ.update(STATE_DIRECTORY="", XDG_STATE_HOME=os.path.join(self.folder, "state"))
         return self
 
     def __exit__(self, kind, error, trace):
@@ -258,8 +269,12 @@ class Mesh:
         return path
 
     def spawn(self, name, *words, seeds=(), port=0, programs=BIN, **options):
-        """A node that may or may not come up. programs: the folder of its weftd."""
+        """A node that may or may not come up. programs: the folder of its weftd.
+        It has files only if the test names them, also on a fixed port."""
         line = [os.path.join(programs, "weftd"), "--name", name, "--port", str(port), *TABLES]
+        if (port != 0 or "--port" in words) and \
+                not configures_topics_file(words, options.get("cwd")):
+            line += ["--set", "topics.file="]  # as --memory, which earlier releases lack
         if seeds:
             line += ["--seed", ",".join(s if isinstance(s, str) else s.gossip for s in seeds)]
         node = Node(self.folder, f"{len(self.processes):02d}-{name}", line + list(words), **options)

@@ -32,7 +32,7 @@ def settings_must_follow_the_size(mesh: Mesh) -> None:
     cluster.reload({"expect": 3, "writes.min_members": 2})
     expect_healthy(cluster)
     cluster.reload({"writes.min_members": 2})
-    check("expect is 1 with 3 nodes" in run_check(cluster, "--strict")[1], "the default is noted")
+    check("expect is" not in run_check(cluster, "--strict")[1], "the default follows the size")
 
 
 def expect_difference(cluster: Configured, detail: str) -> None:

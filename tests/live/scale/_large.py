@@ -43,10 +43,10 @@ class Kind(NamedTuple):
 
 
 def weftd(programs: str, zones: int = 0, nice: int = 0) -> Kind:
-    """Nodes with default settings. With `zones`, node n is in zone n % zones."""
+    """Nodes without files. With `zones`, node n is in zone n % zones."""
     def command(number: int, seed: int | None) -> list[str]:
         return ["nice", "-n", str(nice), os.path.join(programs, "weftd"), "--name", f"n{number}",
-                "--host", host(number), "--port", "7310",
+                "--host", host(number), "--port", "7310", "--set", "topics.file=",
                 *(["--zone", f"z{number % zones}"] if zones else []),
                 *([] if seed is None else ["--seed", f"{host(seed)}:7311"])]
     return Kind(command)

@@ -157,13 +157,15 @@ def mistakes_are_explained_and_destroy_nothing(mesh):
     with open("/dev/full", "wb") as file:
         check("No space" in weftd(*flags, "--backup", "-", stdout=file, code=1), "a full disk")
     for words, code, text in (
-            (("--backup", backup), 2, "needs topics.file or shared.file"),
+            (("--memory", "--backup", backup), 2, "needs topics.file or shared.file"),
             ((*flags, "--backup", topics), 2, "is not a backup"),
             ((*flags, "--backup", f"{mesh.folder}/none/backup"), 1, "cannot create"),
             ((*flags, "--restore", backup), 2, "never overwrites"),
             ((*flags, "--restore", flags[1]), 2, "is not a backup"),
-            (("--set", f"topics.file={mesh.folder}/t", "--restore", backup), 2, "set shared.file"),
-            (("--set", f"shared.file={mesh.folder}/s", "--restore", backup), 2, "set topics.file"),
+            (("--set", f"topics.file={mesh.folder}/t", "--set", "shared.file=", "--restore",
+              backup), 2, "set shared.file"),
+            (("--memory", "--set", f"shared.file={mesh.folder}/s", "--restore", backup), 2,
+             "set topics.file"),
             (("--set", f"topics.file={backup}", "--check-config"), 2, "use weftd --restore"),
             (("--verify", flags[1]), 1, "is not a backup"),
             (("--verify", write(f"{mesh.folder}/empty", "")), 1, "is empty"),

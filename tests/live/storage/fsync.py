@@ -172,7 +172,7 @@ def the_check_warns_of_a_node_that_does_not_sync(mesh):
 
 
 def mistakes_are_named(mesh):
-    for value, text in (("always", "set topics.file"), ("never", "must be interval or always")):
+    for value, text in (("always", "set topics.file"), ("never", "auto, interval or always")):
         node = mesh.spawn("a", "--set", f"topics.fsync={value}")
         check(node.wait_exit() != 0 and text in node.log(), f"{value}: {node.log()}")
 
