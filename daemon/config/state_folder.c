@@ -55,12 +55,7 @@ static const char *escape_name(const char *name, const char *kept, char escaped[
 
 static bool join_path(char path[CONFIG_TEXT_BYTES], const char *start, const char *end)
 {
-    size_t start_bytes = strlen(start), end_bytes = strlen(end);
-    if (start_bytes + end_bytes >= CONFIG_TEXT_BYTES)
-        return false;
-    memcpy(path, start, start_bytes);
-    memcpy(path + start_bytes, end, end_bytes + 1);
-    return true;
+    return snprintf(path, CONFIG_TEXT_BYTES, "%s%s", start, end) < CONFIG_TEXT_BYTES;
 }
 
 /* The host's underscores are escaped, so that no two nodes get the same name. */
