@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """instructions.py - counts the instructions that one more request costs its caller's node, and the
 source files that they are in; likewise for an MQTT message between two clients of one node,
-and for a login.
+for a login, and for a write on three nodes with files, where it adds up all three.
 Valgrind counts them, but other load on the machine can change how many messages share a frame.
 
     bench/peers/instructions.py [FOLDER...]     folders of programs, to compare; default: WEFT_BIN
@@ -10,6 +10,7 @@ Build with WEFT_LTO=ON, as releases are. Two runs differ only in the number of r
 there is no warm-up. What starting and stopping costs is the same in both, and falls out."""
 
 import argparse
+import asyncio
 import collections
 import functools
 import os
@@ -23,9 +24,12 @@ os.environ.setdefault("WEFT_BIN", os.path.join(ROOT, "build", "release", "bin"))
 sys.path.insert(0, os.path.join(ROOT, "tests", "live", "helpers"))
 import _mqtt  # noqa: E402
 from _mesh import BIN, Mesh, check  # noqa: E402
+from _python import weft  # noqa: E402
 
 REQUESTS = (20_000, 60_000)
 LOGINS = (200, 1200)
+WRITES = (6_400, 32_000)
+WRITE_BATCH = 64
 OUTSTANDING = (1, 64, 1024)
 LIMIT_S = 300  # valgrind makes a node fifty times slower
 
@@ -113,6 +117,41 @@ def run_logins(programs: str, logins: int) -> collections.Counter:
         return by_file(report)
 
 
+async def write_batches(url: str, writes: int, is_conditional: bool) -> None:
+    paths = [f"stock/{number}" for number in range(WRITE_BATCH)]
+    async with weft.Client(url) as client:
+        for batch in range(writes // WRITE_BATCH):
+            condition = {"if_value": batch - 1} if is_conditional and batch > 0 else {}
+            await asyncio.gather(*(client.set(path, batch, timeout=LIMIT_S, **condition)
+                                   for path in paths))
+
+
+def run_writes(programs: str, writes: int, is_conditional: bool) -> collections.Counter:
+    """Counts what three nodes with files do while a client writes at the first, in batches."""
+    with Mesh() as mesh:
+        os.environ["WEFT_GOSSIP_PERIOD_MS"] = "5000"
+        nodes, seed, url = [], [], ""
+        for name in "abc":
+            path = os.path.join(mesh.folder, name)
+            node = mesh.run(name, ["valgrind", "--tool=callgrind", f"--callgrind-out-file={path}",
+                                   os.path.join(programs, "weftd"), "--name", name, "--port", "0",
+                                   "--expect", "3", "--web", "--set", "web.port=0",
+                                   "--set", f"topics.file={path}.topics", *seed])
+            match = node.wait_log(r" listening .*gossip=(\S+) .*web=\S+:(\d+)", LIMIT_S)
+            seed = seed or ["--seed", match.group(1)]
+            url = url or f"ws://127.0.0.1:{match.group(2)}/weft"
+            nodes.append(node)
+        for node in nodes:
+            node.wait_log(r" ready\b", LIMIT_S)
+        asyncio.run(write_batches(url, writes, is_conditional))
+        for node in nodes:
+            node.signal(signal.SIGINT)
+        for node in nodes:
+            node.wait_exit(LIMIT_S)
+        return sum((by_file(os.path.join(mesh.folder, name)) for name in "abc"),
+                   collections.Counter())
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
@@ -120,13 +159,15 @@ def main():
     loads = {f"{n} outstanding": functools.partial(run, outstanding=n) for n in OUTSTANDING}
     loads.update({f"MQTT QoS {qos}": functools.partial(run_mqtt, qos=qos) for qos in (0, 1)})
     loads["logins"] = run_logins
+    loads["writes"] = functools.partial(run_writes, is_conditional=False)
+    loads["conditional writes"] = functools.partial(run_writes, is_conditional=True)
     parser.add_argument("--load", action="append", choices=list(loads),
                         help="count only this one; may be repeated")
     options = parser.parse_args()
     folders = options.folders
     for programs in folders:
         for name in options.load or loads:
-            sizes = LOGINS if name == "logins" else REQUESTS
+            sizes = LOGINS if name == "logins" else WRITES if "writes" in name else REQUESTS
             few, many = (loads[name](programs, requests) for requests in sizes)
             added = sizes[1] - sizes[0]
             cost = {file: (many[file] - few[file]) / added for file in many}

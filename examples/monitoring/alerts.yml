@@ -323,6 +323,14 @@ groups:
           summary: "a node's release is too old for this cluster"
           todo: "`weftctl check cluster` names the node and its version. Stop or upgrade it, because it may be serving clients apart from the others."
 
+      - alert: WeftSmallerSide
+        expr: max by (job) (weft_condition{name="smaller-side"}) == 1
+        for: 1m
+        labels: { severity: page }
+        annotations:
+          summary: "a node refuses conditional writes and appends"
+          todo: "It has lost half of its cluster or more. Restore the connection, or start the lost nodes. For a machine that is gone for good, run `weftctl node remove NAME`."
+
   - name: weft-storage
     rules:
       - alert: WeftTopicsNotSaved

@@ -9,6 +9,7 @@ enum {
      * wrong clocks must eventually agree with a node that starts alone with the right one. */
     STEP_LASTING_MS = 3600000,
     AHEAD_MS_MAX = 500, /* requests in one millisecond get successive numbers, and so run ahead */
+    BACKLOG_MS = 500,   /* in this time, a node reads the input that has waited for it */
 };
 
 static void set_clock(struct context *context, uint64_t ms)
@@ -18,6 +19,10 @@ static void set_clock(struct context *context, uint64_t ms)
     if (clock->issued_ms != 0 && ms > before_ms + SHARED_CLOCK_STEP_MS_MAX) {
         clock->jumped_ms += ms - before_ms;
         clock->issued_ms += ms - before_ms;
+    }
+    if (clock->issued_ms != 0 && ms >= before_ms + STEP_MS_MIN) {
+        clock->step_ms = ms - before_ms;
+        clock->step_ns = context->now_ns;
     }
     clock->ms = ms;
     clock->at_ns = context->now_ns;
@@ -42,6 +47,14 @@ uint64_t shared_clock_ms(struct context *context)
     clock->behind_ns = 0;
     set_clock(context, context->wall_ms);
     return clock->ms;
+}
+
+uint64_t shared_clock_arrival_ms(struct context *context)
+{
+    uint64_t ms = shared_clock_ms(context);
+    const struct shared_clock *clock = &context->clock;
+    bool is_recent = context->now_ns - clock->step_ns < BACKLOG_MS * MS_NS && clock->step_ms < ms;
+    return is_recent ? ms - clock->step_ms : ms;
 }
 
 void shared_clock_note_member(struct context *context)

@@ -32,12 +32,17 @@ struct shared_clock {
     /* The sum of its steps beyond SHARED_CLOCK_STEP_MS_MAX since then. No member follows such a
      * step on its own, so it shows that all earlier readings were too low by that much. */
     uint64_t jumped_ms;
+    uint64_t step_ms, step_ns; /* its latest step ahead, and the monotonic time of that */
     enum shared_clock_state state;
     bool has_stepped;
 };
 
 /* Returns the time in milliseconds. It is the Unix time, unless a wall clock has been wrong. */
 uint64_t shared_clock_ms(struct context *context);
+
+/* Returns the time at which the current input may have arrived. Just after a step, that is the time
+ * before it, because the step may end a pause of the machine, during which the input has waited. */
+uint64_t shared_clock_arrival_ms(struct context *context);
 
 /* Records that the node has a member. */
 void shared_clock_note_member(struct context *context);

@@ -86,10 +86,11 @@ foreach(room "" /auth /base /commands /directory /durable
   weft_unit(mesh${room} LINK unit_cluster weft_mesh PkgConfig::CJSON)
 endforeach()
 if(TARGET unit_mesh_emit)
+  set(writers mesh/topics/pubsub.c mesh/topics/messages.c mesh/topics/writers.c)
   target_sources(unit_mesh_emit PRIVATE mesh/topics/pubsub.c)
   target_sources(unit_mesh_commands PRIVATE mesh/topics/pubsub.c mesh/emit/emitters.c)
-  target_sources(unit_mesh_durable PRIVATE mesh/topics/pubsub.c mesh/emit/emitters.c
-                                           mesh/grants/grantees.c)
+  target_sources(unit_mesh_durable PRIVATE ${writers} mesh/emit/emitters.c mesh/grants/grantees.c)
+  target_sources(unit_mesh_service_base PRIVATE ${writers})
 endif()
 weft_unit(mesh/large LINK weft_mesh PkgConfig::CJSON)
 if(TARGET unit_mesh_large) # with a test cluster of its own size

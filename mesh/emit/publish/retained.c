@@ -182,7 +182,7 @@ static uint64_t published_ms(struct emitter *emitter, const struct window_entry 
     if (!lost_nodes_any_since(&emitter->env, 0, UINT64_MAX))
         return 0;
     uint64_t added_ns = entry->deadline_ns - context->config->emit_timeout_ms * MS_NS;
-    return shared_clock_ms(context) - (context->now_ns - added_ns) / MS_NS;
+    return shared_clock_arrival_ms(context) - (context->now_ns - added_ns) / MS_NS;
 }
 
 static void start_write(struct emitter *emitter, struct retained_path *path)

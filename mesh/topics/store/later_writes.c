@@ -15,7 +15,7 @@ uint64_t later_writes_time_ms(struct topics *topics, const struct topic *topic, 
     struct context *context = topics->context;
     if (topics->later.read_ns != context->now_ns) {
         topics->later.read_ns = context->now_ns;
-        topics->later.clock_ms = shared_clock_ms(context);
+        topics->later.clock_ms = shared_clock_arrival_ms(context);
         topics->later.until_ms = context->now_ns / MS_NS + SET_BEGIN_MS;
     }
     uint64_t latest_ms = topics->later.until_ms, time_ms = topics->later.clock_ms;

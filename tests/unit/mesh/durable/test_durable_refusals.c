@@ -207,7 +207,7 @@ Test(refusals, a_refusal_at_qos_0_does_not_silence_a_connection_that_stays_open)
     EXPECT_VALUES(device, "2");
 }
 
-Test(refusals, a_retained_message_without_space_removes_the_value_that_it_outdates)
+Test(refusals, a_retained_message_without_space_is_refused_or_removes_the_outdated_value)
 {
     static char large[2048];
     char value[64];
@@ -216,19 +216,23 @@ Test(refusals, a_retained_message_without_space_removes_the_value_that_it_outdat
         cluster_nodes[node].config.topic_memory_max = 1024;
     devices_start(3);
     uint32_t publisher = open_mqtt(0, "MQTT 5.0"), reader = emitters_open(1);
-    for (uint8_t i = 0; i < 3 * 2; i++) { /* each sequencer, and two levels */
-        const char *path = pubsub_path_of(i / 2, 7, 0);
-        EMIT(publisher, path, "old", .delivery = i % 2, .retain = true);
-        EMIT(publisher, path, large, .delivery = i % 2, .retain = true);
+    for (uint32_t sequencer = 0; sequencer < 3; sequencer++) {
+        const char *path = pubsub_path_of(sequencer, 7, 0);
+        EMIT(publisher, path, "old", .retain = true);
+        EMIT(publisher, path, large, .delivery = 1, .retain = true);
         cluster_wait_ms(100);
-        cr_assert_eq(pubsub_fetch(reader, path, value), 0, "case %u has %s", i, value);
-        EMIT(publisher, path, large, .delivery = i % 2, .retain = true);
-        EMIT(publisher, path, "new", .delivery = i % 2, .retain = true);
+        EXPECT(publisher, "LIMIT_REACHED");
+        cr_assert_eq(pubsub_fetch(reader, path, value), 1, "a refused message outdates nothing");
+        EMIT(publisher, path, large, .retain = true);
+        cluster_wait_ms(100);
+        cr_assert_eq(pubsub_fetch(reader, path, value), 0, "%s has %s", path, value);
+        EMIT(publisher, path, large, .retain = true);
+        EMIT(publisher, path, "new", .retain = true);
         cluster_wait_ms(100);
         cr_assert_eq(pubsub_fetch(reader, path, value), 1, "a removal overtakes no later value");
-        EXPECT(publisher, i % 2 == 0 ? "" : "ok ok ok ok");
+        EXPECT(publisher, "");
     }
-    cr_assert_eq(cluster_count(0, COUNTER_emit_retain_failed), 3 * 2 * 2);
+    cr_assert_eq(cluster_count(0, COUNTER_emit_retain_failed), 3 * 2);
 }
 
 /* It could not create the topic again. */
@@ -246,7 +250,7 @@ Test(refusals, a_publisher_that_may_only_update_a_topic_does_not_remove_it)
     uint32_t owner = emitters_open(1), publisher = open_mqtt(0, "MQTT 5.0");
     cr_assert_eq(pubsub_set(owner, "a", "old").code, ERROR_OK);
     cluster_wait_ms(100);
-    EMIT(publisher, "a", large, .delivery = 1, .retain = true);
+    EMIT(publisher, "a", large, .retain = true);
     cluster_wait_ms(100);
     cr_assert_eq(cluster_count(0, COUNTER_emit_retain_failed), 1);
     cr_assert_eq(pubsub_fetch(owner, "a", value), 1);

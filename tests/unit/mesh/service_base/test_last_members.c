@@ -55,8 +55,10 @@ static void stop_in_turn(void)
 {
     for (uint32_t node = A; node <= C; node++) {
         const struct topic_set append = {.path = span_text("log"), .mode = TOPIC_SET_APPEND};
-        if (node == C)
-            cr_assert_eq(pubsub_set_as(clients[C], &append, "B").code, ERROR_OK);
+        if (node == C) {
+            enum error code = pubsub_set_as(clients[C], &append, "B").code;
+            cr_assert_eq(code, ERROR_OK, "%s", error_name(code));
+        }
         begin_stop(node);
         end_stop(node);
     }

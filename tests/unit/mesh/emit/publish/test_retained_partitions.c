@@ -214,8 +214,7 @@ Test(retained_partitions, the_reverted_values_of_a_node_that_started_empty_are_r
     expect_discarded(PATHS);
 }
 
-/* On each path, either the value or the later clear loses. */
-Test(retained_partitions, a_reverted_clear_is_reported)
+Test(retained_partitions, a_later_clear_prevails_on_either_side)
 {
     char value[64];
     size_t reverted = 0;
@@ -231,8 +230,7 @@ Test(retained_partitions, a_reverted_clear_is_reported)
     end_partition();
     for (uint32_t i = 0; i < PATHS; i++)
         reverted += pubsub_fetch(clients[0], paths[i], value);
-    cr_assert_gt(reverted, 0);
-    expect_discarded(PATHS);
+    cr_assert_eq(reverted, 0);
 }
 
 Test(retained_partitions, values_that_a_joiner_replaces_in_order_are_not_reported)

@@ -90,9 +90,10 @@ Test(larger_side, a_firewall_that_rejects_makes_no_second_larger_side)
 {
     for (uint32_t i = 0; i < CLUSTER_NODES; i++)
         cluster_nodes[i].config.is_port_vacant = is_vacant;
-    cluster_cut_off(S);
-    for (uint32_t i = 0; i < CLUSTER_NODES; i++)
+    for (uint32_t i = 0; i < CLUSTER_NODES; i++) {
+        cluster_cut_off(i);
         cluster_refuse(i);
+    }
     cluster_wait_ms(15 * SECOND);
     cr_assert_eq(code_at(S, swap_at(S, "freebob")), ERROR_CLUSTER_REPARTITION);
 }
