@@ -48,7 +48,7 @@ if(TARGET weftsim AND WEFT_PROFILE MATCHES "^(dev|release)$")
     # The soak has the full number of fresh seeds in parts, which fit into its shards.
     foreach(part RANGE 1 8)
       weft_test(sim_long_seeds_${part} LABEL sim SUITE soak TIMEOUT 36000
-        COMMAND "${WEFT_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/long_seeds.py" --seeds 12382)
+        COMMAND "${WEFT_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/long_seeds.py" --seeds 12819)
       set_tests_properties(sim_long_seeds_${part} PROPERTIES RUN_SERIAL TRUE COST 1100)
     endforeach()
   else() # with sanitizers, only long_series.sh runs seeds.sh

@@ -17,6 +17,7 @@
 #include "tests/sim/simulator/run.h"
 #include "tests/sim/simulator/tally.h"
 #include "tests/sim/simulator/world.h"
+#include "tests/sim/workloads/defaults/data_clients.h"
 #include "tests/sim/workloads/links/bad_links.h"
 #include "tests/sim/workloads/measure.h"
 #include "weft_commit.h"
@@ -116,6 +117,10 @@ static const struct argp_option options[] = {
      "nodes join and return over slow links under writes, instead of --faults and --minutes", 0},
     {"links", KEY_SUBJECT + SUBJECT_LINKS, NULL, 0,
      "gossip and forward links fail separately under writes, instead of --faults and --minutes", 0},
+    {"defaults", KEY_SUBJECT + SUBJECT_DEFAULTS, NULL, 0,
+     "nodes with the daemon's defaults suffer one failure at a time, and must keep what they have "
+     "acknowledged, instead of --faults and --minutes",
+     0},
     {"bursts", KEY_SUBJECT + SUBJECT_BURSTS, NULL, 0,
      "slow clients receive more than their queues hold, and handlers hang", 0},
     {"workers", KEY_SUBJECT + SUBJECT_WORKERS, NULL, 0,
@@ -252,6 +257,8 @@ static void check_combination(struct argp_state *state, const struct arguments *
     if (arguments->run.subject == SUBJECT_LINKS &&
         (arguments->run.nodes < 2 || arguments->run.nodes > NODE_WRITERS_NODES_MAX))
         argp_error(state, "--links needs 2 to %d nodes", NODE_WRITERS_NODES_MAX);
+    if (arguments->run.subject == SUBJECT_DEFAULTS && arguments->run.nodes > DATA_CLIENTS_NODES_MAX)
+        argp_error(state, "--defaults takes at most %d nodes", DATA_CLIENTS_NODES_MAX);
     if (arguments->run.outlasts_hints && arguments->run.subject < SUBJECT_EMIT)
         argp_error(state, "--outlast goes with --emit, --mqtt, --control or --splits");
     if (arguments->run.is_safe && arguments->run.subject == SUBJECT_EMIT)

@@ -90,6 +90,9 @@ simulate --seed 1 --runs 8 --transfers --nodes 3
 simulate --seed 101 --runs 4 --transfers
 simulate --seed 1 --runs 12 --links --nodes 3
 simulate --seed 101 --runs 6 --links
+for nodes in 1 2 3 4 5; do
+    simulate --seed 1 --runs "$devices" --defaults --nodes "$nodes"
+done
 simulate --seed 1 --runs "$devices" --minutes 0.5 --emit
 for nodes in 2 3 5; do
     simulate --seed 1 --runs "$devices" --minutes 0.5 --mqtt --nodes "$nodes"

@@ -19,7 +19,7 @@ for workload in movers mqtt; do
     simulate --seed 4001 --runs 2 --minutes 0.5 --nodes 3 "--$workload" --brief-drains
 done
 simulate --seed 4001 --minutes 0.5 --nodes 3 --mqtt --safety
-for workload in logins churn transfers links; do
+for workload in logins churn transfers links defaults; do
     simulate --seed 4001 --nodes 3 "--$workload"
 done
 simulate --seed 4001 --elastic

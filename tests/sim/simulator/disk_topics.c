@@ -25,7 +25,20 @@ struct block {
     bool has_sessions; /* it belongs to the sessions file */
 };
 
+struct peers_text {
+    size_t bytes;
+    char text[MESH_PEERS_BYTES_MAX];
+};
+
+/* As in daemon/storage/state_file.c. */
+struct state_file {
+    struct peers_text saved, restored; /* the core keeps pointers into the second */
+    bool is_unclean;
+};
+
 struct disk {
+    struct state_file state;
+    uint64_t saved_ns; /* when a round last succeeded */
     struct block *blocks;
     uint32_t count, capacity;
     bool is_full, is_slow;
@@ -87,6 +100,41 @@ static void plan(struct world *world, uint32_t node, uint64_t wait_ms, uint64_t 
                                                 .number = synced});
 }
 
+static void restore_state(struct world *world, uint32_t node)
+{
+    struct disk *disk = &world->disk_topics->all[node];
+    struct state_file *state = &disk->state;
+    world->nodes[node].config.has_crashed = state->is_unclean;
+    state->is_unclean = true;
+    state->restored = state->saved;
+    disk->saved_ns = world->now_ns;
+    mesh_restore_peers(core_mesh(world->nodes[node].core),
+                       span_of(state->restored.text, state->restored.bytes));
+}
+
+static void save_state(struct disk *disk, const struct mesh *mesh)
+{
+    if (!disk->is_full)
+        disk->state.saved.bytes = mesh_persist_peers(mesh, disk->state.saved.text);
+}
+
+/* Does what the daemon does once a second besides writing topics. The node may end in it. */
+static void report_storage(struct world *world, uint32_t node)
+{
+    struct disk *disk = &world->disk_topics->all[node];
+    const struct mesh *mesh = core_mesh(world->nodes[node].core);
+    uint64_t reported_s = mesh_counter(mesh, COUNTER_topics_file_unsaved_seconds);
+    save_state(disk, mesh);
+    if (!disk->is_full)
+        disk->saved_ns = world->now_ns;
+    uint64_t unsaved_s = (world->now_ns - disk->saved_ns + ROUND_MS * MS - 1) / (ROUND_MS * MS);
+    if (unsaved_s != reported_s)
+        loop_tell(world, node,
+                  &(struct mesh_input){.type = MESH_COUNTED,
+                                       .counter = COUNTER_topics_file_unsaved_seconds,
+                                       .amount = unsaved_s - reported_s});
+}
+
 void disk_topics_read(struct world *world, uint32_t node, const struct mesh_input *clocks)
 {
     struct disk *disk = &world->disk_topics->all[node];
@@ -98,6 +146,8 @@ void disk_topics_read(struct world *world, uint32_t node, const struct mesh_inpu
         if (!(block->has_sessions ? mesh_restore_sessions : mesh_restore)(mesh, clocks, bytes))
             world_fail(world, "disk", "%s can't read what it has written", world->nodes[node].name);
     }
+    if (world->subject == SUBJECT_DEFAULTS)
+        restore_state(world, node);
     plan(world, node, 1 + random_below(&world->random[STREAM_DISKS], ROUND_MS), 0);
 }
 
@@ -127,6 +177,21 @@ void disk_topics_flush(struct world *world, uint32_t node)
         append(disk, disks->room, bytes, false);
     while (!disk->is_full && (bytes = mesh_persist_session_changes(mesh, disks->room)) > 0)
         append(disk, disks->room, bytes, true);
+}
+
+void disk_topics_close(struct world *world, uint32_t node)
+{
+    struct disk *disk = &world->disk_topics->all[node];
+    const struct world_node *n = &world->nodes[node];
+    if (disk->is_full)
+        return;
+    disk_topics_flush(world, node);
+    if (disk->is_outdated)
+        rewrite(world->disk_topics, disk, core_mesh(n->core));
+    for (uint32_t i = 0; i < disk->count; i++)
+        disk->blocks[i].is_synced = true;
+    save_state(disk, core_mesh(n->core));
+    disk->state.is_unclean = n->config.has_crashed && !n->is_ready;
 }
 
 /* Plans the fsync of an awaited batch, or its next block if `sealed` is 0. */
@@ -212,6 +277,8 @@ static void advance_round(struct world *world, const struct event_queue_event *e
     if (disk->count > 0)
         plan(world, event->node, 1 + random_below(random, SYNC_MOST_MS), disk->count);
     plan(world, event->node, ROUND_MS, 0);
+    if (world->subject == SUBJECT_DEFAULTS)
+        report_storage(world, event->node);
 }
 
 void disk_topics_due(struct world *world, const struct event_queue_event *event)

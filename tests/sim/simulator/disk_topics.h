@@ -1,6 +1,7 @@
 /* disk_topics.h - does the daemon's part for topics on the disk: once a second a node writes what
  * has changed, and some time later the disk has it. What it does not have yet is lost with the
  * power, in parts: later blocks may be there without earlier ones.
+ * With --defaults, a node also has the daemon's state file, and learns that its disk is full.
  * Memory: disk_topics_destroy frees all. */
 #ifndef WEFT_TESTS_SIM_SIMULATOR_DISK_TOPICS_H
 #define WEFT_TESTS_SIM_SIMULATOR_DISK_TOPICS_H
@@ -29,6 +30,9 @@ void disk_topics_slow_down(struct world *world);
 
 /* Writes what has changed of topics and named sessions, as a node does before it exits. */
 void disk_topics_flush(struct world *world, uint32_t node);
+
+/* Writes and syncs all files of a node that has stopped gracefully, unless its disk is full. */
+void disk_topics_close(struct world *world, uint32_t node);
 
 /* Ends a node as a power cut does. */
 void disk_topics_cut(struct world *world, uint32_t node);

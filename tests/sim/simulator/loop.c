@@ -321,6 +321,8 @@ static void pull(struct world *world, uint32_t node)
         world_note(world, "%s has stopped", n->name);
         if (world->disk_topics != NULL && world_has_devices(world))
             disk_topics_flush(world, node);
+        if (world->subject == SUBJECT_DEFAULTS)
+            disk_topics_close(world, node);
         world_end(world, node, true);
         return;
     }

@@ -20,6 +20,7 @@
 #include "tests/sim/simulator/disks.h"
 #include "tests/sim/simulator/world.h"
 #include "tests/sim/workloads/churn/autoscaler.h"
+#include "tests/sim/workloads/defaults/single_failures.h"
 #include "tests/sim/workloads/elastic/scenarios.h"
 #include "tests/sim/workloads/links/bad_links.h"
 #include "tests/sim/workloads/login_storm.h"
@@ -222,6 +223,7 @@ static struct world *world_of(const struct run_options *options)
     if (options->subject == SUBJECT_ELASTIC)
         return world_new(options->seed, SCENARIOS_NODES);
     bool has_spare = options->subject != SUBJECT_TRANSFERS && options->subject != SUBJECT_LINKS &&
+                     options->subject != SUBJECT_DEFAULTS &&
                      (faults_of(options) >> FAULT_NAMESAKE & 1) != 0;
     struct world *world = world_new(options->seed, options->nodes + has_spare);
     if (has_spare)
@@ -299,6 +301,8 @@ void run_world(const struct run_options *options, struct run_result *result)
         slow_links_run(world);
     else if (options->subject == SUBJECT_LINKS)
         bad_links_run(world);
+    else if (options->subject == SUBJECT_DEFAULTS)
+        single_failures_run(world, &result->tally.promises);
     else if (options->subject == SUBJECT_LOGINS)
         login_storm_run(world);
     else

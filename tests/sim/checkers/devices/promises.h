@@ -10,6 +10,9 @@
     X(WRITE, "write")         /* an acknowledged topic write is kept, by default */                \
     X(SYNCED, "synced")       /* the same with --fsync alone */                                    \
     X(MAJORITY, "majority")   /* the same with --majority */                                       \
+    X(APPEND, "append")       /* an acknowledged append is in the value, once */                   \
+    X(CONDITION, "condition") /* an acknowledged compare-and-set is an ancestor of the value */    \
+    X(REFUSED, "refused")     /* a refused write never takes effect */                             \
     X(DURABLE, "durable")     /* an acknowledged message reaches a durable subscription */         \
     X(CONNECTED, "connected") /* and an ordinary one whose connection lasts */                     \
     X(PROBE, "probe")         /* in a whole cluster, every confirmed subscription works */         \
