@@ -16,6 +16,8 @@ enum {
     CALM_GAP_MS = 160,
     BURST_GAP_MS = 8,
     BURST_MS = 80,
+    REUNION_GAP_MS = 30,
+    REUNION_MS = 1500,
     STRIKE_EVENTS = 12,  /* per node: about what one write of each client causes */
     DETECTED_MS = 12000, /* every failure is detected, and every role taken over, by then */
     FULL_MS = 3000,      /* a full disk is reported by then */
@@ -168,6 +170,7 @@ static uint32_t draw_outage_ms(struct world *world)
     case 1:
         return 200 + draw(world, 3000);
     case 2:
+        return 2000 + draw(world, 1500);
     case 3:
         return 2000 + draw(world, 6000);
     default:
@@ -355,12 +358,31 @@ static void run_failure(struct single_failures *run)
 
 /* ---- recovery and inspection -----------------------------------------------------------------*/
 
+/* TCP's backoff can keep a connection stalled for as long again as the partition has lasted. */
+static bool has_stalled_link(const struct sim_links *links)
+{
+    for (uint32_t i = 0; i < links->count; i++)
+        if (links->links[i].is_open && links->links[i].stall_ms != 0)
+            return true;
+    return false;
+}
+
 static bool is_whole(struct world *world)
 {
     for (uint32_t node = 0; node < world->nodes_count; node++)
-        if (!world_is_running(world, node) || !world->nodes[node].is_ready)
+        if (!world_is_running(world, node) || !world->nodes[node].is_ready ||
+            has_stalled_link(&world->nodes[node].links))
             return false;
     return world_agrees(world);
+}
+
+/* Keeps the clients busy while the nodes find each other again. */
+static void run_reunion(struct single_failures *run)
+{
+    run_load(run, BURST_MS);
+    data_clients_set_pace(&run->clients, REUNION_GAP_MS);
+    world_run_ms(run->world, REUNION_MS);
+    run->clients.gap_ms = CALM_GAP_MS;
 }
 
 /* A writer notices only after seconds that its node's machine was switched off. */
@@ -431,6 +453,8 @@ static void inspect_inbox(struct single_failures *run)
         if (data_clients_is_attached(&run->clients) && check_acknowledged_missing(&run->check) == 0)
             break;
     }
+    if (world_has_failed(world))
+        return;
     if (!data_clients_is_attached(&run->clients))
         world_fail(world, "available", "%s does not admit the subscriber", world->nodes[node].name);
     check_acknowledged_inbox(&run->check, world);
@@ -461,7 +485,7 @@ void single_failures_run(struct world *world, struct promises *promises)
     inspect_inbox(run);
     for (uint32_t round = 0; round < ROUNDS && !world_has_failed(world); round++) {
         run_failure(run);
-        run_load(run, BURST_MS);
+        run_reunion(run);
         await_recovery(run);
         probe_nodes(run, all_nodes(world), SERVICE_ALL);
         inspect_topics(run);
