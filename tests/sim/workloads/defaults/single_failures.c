@@ -22,6 +22,9 @@ enum {
     DETECTED_MS = 12000, /* every failure is detected, and every role taken over, by then */
     FULL_MS = 3000,      /* a full disk is reported by then */
     OUTAGE_MS_MOST = 20000,
+    /* After a partition of this length, often only the larger side has declared the other dead. */
+    CRITICAL_MS = 2300,
+    CRITICAL_SPREAD_MS = 700,
     PROBES_MS = 2000, /* a freeze lasts so much longer for them */
     ANSWER_MS = 2000,
     SWAP_ATTEMPTS = 4, /* a producer's retry can change the base of a probe */
@@ -170,7 +173,7 @@ static uint32_t draw_outage_ms(struct world *world)
     case 1:
         return 200 + draw(world, 3000);
     case 2:
-        return 2000 + draw(world, 1500);
+        return CRITICAL_MS + draw(world, CRITICAL_SPREAD_MS);
     case 3:
         return 2000 + draw(world, 6000);
     default:
@@ -250,6 +253,8 @@ static void run_partition(struct single_failures *run)
     static const enum network_cut kinds[] = {CUT_DROPS, CUT_DROPS, CUT_REFUSES, CUT_RESETS};
     struct world *world = run->world;
     uint32_t side = 1 + draw(world, all_nodes(world) - 1), ms = draw_outage_ms(world);
+    if (draw(world, 4) == 0)
+        ms = CRITICAL_MS + draw(world, CRITICAL_SPREAD_MS);
     world->cut_kind = kinds[draw(world, 4)];
     world_note(world, "defaults: nodes %#x are cut off for %u ms, kind %d", side, ms,
                (int)world->cut_kind);
