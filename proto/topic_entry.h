@@ -23,8 +23,8 @@
  *
  * `has` has a bit for the creator (1) and one for the parts (2). Parts are a u16 length and that
  * many bytes; in the types from MESSAGE on, they are the fields of struct topic_parts. In a SET,
- * they hold the identity of the write, its time and the TTL, and are dropped when it is stored. Other
- * parts of a SET are stored and forwarded, for later versions.
+ * they hold the identity of the write, its time and the TTL, and are dropped when it is stored.
+ * Other parts of a SET are stored and forwarded, for later versions.
  *
  * `bytes` counts what follows it. `position` is the entry's version in its log, stored because a
  * snapshot omits entries. The topic's version is (term, instance, n). `instance` is the log's

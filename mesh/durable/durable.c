@@ -24,6 +24,7 @@
 #include "mesh/durable/replicas/peer_stream.h"
 #include "mesh/durable/replicas/replica_store.h"
 #include "mesh/durable/replicas/replicator.h"
+#include "mesh/durable/storage/disk_commit.h"
 #include "mesh/durable/storage/session_backup.h"
 #include "mesh/durable/storage/session_file.h"
 #include "mesh/durable/storage/shard_file.h"
@@ -682,7 +683,7 @@ void durable_update(struct durable *durable)
 void durable_file_synced(struct durable *durable)
 {
     struct durable_peer *peer;
-    session_file_track_tickets(durable);
+    disk_commit_track_tickets(durable);
     durable->work.has_work = true;
     for (uint32_t slot = 0; (peer = slots_next(&durable->peers.all, &slot)) != NULL;) {
         uint64_t before = peer->in.saved.synced;
@@ -706,7 +707,7 @@ void durable_flush(struct durable *durable)
     inbox_stage_update(durable);
     bool is_taken = durable->serials.taken == durable->serials.ticket;
     durable->serials.ticket += is_taken;
-    session_file_track_tickets(durable);
+    disk_commit_track_tickets(durable);
     peer_stream_flush(durable);
     durable->work.has_output = false;
     /* No acknowledgment will come for a ticket that needed no holder. */

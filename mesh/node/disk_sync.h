@@ -56,9 +56,9 @@ uint64_t disk_sync_track(struct context *context, enum mesh_file file,
 uint64_t disk_sync_track_forced(struct context *context, enum mesh_file file,
                                 struct disk_progress *progress, uint64_t value);
 
-/* With `always`, sends a message to a peer once the present topics and term are on disk. Such messages keep their
- * order, but others overtake them. One is dropped if the link is down or the disk fails. It must
- * have a schema. */
+/* With `always`, sends a message to a peer once the present topics and term are on disk. Such
+ * messages keep their order, but others overtake them. One is dropped if the link is down or the
+ * disk fails. It must have a schema. */
 void disk_sync_send(struct context *context, uint64_t peer, const struct outgoing *message);
 
 /* Returns whether all acknowledgements would wait for a disk that fails, or lags by 10 s. */

@@ -28,6 +28,8 @@ byte live[N], declared[N], told[N];      /* sets; told: it knows that those decl
 bool is_collecting[N];
 byte agreed[N], confirmed[N];            /* sets of nodes */
 byte latest[N], waiting[N];              /* writes are numbered from 1; 0: none */
+byte era[N];                             /* the highest that it has heard of */
+bool has_new_era[N];
 byte writes, acknowledged;
 byte value[WRITES + 1], version[WRITES + 1];
 
@@ -62,10 +64,16 @@ inline note_death(i, j)
 #define ANSWERS(j, i) ((live[j] & ~live[i] & ALL) == 0)
 #endif
 
+#ifdef NO_ERAS
+#define NEEDS_AGREEMENT(i) (live[i] != ALL)
+#else
+#define NEEDS_AGREEMENT(i) (live[i] != ALL || has_new_era[i]) /* (D5) */
+#endif
+
 #ifdef NO_AGREEMENT
 #define MAY_EXECUTE(i) IS_LARGER(live[i])
 #else
-#define MAY_EXECUTE(i) (live[i] == ALL || IS_LARGER(agreed[i]))
+#define MAY_EXECUTE(i) (!NEEDS_AGREEMENT(i) || IS_LARGER(agreed[i]))
 #endif
 
 #ifdef NO_CONFIRMATION
@@ -98,6 +106,8 @@ proctype link(byte i; byte j)
     :: d_step { i < j && HAS(cut[i], j) -> cut[i] = cut[i] & ~(1 << j); cut[j] = cut[j] & ~(1 << i) }
     :: d_step { !HAS(cut[i], j) && !HAS(live[i], j) -> live[i] = live[i] | 1 << j; begin_round(i) }
     :: d_step { TALKS(i, j) -> merge(j, i) }
+    :: d_step { i == 0 && !HAS(cut[i], j) && version[latest[j]] / 4 > era[i] ->
+           era[i] = version[latest[j]] / 4; has_new_era[i] = true; agreed[i] = 1 << i }
     :: d_step { TALKS(i, j) && ANSWERS(j, i) && /* SIDE_QUERY, and its answer */
                 (waiting[i] != 0 || IS_SEQUENCER(i)) ->
            merge(j, i);
@@ -106,7 +116,7 @@ proctype link(byte i; byte j)
            :: else ->
               is_collecting[i] = is_collecting[i] ||
                                  (!HAS(agreed[i], j) && live[i] != ALL && latest[j] != latest[i]);
-              agreed[i] = (live[i] != ALL -> agreed[i] | 1 << j : 1 << i);
+              agreed[i] = (NEEDS_AGREEMENT(i) -> agreed[i] | 1 << j : 1 << i);
               confirmed[i] = (waiting[i] != 0 -> confirmed[i] | 1 << j : 0)
            fi }
     od
@@ -135,7 +145,11 @@ proctype node(byte i)
                 IS_SEQUENCER(i) && MAY_EXECUTE(i) ->
            writes++; value[writes] = value[latest[i]] | 1 << writes;
            version[writes] = /* a successor has begun an era above all that were announced */
-               (i > 0 -> version[latest[i]] / 4 * 4 + 4 : version[latest[i]] + 1);
+               (i > 0 -> version[latest[i]] / 4 * 4 + 4 :
+                (4 * era[i] > version[latest[i]] -> 4 * era[i] : version[latest[i]]) + 1);
+           for (k : 1 .. writes - 1) {
+               assert(!HAS(acknowledged, k) || HAS(value[writes], k) || version[writes] < version[k])
+           }
            latest[i] = writes; waiting[i] = writes; confirmed[i] = 1 << i }
     :: d_step { waiting[i] != 0 && IS_CONFIRMED(i) ->
            acknowledged = acknowledged | 1 << waiting[i]; check(waiting[i]);

@@ -42,7 +42,7 @@ expect 1 -DN=3 -DREACH
 model=$(dirname "$model")/larger_side.pml
 expect 0 -DN=2
 expect 0 -DN=3
-for rule in CONFIRMATION AGREEMENT SILENCE DEATHS; do
+for rule in CONFIRMATION AGREEMENT SILENCE DEATHS ERAS; do
     expect 1 -DN=3 "-DNO_$rule"
 done
 expect 1 -DN=3 -DREACH

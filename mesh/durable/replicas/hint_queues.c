@@ -8,6 +8,7 @@
 #include "mesh/durable/replicas/peer_stream.h"
 #include "mesh/durable/replicas/replicator.h"
 #include "mesh/durable/replicas/state_codec.h"
+#include "mesh/durable/storage/disk_commit.h"
 #include "mesh/durable/storage/session_backup.h"
 #include "mesh/durable/storage/survivors.h"
 #include "mesh/emit/api/lost_sessions.h"
@@ -154,7 +155,7 @@ static uint64_t add_hint(void *self, struct target *target, struct emit_message 
     named_mark_unsaved(durable, queue->named);
     mark_dirty(durable, queue);
     if (durable->replicator.targets[0].count == 0)
-        session_file_await_disk(durable, queue->ticket);
+        disk_commit_await(durable, queue->ticket);
     return durable->serials.ticket;
 }
 

@@ -3,6 +3,7 @@
 #include "mesh/durable/replicas/peer_stream.h"
 
 #include "mesh/durable/name_index.h"
+#include "mesh/durable/storage/disk_commit.h"
 #include "mesh/service_base/lost_nodes.h"
 
 enum {
@@ -465,7 +466,7 @@ void peer_stream_flush(struct durable *durable)
 
 uint64_t peer_stream_committed(const struct durable *durable)
 {
-    uint64_t open = session_file_last_saved(durable) + 1;
+    uint64_t open = disk_commit_last_saved(durable) + 1;
     for (struct list_node *at = durable->peers.active.first; at != NULL; at = at->next) {
         const struct op_chunk *chunk =
             CONTAINER_OF(at, struct durable_peer, in_active)->out.ops.first;

@@ -6,6 +6,7 @@
 #include "mesh/durable/replicas/inbox_copy.h"
 #include "mesh/durable/replicas/peer_stream.h"
 #include "mesh/durable/replicas/state_codec.h"
+#include "mesh/durable/storage/disk_commit.h"
 #include "mesh/durable/storage/survivors.h"
 #include "mesh/emit/api/subscriptions.h"
 #include "mesh/service_base/placement.h"
@@ -283,7 +284,7 @@ void replicator_drop_peer(struct durable *durable, struct durable_peer *peer, ui
     if (durable->quorum.replicas > 0 && !peer->out.has_failed)
         quorum_begin_repair(&durable->quorum);
     if (peer->out.ops.first != NULL && !peer->out.has_failed) /* it will never confirm these */
-        session_file_await_disk(durable, durable->serials.ticket - 1);
+        disk_commit_await(durable, durable->serials.ticket - 1);
     peer_stream_abandon(durable, peer, pause_ms);
     (void)rank_buckets(durable);
     begin_scan(durable);
@@ -426,7 +427,7 @@ static void write_changes(struct durable *durable, struct named *named)
         list_remove(host->dirty, &host->in_dirty);
     host->dirty = NULL;
     if (host->holder_count == 0 && named->session->is_durable)
-        session_file_await_disk(durable, named_recipient(durable, named)->ticket);
+        disk_commit_await(durable, named_recipient(durable, named)->ticket);
     bool has_record = host->replicated.record != named->record_count;
     if (has_record && host->replicated.record != 0 && named->session->is_durable)
         host->replicated.kept_bytes = named_recipient(durable, named)->kept_bytes;

@@ -146,36 +146,6 @@ void session_file_init(struct durable *durable, uint64_t salt)
     }
 }
 
-void session_file_await_disk(struct durable *durable, uint64_t ticket)
-{
-    if (durable->env.context->config->syncs_alone && ticket > durable->file.unreplicated &&
-        ticket > durable->emitter->gate.committed)
-        durable->file.unreplicated = ticket;
-}
-
-void session_file_track_tickets(struct durable *durable)
-{
-    struct context *context = durable->env.context;
-    struct session_file *file = &durable->file;
-    (void)disk_sync_track(context, MESH_FILE_SESSIONS, &file->tickets, durable->serials.ticket - 1);
-    if (file->unreplicated > file->own.synced)
-        (void)disk_sync_track_forced(context, MESH_FILE_SESSIONS, &file->own, file->unreplicated);
-}
-
-uint64_t session_file_last_saved(const struct durable *durable)
-{
-    const struct session_file *file = &durable->file;
-    if (file->unreplicated <= file->own.synced)
-        return file->tickets.synced;
-    /* Tickets commit in order, so a full disk would also stop the sessions that have replicas. The
-     * others are being copied to a new one. */
-    if (durable->env.context->counters[COUNTER_topics_file_unsaved_seconds] > 0 &&
-        durable->replicator.targets[0].count > 0)
-        return file->tickets.synced;
-    uint64_t committed = durable->emitter->gate.committed;
-    return file->own.synced > committed ? file->own.synced : committed;
-}
-
 void session_file_clear(struct durable *durable)
 {
     for (int channel = 0; channel < DURABLE_CHANNELS; channel++) {

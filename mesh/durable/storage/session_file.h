@@ -63,15 +63,6 @@ static inline void session_file_end_drain(struct session_file *file, bool is_emp
     file->is_emptied = is_emptied;
 }
 
-/* Lets the ticket commit only once it is on disk, because no replica will confirm it. */
-void session_file_await_disk(struct durable *durable, uint64_t ticket);
-
-/* Records what is on disk, and requests the fsyncs for which closed tickets wait. */
-void session_file_track_tickets(struct durable *durable);
-
-/* Returns the last ticket that need not wait for the disk. */
-uint64_t session_file_last_saved(const struct durable *durable);
-
 size_t session_file_changes(struct durable *durable, uint8_t *block);
 size_t session_file_all(struct durable *durable, uint8_t *block, uint32_t *cursor);
 bool session_file_restore(struct durable *durable, struct span block);

@@ -2,6 +2,7 @@
  * writes can therefore have their times and their versions in opposite order. */
 #include "mesh/topics/store/later_writes.h"
 
+#include "mesh/topics/index/eras.h"
 #include "mesh/topics/index/sequencer_map.h"
 #include "mesh/topics/store/topic_merge.h"
 #include "mesh/write_timeouts.h"
@@ -10,11 +11,23 @@
  * collecting them. At other times, a later write with a lower version only shows a wrong clock. */
 constexpr uint64_t REUNION_NS = 60000 * MS_NS;
 
+/* A node whose links work learns within this time that it was declared dead. */
+constexpr uint64_t DOUBT_NS = 10000 * MS_NS;
+
+static void note_era(struct topics *topics)
+{
+    uint64_t era = eras_current(topics);
+    if (era != topics->later.era && era > eras_of_term(topics->sequencers.founded))
+        topics->later.doubt_until_ns = topics->context->now_ns + DOUBT_NS;
+    topics->later.era = era;
+}
+
 uint64_t later_writes_time_ms(struct topics *topics, const struct topic *topic, uint64_t until_ms)
 {
     struct context *context = topics->context;
     if (topics->later.read_ns != context->now_ns) {
         topics->later.read_ns = context->now_ns;
+        note_era(topics);
         topics->later.clock_ms = shared_clock_arrival_ms(context);
         topics->later.until_ms = context->now_ns / MS_NS + SET_BEGIN_MS;
     }

@@ -25,10 +25,14 @@
  * on its way does not count as later than those which the client has made since. */
 uint64_t later_writes_time_ms(struct topics *topics, const struct topic *topic, uint64_t until_ms);
 
-/* Returns whether new entries are dated. */
+/* Returns whether new entries are dated. They also are for a while after an era that another node
+ * has begun, because it may have done so to replace this node. If this node learns of that era
+ * before it learns of its own death, its versions are no longer below its successor's. */
 static inline bool later_writes_are_dated(const struct topics *topics)
 {
-    return topics->side.absent_count > 0 && !topics->views.is_enabled;
+    return (topics->side.absent_count > 0 ||
+            topics->context->now_ns < topics->later.doubt_until_ns) &&
+           !topics->views.is_enabled;
 }
 
 /* Writes this node's version of the entry's topic again if that is the later one. Call it before

@@ -5,6 +5,7 @@
  *      larger_side_request sets it. */
 #include "mesh/topics/write/larger_side.h"
 
+#include "mesh/topics/index/eras.h"
 #include "mesh/topics/index/log_writers.h"
 #include "mesh/topics/index/receipts.h"
 #include "mesh/topics/index/views.h"
@@ -41,6 +42,7 @@ void larger_side_clear(struct topics *topics)
 static void begin_round(struct topics *topics)
 {
     topics->side.round++;
+    topics->side.era = eras_current(topics);
     topics->side.is_agreed = false;
     topics->side.repeats = 0;
     topics->sequencers.has_changed = true; /* parked writes may have to be refused */
@@ -94,6 +96,8 @@ bool larger_side_is_smaller(const struct topics *topics)
 bool larger_side_awaits_agreement(struct topics *topics, uint64_t path_hash)
 {
     struct larger_side *side = &topics->side;
+    if (side->era != eras_current(topics)) /* (D5) */
+        begin_round(topics);
     side->is_agreed = side->is_agreed || is_larger(topics, side->round, 0);
     if (side->is_agreed || larger_side_is_smaller(topics))
         return false;
@@ -136,6 +140,13 @@ void larger_side_execute(struct topics *topics, struct pending_write *operation,
     struct topic *topic = topic_tree_find(&topics->tree, TOPIC_ENTRY_SET, set->path);
     uint64_t before_ms = topic == nullptr ? 0 : topic->written_ms;
     sequencer_set(topics, set, body, &operation->result);
+    if (operation->result.code == ERROR_UNSATISFIED_CONSTRAINT && set->age_ms != 0 &&
+        side->absent_count > 0)
+        operation->result = (struct topic_result){
+            .code = ERROR_OUTCOME_UNKNOWN,
+            .is_final = true,
+            .text = span_text("the condition does not hold here, but an unreachable node may have "
+                              "executed the first attempt")};
     if (operation->result.code != ERROR_OK || is_larger(topics, UINT64_MAX, 0)) {
         write_acks_finish(topics, operation);
         return;

@@ -16,6 +16,8 @@
  *      writes by then, so it has every write that was acknowledged.
  * (D4) A member that has declared this node dead confirms nothing that was executed before this
  *      node has collected from it again, because it may have confirmed a successor meanwhile.
+ * (D5) Each new era needs a new agreement. A node can learn of its successor's era before it learns
+ *      of its own death, and its unconfirmed writes would then supersede the successor's.
  *
  * tests/model/larger_side.pml checks these rules. Views (quorum.h) are stronger, and replace them.
  * Memory: the absent nodes, in MEMORY_DIRECTORY. */
@@ -66,8 +68,7 @@ static inline bool larger_side_holds_back(struct topics *topics, const struct to
                                           uint64_t path_hash)
 {
     return (topics->side.held_paths >> path_hash % 64 & 1) != 0 ||
-           (topics->side.absent_count > 0 && larger_side_governs(topics, set) &&
-            larger_side_awaits_agreement(topics, path_hash));
+           (larger_side_governs(topics, set) && larger_side_awaits_agreement(topics, path_hash));
 }
 
 /* Call it before all parked writes are tried again, in their order. */

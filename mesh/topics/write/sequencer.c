@@ -405,6 +405,21 @@ static void execute_set(struct topics *topics, const struct topic_set *set, stru
         keep_value(topics, topic, result);
 }
 
+/* Returns whether a producer's attempt was so long on its way that it may have been repeated at a
+ * successor, and whether a later write has overtaken it. It would inherit that write's time, and
+ * with it replace what the successor has acknowledged since the repetition. */
+static bool is_overtaken(struct topics *topics, const struct topic_set *set)
+{
+    constexpr uint64_t DELAYED_MS = 500;
+    if (set->key.bytes > 0 || set->mode == TOPIC_SET_MESSAGE || topics->views.is_enabled)
+        return false;
+    uint64_t delayed_ms = later_writes_time_ms(topics, nullptr, set->until_ms) + DELAYED_MS;
+    if (delayed_ms >= later_writes_time_ms(topics, nullptr, 0))
+        return false;
+    const struct topic *topic = topic_tree_find(&topics->tree, TOPIC_ENTRY_SET, set->path);
+    return topic != nullptr && topic->written_ms > delayed_ms;
+}
+
 void sequencer_set(struct topics *topics, const struct topic_set *set, struct span body,
                    struct topic_result *result)
 {
@@ -417,6 +432,13 @@ void sequencer_set(struct topics *topics, const struct topic_set *set, struct sp
     uint64_t head = log_head(&topics->log);
     if (!dedup_admit(topics, set, result))
         return;
+    if (is_overtaken(topics, set)) {
+        *result = (struct topic_result){
+            .code = ERROR_CLUSTER_REPARTITION,
+            .text = span_text("the update was delayed, and the topic has been changed meanwhile; "
+                              "nothing was done; try again")};
+        return;
+    }
     execute_set(topics, set, body, result);
     dedup_record(topics, set, result, head);
 }

@@ -125,7 +125,7 @@ def only_the_larger_side_sells_a_seat(mesh):
     await_losses(mesh, [a, b], [c])
     await_losses(mesh, [c], [a, b])
     succeed(a, buy("ada"))
-    check(set(write_all(c, buy("bob"))) == {"CLUSTER_REPARTITION"}, "c refuses to sell")
+    check(set(write_all(c, buy("bob"))) == {weft.Code.CLUSTER_REPARTITION}, "c refuses to sell")
     wait_until(lambda: metrics(c)['weft_condition{name="smaller-side"}'] == 1, "c reports it")
     _partitions.heal()
     mesh.wait_agreed(a, b, c)
@@ -160,7 +160,7 @@ def the_survivor_of_two_sells_once_the_other_is_removed(mesh):
     def buy(client, path):
         return client.set(path, "bob", if_absent=True)
 
-    check(set(write_all(b, buy)) == {"CLUSTER_REPARTITION"}, "the tie goes to the lower name")
+    check(set(write_all(b, buy)) == {weft.Code.CLUSTER_REPARTITION}, "the tie goes to the lower name")
     a.signal(signal.SIGSTOP)  # its port stays open, so b cannot tell that it is gone
     mesh.ctl(b, "node", "remove", "n0")
     wait_until(lambda: not any(write_all(b, buy)), "b sells the seats")

@@ -54,7 +54,8 @@ static void end_stop(uint32_t node)
 static void stop_in_turn(void)
 {
     for (uint32_t node = A; node <= C; node++) {
-        const struct topic_set append = {.path = span_text("log"), .mode = TOPIC_SET_APPEND};
+        const struct topic_set append = {
+            .path = span_text("log"), .type = VALUE_STRING, .mode = TOPIC_SET_APPEND};
         if (node == C) {
             enum error code = pubsub_set_as(clients[C], &append, "B").code;
             cr_assert_eq(code, ERROR_OK, "%s", error_name(code));
@@ -107,7 +108,8 @@ static bool is_vacant(const void *, const char *address)
 
 static unsigned append_at(uint32_t node, const char *piece)
 {
-    const struct topic_set append = {.path = span_text("log"), .mode = TOPIC_SET_APPEND};
+    const struct topic_set append = {
+        .path = span_text("log"), .type = VALUE_STRING, .mode = TOPIC_SET_APPEND};
     return pubsub_set_as(clients[node], &append, piece).code;
 }
 

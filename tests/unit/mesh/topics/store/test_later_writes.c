@@ -1,5 +1,6 @@
 /* test_later_writes.c - of the writes on two sides of a partition, the later one prevails. */
 #include <criterion/criterion.h>
+#include <stdio.h>
 
 #include "tests/unit/mesh/topics/writers.h"
 
@@ -11,7 +12,7 @@ static void open_cluster(void)
 {
     cluster_begin();
     messages_open();
-    strcpy(path, (const char *)writers_path(S, T).data);
+    snprintf(path, sizeof path, "%s", (const char *)writers_path(S, T).data);
     cr_assert_eq(pubsub_set(clients[X], path, "before").code, ERROR_OK);
 }
 

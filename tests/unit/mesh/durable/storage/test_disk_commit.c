@@ -1,4 +1,4 @@
-/* test_lone_node.c - what no peer can confirm is synced before it is acknowledged. */
+/* test_disk_commit.c - what no peer can confirm is synced before it is acknowledged. */
 #include <criterion/criterion.h>
 
 #include "tests/unit/mesh/cluster_disks.h"
@@ -51,6 +51,7 @@ Test(lone_node, writes_wait_for_one_shared_fsync)
     cluster_wait_ms(500);
     cr_assert_eq(writers_result(shop, first).code, WRITERS_PENDING);
     cluster_disks_sync(0);
+    cluster_wait_ms(1);
     cr_assert_eq(writers_result(shop, first).code, ERROR_OK);
     cr_assert_eq(writers_result(shop, second).code, ERROR_OK);
 }
@@ -87,6 +88,7 @@ Test(lone_node, a_message_whose_replica_is_lost_meanwhile_waits_for_the_disk)
     emit_job(shop, 8);
     cr_assert_null(cluster_find(shop, KIND_EMITTED, 8), "and so does the next");
     cluster_disks_sync(0);
+    cluster_wait_ms(1);
     cr_assert_not_null(cluster_find(shop, KIND_EMITTED, 8));
 }
 
@@ -94,11 +96,11 @@ Test(lone_node, with_a_full_disk_refuses_writes_but_admits_clients)
 {
     devices_start(1);
     fill_disk(0);
-    uint32_t operator= cluster_open(0, nullptr, nullptr);
-    cr_assert_eq(writers_result(operator, set_price(operator)).code, ERROR_CLUSTER_REPARTITION);
-    cr_assert_eq(pubsub_remove(operator, "price").code, ERROR_CLUSTER_REPARTITION);
-    emit_job(operator, 7);
-    cr_assert_not_null(cluster_find(operator, KIND_EMITTED, 7), "it needs no disk");
+    uint32_t admin = cluster_open(0, nullptr, nullptr);
+    cr_assert_eq(writers_result(admin, set_price(admin)).code, ERROR_CLUSTER_REPARTITION);
+    cr_assert_eq(pubsub_remove(admin, "price").code, ERROR_CLUSTER_REPARTITION);
+    emit_job(admin, 7);
+    cr_assert_not_null(cluster_find(admin, KIND_EMITTED, 7), "it needs no disk");
 }
 
 Test(lone_node, a_full_disk_refuses_nothing_while_there_is_a_peer)
