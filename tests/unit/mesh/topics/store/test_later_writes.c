@@ -110,3 +110,15 @@ Test(later_writes, are_not_those_that_the_other_side_has_built_on_whatever_the_c
     write_at(X, "later");
     heal_and_expect("later");
 }
+
+Test(later_writes, are_not_replaced_by_a_delayed_attempt_that_may_have_been_repeated)
+{
+    const struct topic_set attempt = {.path = span_text(path), .producer = {7, 9}, .seq = 1};
+    cluster_hold(X, S, CHANNEL_FORWARD);
+    (void)writers_send(clients[X], attempt, "delayed");
+    cluster_wait_ms(SECOND);
+    write_at(S, "later");
+    cluster_release_all();
+    cluster_wait_ms(10 * SECOND);
+    writers_expect_value(span_text(path), "later");
+}

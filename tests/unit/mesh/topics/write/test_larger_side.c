@@ -3,6 +3,7 @@
 
 #include "mesh/loop/core.h"
 #include "mesh/loop/services.h"
+#include "mesh/topics/internal.h"
 #include "tests/unit/mesh/topics/writers.h"
 
 enum { X = 0, S = 1, T = 2 }; /* S sequences `path`, and T succeeds it */
@@ -69,13 +70,49 @@ Test(larger_side, the_last_seat_is_sold_once)
     writers_expect_value(path, "ada!");
 }
 
-Test(larger_side, a_write_before_the_detection_is_not_acknowledged_and_does_not_prevail)
+/* S detects the partition long after the others. */
+static void cut_off_unnoticed(void)
 {
-    /* S detects the partition long after the others. */
+    cr_assert_eq(code_at(S, swap_at(S, "freefree")), ERROR_OK); /* it has its first agreement */
     cluster_nodes[S].config.gossip.suspicion_factor = 40;
     cluster_cut_off(S);
     while (cluster_count(T, COUNTER_deaths) == 0 || cluster_count(X, COUNTER_deaths) == 0)
         cluster_wait_ms(10);
+}
+
+Test(larger_side, a_sequencer_that_hears_of_its_successors_era_supersedes_nothing)
+{
+    const char *absent = pubsub_path_of(S, 7, 9); /* a new topic gets a new term */
+    cut_off_unnoticed();
+    path = span_text(absent);
+    cr_assert_eq(code_at(X, append_at(X, "+acknowledged")), ERROR_OK);
+    /* It learns the term, as from entries that had waited in TCP. */
+    cluster_nodes[S].mesh->services->env.topics->term =
+        cluster_nodes[T].mesh->services->env.topics->term;
+    cr_assert_eq(code_at(S, append_at(S, "+unconfirmed")), WRITERS_PENDING);
+    cluster_wait_ms(10 * SECOND);
+    cluster_heal(S);
+    cluster_wait_ms(5 * SECOND);
+    writers_expect_value(path, "+acknowledged");
+}
+
+Test(larger_side, a_retry_is_not_called_unsatisfied_while_its_first_attempt_may_prevail)
+{
+    struct topic_set set = {.path = path,
+                            .constraint = TOPIC_CONSTRAINT_VALUE_IS,
+                            .expected_bytes = 4,
+                            .producer = {7, 9},
+                            .seq = 1};
+    cut_off_unnoticed();
+    (void)writers_send(clients[S], (struct topic_set){.path = path}, "held");
+    cr_assert_eq(code_at(S, writers_send(clients[S], set, "heldbob")), WRITERS_PENDING);
+    set.age_ms = 100;
+    cr_assert_eq(code_at(X, writers_send(clients[X], set, "heldbob")), ERROR_OUTCOME_UNKNOWN);
+}
+
+Test(larger_side, a_write_before_the_detection_is_not_acknowledged_and_does_not_prevail)
+{
+    cut_off_unnoticed();
     cr_assert_eq(code_at(X, swap_at(X, "freeada")), ERROR_OK);
     cr_assert_eq(cluster_count(S, COUNTER_deaths), 0);
     uint64_t later = swap_at(S, "freebob");
