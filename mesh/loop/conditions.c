@@ -239,8 +239,7 @@ static bool is_on_smaller_side(struct mesh *mesh, struct strbuf *detail)
     for (uint32_t i = 0; i < lost->count; i++) {
         if (!lost_node_is_absent(&lost->all[i]))
             continue;
-        strbuf_add(detail,
-                   detail->bytes == 0 ? "this node's side is not the larger without " : ", ");
+        strbuf_add(detail, detail->bytes == 0 ? "the larger side may be with " : ", ");
         strbuf_add_span(detail, peers_name(&lost->all[i].node));
     }
     return true;

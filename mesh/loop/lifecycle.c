@@ -90,8 +90,9 @@ static void log_awaited(struct mesh *mesh)
     last_members_name_awaited(&mesh->services->env, &names);
     const struct span texts[3] = {
         strbuf_span(&names),
-        span_text("members that were running when the cluster stopped may have newer data; start "
-                  "them, or start this node with --expect 1 to serve without them")};
+        span_text(
+            "members that were running when the cluster stopped may have newer data; start "
+            "them, or start this node with --expect 1 to serve its own, which can undo theirs")};
     const uint64_t values[4] = {mesh->context.config->topics_wait_ms / 1000};
     outbox_notice(mesh->context.outbox, NOTICE_AWAITING_MEMBERS, values, texts);
 }
@@ -105,9 +106,9 @@ static void warn_if_incomplete(struct mesh *mesh, uint32_t alive)
         why = "members were lost before all their topics had arrived";
     else if (alive < mesh->context.config->expect && has_waited(mesh))
         why = "topics.wait has passed with fewer members than expect";
-    else if (mesh->awaited_next_ns != 0 && has_waited(mesh) &&
+    else if (mesh->awaited_next_ns != 0 && (has_waited(mesh) || alive == 1) &&
              !topics_has_met_serving_member(mesh->topics))
-        why = "topics.wait has passed without the members that were running when it stopped";
+        why = "the wait has ended without the members that were running when it stopped";
     else if (alive > 1 && mesh->context.config->seeds > 0 &&
              membership_lacks_seeds(mesh->membership) &&
              !topics_has_met_serving_member(mesh->topics) &&

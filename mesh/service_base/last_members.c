@@ -13,6 +13,7 @@ enum row_state : uint8_t {
 };
 
 enum { ROW_HEAD_BYTES = 11, ROW_STATE_AT = 8 };
+enum { ROW_SAW_LEAVE = 0x80 }; /* added to the state; see lost_node.saw_leave */
 
 /* Nodes on one machine are started together, so one that is still not listening after this time is
  * probably left from an earlier experiment. */
@@ -24,6 +25,7 @@ struct row {
     enum row_state state;
     struct span name, address;
     size_t at; /* its offset in the list */
+    bool saw_leave;
 };
 
 static_assert(ADDRESS_BYTES_MAX <= UINT8_MAX, "a row has any address");
@@ -37,7 +39,9 @@ static bool next_row(const struct last_members *last, size_t *at, struct row *ro
     reader_init(&reader, span_of(last->rows + *at, last->bytes - *at));
     row->at = *at;
     row->instance = reader_u64(&reader);
-    row->state = (enum row_state)reader_u8(&reader);
+    uint8_t state = reader_u8(&reader);
+    row->state = (enum row_state)(state & ~ROW_SAW_LEAVE);
+    row->saw_leave = (state & ROW_SAW_LEAVE) != 0;
     row->name = reader_span(&reader, reader_u8(&reader));
     row->address = reader_span(&reader, reader_u8(&reader));
     *at = last->bytes - reader.left;
@@ -46,7 +50,7 @@ static bool next_row(const struct last_members *last, size_t *at, struct row *ro
            row->address.bytes <= ADDRESS_BYTES_MAX;
 }
 
-static size_t encode_row(struct writer *writer, const struct node *node, enum row_state state)
+static size_t encode_row(struct writer *writer, const struct node *node, uint8_t state)
 {
     const struct span address = span_text(node->gossip_address);
     if (writer != nullptr) {
@@ -69,8 +73,10 @@ static size_t encode_list(const struct service_env *env, struct writer *writer)
         bytes += encode_row(writer, node, ROW_ALIVE);
     for (uint32_t i = 0; i < env->lost_nodes->count; i++) {
         const struct lost_node *lost = &env->lost_nodes->all[i];
+        uint8_t state = lost->has_stopped ? ROW_STOPPED : ROW_ABSENT;
         if (lost->state == LOST_EXPECTED && lost->source != LOST_UNNAMED)
-            bytes += encode_row(writer, &lost->node, lost->has_stopped ? ROW_STOPPED : ROW_ABSENT);
+            bytes +=
+                encode_row(writer, &lost->node, lost->saw_leave ? state | ROW_SAW_LEAVE : state);
     }
     return bytes;
 }
@@ -122,8 +128,16 @@ struct span last_members_save(const struct service_env *env)
 
 void last_members_fix(const struct service_env *env)
 {
+    struct last_members *last = env->last_members;
+    struct row row;
     (void)last_members_save(env);
-    env->last_members->state = LAST_MEMBERS_FIXED;
+    for (size_t at = 0; last->state == LAST_MEMBERS_CURRENT && next_row(last, &at, &row);) {
+        if (row.state != ROW_ALIVE)
+            continue;
+        last->rows[row.at + ROW_STATE_AT] |= ROW_SAW_LEAVE;
+        last->changes++;
+    }
+    last->state = LAST_MEMBERS_FIXED;
 }
 
 /* ---- starting ---- */
@@ -210,7 +224,8 @@ void last_members_settle(const struct service_env *env, bool has_joined_cluster)
                                            .name = row.name};
         if (!has_stopped && !has_joined_cluster && lost_nodes_find(env, row.instance) == nullptr)
             lost_nodes_merge(env, &report, LOST_LEARNED);
-        lost_nodes_recall(env, row.instance, row.address, has_stopped);
+        lost_nodes_recall(env, row.instance, row.address, has_stopped,
+                          row.saw_leave && !has_joined_cluster);
     }
     last->state = LAST_MEMBERS_CURRENT;
     last->seen = UINT64_MAX;

@@ -164,11 +164,13 @@ void lost_nodes_probe_ports(const struct service_env *env)
 }
 
 void lost_nodes_recall(const struct service_env *env, uint64_t instance, struct span address,
-                       bool has_stopped)
+                       bool has_stopped, bool saw_leave)
 {
     struct lost_node *lost = lost_nodes_find(env, instance);
     if (lost == NULL)
         return;
+    lost->saw_leave = saw_leave;
+    env->lost_nodes->changes += saw_leave;
     if (lost->node.gossip_address[0] == '\0')
         peers_set_address(&lost->node, address);
     if (has_stopped)
@@ -186,6 +188,7 @@ void lost_nodes_publish(const struct service_env *env)
     const struct node *first = peers_next(env->peers, NULL);
     uint64_t absent[LOST_NODES_MAX] MEMORY_UNINITIALIZED;
     uint32_t absent_count = 0;
+    bool is_discounted = false;
     table->published = table->changes;
     for (const struct node *node = first; (node = peers_next(env->peers, node)) != NULL;)
         first = with_lower_name(first, node);
@@ -194,8 +197,9 @@ void lost_nodes_publish(const struct service_env *env)
             continue;
         absent[absent_count++] = table->all[i].node.instance;
         first = with_lower_name(first, &table->all[i].node);
+        is_discounted = is_discounted || table->all[i].saw_leave;
     }
-    topics_set_absent(env->topics, absent, absent_count, first->instance);
+    topics_set_absent(env->topics, absent, absent_count, is_discounted ? 0 : first->instance);
 }
 
 void lost_nodes_gone(const struct service_env *env, uint64_t instance, uint64_t incarnation,

@@ -67,6 +67,9 @@ struct lost_node {
     /* It has left, or its port on this machine is vacant. It may return with its files, but it is
      * on no side of a partition. */
     bool has_stopped;
+    /* It was alive when this node's previous run stopped, and has not been met since. It no longer
+     * counts this node, so it may be the larger side whatever the numbers are here. */
+    bool saw_leave;
     uint64_t list_ns;  /* when lost_reports.c lists it in the directory; 0: it need not */
     uint32_t replaced; /* its durable sessions whose clients have had to take new ones since */
     bool
@@ -124,7 +127,7 @@ void lost_nodes_probe_ports(const struct service_env *env);
 
 /* Adds what last_members.h knows to the record of that instance, if there is one. */
 void lost_nodes_recall(const struct service_env *env, uint64_t instance, struct span address,
-                       bool has_stopped);
+                       bool has_stopped, bool saw_leave);
 
 /* Passes the absent nodes on to topics. Call it before they execute a write, if `changes` has
  * passed `published`. */

@@ -65,7 +65,8 @@ void topics_death_reported(struct topics *topics, uint64_t peer, uint64_t known)
 uint64_t topics_known_of(struct topics *topics, uint64_t peer);
 
 /* Sets the lost members that may still be running, and the instance that has the lowest name among
- * them and the live ones. See write/larger_side.h. */
+ * them and the live ones; 0 if they may be the larger side however few they are. See
+ * write/larger_side.h. */
 void topics_set_absent(struct topics *topics, const uint64_t *instances, uint32_t count,
                        uint64_t tiebreaker);
 

@@ -46,26 +46,107 @@ void later_writes_note_reunion(struct topics *topics, uint64_t known)
 
 static bool is_reuniting(const struct topics *topics)
 {
-    return topics->later.reunion_ns != 0 && !topics->views.is_enabled &&
+    return topics->later.reunion_ns != 0 &&
            (topics->context->now_ns - topics->later.reunion_ns < REUNION_NS ||
             sequencer_map_is_collecting(topics));
 }
 
+void later_writes_note_join(struct topics *topics)
+{
+    topics->later.joined_until_ns = topics->context->now_ns + REUNION_NS;
+}
+
+/* ---- displaced versions ---- */
+
+struct displaced {
+    struct list_node link;
+    size_t bytes; /* of this allocation */
+    struct topic_entry entry;
+    struct topic_parts parts;
+    uint8_t data[]; /* of their spans */
+};
+
+static void move_span(struct span *span, struct writer *writer)
+{
+    const uint8_t *copy = writer->next;
+    writer_span(writer, *span);
+    *span = span_of(copy, span->bytes);
+}
+
+static void displace(struct topics *topics, const struct topic *topic)
+{
+    struct topic_parts parts;
+    const struct topic_entry entry = topic_merge_entry_anew(topics, topic, &parts);
+    size_t bytes =
+        entry.path.bytes + entry.value.bytes + parts.headers.bytes + parts.principal.bytes;
+    struct displaced *kept =
+        memory_new(&topics->context->memory, MEMORY_QUEUES, sizeof *kept + bytes);
+    struct writer writer;
+    if (kept == nullptr)
+        return; /* without memory, the versions decide */
+    *kept = (struct displaced){.bytes = sizeof *kept + bytes, .entry = entry, .parts = parts};
+    writer_init(&writer, kept->data, bytes);
+    move_span(&kept->entry.path, &writer);
+    move_span(&kept->entry.value, &writer);
+    move_span(&kept->parts.headers, &writer);
+    move_span(&kept->parts.principal, &writer);
+    list_append(&topics->later.displaced, &kept->link);
+}
+
+static struct displaced *first_displaced(const struct topics *topics)
+{
+    return LIST_ITEM(topics->later.displaced.first, struct displaced, link);
+}
+
+static void free_displaced(struct topics *topics, struct displaced *kept)
+{
+    list_remove(&topics->later.displaced, &kept->link);
+    memory_free(&topics->context->memory, MEMORY_QUEUES, kept, kept->bytes);
+}
+
+void later_writes_restore(struct topics *topics)
+{
+    for (struct displaced *kept; (kept = first_displaced(topics)) != nullptr;) {
+        const struct topic *topic =
+            topic_tree_find(&topics->tree, TOPIC_ENTRY_SET, kept->entry.path);
+        if (topic != nullptr && topic->is_dated && topic->written_ms < kept->entry.written_ms &&
+            !topics->is_sealed)
+            (void)topic_merge_write_anew(topics, topic, &kept->entry, &kept->parts);
+        free_displaced(topics, kept);
+    }
+}
+
+void later_writes_clear(struct topics *topics)
+{
+    for (struct displaced *kept; (kept = first_displaced(topics)) != nullptr;)
+        free_displaced(topics, kept);
+}
+
+/* ---- merging ---- */
+
 void later_writes_keep(struct topics *topics, struct log_writer *log_writer,
                        const struct topic_entry *entry)
 {
-    if (!is_reuniting(topics) || topics->is_sealed)
+    if (topics->views.is_enabled || topics->is_sealed)
         return;
     struct topic *topic = topic_tree_find(&topics->tree, TOPIC_ENTRY_SET, entry->path);
     const struct topic_version version = {entry->term, entry->instance, entry->n};
-    if (topic == nullptr || topic->log_writer != &topics->own ||
-        topic->written_ms <= entry->written_ms ||
-        topic_version_compare(&version, &topic->version) <= 0 ||
-        (!topic->is_dated && topic->position <= topics->later.known))
+    if (topic == nullptr || topic->written_ms <= entry->written_ms ||
+        topic_version_compare(&version, &topic->version) <= 0)
+        return;
+    bool is_own = topic->log_writer == &topics->own;
+    if (!is_own || !is_reuniting(topics)) {
+        if (topic->is_dated && (is_own || !topic->log_writer->is_live))
+            displace(topics, topic);
+        return;
+    }
+    if (!topic->is_dated && topic->position <= topics->later.known)
         return;
     if (entry->term > topics->term)
         topics->term = entry->term;
-    if (topic_merge_write_anew(topics, topic) != ERROR_OK)
+    struct topic_parts parts;
+    struct topic_entry later = topic_merge_entry_anew(topics, topic, &parts);
+    if (topic_merge_write_anew(topics, topic, &later, &parts) != ERROR_OK)
         return; /* without memory, the versions decide */
     /* The entry's writer may have a still later write, and then does the same. This node must have
      * that answer before it lets a client build on the topic. */

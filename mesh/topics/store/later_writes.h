@@ -12,9 +12,13 @@
  * The sequencer's x needs no date, although it may not have noticed the partition yet: it has the
  * lower version, so only the sequencer itself has to compare the two.
  *
+ * A node that has restarted is a new member, and its writes are in a file. If two dated versions
+ * meet in that way, the later one is *displaced*: it is set aside until the node has caught up,
+ * because the entry may be an old one, whose successors must not be superseded.
+ *
  * A value's date is in the parts of its entry. A removal has no parts, but it begins a term, so its
  * `n` is free to hold the date. Times are those of shared_clock.h.
- * Memory: 8 bytes in each topic. */
+ * Memory: 8 bytes in each topic, and the displaced versions in MEMORY_QUEUES. */
 #ifndef WEFT_MESH_TOPICS_STORE_LATER_WRITES_H
 #define WEFT_MESH_TOPICS_STORE_LATER_WRITES_H
 
@@ -27,11 +31,14 @@ uint64_t later_writes_time_ms(struct topics *topics, const struct topic *topic, 
 
 /* Returns whether new entries are dated. They also are for a while after an era that another node
  * has begun, because it may have done so to replace this node. If this node learns of that era
- * before it learns of its own death, its versions are no longer below its successor's. */
-static inline bool later_writes_are_dated(const struct topics *topics)
+ * before it learns of its own death, its versions are no longer below its successor's.
+ * After a join, a dated version gets a dated successor, because the joiner may restore a rival. */
+static inline bool later_writes_are_dated(const struct topics *topics, const struct topic *replaced)
 {
-    return (topics->side.absent_count > 0 ||
-            topics->context->now_ns < topics->later.doubt_until_ns) &&
+    uint64_t now_ns = topics->context->now_ns;
+    return (topics->side.absent_count > 0 || now_ns < topics->later.doubt_until_ns ||
+            (replaced != nullptr && replaced->is_dated &&
+             now_ns < topics->later.joined_until_ns)) &&
            !topics->views.is_enabled;
 }
 
@@ -43,5 +50,14 @@ void later_writes_keep(struct topics *topics, struct log_writer *log_writer,
 /* Records that a member has returned, or has considered this node dead. The other side had this
  * node's log up to `known` (0: not reported), so it has built on those writes. */
 void later_writes_note_reunion(struct topics *topics, uint64_t known);
+
+/* Records that a member has joined, perhaps with the file of another side. */
+void later_writes_note_join(struct topics *topics);
+
+/* Writes the displaced versions again that are later than their topics' present ones. Call it once
+ * this node has all entries of its members. */
+void later_writes_restore(struct topics *topics);
+
+void later_writes_clear(struct topics *topics);
 
 #endif

@@ -811,21 +811,32 @@ enum error topic_merge_write_removal(struct topics *topics, const struct topic *
     return topic_merge_write(topics, &entry);
 }
 
-enum error topic_merge_write_anew(struct topics *topics, const struct topic *topic)
+struct topic_entry topic_merge_entry_anew(const struct topics *topics, const struct topic *topic,
+                                          struct topic_parts *parts)
 {
-    struct topic_parts stored, parts = {};
-    if (!topic_tree_has_value(topic))
-        return topic_merge_write_removal(topics, topic, topic->written_ms, true);
-    if (topic->is_emitted && read_emit_parts(topic, &stored))
-        parts = (struct topic_parts){.is_emitted = true,
-                                     .delivery = stored.delivery,
-                                     .headers = stored.headers,
-                                     .principal = stored.principal,
-                                     .is_retry = true}; /* no message accompanies it */
-    parts.ttl_ms = expiry_index_left_ms(topics, topic);
-    parts.published_ms = topic->written_ms;
-    struct topic_entry entry = entry_with_parts(topic, (struct span){});
-    topic_merge_next_version(topics, NULL, &entry);
+    struct topic_parts stored;
+    struct topic_entry entry = {.type = TOPIC_ENTRY_REMOVED, .path = topic_tree_path(topic)};
+    *parts = (struct topic_parts){};
+    if (topic_tree_has_value(topic)) {
+        if (topic->is_emitted && read_emit_parts(topic, &stored))
+            *parts = (struct topic_parts){.is_emitted = true,
+                                          .delivery = stored.delivery,
+                                          .headers = stored.headers,
+                                          .principal = stored.principal,
+                                          .is_retry = true}; /* no message accompanies it */
+        parts->ttl_ms = expiry_index_left_ms(topics, topic);
+        entry = entry_with_parts(topic, (struct span){});
+    }
+    parts->published_ms = entry.written_ms = topic->written_ms;
+    return entry;
+}
+
+enum error topic_merge_write_anew(struct topics *topics, const struct topic *topic,
+                                  struct topic_entry *entry, const struct topic_parts *parts)
+{
+    if (entry->type == TOPIC_ENTRY_REMOVED)
+        return topic_merge_write_removal(topics, topic, entry->written_ms, true);
+    topic_merge_next_version(topics, NULL, entry);
     topics->has_logged_parts = true;
-    return topic_merge_write_parts(topics, &entry, &parts);
+    return topic_merge_write_parts(topics, entry, parts);
 }

@@ -82,7 +82,13 @@ enum error topic_merge_reaffirm(struct topics *topics, const struct topic *topic
 enum error topic_merge_write_removal(struct topics *topics, const struct topic *topic,
                                      uint64_t time_ms, bool is_dated);
 
-/* Writes a value or tombstone again in a new term, dated with the time that it has. */
-enum error topic_merge_write_anew(struct topics *topics, const struct topic *topic);
+/* Returns the entry and the parts that repeat a value or tombstone, dated with the time that it
+ * has. Their spans point into the topic. */
+struct topic_entry topic_merge_entry_anew(const struct topics *topics, const struct topic *topic,
+                                          struct topic_parts *parts);
+
+/* Writes such an entry to its topic, in a new term. */
+enum error topic_merge_write_anew(struct topics *topics, const struct topic *topic,
+                                  struct topic_entry *entry, const struct topic_parts *parts);
 
 #endif

@@ -85,7 +85,7 @@ static bool is_larger(const struct topics *topics, uint64_t round, uint64_t posi
         votes++;
         breaks_tie = breaks_tie || member->instance == side->tiebreaker;
     }
-    return 2 * votes + breaks_tie > nodes;
+    return 2 * votes + breaks_tie > nodes && (side->tiebreaker != 0 || side->absent_count == 0);
 }
 
 bool larger_side_is_smaller(const struct topics *topics)

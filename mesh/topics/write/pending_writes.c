@@ -26,8 +26,8 @@ const char *const pending_was_superseded =
     "done; try again";
 
 const char *const pending_disk_fails =
-    "this node or the topic's sequencer cannot write topics.file, and has no peer that could keep "
-    "the write instead, or topics.fsync is always; nothing was done";
+    "the write must be synced to disk, but this node or the topic's sequencer cannot write its "
+    "files; the log event topics-not-kept has the cause; nothing was done";
 
 enum { MISROUTED_BUCKETS = 1024 }; /* paths that share one wait for a round trip needlessly */
 

@@ -235,18 +235,17 @@ static bool can_log_delta(const struct topic *topic, const struct topic_entry *e
     return has_base && session_id_equal(owner, entry->creator);
 }
 
-static uint64_t date_of(const struct topics *topics, const struct topic_entry *entry)
+static uint64_t date_of(const struct topic_entry *entry)
 {
-    return later_writes_are_dated(topics) ? entry->written_ms : 0;
+    return entry->is_dated ? entry->written_ms : 0;
 }
 
 static enum error write_entry(struct topics *topics, struct topic_entry *entry,
                               const struct topic_set *set, uint64_t ttl_ms)
 {
-    if (!dedup_is_identified(set) && ttl_ms == 0 && !set->is_emitted &&
-        !later_writes_are_dated(topics))
+    if (!dedup_is_identified(set) && ttl_ms == 0 && !set->is_emitted && !entry->is_dated)
         return topic_merge_write(topics, entry);
-    struct topic_parts parts = {.ttl_ms = ttl_ms, .published_ms = date_of(topics, entry)};
+    struct topic_parts parts = {.ttl_ms = ttl_ms, .published_ms = date_of(entry)};
     if (set->is_emitted) {
         parts.is_emitted = true;
         parts.delivery = set->delivery;
@@ -264,8 +263,7 @@ static enum error write_append(struct topics *topics, const struct topic *topic,
                                struct topic_entry *entry, const struct topic_set *set)
 {
     struct span before = topic_tree_value(topic), delta = entry->value;
-    struct topic_parts parts = {.from = (uint32_t)before.bytes,
-                                .published_ms = date_of(topics, entry)};
+    struct topic_parts parts = {.from = (uint32_t)before.bytes, .published_ms = date_of(entry)};
     struct writer writer;
     if (can_log_delta(topic, entry)) {
         entry->type = TOPIC_ENTRY_PIECE;
@@ -321,6 +319,7 @@ static void write_value(struct topics *topics, const struct topic *topic,
                                 .policy = set->policy,
                                 .written_ms = time_of(topics, topic, set),
                                 .value = value_in(set, body)};
+    entry.is_dated = later_writes_are_dated(topics, topic); /* after time_of has read the era */
     bool is_append = set->mode == TOPIC_SET_APPEND && topic_tree_has_value(topic);
     size_t bytes = entry.value.bytes + (is_append ? topic_tree_value(topic).bytes : 0);
     if (is_append && bytes + entry.path.bytes + GROWN_FIELDS_BYTES > TOPIC_VALUE_BYTES_MAX) {
@@ -496,7 +495,7 @@ static enum error remove_topic(struct topics *topics, struct span path, const st
         return ERROR_LIMIT_REACHED;
     if (!topic_tree_has_value(topic))
         return ERROR_NO_SUCH_TOPIC;
-    return topic_merge_write_removal(topics, topic, time_ms, later_writes_are_dated(topics));
+    return topic_merge_write_removal(topics, topic, time_ms, later_writes_are_dated(topics, topic));
 }
 
 enum error sequencer_remove(struct topics *topics, struct span path, uint64_t until_ms)

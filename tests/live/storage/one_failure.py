@@ -132,8 +132,9 @@ def only_the_larger_side_sells_a_seat(mesh):
     check(values(c) == dict.fromkeys(PATHS, "ada"), f"ada has all seats: {values(c)}")
 
 
-def the_later_write_prevails(mesh):
-    a, b, c = start(Machines(mesh), 3)
+def the_later_write_prevails(mesh, restart=None):
+    machines = Machines(mesh)
+    a, b, c = start(machines, 3)
     succeed(a, lambda client, path: client.set(path, "before"))
     _partitions.cut([a, b], [c])
     await_losses(mesh, [a, b], [c])
@@ -141,15 +142,36 @@ def the_later_write_prevails(mesh):
     expected = {}
     for index, path in enumerate(PATHS):
         first, second = (a, c) if index % 2 else (c, a)
-        call(first, lambda client, path=path: client.set(path, "earlier"))
+        call(first, lambda client, path=path, index=index:
+             client.remove(path) if index % 3 == 1 else client.set(path, "earlier"))
         if index % 3:
             call(second, lambda client, path=path: client.set(path, "later"))
             expected[path] = "later"
         else:
             call(second, lambda client, path=path: client.remove(path))
+    if restart is not None:
+        c = restart(machines, c)
     _partitions.heal()
+    mesh.wait_ready(c)
     for node in a, b, c:
         wait_until(lambda node=node: values(node) == expected, f"{node.name} has the later writes")
+
+
+def also_if_its_node_restarts_in_the_partition(mesh):
+    def restart(machines, node):
+        node.kill()
+        node = spawn(machines, 2, 3)
+        mesh.wait_ready(node)
+        return node
+    the_later_write_prevails(mesh, restart)
+
+
+def also_if_its_node_returns_after_the_partition(mesh):
+    def restart(machines, node):
+        stop(node)
+        _partitions.heal()
+        return spawn(machines, 2, 3)
+    the_later_write_prevails(mesh, restart)
 
 
 def the_survivor_of_two_sells_once_the_other_is_removed(mesh):
@@ -173,4 +195,6 @@ run_tests([a_lone_node_keeps_its_writes_through_a_power_cut,
            the_node_that_stopped_last_starts_alone,
            only_the_larger_side_sells_a_seat,
            the_later_write_prevails,
+           also_if_its_node_restarts_in_the_partition,
+           also_if_its_node_returns_after_the_partition,
            the_survivor_of_two_sells_once_the_other_is_removed])

@@ -160,6 +160,20 @@ Test(last_members, after_the_wait_those_that_are_missing_count_as_another_side)
     cr_assert_eq(append_at(A, "C"), ERROR_CLUSTER_REPARTITION);
 }
 
+/* C no longer counts A and B, and may be accepting appends behind a partition. */
+Test(last_members, that_saw_this_node_leave_are_not_outvoted)
+{
+    stop_in_turn();
+    start(A);
+    start(B);
+    cr_assert(is_ready_after(A, 130) && is_ready_after(B, 0));
+    cr_assert_eq(append_at(A, "C"), ERROR_CLUSTER_REPARTITION);
+    start(C);
+    cr_assert(is_ready_after(C, 5));
+    cr_assert_eq(append_at(A, "C"), ERROR_OK);
+    writers_expect_value(span_text("log"), "ABC");
+}
+
 Test(last_members, on_this_machine_are_awaited_for_15_seconds)
 {
     stop_in_turn();
