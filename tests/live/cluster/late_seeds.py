@@ -120,7 +120,7 @@ def an_old_file_expires_no_refreshed_value(mesh):
     mesh.wait_agreed(stays)
     write_all(stays, 40, value="fresh", ttl="1h")
     _partitions.cut([stays], [late])
-    late = machines.start(1, seeds=[stays.host], has_files=True)
+    late = machines.start(1, "expect=1", seeds=[stays.host], has_files=True)
     wait_until(lambda: total(late) == 0, "the old values expire")
     _partitions.heal()
     mesh.wait_agreed(stays, late)
