@@ -117,14 +117,10 @@ def fill_subscriptions(node):
 
 
 def retain(client, topic, payload, qos=1):
-    """Publishes a retained message, which must succeed. Returns the Reason String, if any."""
-    id = client.next_id()
-    client.send(_mqtt.publish_packet(client.version, topic, payload, qos, id, retain=True))
-    ack = client.expect(_mqtt.PUBACK if qos == 1 else _mqtt.PUBREC, id)
-    check(ack.code == 0, f"{ack}")
-    if qos == 2:
-        client.release(id)
-    return ack.properties.get("reason")
+    """Publishes a retained message. Returns whether it was refused for lack of space."""
+    code = client.try_publish(topic, payload, qos, retain=True)
+    check(code in (0, 0x97), f"{topic} is accepted, or exceeds a quota: {code:#x}")
+    return code != 0
 
 
 def fill_store(node):

@@ -92,21 +92,22 @@ def full_topic_store(mesh):
     a, b = start(mesh, 2, {"memory.topics": "1MiB"})
     watcher, sensor, alarm = bob(b), bob(a), b"alarm" * 200
     watcher.subscribe("t/beta/#")
-    check(retain(sensor, "t/beta/smoke", b"ok") is None, "a stored value has no Reason String")
+    check(not retain(sensor, "t/beta/smoke", b"ok"), "a value is stored")
     check(watcher.message().payload == b"ok", "it is delivered")
     retain(sensor, "t/beta/status", b"online")
     check(watcher.message().payload == b"online", "so is the value that a will outdates")
     _tenants.fill_store(a)
     before = mesh.counters(a)["emit_retain_failed"]
-    sensor.publish("t/beta/smoke", alarm, 0, retain=True)
     for qos in (1, 2):
-        check("not retained" in retain(sensor, f"t/beta/heat{qos}", alarm, qos), "a Reason String")
-    for options in ({"wants_problems": 0}, {"packet_max": 60},
-                    {"version": _mqtt.V3, "user": "bob"}):
-        check(retain(bob(a, "quiet", **options), "t/beta/smoke", alarm) is None, f"{options}")
+        check(retain(sensor, f"t/beta/heat{qos}", b"hot" * 400, qos), f"QoS {qos} is refused")
+    old = bob(a, "old", version=_mqtt.V3, user="bob")
+    old.send(_mqtt.publish_packet(_mqtt.V3, "t/beta/heat", b"hot" * 400, 1, 1, retain=True))
+    old.wait_closed()  # MQTT 3.1.1 has no other way to refuse
+    sensor.publish("t/beta/smoke", alarm, 0, retain=True)
     bob(a, "dying", will=_mqtt.Will("t/beta/status", alarm, retain=True)).close()
-    check([watcher.message().payload for _ in range(7)] == [alarm] * 7, "all are delivered")
-    wait_until(lambda: mesh.counters(a)["emit_retain_failed"] == before + 7, "all are counted")
+    check([watcher.message().payload for _ in range(2)] == [alarm] * 2,
+          "only what cannot be refused is delivered")
+    wait_until(lambda: mesh.counters(a)["emit_retain_failed"] == before + 2, "both are counted")
     a.wait_log(r"retain-failed .*principal=bob path=t/beta/")
     for path in ("t/beta/smoke", "t/beta/status"):
         wait_until(lambda: path not in mesh.ctl(b, "topic", "ls", "t/**")[0],

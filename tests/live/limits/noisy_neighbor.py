@@ -34,7 +34,7 @@ def check_new_device(node, name):
     device = bob(node, name, persistent=True)
     device.subscribe(f"t/beta/{name}/+/+")
     device.subscribe(f"t/beta/{name}/+/a/a/a/a/a/a/a/a/+")
-    check(retain(device, f"t/beta/{name}/status/now", b"x" * 1000) is None, "its value is stored")
+    check(not retain(device, f"t/beta/{name}/status/now", b"x" * 1000), "its value is stored")
     check(device.message().payload == b"x" * 1000, "its message is delivered")
     device.disconnect()
 

@@ -151,7 +151,7 @@ def a_full_disk_stops_nothing_and_gets_all_later(mesh):
     place = os.path.join(mesh.folder, "disk")
     os.mkdir(place)
     path = os.path.join(place, "a.topics")
-    node = mesh.spawn("a", "--set", f"topics.file={path}")
+    node = mesh.spawn("a", "--set", f"topics.file={path}", "--set", "topics.fsync=interval")
     node.kill()
     script = 'mount -t tmpfs -o size=256k none "$0" && exec "$@"'
     node = mesh.run("a", ["unshare", "-rm", "sh", "-c", script, place, *node.words])
@@ -181,7 +181,7 @@ def a_full_disk_stops_nothing_and_gets_all_later(mesh):
 
 
 def a_file_that_vanishes_or_changes_is_written_anew(mesh):
-    a = start(mesh, "a")
+    a = start(mesh, "a", "--set", "topics.fsync=interval")  # or writes are refused meanwhile
     mesh.wait_ready(a)
     path = stored(mesh, "a")
     texts = ["first"]
