@@ -125,8 +125,13 @@ def retain(client, topic, payload, qos=1):
 
 def fill_store(node):
     """Retains messages until not even one of 100 bytes is stored."""
-    client = eve(node)
+    def is_refused(client, topic, size):
+        """If another node takes the last space first, the refusal closes the connection."""
+        client.send(_mqtt.publish_packet(_mqtt.V5, topic, b"x" * size, 1, 1, retain=True))
+        return client.step().code != 0
+
     for size in (20000, 100):
-        check(any(retain(client, f"t/acme/old/{node.node_name}/{size}/{i}", b"x" * size)
+        client = eve(node)
+        check(any(is_refused(client, f"t/acme/old/{node.node_name}/{size}/{i}", size)
                   for i in range(300)), "a value is not stored")
-    client.disconnect()
+        client.close()

@@ -72,7 +72,7 @@ def exhaust_all(mesh, quota, inbox_limit, subscription_limit):
         (lambda node: _tenants.fill_inboxes(node, 60, 400000), f"limit={inbox_limit}"),
         (_tenants.fill_shapes, "wildcard shapes"),
         (_tenants.fill_subscriptions, subscription_limit),
-        (_tenants.fill_store, "path=t/acme/old"),
+        (_tenants.fill_store, "(topics.quotas|path=t/acme/old)"),
         (lambda node: asyncio.run(fill_requests(node)), "share of requests.in_flight"),
         (flood, "calls a second by all sessions"),
         (_tenants.fill_sessions, "quota of sessions")]

@@ -88,7 +88,7 @@ def a_failed_sync_stops_writes_until_the_file_is_rewritten(mesh):
             await asyncio.to_thread(wait_until, lambda: "topics.file" in readiness(node),
                                     "the node is not ready")
             refusal, = await asyncio.gather(client.set("refused", 3), return_exceptions=True)
-            check("cannot write topics.file" in str(refusal), f"a write is refused: {refusal}")
+            check("cannot write its files" in str(refusal), f"a write is refused: {refusal}")
             check(not waiting.done() or waiting.exception(), "the first write has not succeeded")
         await asyncio.gather(waiting, return_exceptions=True)
 

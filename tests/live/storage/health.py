@@ -25,7 +25,7 @@ def wait_verdict(mesh, node, verdict, text):
 def a_failing_disk_is_visible(mesh):
     disk = f"{mesh.folder}/disk"
     os.mkdir(disk)
-    a = mesh.start("a", "--set", f"topics.file={disk}/topics")
+    a = mesh.start("a", "--set", f"topics.file={disk}/topics", "--set", "topics.fsync=interval")
     mesh.wait_ready(a)
     wait_verdict(mesh, a, "OK", "no storage problems")
     shutil.rmtree(disk)
@@ -41,7 +41,7 @@ def a_failing_disk_is_visible(mesh):
 def a_disk_that_returns_before_the_stop_gets_everything(mesh):
     disk = f"{mesh.folder}/disk"
     os.mkdir(disk)
-    a = mesh.start("a", "--set", f"topics.file={disk}/topics")
+    a = mesh.start("a", "--set", f"topics.file={disk}/topics", "--set", "topics.fsync=interval")
     mesh.wait_ready(a)
     shutil.rmtree(disk)
     mesh.ctl(a, "topic", "set", "price", "four")

@@ -182,7 +182,7 @@ def the_survivor_of_two_sells_once_the_other_is_removed(mesh):
     def buy(client, path):
         return client.set(path, "bob", if_absent=True)
 
-    check(set(write_all(b, buy)) == {weft.Code.CLUSTER_REPARTITION}, "the tie goes to the lower name")
+    check(set(write_all(b, buy)) == {weft.Code.CLUSTER_REPARTITION}, "the lower name wins a tie")
     a.signal(signal.SIGSTOP)  # its port stays open, so b cannot tell that it is gone
     mesh.ctl(b, "node", "remove", "n0")
     wait_until(lambda: not any(write_all(b, buy)), "b sells the seats")
