@@ -198,6 +198,7 @@
     X(emit_left_behind, "Messages still being routed when their session left this node.")          \
     X(writes_unreplicated, "Writes acknowledged while this node had no peer.")                     \
     X(writes_discarded, "Writes and retained values that the end of a partition discarded.")       \
+    X(writes_restored, "Writes repeated after a partition, because they were the later ones.")     \
     X(writes_refused_smaller_side,                                                                 \
       "Conditional writes and appends refused because this node was not on the larger side.")      \
     X(topics_file_syncs, "Batches of changes synced to topics.file or its sessions file.")         \

@@ -834,6 +834,7 @@ struct topic_entry topic_merge_entry_anew(const struct topics *topics, const str
 enum error topic_merge_write_anew(struct topics *topics, const struct topic *topic,
                                   struct topic_entry *entry, const struct topic_parts *parts)
 {
+    count(topics->context, COUNTER_writes_restored);
     if (entry->type == TOPIC_ENTRY_REMOVED)
         return topic_merge_write_removal(topics, topic, entry->written_ms, true);
     topic_merge_next_version(topics, NULL, entry);

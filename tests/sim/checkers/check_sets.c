@@ -230,12 +230,22 @@ static bool was_refused(const struct set *set)
     return set->is_told && set->code != ERROR_OK && set->code != ERROR_OUTCOME_UNKNOWN;
 }
 
+/* After a partition, the later write is repeated as the first version of a new term. The nodes
+ * count that, and each repetition explains one further version. */
+static bool is_restored(struct check_sets *check, const struct world *world,
+                        const struct topic_version *one, const struct topic_version *other)
+{
+    return (topic_version_compare(one, other) > 0 ? one : other)->n == 1 &&
+           ++check->restored <= world_counter(world, COUNTER_writes_restored);
+}
+
 static void believe(struct check_sets *check, struct world *world, uint32_t number,
                     const struct topic_version *version)
 {
     struct set *set = set_at(check, number);
     struct set_topic *topic = &check->topics[set->path];
-    if (set->version.term != 0 && !is_same(&set->version, version))
+    if (set->version.term != 0 && number_of(topic, version) != number &&
+        !is_restored(check, world, &set->version, version))
         fail_unless_forged(check->faults, world, "sets",
                            "SET %u of %s was done twice, at n %" PRIu64 " and %" PRIu64, number,
                            paths[set->path], set->version.n, version->n);

@@ -72,6 +72,7 @@ struct check_sets {
     uint64_t round_ns;                      /* when it began */
     uint64_t done, not_done, unknown, full; /* answers; full: LIMIT_REACHED, one of not_done */
     uint64_t lost;                          /* acknowledged, and gone after several failures */
+    uint64_t restored;                      /* versions that repeat an earlier SET */
 };
 
 void check_sets_init(struct check_sets *check, struct world *world, const struct faults *faults,
