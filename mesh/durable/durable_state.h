@@ -135,7 +135,7 @@ struct durable {
     struct routing_lease lease;
 
     /* storage/ */
-    struct session_file file;
+    struct session_file file; /* written by disk_commit.c */
     struct shard_file shard_file;
     struct tombstone_file tombstone_file;
     struct survivors survived;

@@ -14,6 +14,9 @@ constexpr uint64_t REUNION_NS = 60000 * MS_NS;
 /* A node whose links work learns within this time that it was declared dead. */
 constexpr uint64_t DOUBT_NS = 10000 * MS_NS;
 
+/* A date that is further ahead comes from a wrong clock, and displaces nothing. */
+constexpr uint64_t AHEAD_MS_MAX = 1000;
+
 static void note_era(struct topics *topics)
 {
     uint64_t era = eras_current(topics);
@@ -136,7 +139,8 @@ void later_writes_keep(struct topics *topics, struct log_writer *log_writer,
         return;
     bool is_own = topic->log_writer == &topics->own;
     if (!is_own || !is_reuniting(topics)) {
-        if (topic->is_dated && (is_own || !topic->log_writer->is_live))
+        if (topic->is_dated && (is_own || !topic->log_writer->is_live) &&
+            topic->written_ms <= shared_clock_ms(topics->context) + AHEAD_MS_MAX)
             displace(topics, topic);
         return;
     }

@@ -136,9 +136,11 @@ static bool is_message(const struct topic_entry *entry)
            entry->type == TOPIC_ENTRY_AMENDMENT;
 }
 
+/* A version without a time keeps that of its predecessor, so that its successors are no earlier. */
 static void note_time(struct topic *topic, const struct topic_entry *entry)
 {
-    topic->written_ms = entry->written_ms & INT64_MAX;
+    if (entry->written_ms != 0)
+        topic->written_ms = entry->written_ms & INT64_MAX;
     topic->is_dated = entry->is_dated;
 }
 

@@ -112,8 +112,11 @@ static enum waiver waiver_of(const struct check_ttls *check, const struct world 
     char text[PATH_BYTES];
     if (!check->may_be_early)
         return WAIVER_NONE;
-    return durability_waiver(world, check->is_storm ? DURABILITY_TTL : DURABILITY_VALUE,
-                             format_path(check, write->path, text), &write->version);
+    const struct span path = format_path(check, write->path, text);
+    enum waiver waiver = durability_waiver(
+        world, check->is_storm ? DURABILITY_TTL : DURABILITY_VALUE, path, &write->version);
+    return waiver != WAIVER_NONE ? waiver
+                                 : durability_restored_waiver(world, path, &write->version);
 }
 
 /* All writes to a path have the same TTL, so the one that expired is no older than this value. */

@@ -462,6 +462,17 @@ enum waiver durability_waiver(const struct world *world, enum durability_kind ki
                : waiver;
 }
 
+enum waiver durability_restored_waiver(const struct world *world, struct span path,
+                                       const struct topic_version *version)
+{
+    const struct lineage_write *write =
+        lineage_find(&world->durability->lineage, path, version, false);
+    return write != NULL && (write->other_side | write->cut_off) != 0 &&
+                   world_counter(world, COUNTER_writes_restored) > 0
+               ? partition_waiver(world)
+               : WAIVER_NONE;
+}
+
 enum waiver durability_removal_waiver(const struct world *world, struct span path, uint64_t sent_ns,
                                       uint64_t answered_ns)
 {

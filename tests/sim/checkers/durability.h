@@ -37,6 +37,11 @@ enum durability_kind {
 enum waiver durability_waiver(const struct world *world, enum durability_kind kind,
                               struct span path, const struct topic_version *version);
 
+/* Returns a waiver if the other side of a partition may have replaced the value for a moment, until
+ * its writer restored it as the later one. */
+enum waiver durability_restored_waiver(const struct world *world, struct span path,
+                                       const struct topic_version *version);
+
 /* Does the same for the removal of a value, whose answer has no version. */
 enum waiver durability_removal_waiver(const struct world *world, struct span path, uint64_t sent_ns,
                                       uint64_t answered_ns);
