@@ -28,8 +28,8 @@ from _python import weft  # noqa: E402
 
 REQUESTS = (20_000, 60_000)
 LOGINS = (200, 1200)
-WRITES = (6_400, 32_000)
-WRITE_BATCH = 64
+WRITES = (2_048, 22_528)
+WRITE_BATCH, WRITE_PATHS = 64, 1024
 OUTSTANDING = (1, 64, 1024)
 LIMIT_S = 300  # valgrind makes a node fifty times slower
 
@@ -118,12 +118,16 @@ def run_logins(programs: str, logins: int) -> collections.Counter:
 
 
 async def write_batches(url: str, writes: int, is_conditional: bool) -> None:
-    paths = [f"stock/{number}" for number in range(WRITE_BATCH)]
     async with weft.Client(url) as client:
-        for batch in range(writes // WRITE_BATCH):
-            condition = {"if_value": batch - 1} if is_conditional and batch > 0 else {}
-            await asyncio.gather(*(client.set(path, batch, timeout=LIMIT_S, **condition)
-                                   for path in paths))
+        await asyncio.gather(*(client.set(f"stock/{number}", 0, timeout=LIMIT_S)
+                               for number in range(WRITE_PATHS)))
+        await asyncio.sleep(61)  # in the first minute after a join, entries can carry a date
+        for first in range(0, writes, WRITE_BATCH):
+            value = first // WRITE_PATHS
+            condition = {"if_value": value} if is_conditional else {}
+            await asyncio.gather(*(
+                client.set(f"stock/{number % WRITE_PATHS}", value + 1, timeout=LIMIT_S, **condition)
+                for number in range(first, first + WRITE_BATCH)))
 
 
 def run_writes(programs: str, writes: int, is_conditional: bool) -> collections.Counter:
