@@ -409,7 +409,7 @@ static void execute_set(struct topics *topics, const struct topic_set *set, stru
  * with it replace what the successor has acknowledged since the repetition. */
 static bool is_overtaken(struct topics *topics, const struct topic_set *set)
 {
-    constexpr uint64_t DELAYED_MS = 500;
+    enum { DELAYED_MS = 500 };
     if (set->key.bytes > 0 || set->mode == TOPIC_SET_MESSAGE || topics->views.is_enabled)
         return false;
     uint64_t delayed_ms = later_writes_time_ms(topics, nullptr, set->until_ms) + DELAYED_MS;
