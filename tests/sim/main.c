@@ -313,7 +313,7 @@ static error_t parse_switch(int key, struct arguments *arguments)
         arguments->is_sometimes = true;
         return 0;
     case KEY_TWICE:
-        arguments->is_twice = true;
+        arguments->is_twice = arguments->run.spares_shared_clock = true;
         return 0;
     case KEY_ALONE:
         arguments->is_alone = true;

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "mesh/base/require.h"
+#include "mesh/node/shared_clock.h"
 #include "proto/kind.h"
 #include "tests/sim/simulator/addresses.h"
 #include "tests/sim/simulator/clocks.h"
@@ -351,10 +352,19 @@ static void wake(const struct world *world, struct world_node *n, uint64_t now_n
     look(n, now_ns, n->busy_until_ns <= world->now_ns);
 }
 
+/* Returns an offset that the shared clock does not follow. It follows small steps ahead, and the
+ * rounding of a correct wall clock. */
+static int64_t unfollowed_ms(int64_t jump_ms)
+{
+    return jump_ms > SHARED_CLOCK_STEP_MS_MAX + 1000 ? jump_ms : -llabs(jump_ms) - 2;
+}
+
 void loop_read_clocks(const struct world *world, uint32_t node, struct mesh_input *input)
 {
     const struct world_node *n = &world->nodes[node];
     int64_t jump_ms = world->ignores_wall ? 0 : n->wall_offset_ms;
+    if (world->spares_shared_clock)
+        jump_ms = n->is_ready ? unfollowed_ms(jump_ms) : 0;
     input->now_ns = clocks_read_ns(&n->clock, world->now_ns);
     input->wall_ms = (uint64_t)((int64_t)(WALL_AT_START_MS + world->now_ns / MS) + jump_ms);
 }

@@ -241,6 +241,7 @@ static struct world *world_of(const struct run_options *options)
         world->cut_kind = options->seed / 4 % 2 == 0 ? CUT_REFUSES : CUT_RESETS;
     world->detects_flips = world_has_devices(world) && !options->forges;
     world->ignores_wall = options->ignores_wall;
+    world->spares_shared_clock = options->spares_shared_clock;
     world->has_controllers = options->has_controllers;
     world->asks_in_a_row = options->asks;
     world->is_strict = options->is_strict;

@@ -31,6 +31,8 @@ struct run_options {
     bool is_safe;        /* sessions.safety is majority */
     bool has_majority;   /* as writes.min_members */
     bool ignores_wall; /* wall clocks never jump: for the comparison with a run in which they do */
+    /* No jump moves a node's shared clock, which dates its writes, and so rightly changes a run. */
+    bool spares_shared_clock;
     const char *trace; /* a file to write, or NULL */
 };
 

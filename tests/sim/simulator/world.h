@@ -232,6 +232,7 @@ struct world {
     struct mesh_rate rate; /* of each session; 0: no limit */
     bool only_counts_rates;
     bool ignores_wall;             /* wall clocks never jump, whatever the faults say */
+    bool spares_shared_clock;      /* see run_options */
     struct processors *processors; /* NULL: only slow nodes need time for their inputs */
 };
 
