@@ -37,7 +37,8 @@ uint64_t later_writes_time_ms(struct topics *topics, const struct topic *topic, 
     uint64_t latest_ms = topics->later.until_ms, time_ms = topics->later.clock_ms;
     if (until_ms != 0 && until_ms < latest_ms && latest_ms - until_ms < time_ms)
         time_ms -= latest_ms - until_ms;
-    return topic != nullptr && topic->written_ms > time_ms ? topic->written_ms : time_ms;
+    uint64_t replaced_ms = later_writes_latest_ms(topic);
+    return replaced_ms > time_ms ? replaced_ms : time_ms;
 }
 
 void later_writes_note_reunion(struct topics *topics, uint64_t known)
@@ -137,6 +138,8 @@ void later_writes_keep(struct topics *topics, struct log_writer *log_writer,
     if (topic == nullptr || topic->written_ms <= entry->written_ms ||
         topic_version_compare(&version, &topic->version) <= 0)
         return;
+    if (entry->instance == topic->version.instance)
+        return; /* one node's writes are not concurrent, even if a copy has a withheld time */
     bool is_own = topic->log_writer == &topics->own;
     if (!is_own || !is_reuniting(topics)) {
         if (topic->is_dated && (is_own || !topic->log_writer->is_live) &&

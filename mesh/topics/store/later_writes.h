@@ -24,6 +24,14 @@
 
 #include "mesh/topics/internal.h"
 
+/* Returns the time of the topic's last write, even if it is withheld. NULL has none. */
+static inline uint64_t later_writes_latest_ms(const struct topic *topic)
+{
+    if (topic == nullptr)
+        return 0;
+    return topic->written_ms + (topic_tree_has_value(topic) ? topic->withheld_ms : UINT64_C(0));
+}
+
 /* Returns the time of a write that must begin by until_ms (0: it has no deadline), and replaces
  * `topic` (NULL: nothing). That is when it reached the client's node, so a write that was delayed
  * on its way does not count as later than those which the client has made since. */

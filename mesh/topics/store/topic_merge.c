@@ -142,6 +142,8 @@ static void note_time(struct topic *topic, const struct topic_entry *entry)
     if (entry->written_ms != 0)
         topic->written_ms = entry->written_ms & INT64_MAX;
     topic->is_dated = entry->is_dated;
+    if (topic_tree_has_value(topic))
+        topic->withheld_ms = 0;
 }
 
 static void install_entry(struct topics *topics, struct topic *topic, struct log_writer *log_writer,

@@ -304,7 +304,7 @@ static bool shortens_lifetime(const struct topics *topics, const struct topic *t
 static uint64_t time_of(struct topics *topics, const struct topic *topic,
                         const struct topic_set *set)
 {
-    uint64_t last_ms = topic == NULL ? 0 : topic->written_ms;
+    uint64_t last_ms = later_writes_latest_ms(topic);
     if (set->published_ms == 0)
         return later_writes_time_ms(topics, topic, set->until_ms);
     return set->published_ms > last_ms ? set->published_ms : last_ms;
@@ -416,7 +416,7 @@ static bool is_overtaken(struct topics *topics, const struct topic_set *set)
     if (delayed_ms >= later_writes_time_ms(topics, nullptr, 0))
         return false;
     const struct topic *topic = topic_tree_find(&topics->tree, TOPIC_ENTRY_SET, set->path);
-    return topic != nullptr && topic->written_ms > delayed_ms;
+    return later_writes_latest_ms(topic) > delayed_ms;
 }
 
 void sequencer_set(struct topics *topics, const struct topic_set *set, struct span body,

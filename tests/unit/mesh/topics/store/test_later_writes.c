@@ -2,6 +2,9 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
+#include "mesh/loop/core.h"
+#include "mesh/loop/services.h"
+#include "mesh/topics/internal.h"
 #include "tests/unit/mesh/topics/writers.h"
 
 enum { X = 0, S = 1, T = 2 }; /* S sequences `path`, and T succeeds it */
@@ -118,6 +121,23 @@ Test(later_writes, are_not_replaced_by_a_delayed_attempt_that_may_have_been_repe
     (void)writers_send(clients[X], attempt, "delayed");
     cluster_wait_ms(SECOND);
     write_at(S, "later");
+    cluster_release_all();
+    cluster_wait_ms(10 * SECOND);
+    writers_expect_value(span_text(path), "later");
+}
+
+/* X has S's version with a date that is an hour ahead, and T's next version replaces it. */
+Test(later_writes, are_not_those_with_a_date_from_the_future)
+{
+    cluster_nodes[S].mesh->services->env.topics->later.doubt_until_ns = UINT64_MAX; /* dates */
+    write_at(S, "from a wrong clock");
+    struct topic_tree *tree = &cluster_nodes[X].mesh->services->env.topics->tree;
+    topic_tree_find(tree, TOPIC_ENTRY_SET, span_text(path))->written_ms += 3600 * SECOND;
+    cluster_crash(S);
+    cluster_hold(X, T, CHANNEL_FORWARD); /* T still collects, and so writes before it adopts */
+    while (cluster_count(T, COUNTER_deaths) == 0)
+        cluster_wait_ms(10);
+    (void)writers_send(clients[T], (struct topic_set){.path = span_text(path)}, "later");
     cluster_release_all();
     cluster_wait_ms(10 * SECOND);
     writers_expect_value(span_text(path), "later");

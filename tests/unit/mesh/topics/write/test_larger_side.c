@@ -42,6 +42,11 @@ static unsigned code_at(uint32_t node, uint64_t correlation)
     return writers_result(clients[node], correlation).code;
 }
 
+static struct topics *topics_at(uint32_t node)
+{
+    return cluster_nodes[node].mesh->services->env.topics;
+}
+
 static bool is_vacant(const void *, const char *address)
 {
     for (uint32_t i = 0; i < CLUSTER_NODES; i++) {
@@ -87,8 +92,7 @@ Test(larger_side, a_sequencer_that_hears_of_its_successors_era_supersedes_nothin
     path = span_text(absent);
     cr_assert_eq(code_at(X, append_at(X, "+acknowledged")), ERROR_OK);
     /* It learns the term, as from entries that had waited in TCP. */
-    cluster_nodes[S].mesh->services->env.topics->term =
-        cluster_nodes[T].mesh->services->env.topics->term;
+    topics_at(S)->term = topics_at(T)->term;
     cr_assert_eq(code_at(S, append_at(S, "+unconfirmed")), WRITERS_PENDING);
     cluster_wait_ms(10 * SECOND);
     cluster_heal(S);
@@ -185,4 +189,63 @@ Test(larger_side, both_sides_accept_if_that_is_configured)
     cluster_cut_off(S);
     cluster_wait_ms(15 * SECOND);
     cr_assert_eq(code_at(S, swap_at(S, "freebob")), ERROR_OK);
+}
+
+static uint64_t date_at(uint32_t node)
+{
+    const struct topic *topic = topic_tree_find(&topics_at(node)->tree, TOPIC_ENTRY_SET, path);
+    cr_assert(topic->is_dated);
+    return topic->written_ms;
+}
+
+/* X's write is on its way to S, while S executes a later append that nobody confirms yet. Returns
+ * the correlation of X's write. */
+static uint64_t overtake(struct topic_set set, uint64_t delay_ms)
+{
+    cr_assert_eq(code_at(S, append_at(S, "1")), ERROR_OK); /* it has its first agreement */
+    topics_at(S)->later.doubt_until_ns = UINT64_MAX;       /* as soon after a failover */
+    cluster_hold(X, S, CHANNEL_FORWARD);
+    cluster_hold(T, S, CHANNEL_FORWARD);
+    set.path = path;
+    uint64_t delayed = writers_send(clients[X], set, "3");
+    cluster_wait_ms(delay_ms);
+    cr_assert_eq(code_at(S, append_at(S, "2")), WRITERS_PENDING);
+    return delayed;
+}
+
+Test(larger_side, a_write_is_not_dated_before_the_unconfirmed_one_that_it_replaces)
+{
+    uint64_t delayed = overtake((struct topic_set){}, 100), replaced_ms = date_at(T);
+    cluster_release_all();
+    cr_assert_eq(code_at(X, delayed), ERROR_OK);
+    writers_expect_value(path, "3");
+    cr_assert_eq(date_at(T), replaced_ms);
+}
+
+Test(larger_side, a_delayed_attempt_does_not_inherit_the_time_of_an_unconfirmed_write)
+{
+    uint64_t delayed = overtake((struct topic_set){.producer = {7, 9}, .seq = 1}, SECOND);
+    cluster_release_all();
+    cr_assert_eq(code_at(X, delayed), ERROR_CLUSTER_REPARTITION);
+    writers_expect_value(path, "free12");
+}
+
+/* A snapshot of S's log shows an unconfirmed write with the time of the last confirmed one. */
+Test(larger_side, a_lost_sequencers_append_does_not_displace_its_own_next_one)
+{
+    uint64_t delayed = overtake((struct topic_set){.mode = TOPIC_SET_APPEND}, 100);
+    cluster_hold(S, T, CHANNEL_FORWARD);
+    cluster_nodes[X].waits_to[S] = 0;
+    cluster_release();
+    cr_assert_eq(code_at(X, delayed), ERROR_OK);
+    struct topic *copy = topic_tree_find(&topics_at(X)->tree, TOPIC_ENTRY_SET, path);
+    copy->written_ms = (date_at(T) - SECOND) & INT64_MAX;
+    cluster_crash(S);
+    cluster_drop_held();
+    cluster_hold(X, T, CHANNEL_FORWARD); /* T gets that snapshot only once S is dead */
+    while (cluster_count(T, COUNTER_deaths) == 0)
+        cluster_wait_ms(10);
+    cluster_release_all();
+    cluster_wait_ms(10 * SECOND);
+    writers_expect_value(path, "free123");
 }
