@@ -465,12 +465,19 @@ enum waiver durability_waiver(const struct world *world, enum durability_kind ki
 enum waiver durability_restored_waiver(const struct world *world, struct span path,
                                        const struct topic_version *version)
 {
-    const struct lineage_write *write =
-        lineage_find(&world->durability->lineage, path, version, false);
-    return write != NULL && (write->other_side | write->cut_off) != 0 &&
-                   world_counter(world, COUNTER_writes_restored) > 0
-               ? partition_waiver(world)
-               : WAIVER_NONE;
+    const struct lineage *lineage = &world->durability->lineage;
+    const struct lineage_write *write = lineage_find(lineage, path, version, false);
+    if (write == nullptr || write->base == nullptr ||
+        world_counter(world, COUNTER_writes_restored) == 0)
+        return WAIVER_NONE;
+    for (uint32_t i = 0; i < lineage->count; i++) {
+        const struct lineage_write *rival = lineage->writes[i];
+        if (rival->is_removal && rival->path_hash == write->path_hash &&
+            topic_version_compare(&rival->version, &write->base->version) > 0 &&
+            topic_version_compare(&rival->version, version) < 0 && was_hidden(rival, write))
+            return partition_waiver(world);
+    }
+    return WAIVER_NONE;
 }
 
 enum waiver durability_removal_waiver(const struct world *world, struct span path, uint64_t sent_ns,

@@ -37,8 +37,8 @@ enum durability_kind {
 enum waiver durability_waiver(const struct world *world, enum durability_kind kind,
                               struct span path, const struct topic_version *version);
 
-/* Returns a waiver if the other side of a partition may have replaced the value for a moment, until
- * its writer restored it as the later one. */
+/* Returns a waiver if the version restores a value above a removal from the other side of a
+ * partition. Nodes that get the removal first show it for a moment. */
 enum waiver durability_restored_waiver(const struct world *world, struct span path,
                                        const struct topic_version *version);
 
