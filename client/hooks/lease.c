@@ -30,15 +30,18 @@ void lease_begin(struct lease *lease, struct weft_client *client, const char *na
                    sodium_bin2hex(text, sizeof text, hash, sizeof hash));
 }
 
-static void record_failure(struct lease *lease, enum weft_error error)
+static void record_failure(struct lease *lease, enum weft_error error, struct weft_text why)
 {
-    char errmsg[256];
+    static const char role[] = "the role needs read:hooks/**, update:hooks/** and modify:hooks/**";
+    char errmsg[512];
     if (++lease->failure_count < FAILURES_BEFORE_LOG)
         return;
+    if (error == WEFT_ACCESS_DENIED || error == WEFT_UNSATISFIED_CONSTRAINT)
+        why = (struct weft_text){role, sizeof role - 1}; /* without read, the topic seems absent */
     (void)snprintf(errmsg, sizeof errmsg,
-                   "no notifications are sent, because the topic %s can't be used: %s; the role "
-                   "needs read:hooks/**, update:hooks/** and modify:hooks/**",
-                   lease->path, weft_error_name(error));
+                   "no notifications are sent, because the topic %s can't be used: %s%s%.*s",
+                   lease->path, weft_error_name(error), why.bytes > 0 ? "; " : "", (int)why.bytes,
+                   why.bytes > 0 ? why.data : "");
     failure_log_record(lease->failures, errmsg);
 }
 
@@ -61,8 +64,8 @@ static void on_written(struct weft_client *client, const struct weft_topic_resul
     lease->is_call_pending = false;
     lease->next_ms = timing_now_ms() + POLL_MS;
     if (result->error != WEFT_OK) {
-        record_failure(lease, result->error); /* the next poll shows whether it was written */
-        return;
+        record_failure(lease, result->error, result->text);
+        return; /* the next poll shows whether it was written */
     }
     lease->failure_count = 0;
     lease->next_ms = lease->begun_ms + RENEW_MS;
@@ -107,7 +110,7 @@ static void on_fetched(struct weft_client *client, const struct weft_topics *top
     lease->is_call_pending = false;
     lease->next_ms = now + POLL_MS;
     if (topics->error != WEFT_OK) {
-        record_failure(lease, topics->error);
+        record_failure(lease, topics->error, topics->text);
         return;
     }
     bool exists = weft_next_topic(&rows, &row);

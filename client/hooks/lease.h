@@ -2,9 +2,9 @@
  * webhooks, so that each event is sent once.
  *
  * The lease is a topic that the leader writes every 5 s. After 15 s without a write, another
- * process takes over. A partition can leave two leaders. A leader that sees another one's write
- * steps down and writes once more, so that the other steps down too; 15 s later one of them takes
- * over.
+ * process takes over. If both sides of a partition accept conditional writes, it can leave two
+ * leaders. A leader that sees another one's write steps down and writes once more, so that the
+ * other steps down too; 15 s later one of them takes over.
  *
  * The topic holds the last sequence number used, so that numbers only increase. A negative value
  * means that the leader has released the lease, which can be acquired at once.

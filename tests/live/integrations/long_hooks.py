@@ -118,7 +118,7 @@ def each_request_is_posted_at_most_once_and_the_last_news_are_true(mesh):
 
 
 def after_a_split_the_shop_knows_all(mesh):
-    """Both sides tell meanwhile, each that the other's users are gone."""
+    """The larger side tells meanwhile that the other's users are gone."""
     rooms = (*EVERYONE, "--set", "rooms.node_grace=3s")
     a = start_behind_cut(mesh, "a", "127.0.0.2", *OPEN, *rooms)
     b = start_behind_cut(mesh, "b", "127.0.0.3", *OPEN, *rooms, seeds=[a])
@@ -145,8 +145,9 @@ def after_a_split_the_shop_knows_all(mesh):
 
 def a_short_split_sets_nobody_offline(mesh):
     """The second process takes over, and has never seen the user who came during the split."""
-    a = start_behind_cut(mesh, "a", "127.0.0.4", *OPEN, *EVERYONE)
-    b = start_behind_cut(mesh, "b", "127.0.0.5", *OPEN, *EVERYONE, seeds=[a])
+    both_sides = (*EVERYONE, "--set", "writes.require_larger_side=false")
+    a = start_behind_cut(mesh, "a", "127.0.0.4", *OPEN, *both_sides)
+    b = start_behind_cut(mesh, "b", "127.0.0.5", *OPEN, *both_sides, seeds=[a])
     mesh.wait_agreed(a, b)
     shop, online = open_shop(mesh), Online()
     shop.answers = {"/online": online}
@@ -166,6 +167,28 @@ def a_short_split_sets_nobody_offline(mesh):
     wait_until(lambda: online.lists >= 2, "a list follows the split", 2 * NEWS_S)
     check(set(online.users) == {"bob", "late"} and not online.dropped,
           f"nobody was offline: {online.dropped} {online.heard}")
+
+
+def the_smaller_side_posts_nothing_and_says_why(mesh):
+    a = start_behind_cut(mesh, "a", "127.0.0.6", *OPEN, *EVERYONE)
+    b = start_behind_cut(mesh, "b", "127.0.0.7", *OPEN, *EVERYONE, seeds=[a])
+    mesh.wait_agreed(a, b)
+    shop, online = open_shop(mesh), Online()
+    shop.answers = {"/online": online}
+    serve(mesh, shop, a, {"room online": "/online"})
+    wait_until(lambda: online.lists == 1, "the first process posts the list", NEWS_S)
+    second = serve(mesh, shop, b, {"room online": "/online"})
+    for node in (a, b):
+        node.way.cut()
+    mesh.ctl_stream(a, "--user", "ada", "session", "open")
+    mesh.ctl_stream(b, "--user", "bob", "session", "open")
+    second.wait_log("no notifications are sent.*not on the larger side", NEWS_S)
+    check("the role needs" not in second.log(), f"the role is not blamed: {second.log()}")
+    check(set(online.users) == {"ada"}, f"only the larger side has posted: {online.heard}")
+    for node in (a, b):
+        node.way.heal()
+        node.way.let_out()
+    wait_until(lambda: set(online.users) == {"ada", "bob"}, "the shop hears of bob", 2 * NEWS_S)
 
 
 def a_takeover_without_view_mesh_posts_departures_before_the_list(mesh):
@@ -254,6 +277,7 @@ def a_name_that_leads_to_a_private_address_later_is_refused(mesh):
 if __name__ == "__main__":
     run_side_by_side([a_takeover_without_view_mesh_posts_departures_before_the_list,
                       after_a_split_the_shop_knows_all, a_short_split_sets_nobody_offline,
+                      the_smaller_side_posts_nothing_and_says_why,
                       a_name_that_leads_to_a_private_address_later_is_refused,
                       a_shop_that_was_down_hears_what_is_true,
                       nobody_is_offline_because_a_node_with_many_users_is_killed,
