@@ -71,7 +71,7 @@ def a_minute_without_saving_is_critical(mesh):
     a = mesh.start("a", "--set", f"topics.file={disk}/topics")
     mesh.wait_ready(a)
     shutil.rmtree(disk)
-    mesh.ctl(a, "topic", "set", "price", "4")
+    mesh.ctl(a, "topic", "set", "price", "4", code=1)  # no peer and no disk can confirm it
     wait_until(lambda: mesh.counters(a)["topics_file_unsaved_seconds"] >= 60, "a minute", 120)
     mesh.ctl(a, "check", "cluster", "--nodes", "1", "--storage", code=2)
     os.mkdir(disk)
