@@ -198,6 +198,7 @@ static void set_parts_decode(struct topic_entry *entry)
                                       .seq = parts.seq,
                                       .settled = parts.settled,
                                       .is_keyed = parts.is_keyed,
+                                      .is_unknown = parts.is_unknown,
                                       .ttl_ms = parts.ttl_ms,
                                       .published_ms = parts.published_ms};
     entry->is_identified = !session_id_is_none(parts.producer);
@@ -206,6 +207,7 @@ static void set_parts_decode(struct topic_entry *entry)
     entry->is_retry = parts.is_retry;
     entry->written_ms = parts.published_ms;
     entry->is_dated = parts.published_ms != 0;
+    entry->is_unconfirmed = entry->is_dated && parts.is_unknown;
     if ((entry->is_identified || entry->ttl_ms != 0 || entry->is_dated) &&
         schema_measure(&topic_parts_schema, &known) == entry->parts.bytes)
         entry->transient_bytes = (uint16_t)(PARTS_LENGTH_BYTES + entry->parts.bytes);
@@ -256,6 +258,7 @@ static bool parts_decode(struct topic_entry *entry)
         entry->ttl_ms = parts.ttl_ms;
         entry->written_ms = parts.published_ms;
         entry->is_dated = parts.published_ms != 0;
+        entry->is_unconfirmed = entry->is_dated && parts.is_unknown;
     }
     entry->is_identified = !session_id_is_none(parts.producer);
     entry->is_erased = parts.is_erased;

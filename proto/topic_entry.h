@@ -86,12 +86,14 @@ struct topic_parts {
     /* PIECE: length of the previous value. In a snapshot, it combines several appends, and `number`
      * is the n since which the value has only been appended to. */
     uint32_t from;
-    uint8_t type;      /* MESSAGE, and a PIECE that refers to one: enum value_type */
-    bool authors;      /* RULE: as in struct topic_rule */
-    bool is_removed;   /* RULE: it is removed. FLOOR: the messages were deleted, not expired */
-    bool is_retry;     /* MESSAGE, SET: it may exist under a lower version too */
-    bool is_keyed;     /* the producer stands for an idempotency key */
-    bool is_unknown;   /* STUB: stands for what a crash of the whole cluster may have lost */
+    uint8_t type;    /* MESSAGE, and a PIECE that refers to one: enum value_type */
+    bool authors;    /* RULE: as in struct topic_rule */
+    bool is_removed; /* RULE: it is removed. FLOOR: the messages were deleted, not expired */
+    bool is_retry;   /* MESSAGE, SET: it may exist under a lower version too */
+    bool is_keyed;   /* the producer stands for an idempotency key */
+    /* STUB: stands for what a crash of the whole cluster may have lost. Dated SET or PIECE: the
+     * larger side had yet to confirm it when it was logged */
+    bool is_unknown;
     bool is_erased;    /* AMENDMENT: it erases the target. STUB: stands for an erased message */
     bool is_uncounted; /* AMENDMENT, and its STUB: does not count toward the rule's `last` */
     bool is_emitted;   /* SET: a retained message, with the next two as in struct emit */
@@ -130,7 +132,7 @@ struct topic_entry {
     /* Of a SET, PIECE or REMOVED: its time, if it is dated. Not encoded, but a writer may pass the
      * time of an undated entry here. */
     uint64_t written_ms;
-    bool is_dated; /* only decoded */
+    bool is_dated, is_unconfirmed; /* only decoded */
     /* only decoded: the bytes of a SET's `rest` that topic_entry_store leaves out */
     uint16_t transient_bytes;
     struct session_id creator; /* SET; none: the topic outlives the session */

@@ -82,7 +82,7 @@ struct topic {
         struct {
             uint64_t expires_ns; /* SET: see expiry_index.h; 0: never */
             uint32_t expiry_at;
-            uint32_t withheld_ms; /* SET: by which written_ms is too early; see larger_side.c */
+            uint32_t withheld_ms; /* SET: by which written_ms is too early; see later_writes.h */
         };
     };
     union {

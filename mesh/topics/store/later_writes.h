@@ -16,6 +16,10 @@
  * meet in that way, the later one is *displaced*: it is set aside until the node has caught up,
  * because the entry may be an old one, whose successors must not be superseded.
  *
+ * A conditional write or an append must not prevail unless the larger side has confirmed it, which
+ * only its sequencer learns. Until then, and for good on the other nodes, its time is *withheld*:
+ * it competes with the time of the version that it has replaced.
+ *
  * A value's date is in the parts of its entry. A removal has no parts, but it begins a term, so its
  * `n` is free to hold the date. Times are those of shared_clock.h.
  * Memory: 8 bytes in each topic, and the displaced versions in MEMORY_QUEUES. */
@@ -30,6 +34,15 @@ static inline uint64_t later_writes_latest_ms(const struct topic *topic)
     if (topic == nullptr)
         return 0;
     return topic->written_ms + (topic_tree_has_value(topic) ? topic->withheld_ms : UINT64_C(0));
+}
+
+/* Sets the time with which a value competes, and keeps the time that its successors inherit. */
+static inline void later_writes_count_time(struct topic *topic, uint64_t time_ms)
+{
+    uint64_t latest_ms = later_writes_latest_ms(topic);
+    uint64_t withheld_ms = latest_ms > time_ms ? latest_ms - time_ms : 0;
+    topic->withheld_ms = withheld_ms < UINT32_MAX ? (uint32_t)withheld_ms : UINT32_MAX;
+    topic->written_ms = (latest_ms - topic->withheld_ms) & INT64_MAX;
 }
 
 /* Returns the time of a write that must begin by until_ms (0: it has no deadline), and replaces

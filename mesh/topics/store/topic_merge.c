@@ -21,6 +21,7 @@
 #include "mesh/topics/store/amendments.h"
 #include "mesh/topics/store/grant_store.h"
 #include "mesh/topics/store/history_merge.h"
+#include "mesh/topics/store/later_writes.h"
 #include "mesh/topics/store/references.h"
 #include "mesh/topics/store/topic_quota.h"
 #include "proto/delta.h"
@@ -139,11 +140,15 @@ static bool is_message(const struct topic_entry *entry)
 /* A version without a time keeps that of its predecessor, so that its successors are no earlier. */
 static void note_time(struct topic *topic, const struct topic_entry *entry)
 {
+    uint64_t before_ms = topic->written_ms;
     if (entry->written_ms != 0)
         topic->written_ms = entry->written_ms & INT64_MAX;
     topic->is_dated = entry->is_dated;
-    if (topic_tree_has_value(topic))
-        topic->withheld_ms = 0;
+    if (!topic_tree_has_value(topic))
+        return;
+    topic->withheld_ms = 0;
+    if (entry->is_unconfirmed)
+        later_writes_count_time(topic, before_ms);
 }
 
 static void install_entry(struct topics *topics, struct topic *topic, struct log_writer *log_writer,
@@ -757,6 +762,7 @@ enum error topic_merge_write(struct topics *topics, struct topic_entry *entry)
     require(!writer.is_bad && topic_entry_next(&run, &merged, &error));
     if (!merged.is_dated)
         merged.written_ms = entry->written_ms;
+    merged.is_unconfirmed = false; /* larger_side_execute knows whether it needs a confirmation */
     error = topic_merge_entry(topics, &topics->own, &merged);
     if (error != ERROR_OK)
         return error;

@@ -12,6 +12,7 @@
 #include "mesh/topics/store/topic_merge.h"
 #include "mesh/topics/store/topic_quota.h"
 #include "mesh/topics/write/dedup.h"
+#include "mesh/topics/write/larger_side.h"
 #include "mesh/topics/write/pending_writes.h"
 #include "proto/kind.h"
 #include "proto/value.h"
@@ -235,9 +236,13 @@ static bool can_log_delta(const struct topic *topic, const struct topic_entry *e
     return has_base && session_id_equal(owner, entry->creator);
 }
 
-static uint64_t date_of(const struct topic_entry *entry)
+static struct topic_parts dated_parts(const struct topics *topics, const struct topic_entry *entry,
+                                      const struct topic_set *set)
 {
-    return entry->is_dated ? entry->written_ms : 0;
+    if (!entry->is_dated)
+        return (struct topic_parts){};
+    return (struct topic_parts){.published_ms = entry->written_ms,
+                                .is_unknown = larger_side_governs(topics, set)};
 }
 
 static enum error write_entry(struct topics *topics, struct topic_entry *entry,
@@ -245,7 +250,8 @@ static enum error write_entry(struct topics *topics, struct topic_entry *entry,
 {
     if (!dedup_is_identified(set) && ttl_ms == 0 && !set->is_emitted && !entry->is_dated)
         return topic_merge_write(topics, entry);
-    struct topic_parts parts = {.ttl_ms = ttl_ms, .published_ms = date_of(entry)};
+    struct topic_parts parts = dated_parts(topics, entry, set);
+    parts.ttl_ms = ttl_ms;
     if (set->is_emitted) {
         parts.is_emitted = true;
         parts.delivery = set->delivery;
@@ -263,9 +269,10 @@ static enum error write_append(struct topics *topics, const struct topic *topic,
                                struct topic_entry *entry, const struct topic_set *set)
 {
     struct span before = topic_tree_value(topic), delta = entry->value;
-    struct topic_parts parts = {.from = (uint32_t)before.bytes, .published_ms = date_of(entry)};
     struct writer writer;
     if (can_log_delta(topic, entry)) {
+        struct topic_parts parts = dated_parts(topics, entry, set);
+        parts.from = (uint32_t)before.bytes;
         entry->type = TOPIC_ENTRY_PIECE;
         if (entry->n == 1) {
             parts.amends_term = topic->version.term;

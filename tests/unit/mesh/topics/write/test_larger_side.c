@@ -3,7 +3,9 @@
 
 #include "mesh/loop/core.h"
 #include "mesh/loop/services.h"
+#include "mesh/topics/index/log_writers.h"
 #include "mesh/topics/internal.h"
+#include "mesh/topics/store/later_writes.h"
 #include "tests/unit/mesh/topics/writers.h"
 
 enum { X = 0, S = 1, T = 2 }; /* S sequences `path`, and T succeeds it */
@@ -195,7 +197,7 @@ static uint64_t date_at(uint32_t node)
 {
     const struct topic *topic = topic_tree_find(&topics_at(node)->tree, TOPIC_ENTRY_SET, path);
     cr_assert(topic->is_dated);
-    return topic->written_ms;
+    return later_writes_latest_ms(topic);
 }
 
 /* X's write is on its way to S, while S executes a later append that nobody confirms yet. Returns
@@ -239,7 +241,7 @@ Test(larger_side, a_lost_sequencers_append_does_not_displace_its_own_next_one)
     cluster_release();
     cr_assert_eq(code_at(X, delayed), ERROR_OK);
     struct topic *copy = topic_tree_find(&topics_at(X)->tree, TOPIC_ENTRY_SET, path);
-    copy->written_ms = (date_at(T) - SECOND) & INT64_MAX;
+    copy->written_ms = (date_at(T) - 60 * SECOND) & INT64_MAX;
     cluster_crash(S);
     cluster_drop_held();
     cluster_hold(X, T, CHANNEL_FORWARD); /* T gets that snapshot only once S is dead */
@@ -248,4 +250,24 @@ Test(larger_side, a_lost_sequencers_append_does_not_displace_its_own_next_one)
     cluster_release_all();
     cluster_wait_ms(10 * SECOND);
     writers_expect_value(path, "free123");
+}
+
+/* X stands for a second node of the smaller side. It has an unconfirmed append of S, which is later
+ * than the write that T's side has acknowledged. */
+Test(larger_side, a_member_does_not_restore_an_unconfirmed_write)
+{
+    (void)overtake((struct topic_set){.mode = TOPIC_SET_APPEND}, 100);
+    const struct topic_entry acknowledged = {.type = TOPIC_ENTRY_SET,
+                                             .path = path,
+                                             .term = topics_at(X)->term + 1,
+                                             .instance = topics_at(T)->own.instance,
+                                             .n = 1,
+                                             .is_dated = true,
+                                             .written_ms = date_at(X) - 50};
+    struct log_writer *sequencer = log_writers_find(topics_at(X), topics_at(S)->own.instance);
+    sequencer->is_live = false;
+    later_writes_keep(topics_at(X), log_writers_find(topics_at(X), topics_at(T)->own.instance),
+                      &acknowledged);
+    sequencer->is_live = true;
+    cr_assert_eq(topics_at(X)->later.displaced.count, 0);
 }
