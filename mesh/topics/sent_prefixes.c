@@ -49,6 +49,7 @@ bool sent_prefixes_make_suffix(const struct topics *topics, uint64_t receiver,
     const struct topic_parts fields = {
         .from = hashmap_get(&topics->prefixes.bytes, key_of(receiver, topic)),
         .number = base_of(topic),
+        .is_unknown = topic->is_unconfirmed,
         .published_ms = topic->is_dated ? topic->written_ms : 0};
     if (fields.from == HASHMAP_NONE || fields.from >= value.bytes)
         return false;

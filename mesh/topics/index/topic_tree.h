@@ -34,6 +34,8 @@ struct delta_backoff {
     uint8_t doublings;
 };
 
+constexpr uint64_t TOPIC_TIME_MAX = UINT64_MAX >> 2; /* of written_ms */
+
 /* A current entry, one that no later version supersedes: a value (SET), a tombstone (REMOVED), the
  * head of a history, a MESSAGE, FLOOR or RULE, or a type from a later release. */
 struct topic {
@@ -67,8 +69,9 @@ struct topic {
     struct log_writer *log_writer;
     uint64_t position;
     /* SET, REMOVED: see later_writes.h. Of another node's undated write, it is not known. */
-    uint64_t written_ms : 63;
+    uint64_t written_ms : 62;
     bool is_dated : 1;
+    bool is_unconfirmed : 1; /* as in the entry of another node's write */
     struct topic *older, *newer;
     union {
         struct topic_owner *owner; /* SET: the session whose end removes it; NULL: none */

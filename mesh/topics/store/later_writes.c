@@ -135,7 +135,7 @@ void later_writes_keep(struct topics *topics, struct log_writer *log_writer,
         return;
     struct topic *topic = topic_tree_find(&topics->tree, TOPIC_ENTRY_SET, entry->path);
     const struct topic_version version = {entry->term, entry->instance, entry->n};
-    if (topic == nullptr || topic->written_ms <= entry->written_ms ||
+    if (topic == nullptr || topic->is_unconfirmed || topic->written_ms <= entry->written_ms ||
         topic_version_compare(&version, &topic->version) <= 0)
         return;
     if (entry->instance == topic->version.instance)

@@ -17,8 +17,8 @@
  * because the entry may be an old one, whose successors must not be superseded.
  *
  * A conditional write or an append must not prevail unless the larger side has confirmed it, which
- * only its sequencer learns. Until then, and for good on the other nodes, its time is *withheld*:
- * it competes with the time of the version that it has replaced.
+ * only its sequencer learns. Until then, the sequencer *withholds* its time, so it competes with
+ * that of the version which it has replaced. The other nodes never write it again.
  *
  * A value's date is in the parts of its entry. A removal has no parts, but it begins a term, so its
  * `n` is free to hold the date. Times are those of shared_clock.h.
@@ -34,15 +34,6 @@ static inline uint64_t later_writes_latest_ms(const struct topic *topic)
     if (topic == nullptr)
         return 0;
     return topic->written_ms + (topic_tree_has_value(topic) ? topic->withheld_ms : UINT64_C(0));
-}
-
-/* Sets the time with which a value competes, and keeps the time that its successors inherit. */
-static inline void later_writes_count_time(struct topic *topic, uint64_t time_ms)
-{
-    uint64_t latest_ms = later_writes_latest_ms(topic);
-    uint64_t withheld_ms = latest_ms > time_ms ? latest_ms - time_ms : 0;
-    topic->withheld_ms = withheld_ms < UINT32_MAX ? (uint32_t)withheld_ms : UINT32_MAX;
-    topic->written_ms = (latest_ms - topic->withheld_ms) & INT64_MAX;
 }
 
 /* Returns the time of a write that must begin by until_ms (0: it has no deadline), and replaces

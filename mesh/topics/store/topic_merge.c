@@ -21,7 +21,6 @@
 #include "mesh/topics/store/amendments.h"
 #include "mesh/topics/store/grant_store.h"
 #include "mesh/topics/store/history_merge.h"
-#include "mesh/topics/store/later_writes.h"
 #include "mesh/topics/store/references.h"
 #include "mesh/topics/store/topic_quota.h"
 #include "proto/delta.h"
@@ -140,15 +139,12 @@ static bool is_message(const struct topic_entry *entry)
 /* A version without a time keeps that of its predecessor, so that its successors are no earlier. */
 static void note_time(struct topic *topic, const struct topic_entry *entry)
 {
-    uint64_t before_ms = topic->written_ms;
     if (entry->written_ms != 0)
-        topic->written_ms = entry->written_ms & INT64_MAX;
+        topic->written_ms = entry->written_ms & TOPIC_TIME_MAX;
     topic->is_dated = entry->is_dated;
-    if (!topic_tree_has_value(topic))
-        return;
-    topic->withheld_ms = 0;
-    if (entry->is_unconfirmed)
-        later_writes_count_time(topic, before_ms);
+    topic->is_unconfirmed = entry->is_unconfirmed;
+    if (topic_tree_has_value(topic))
+        topic->withheld_ms = 0;
 }
 
 static void install_entry(struct topics *topics, struct topic *topic, struct log_writer *log_writer,
@@ -627,6 +623,7 @@ struct topic_entry topic_merge_entry_with_ttl(const struct topics *topics,
                                       .headers = stored.headers,
                                       .principal = stored.principal};
     fields.published_ms = is_dated ? topic->written_ms : 0;
+    fields.is_unknown = topic->is_unconfirmed;
     if (expiry_index_has(topic)) {
         fields.at_ms = topics->context->wall_ms;
         fields.ttl_ms = expiry_index_left_ms(topics, topic);
@@ -762,7 +759,7 @@ enum error topic_merge_write(struct topics *topics, struct topic_entry *entry)
     require(!writer.is_bad && topic_entry_next(&run, &merged, &error));
     if (!merged.is_dated)
         merged.written_ms = entry->written_ms;
-    merged.is_unconfirmed = false; /* larger_side_execute knows whether it needs a confirmation */
+    merged.is_unconfirmed = false; /* its sequencer withholds its time instead */
     error = topic_merge_entry(topics, &topics->own, &merged);
     if (error != ERROR_OK)
         return error;

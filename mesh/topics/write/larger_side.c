@@ -113,6 +113,15 @@ static struct pending_write *oldest_waiting(const struct topics *topics)
     return LIST_ITEM(topics->side.waiting.first, struct pending_write, link);
 }
 
+/* Sets the time with which a value competes, and keeps the time that its successors inherit. */
+static void count_time(struct topic *topic, uint64_t time_ms)
+{
+    uint64_t latest_ms = later_writes_latest_ms(topic);
+    uint64_t withheld_ms = latest_ms > time_ms ? latest_ms - time_ms : 0;
+    topic->withheld_ms = withheld_ms < UINT32_MAX ? (uint32_t)withheld_ms : UINT32_MAX;
+    topic->written_ms = (latest_ms - topic->withheld_ms) & TOPIC_TIME_MAX;
+}
+
 /* An unconfirmed write must not prevail over the larger side's writes by being later, so its time
  * counts only from its confirmation on. See later_writes.h. */
 static void withhold_time(struct pending_write *operation, struct topic *topic, uint64_t before_ms)
@@ -121,7 +130,7 @@ static void withhold_time(struct pending_write *operation, struct topic *topic, 
         return;
     operation->topic_key = topic->key;
     operation->written_ms = topic->written_ms;
-    later_writes_count_time(topic, before_ms);
+    count_time(topic, before_ms);
 }
 
 static void release_time(const struct topics *topics, const struct pending_write *operation)
@@ -131,7 +140,7 @@ static void release_time(const struct topics *topics, const struct pending_write
                               : topic_tree_of_key(&topics->tree, operation->topic_key);
     if (topic_tree_has_value(topic) && topic->log_writer == &topics->own &&
         topic->written_ms < operation->written_ms)
-        later_writes_count_time(topic, operation->written_ms);
+        count_time(topic, operation->written_ms);
 }
 
 void larger_side_execute(struct topics *topics, struct pending_write *operation,

@@ -197,7 +197,7 @@ static uint64_t date_at(uint32_t node)
 {
     const struct topic *topic = topic_tree_find(&topics_at(node)->tree, TOPIC_ENTRY_SET, path);
     cr_assert(topic->is_dated);
-    return later_writes_latest_ms(topic);
+    return topic->written_ms;
 }
 
 /* X's write is on its way to S, while S executes a later append that nobody confirms yet. Returns
@@ -232,7 +232,7 @@ Test(larger_side, a_delayed_attempt_does_not_inherit_the_time_of_an_unconfirmed_
     writers_expect_value(path, "free12");
 }
 
-/* A snapshot of S's log shows an unconfirmed write with the time of the last confirmed one. */
+/* T's version stands for a plain write, and X's for a copy with a withheld time. */
 Test(larger_side, a_lost_sequencers_append_does_not_displace_its_own_next_one)
 {
     uint64_t delayed = overtake((struct topic_set){.mode = TOPIC_SET_APPEND}, 100);
@@ -240,8 +240,9 @@ Test(larger_side, a_lost_sequencers_append_does_not_displace_its_own_next_one)
     cluster_nodes[X].waits_to[S] = 0;
     cluster_release();
     cr_assert_eq(code_at(X, delayed), ERROR_OK);
+    topic_tree_find(&topics_at(T)->tree, TOPIC_ENTRY_SET, path)->is_unconfirmed = false;
     struct topic *copy = topic_tree_find(&topics_at(X)->tree, TOPIC_ENTRY_SET, path);
-    copy->written_ms = (date_at(T) - 60 * SECOND) & INT64_MAX;
+    copy->written_ms = (date_at(T) - SECOND) & TOPIC_TIME_MAX;
     cluster_crash(S);
     cluster_drop_held();
     cluster_hold(X, T, CHANNEL_FORWARD); /* T gets that snapshot only once S is dead */
