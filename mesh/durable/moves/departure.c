@@ -283,12 +283,15 @@ bool departure_confirm_log(struct durable *durable)
 {
     struct departure *departure = &durable->departure;
     bool is_saved;
-    if (!departure->is_draining)
+    /* The hosts' files prevail over this node's, so they must have what its replicas confirmed. */
+    bool syncs = !departure->is_draining && durable->replicator.reports_buckets &&
+                 durable->env.context->config->syncs_alone;
+    if (!departure->is_draining && !syncs)
         return true;
     if (!departure->is_retired)
         begin_request(departure, false);
     departure->is_retired = true;
-    return poll_members(durable, false, &is_saved) && durable->migration.count == 0;
+    return poll_members(durable, syncs, &is_saved) && durable->migration.count == 0;
 }
 
 uint32_t departure_finish(struct durable *durable)
@@ -338,6 +341,7 @@ void departure_receive(struct durable *durable, struct durable_peer *peer,
     } else if (op->handle != exchange->request) {
         exchange->request = op->handle;
         exchange->head = op->number;
+        exchange->is_departing = true;
         exchange->batch =
             op->is_whole ? disk_sync_force(durable->env.context, MESH_FILE_SESSIONS) : 0;
         member_status_review_in(durable, 0);

@@ -35,6 +35,7 @@ struct departure {
 struct departure_peer {
     uint64_t confirmed; /* the last request of this node that it has answered */
     bool has_file;
+    bool is_departing;             /* it has sent a request of its own */
     uint64_t request, head, batch; /* its own unanswered request; 0: none */
 };
 
@@ -65,6 +66,7 @@ bool departure_keeps_files(const struct durable *durable);
 bool departure_advance(struct durable *durable, bool has_clients);
 
 /* Returns whether the staying members have this node's topic log, and requests that otherwise.
+ * Without a drain, they must also have synced their sessions files.
  * Call it once the node has stopped sequencing. */
 bool departure_confirm_log(struct durable *durable);
 

@@ -414,6 +414,16 @@ static bool place(struct durable *durable, struct named *named)
 
 /* ---- writing ---- */
 
+/* A departing member's replica is about to end, so it cannot take the place of the disk. */
+static bool has_lasting_holder(const struct hosted_part *host)
+{
+    for (uint32_t rank = 0; rank < host->holder_count; rank++) {
+        if (!host->holders[rank].peer->departure.is_departing)
+            return true;
+    }
+    return false;
+}
+
 static void write_changes(struct durable *durable, struct named *named)
 {
     struct hosted_part *host = &named->host;
@@ -426,7 +436,7 @@ static void write_changes(struct durable *durable, struct named *named)
     if (host->dirty != NULL)
         list_remove(host->dirty, &host->in_dirty);
     host->dirty = NULL;
-    if (host->holder_count == 0 && named->session->is_durable)
+    if (!has_lasting_holder(host) && named->session->is_durable)
         disk_commit_await(durable, named_recipient(durable, named)->ticket);
     bool has_record = host->replicated.record != named->record_count;
     if (has_record && host->replicated.record != 0 && named->session->is_durable)

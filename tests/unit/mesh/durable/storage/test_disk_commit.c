@@ -92,6 +92,27 @@ Test(lone_node, a_message_whose_replica_is_lost_meanwhile_waits_for_the_disk)
     cr_assert_not_null(cluster_find(shop, KIND_EMITTED, 8));
 }
 
+Test(lone_node, a_replica_stops_only_once_its_host_has_synced)
+{
+    devices_start(2);
+    (void)devices_subscriber(0, 1);
+    uint32_t shop = cluster_open(0, nullptr, nullptr);
+    emit_job(shop, 7);
+    cr_assert_not_null(cluster_find(shop, KIND_EMITTED, 7));
+    cluster_tell(cluster_open(1, nullptr, nullptr), MESH_STOP);
+    cluster_wait_ms(500);
+    cr_assert(mesh_persist_is_awaited(cluster_nodes[0].mesh, MESH_FILE_SESSIONS));
+    cr_assert_not(cluster_nodes[1].is_stopped);
+    emit_job(shop, 8);
+    cr_assert_null(cluster_find(shop, KIND_EMITTED, 8), "that replica no longer counts");
+    for (int i = 0; i < 3; i++) {
+        cluster_disks_sync(0);
+        cluster_wait_ms(20);
+    }
+    cr_assert_not_null(cluster_find(shop, KIND_EMITTED, 8));
+    cr_assert(cluster_nodes[1].is_stopped);
+}
+
 Test(lone_node, with_a_full_disk_refuses_writes_but_admits_clients)
 {
     devices_start(1);
