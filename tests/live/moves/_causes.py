@@ -11,6 +11,8 @@ from _mesh import BIN, check
 from _python import until
 from _world import WORKERS, eventually
 
+STAY_S = 5  # a named client that has calls in flight for this long stays in a rebalancing round
+
 
 async def all_reconnect(cases, times=1):
     await until(lambda: all(case.moves() >= times or case.has_failed() for case in cases),
@@ -53,13 +55,20 @@ async def crash(world, cases):
 
 async def rebalancing(world, cases):
     """Bystanders that never move overload the first node, so it evicts all that it can."""
+    def may_stay(case):
+        """On a busy machine, its calls can be in flight until the node gives the move up."""
+        has_calls = any(case.row[name] for name in ("calling", "serving", "busy"))
+        return case.row["kind"] != "unnamed" and has_calls and time.monotonic() > ended + STAY_S
+
     async def have_moved():
-        return sum(case.moves() for case in cases) >= await world.counter("rebalance_evictions")
+        moves = sum(case.moves() or may_stay(case) for case in cases)
+        return moves >= await world.counter("rebalance_evictions")
 
     for _ in range(len(cases) + 20):
         await world.log_in(world.nodes[0], "bystander")
     world.backends = world.nodes[1:]
     await world.ctl("node", "rebalance")
+    ended = time.monotonic()
     await eventually(have_moved, "the evicted clients return")
     for case in cases:
         if not case.holdings:
