@@ -16,6 +16,7 @@
 #include "mesh/node/peer_clock.h"
 #include "mesh/sessions/session_extras.h"
 #include "mesh/sessions/session_import.h"
+#include "mesh/sessions/session_overrides.h"
 #include "mesh/sessions/session_resume.h"
 
 enum {
@@ -675,14 +676,26 @@ static bool is_followed(const struct failover *failover, const struct session *s
            !sessions_drain_has_moved(session);
 }
 
-void session_replicator_handover_changed(struct failover *failover, const struct session *session)
+void session_replicator_handover_changed(struct failover *failover, struct session *session)
 {
+    if (sessions_extras(session)->handover.instance != 0)
+        session_extras_edit(failover->env.sessions, session)->handover.has_changed = true;
     if (!is_followed(failover, session))
         return;
     struct span group = session_snapshot_write(failover, session);
     if (group.bytes > 0)
         send_handover(failover, sessions_extras(session)->handover.instance,
                       sessions_extras(session)->handover.correlation, group, RECORD_AGE_NONE);
+}
+
+void session_replicator_handover_claimed(struct failover *failover, const struct session *session)
+{
+    if (!sessions_extras(session)->handover.has_changed || !session_overrides_exist(session) ||
+        sessions_drain_has_moved(session))
+        return;
+    const struct record_copy fields = {.bucket = session_replicas_bucket(session->id)};
+    (void)send_copy(failover, directory_locate(failover->env.directory, session->id).instance,
+                    &fields, session_snapshot_write_edits(failover, session));
 }
 
 /* Returns whether the session was ended on purpose, not because its node could not keep it. */

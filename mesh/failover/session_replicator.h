@@ -51,7 +51,11 @@ void session_replicator_handover(struct failover *failover, uint64_t instance, u
                                  const struct record_take *take);
 
 /* Notify the node that received the record last. */
-void session_replicator_handover_changed(struct failover *failover, const struct session *session);
+void session_replicator_handover_changed(struct failover *failover, struct session *session);
 void session_replicator_handover_ended(struct failover *failover, const struct session *session);
+
+/* Handles another node's claim. A node that was frozen has missed those notifications, and claims
+ * from an outdated record, so it receives what controllers have changed since the handover. */
+void session_replicator_handover_claimed(struct failover *failover, const struct session *session);
 
 #endif

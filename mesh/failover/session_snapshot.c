@@ -68,7 +68,8 @@ static struct span encode_record(struct arena *scratch, const struct session_rec
     return span_of(group, bytes);
 }
 
-struct span session_snapshot_write(struct failover *failover, const struct session *session)
+static struct span write_session(struct failover *failover, const struct session *session,
+                                 uint32_t edits)
 {
     struct arena *scratch = &failover->env.context->scratch;
     size_t properties_bytes = properties_measure(&session->properties, &all_keys);
@@ -107,9 +108,20 @@ struct span session_snapshot_write(struct failover *failover, const struct sessi
         .held_subscriptions = holdings.subscriptions,
         .held_registrations = holdings.registrations,
         .restored_ms = holdings.tat_ms,
+        .edits = edits,
     };
     reauth_write(failover->env.sessions, session, &record, hashes);
     return encode_record(scratch, &record);
+}
+
+struct span session_snapshot_write(struct failover *failover, const struct session *session)
+{
+    return write_session(failover, session, 0);
+}
+
+struct span session_snapshot_write_edits(struct failover *failover, const struct session *session)
+{
+    return write_session(failover, session, 1);
 }
 
 struct span session_snapshot_write_draft(const struct session_draft *draft)
@@ -278,7 +290,7 @@ void session_snapshot_subscribe(struct failover *failover, struct session *sessi
 void session_snapshot_merge_edits(struct failover *failover, const struct session_record *record)
 {
     struct session *session = sessions_find(failover->env.sessions, record->session);
-    if (session != NULL && session->is_replica_listed && session->epoch == record->epoch &&
+    if (session != NULL && session->is_replica_listed && session->epoch >= record->epoch &&
         session_import_merge(failover->env.sessions, session, record) &&
         session->phase == SESSION_PHASE_OPEN)
         merge_pushed(failover->env.topics, session, record);

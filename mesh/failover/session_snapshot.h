@@ -12,6 +12,9 @@
  * selectors). */
 struct span session_snapshot_write(struct failover *failover, const struct session *session);
 
+/* Does the same, for the session's later host to merge: see session_snapshot_merge_edits. */
+struct span session_snapshot_write_edits(struct failover *failover, const struct session *session);
+
 /* Writes a draft as one group, with one more edit. Empty: no memory, or it is too large. */
 struct span session_snapshot_write_draft(const struct session_draft *draft);
 
@@ -47,7 +50,8 @@ void session_snapshot_subscribe(struct failover *failover, struct session *sessi
                                 const struct session_record *record,
                                 const struct session_record *applied);
 
-/* Takes over what was stored on a replica of a local session while this node counted as lost. */
+/* Takes over what controllers have changed on a replica of a local session, or on its former host,
+ * while this node was unreachable. */
 void session_snapshot_merge_edits(struct failover *failover, const struct session_record *record);
 
 #endif

@@ -5,6 +5,7 @@
 #include "mesh/commands/command_hints.h"
 #include "mesh/emit/publish/system_events.h"
 #include "mesh/emit/publish/window.h"
+#include "mesh/failover/session_replicator.h"
 #include "mesh/loop/drain_progress.h"
 #include "mesh/loop/report.h"
 #include "mesh/presence/room_members.h"
@@ -241,6 +242,7 @@ static void close_lost_sessions(struct mesh *mesh)
             (sessions_extras(session)->handover.instance != winner ||
              sessions_extras(session)->handover.until_ns <= mesh->context.now_ns))
             continue;
+        session_replicator_handover_claimed(&mesh->services->failover, session);
         auth_session_moved(&mesh->services->auth, session);
         if (!drain_progress_retain(mesh, session))
             sessions_close(mesh->sessions, session, CLOSE_REASON_MOVED,

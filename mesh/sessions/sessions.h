@@ -151,7 +151,8 @@ struct session_stats {
 /* The node that last received a session's record, and may be about to claim it. */
 struct session_handover {
     uint64_t instance, correlation, until_ns;
-    bool is_offer; /* it takes the session without its client */
+    bool is_offer;    /* it takes the session without its client */
+    bool has_changed; /* the session has changed since, which that node may not have learned */
 };
 
 /* The state that a session needs only if it moves, disconnects, is changed by a controller or

@@ -185,3 +185,32 @@ Test(failover_interrupted, closes_a_session_that_cannot_take_a_late_change_of_it
     cluster_release_all();
     check_closed_at_limit(1);
 }
+
+/* Node 1 stalls before or just after the client's first frame. It keeps the client's connection, so
+ * its claim arrives when node 0 has long been confirming commands alone. */
+Test(failover_interrupted, keeps_what_the_former_host_has_confirmed_while_the_new_one_was_frozen)
+{
+    static const uint64_t pauses_ms[] = {4500, 8000, 15000};
+    for (unsigned i = 0; i < 6; i++) {
+        bool has_claimed = i % 2 == 1;
+        returners_cluster(3, 2);
+        client = returners_open(0, "fx");
+        controller = cluster_open(0, NULL, NULL);
+        returners_change_roles(controller, &client, "old", "");
+        returners_hello(&client, 1);
+        cr_assert_eq(returners_answer(&client), ERROR_OK);
+        cluster_hold(1, 0, CHANNEL_FORWARD);
+        cluster_hold(1, 2, CHANNEL_FORWARD);
+        cr_assert(!has_claimed || returners_stay(&client));
+        cluster_stop(1);
+        cluster_wait_ms(pauses_ms[i / 2]);
+        command_at_former_host();
+        cluster_go_on(1, true);
+        (void)returners_stay(&client);
+        cluster_release_all();
+        cluster_wait_ms(4000);
+        cr_expect_str_eq(returners_property(controller, &client, "$Roles"), "\"new\"", "%u", i);
+        cr_expect_str_eq(returners_property(controller, &client, "desk"), "bonds", "%u", i);
+        cluster_end();
+    }
+}
