@@ -143,6 +143,7 @@ static const struct notice_form forms[] = {
 #define NOTICES_DRAINED .values = {"moved", "finished", "cut", "took_ms", "migrated"}
 #define NOTICES_DRAIN_INCOMPLETE .values = {"sessions"}
 #define NOTICES_DRAIN_ALONE .values = {"sessions"}
+#define NOTICES_STOP_UNCONFIRMED .texts = {"member"}, .values = {"sessions"}
 #define NOTICES_LEFT .values = {NULL}
 #define NOTICES_NAME_LOST .texts = {"name"}
 #define NOTICES_MESH_REFUSED .texts = {"by", "why"}

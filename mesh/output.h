@@ -503,6 +503,11 @@ static inline const char *mesh_denial_text(uint64_t denial)
       "without them. The node exits with code 1.",                                                 \
       "no member stays, and a lost one may still be running; keep this node's files, and start "   \
       "it again with the cluster")                                                                 \
+    /* texts: member; values: sessions */                                                          \
+    X(STOP_UNCONFIRMED, warn, "stop-unconfirmed", "member sessions",                               \
+      "The node stops, although this member has not synced its sessions file within 5 s. The "     \
+      "last messages to these sessions of the member are only in its memory.",                     \
+      "check that member's disk, and do not restart its machine until it has caught up")           \
     X(LEFT, info, "left", "",                                                                      \
       "The node left the cluster as requested. This appears as `stopped` in the log.", "")         \
     /* stopped: a member of this name lives; texts: name */                                        \

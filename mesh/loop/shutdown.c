@@ -14,6 +14,9 @@
 
 /* A node that stops waits this long for the replicas of its named sessions. */
 #define FLUSH_NS (1000 * MS_NS)
+/* It waits this much longer for the disks of the hosts whose replicas it takes away. With the
+ * default drain, the stop still ends within the 10 s after which container runtimes kill it. */
+#define SYNC_NS (4000 * MS_NS)
 #define FLUSH_POLL_NS (5 * MS_NS)
 
 void shutdown_refuse_clients(struct mesh *mesh, bool is_stopping)
@@ -48,6 +51,15 @@ static bool is_confirmed(struct mesh *mesh)
            durable_is_flushed(mesh->services->durable);
 }
 
+static bool must_wait(struct mesh *mesh)
+{
+    uint64_t now_ns = mesh->context.now_ns, ends_ns = mesh->shutdown.ends_ns;
+    if (now_ns < ends_ns)
+        return !is_confirmed(mesh);
+    return now_ns < ends_ns + SYNC_NS && departure_awaits_hosts(mesh->services->durable, false) &&
+           !departure_confirm_log(mesh->services->durable);
+}
+
 /* Leaves the mesh when the timer expires: peers know that this node sequences no topic. */
 static void leave_when_settled(struct deadline *due)
 {
@@ -55,8 +67,9 @@ static void leave_when_settled(struct deadline *due)
     struct context *context = &mesh->context;
     struct durable *durable = mesh->services->durable;
     bool may_wait = context->now_ns < mesh->shutdown.ends_ns;
-    if (durable->node.stage != DURABLE_LEFT && (!may_wait || is_confirmed(mesh)) &&
+    if (durable->node.stage != DURABLE_LEFT && !must_wait(mesh) &&
         departure_audit(durable, may_wait)) {
+        (void)departure_awaits_hosts(durable, true);
         mesh->shutdown.at_risk = departure_finish(durable);
         mesh->shutdown.is_alone = !departure_has_staying_member(durable);
         durable_leave(durable);

@@ -294,6 +294,27 @@ bool departure_confirm_log(struct durable *durable)
     return poll_members(durable, syncs, &is_saved) && durable->migration.count == 0;
 }
 
+bool departure_awaits_hosts(const struct durable *durable, bool reports)
+{
+    const struct departure *departure = &durable->departure;
+    const struct durable_peer *peer;
+    bool awaits = false;
+    if (departure->is_draining || !departure->is_retired)
+        return false;
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers.all, &slot)) != NULL;) {
+        if (!member_status_is_staying(peer) || peer->in.replicas == 0 ||
+            peer->departure.confirmed == departure->request)
+            continue;
+        awaits = true;
+        const struct node *node = peers_find(durable->env.peers, peer->instance);
+        if (reports && node != NULL)
+            outbox_notice(durable->env.context->outbox, NOTICE_STOP_UNCONFIRMED,
+                          (const uint64_t[4]){peer->in.replicas},
+                          (const struct span[3]){peers_name(node)});
+    }
+    return awaits;
+}
+
 uint32_t departure_finish(struct durable *durable)
 {
     struct departure *departure = &durable->departure;

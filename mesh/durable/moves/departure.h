@@ -70,6 +70,10 @@ bool departure_advance(struct durable *durable, bool has_clients);
  * Call it once the node has stopped sequencing. */
 bool departure_confirm_log(struct durable *durable);
 
+/* Returns whether, without a drain, a member whose replicas are here has yet to sync. With
+ * `reports`, logs each of them. O(members). */
+bool departure_awaits_hosts(const struct durable *durable, bool reports);
+
 /* Visits the next slice of the sessions, and returns true when a pass is complete. With may_wait, a
  * session with work in flight makes the pass start over at the next call. */
 bool departure_audit(struct durable *durable, bool may_wait);

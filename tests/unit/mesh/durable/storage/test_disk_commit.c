@@ -100,7 +100,7 @@ Test(lone_node, a_replica_stops_only_once_its_host_has_synced)
     emit_job(shop, 7);
     cr_assert_not_null(cluster_find(shop, KIND_EMITTED, 7));
     cluster_tell(cluster_open(1, nullptr, nullptr), MESH_STOP);
-    cluster_wait_ms(500);
+    cluster_wait_ms(4500);
     cr_assert(mesh_persist_is_awaited(cluster_nodes[0].mesh, MESH_FILE_SESSIONS));
     cr_assert_not(cluster_nodes[1].is_stopped);
     emit_job(shop, 8);
@@ -111,6 +111,18 @@ Test(lone_node, a_replica_stops_only_once_its_host_has_synced)
     }
     cr_assert_not_null(cluster_find(shop, KIND_EMITTED, 8));
     cr_assert(cluster_nodes[1].is_stopped);
+    cr_assert_not(cluster_heard(1, NOTICE_STOP_UNCONFIRMED));
+}
+
+Test(lone_node, a_replica_that_stops_names_the_host_whose_disk_has_stalled)
+{
+    devices_start(2);
+    (void)devices_subscriber(0, 1);
+    emit_job(cluster_open(0, nullptr, nullptr), 7);
+    cluster_tell(cluster_open(1, nullptr, nullptr), MESH_STOP);
+    cluster_wait_ms(5500);
+    cr_assert(cluster_nodes[1].is_stopped);
+    cr_assert(cluster_heard(1, NOTICE_STOP_UNCONFIRMED));
 }
 
 Test(lone_node, with_a_full_disk_refuses_writes_but_admits_clients)
