@@ -452,7 +452,7 @@ class Requests:
             jobs.end(job)
 
     def _answer(self, work: Work, request: Request, value: Any) -> None:
-        kind, body = value_encode(b"" if value is None else value)
+        kind, body = value_encode(value)
         fields = _OK_FIELDS[kind]
         if request._response_headers:
             fields = wire.encode("response", {"outcome": Code.OK, "type": kind,

@@ -11,6 +11,7 @@ const LOST = /** @type {Record<string, string>} */ ({
     Set: 'send an array',
 });
 const encoder = new TextEncoder(), decoder = new TextDecoder();
+const stringDecoder = new TextDecoder('utf-8', { ignoreBOM: true }); // keeps a leading U+FEFF
 
 /** @typedef {import('./weft.js').Type} Type */
 
@@ -138,7 +139,7 @@ export function typeName(number) {
  *  @param {Uint8Array} [body] @returns {any} */
 export function fromWire(type, body = EMPTY) {
     if (type === JSON_TYPE) return JSON.parse(decoder.decode(body));
-    if (type === STRING) return decoder.decode(body);
+    if (type === STRING) return stringDecoder.decode(body);
     if (type !== INT64 && type !== DOUBLE) return body;
     const data = new DataView(body.buffer, body.byteOffset, body.byteLength);
     if (type === DOUBLE) return data.getFloat64(0, true);
