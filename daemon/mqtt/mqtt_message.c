@@ -3,6 +3,7 @@
 #include "daemon/mqtt/mqtt_topic.h"
 #include "proto/request.h"
 #include "proto/value.h"
+#include "proto/word.h"
 
 #include <ctype.h>
 #include <float.h>
@@ -210,7 +211,8 @@ void mqtt_message_add_header(struct writer *writer, const char *name, struct spa
 static bool is_disallowed(uint32_t point)
 {
     bool is_control = point < 0x20 || (point >= 0x7f && point <= 0x9f);
-    return is_control || (point >= 0xfdd0 && point <= 0xfdef) || (point & 0xfffe) == 0xfffe;
+    return is_control || point == 0xfeff || (point >= 0xfdd0 && point <= 0xfdef) ||
+           (point & 0xfffe) == 0xfffe;
 }
 
 /* Decodes the character of valid UTF-8 at *at, and advances past it. */
@@ -223,8 +225,26 @@ static uint32_t next_point(struct span text, size_t *at)
     return point;
 }
 
+static bool is_printable_word(uint64_t word)
+{
+    return ((word & WORD_HIGH) | word_below(word, ' ') | word_equal(word, 0x7f)) == 0;
+}
+
+static bool is_printable_ascii(struct span text)
+{
+    if (text.bytes < 8)
+        return is_printable_word(word_load_short(text) | WORD_OF('a') << 8 * text.bytes);
+    for (size_t at = 0; at < text.bytes - 8; at += 8) {
+        if (!is_printable_word(word_load(&text.data[at])))
+            return false;
+    }
+    return is_printable_word(word_load(&text.data[text.bytes - 8]));
+}
+
 static bool is_clean_text(struct span text)
 {
+    if (is_printable_ascii(text))
+        return true;
     for (size_t at = 0; at < text.bytes;) {
         if (is_disallowed(next_point(text, &at)))
             return false;
@@ -244,7 +264,7 @@ struct span mqtt_message_clean_text(struct span text, uint8_t copy[TEXT_BYTES_MA
     return span_of(copy, TEXT_BYTES_MAX - writer.left);
 }
 
-/* Returns false if MQTT cannot represent the header. */
+/* Returns false if MQTT cannot represent the header, or a device may disconnect at it. */
 static bool property_of_header(const struct emit_header *header, struct mqtt_topic_buffer *buffer,
                                struct mqtt_property *property)
 {
@@ -262,7 +282,9 @@ static bool property_of_header(const struct emit_header *header, struct mqtt_top
         property->id = reserved_headers[i].id;
         property->number = !span_equal(header->value, span_text("0"));
     }
-    if (property->id != MQTT_CORRELATION_DATA && !span_is_text(header->value))
+    if (property->id == MQTT_USER_PROPERTY && !is_clean_text(name))
+        return false;
+    if (property->id != MQTT_CORRELATION_DATA && !is_clean_text(header->value))
         return false;
     return property->id != MQTT_RESPONSE_TOPIC ||
            mqtt_topic_of_path(header->value, buffer, &property->value);

@@ -45,12 +45,13 @@ void mqtt_message_add_header(struct writer *writer, const char *name, struct spa
 struct span mqtt_message_user_headers(struct span headers, struct span payload, size_t bytes_max,
                                       uint8_t *copy);
 
-/* Copies UTF-8 text of at most TEXT_BYTES_MAX bytes, with a space for each control character and
- * noncharacter. Clients such as libmosquitto disconnect if a string has one, even a line break. */
+/* Copies UTF-8 text of at most TEXT_BYTES_MAX bytes, with a space for each control character,
+ * noncharacter and U+FEFF. libmosquitto disconnects if a string has one of the first two, even a
+ * line break, and Paho for Python stops at U+FEFF in a property. */
 struct span mqtt_message_clean_text(struct span text, uint8_t copy[TEXT_BYTES_MAX]);
 
 /* Appends the properties for a delivery's headers and expiry, at most 5 bytes more than twice its
- * headers. Headers that MQTT cannot represent are omitted. */
+ * headers. It omits those that MQTT cannot represent, or mqtt_message_clean_text would change. */
 void mqtt_message_put_properties(const struct emit_delivery *delivery, struct writer *writer);
 
 /* Appends the headers of a request or a response as user properties, at most twice their size. It

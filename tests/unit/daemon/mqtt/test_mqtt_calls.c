@@ -70,6 +70,27 @@ Test(mqtt_calls, a_response_has_the_headers_that_are_safe_for_a_device)
     peers_expect("30 \"r\" 1e 26 \"weft-error\" \"REJECTED\" 26 \"a\" \"1\"");
 }
 
+Test(mqtt_calls, no_property_has_a_byte_order_mark)
+{
+    peers_open(PEERS_V5);
+    answer_call((struct response){.headers = HEADERS("a", "\uFEFF1", "\uFEFF", "2", "b", "\u00e9")},
+                "");
+    peers_expect("30 \"r\" 08 26 \"b\" \"\u00e9\"");
+    answer_call((struct response){.outcome = ERROR_REJECTED, .message = span_text("a\uFEFFb")}, "");
+    peers_expect("30 \"r\" 2b 26 \"weft-error\" \"REJECTED\" 26 \"weft-message\" \"a b\"");
+    peers_deliver(
+        (struct emit_delivery){.path = span_text("\uFEFF"),
+                               .headers = HEADERS("a", "a long value\uFEFF", "\uFEFF", "2", ":type",
+                                                  "\uFEFF", ":reply", "r/\uFEFF", "b",
+                                                  "two long\nlines", "c", "1234567\x7f",
+                                                  ":correlation", "\uFEFF", "d", "eight or more")},
+        "'\uFEFF'");
+    peers_expect("30 \"\uFEFF\" 19 09 \"\uFEFF\" 26 \"d\" \"eight or more\" '\uFEFF'");
+    mqtt_session_close(peers_session, MQTT_NOT_AUTHORIZED, "a\uFEFFb");
+    peers_write(span_text(""));
+    peers_expect("e0 87 06 1f \"a b\"");
+}
+
 Test(mqtt_calls, headers_yield_to_the_maximum_packet_size)
 {
     const struct span headers = HEADERS("a", "01234567890123456789012345678901234567890123456789");
