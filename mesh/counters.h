@@ -381,6 +381,7 @@ X(links_failed, "Live members to which this node's link has failed.")           
     X(emit_ack_overdue, "Deliveries that were still unacknowledged 65,535 messages later.")        \
     X(emit_limits_raised, "Times that a client was sent more messages after acknowledging none.") \
     X(emit_slow_clients, "Connections whose messages in flight were limited to their pace.")       \
+    X(mqtt_read_ahead_full, "Times that the read-ahead for a throttled MQTT client was full.")     \
     X(mqtt_bytes_received, "Bytes of packets received from MQTT clients.")                         \
     X(mqtt_bytes_sent, "Bytes of packets sent to MQTT clients.")                                   \
     X(mqtt_messages_received, "PUBLISH packets received from MQTT clients.")                       \

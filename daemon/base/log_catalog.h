@@ -77,6 +77,9 @@
     X(info, "mqtt-rejected", "messages address code why",                                          \
       "Messages that MQTT clients published were rejected. The other fields describe the "         \
       "first. At most once per minute.", "")                                                       \
+    X(info, "mqtt-unread", "connections address why",                                              \
+      "Throttled MQTT clients have sent more than the node reads ahead, so it cannot see their "   \
+      "PINGREQ. The other fields describe the first. At most once per minute.", "")                \
     X(warn, "mqtt-withheld", "messages path why",                                                  \
       "Messages were not delivered to MQTT clients, because their topic is in `mqtt.requests`. "   \
       "At most once per minute.", "Send a request instead, or use another topic.")                 \

@@ -5,6 +5,7 @@
 #include "daemon/http/http_access.h"
 #include "daemon/http/http_server.h"
 #include "daemon/http/pages.h"
+#include "daemon/mqtt/mqtt_read_ahead.h"
 #include "daemon/mqtt/mqtt_requests.h"
 #include "daemon/mqtt/mqtt_session.h"
 #include "daemon/stream/websocket.h"
@@ -13,7 +14,8 @@
 #include <stdlib.h>
 
 enum {
-    BUFFERED_BYTES_MAX = 256 * 1024 * 1024, /* incomplete packets of all threads */
+    /* For the incomplete packets of all threads, and again for what they read ahead. */
+    BUFFERED_BYTES_MAX = 256 * 1024 * 1024,
     /* Replies to a client that does not read, such as PINGRESP. Then it is not read either. */
     UNREAD_BYTES_MAX = 16 * 1024,
     /* Subscribers that process each message in their read loop pause for longer than browsers. */
@@ -40,7 +42,9 @@ struct mqtt_client {
     uint32_t unread_bytes;
     uint32_t throttled_ticks; /* since it was throttled, or last got a PINGRESP for that */
     uint8_t held_ticks;       /* since its input began to wait for SUBACK */
-    bool is_websocket, is_paused, is_counted, is_congested, is_watching, is_login_slow;
+    bool is_paused;           /* its input is not handled; its socket may still be read ahead */
+    bool was_unread;          /* its read-ahead has been full since it was throttled */
+    bool is_websocket, is_counted, is_congested, is_watching, is_login_slow;
     struct list *slot; /* NULL: it has no keepalive */
     struct list_node in_slot, in_congested, in_throttled, in_held, in_replaced, in_watchers;
 };
@@ -191,6 +195,36 @@ static bool send_to_client(struct mqtt_client *client, struct bytebuf *output)
     return !message->has_failed;
 }
 
+/* Returns a thread's share of BUFFERED_BYTES_MAX. */
+static size_t budget_bytes(const struct mqtt_thread *thread)
+{
+    const struct io_pool *pool = &thread->io->pool;
+    size_t budget = BUFFERED_BYTES_MAX / (pool->own == pool->count ? 1 : pool->count);
+    size_t least = 4 * (size_t)thread->io->message_bytes_max;
+    return budget > least ? budget : least;
+}
+
+/* Reads the socket of a paused client while its read-ahead has space. */
+static void update_read_ahead(struct mqtt_client *client)
+{
+    struct mqtt_thread *thread = client->thread;
+    enum mqtt_read_ahead_state state = mqtt_read_ahead_state(client->session);
+    if (state == MQTT_READ_AHEAD_OPEN && thread->context.read_ahead_bytes >= budget_bytes(thread))
+        state = MQTT_READ_AHEAD_FULL;
+    if (state == MQTT_READ_AHEAD_FULL && !client->was_unread) {
+        client->was_unread = true;
+        thread->context.counters[MQTT_COUNT_READ_AHEAD_FULL]++;
+        on_incident(client->session, MQTT_INCIDENT_UNREAD, MQTT_QUOTA_EXCEEDED,
+                    span_text("its backlog exceeds mqtt.receive_max or 32 MiB, or those of all "
+                              "clients 256 MiB; lower its window, or raise its rate limit"));
+    }
+    if (state == MQTT_READ_AHEAD_OPEN && !client->is_congested &&
+        client->unread_bytes <= UNREAD_BYTES_MAX)
+        stream_resume(client->link.stream);
+    else
+        stream_pause(client->link.stream);
+}
+
 static void update_reading(struct mqtt_client *client)
 {
     bool wants_input = mqtt_session_wants_input(client->session) ||
@@ -200,6 +234,8 @@ static void update_reading(struct mqtt_client *client)
     if (!wants_input && client->session->is_held &&
         !list_has(&client->thread->held, &client->in_held))
         list_append(&client->thread->held, &client->in_held);
+    if (must_pause && client->is_paused)
+        update_read_ahead(client);
     if (must_pause == client->is_paused)
         return;
     client->is_paused = must_pause;
@@ -289,13 +325,10 @@ static void on_core_output(struct core_link *link)
 static bool exceeds_memory(const struct mqtt_client *client)
 {
     const struct mqtt_thread *thread = client->thread;
-    const struct io_pool *pool = &thread->io->pool;
     size_t bytes = client->session->input.capacity;
     if (bytes == 0)
         return false;
-    size_t budget = BUFFERED_BYTES_MAX / (pool->own == pool->count ? 1 : pool->count);
-    if (budget < 4 * (size_t)thread->io->message_bytes_max)
-        budget = 4 * (size_t)thread->io->message_bytes_max;
+    size_t budget = budget_bytes(thread);
     return thread->context.buffered_bytes > budget && bytes > budget / thread->clients;
 }
 
@@ -548,8 +581,22 @@ static bool is_ping_due(const struct mqtt_client *client)
            client->session->keepalive_s * CLOCK_S_NS / TICK_NS;
 }
 
-/* Keeps clients connected that are not being read. A PINGREQ can be behind megabytes of messages,
- * even in the client's own buffers, so no bounded read would find it. It is answered unseen. */
+/* Keeps a client connected that has been throttled for a while. One that awaits acknowledgments is
+ * read ahead, because they keep is_ping_due false. Otherwise, or beyond the read-ahead, a PINGREQ
+ * can be behind any amount of messages, even in the client's own buffers. It is answered unseen. */
+static void answer_throttled(struct mqtt_client *client)
+{
+    struct mqtt_session *session = client->session;
+    if (session->read_ahead == NULL && session->replies.first != session->replies.end &&
+        !mqtt_session_wants_input(session)) {
+        mqtt_session_read_ahead(session);
+    } else if (client->link.stream->is_paused && is_ping_due(client)) {
+        client->throttled_ticks = 0;
+        mqtt_session_answer_unread_ping(session);
+    }
+    (void)finish_call(client);
+}
+
 static void answer_unread_pings(struct mqtt_thread *thread)
 {
     for (struct list_node *at = thread->throttled.first, *next; at != NULL; at = next) {
@@ -559,12 +606,11 @@ static void answer_unread_pings(struct mqtt_thread *thread)
         if (!client->is_paused && !stream->has_resumed && !stream->is_readable) {
             list_remove(&thread->throttled, at);
             client->throttled_ticks = 0;
+            client->was_unread = false;
         } else if (client->is_counted && !stream_is_blocked(stream) &&
                    ++client->throttled_ticks >= pingresp_ticks(client->session) &&
-                   client->is_paused && is_ping_due(client)) {
-            client->throttled_ticks = 0;
-            mqtt_session_answer_unread_ping(client->session);
-            (void)finish_call(client);
+                   client->is_paused) {
+            answer_throttled(client);
         }
     }
 }

@@ -122,6 +122,7 @@ void mqtt_shared_report(struct mqtt_shared *shared, struct core_input *core)
         [MQTT_COUNT_CALLS] = COUNTER_mqtt_calls,
         [MQTT_COUNT_BYTES_RECEIVED] = COUNTER_mqtt_bytes_received,
         [MQTT_COUNT_BYTES_SENT] = COUNTER_mqtt_bytes_sent,
+        [MQTT_COUNT_READ_AHEAD_FULL] = COUNTER_mqtt_read_ahead_full,
     };
     struct io_counters *listeners = &shared->listener_counters;
     for (size_t i = 0; i < MQTT_COUNTERS; i++) {
@@ -159,12 +160,16 @@ static void log_incidents(enum mqtt_incident incident, const struct mqtt_inciden
     if (incident == MQTT_INCIDENT_CLOSED) {
         logger_begin(logger, &line, LOGGER_INFO, "mqtt-closed", wall_ms);
         logger_number(&line, "connections", incidents->count);
+    } else if (incident == MQTT_INCIDENT_UNREAD) {
+        logger_begin(logger, &line, LOGGER_INFO, "mqtt-unread", wall_ms);
+        logger_number(&line, "connections", incidents->count);
     } else {
         logger_begin(logger, &line, LOGGER_INFO, "mqtt-rejected", wall_ms);
         logger_number(&line, "messages", incidents->count);
     }
     logger_text(&line, "address", address.host);
-    logger_text(&line, "code", code);
+    if (incident != MQTT_INCIDENT_UNREAD)
+        logger_text(&line, "code", code);
     logger_text(&line, "why", incidents->why);
     logger_end(&line);
 }

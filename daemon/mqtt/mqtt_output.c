@@ -68,6 +68,12 @@ void mqtt_output_ack(struct mqtt_session *session, enum mqtt_type type, struct m
     mqtt_output_commit(packets, &writer);
 }
 
+void mqtt_output_pingresp(struct mqtt_session *session)
+{
+    static const uint8_t pingresp[] = {MQTT_PINGRESP << 4, 0};
+    bytebuf_append(&session->context->to_client, pingresp, sizeof(pingresp));
+}
+
 static enum connack_code connack_code_of(enum mqtt_reason reason)
 {
     if (reason == MQTT_UNSUPPORTED_VERSION)

@@ -47,6 +47,7 @@ void mqtt_output_settle(struct mqtt_session *session, uint64_t position);
 void mqtt_output_flush_acks(struct mqtt_session *session);
 
 void mqtt_output_ack(struct mqtt_session *session, enum mqtt_type type, struct mqtt_ack ack);
+void mqtt_output_pingresp(struct mqtt_session *session);
 
 /* Reports a refusal or a drop that the core does not see; `event` is one of proto/trace.h. */
 void mqtt_output_trace(struct mqtt_session *session, const char *event, struct span path,

@@ -10,6 +10,7 @@
 #include "daemon/mqtt/mqtt_login.h"
 #include "daemon/mqtt/mqtt_outbound.h"
 #include "daemon/mqtt/mqtt_output.h"
+#include "daemon/mqtt/mqtt_read_ahead.h"
 #include "daemon/mqtt/mqtt_subscribe.h"
 #include "proto/client.h"
 #include "proto/command.h"
@@ -26,8 +27,6 @@ enum {
     WAITING_BYTES_MAX = 256, /* of the pings and the DISCONNECT of a client that awaits CONNACK */
     GRANT_MESSAGES = 2048,   /* of 1 MiB each, they use half of the byte credit */
 };
-
-static const uint8_t pingresp[] = {MQTT_PINGRESP << 4, 0};
 
 struct mqtt_session *mqtt_session_new(struct mqtt_context *context, struct session_id random)
 {
@@ -54,6 +53,7 @@ void mqtt_session_destroy(struct mqtt_session **session)
     if (self->state == MQTT_CONNECTING) /* the client gave up before its CONNACK */
         self->context->counters[MQTT_COUNT_REFUSED]++;
     free_input(self);
+    mqtt_read_ahead_clear(self);
     free(self->replies.ring);
     free(self->qos2_ids);
     mqtt_aliases_clear(&self->aliases_in);
@@ -149,9 +149,16 @@ void mqtt_session_confirm_input(struct mqtt_session *session)
     finish_call(session);
 }
 
+void mqtt_session_read_ahead(struct mqtt_session *session)
+{
+    if (session->state == MQTT_OPEN && !mqtt_session_wants_input(session))
+        mqtt_read_ahead_begin(session);
+    finish_call(session);
+}
+
 void mqtt_session_answer_unread_ping(struct mqtt_session *session)
 {
-    bytebuf_append(&session->context->to_client, pingresp, sizeof(pingresp));
+    mqtt_output_pingresp(session);
     finish_call(session);
 }
 
@@ -175,7 +182,8 @@ static void handle_ping(struct mqtt_session *session, const struct mqtt_packet *
         mqtt_output_fail(session, MQTT_MALFORMED_PACKET, "invalid PINGREQ");
         return;
     }
-    bytebuf_append(&session->context->to_client, pingresp, sizeof(pingresp));
+    if (!mqtt_read_ahead_take_ping(session))
+        mqtt_output_pingresp(session);
     /* An empty ACK tells the core that clients can reach it; see
      * mesh/durable/recovery/isolation.h. */
     (void)mqtt_output_to_core(session, &(struct mqtt_native){.kind = KIND_ACK});
@@ -314,7 +322,7 @@ static void handle_buffered(struct mqtt_session *session)
     }
 }
 
-void mqtt_session_from_client(struct mqtt_session *session, struct span bytes)
+static inline void handle_input(struct mqtt_session *session, struct span bytes)
 {
     bool is_direct = session->input.bytes == 0;
     struct span rest = is_direct ? handle_packets(session, bytes) : bytes;
@@ -322,7 +330,30 @@ void mqtt_session_from_client(struct mqtt_session *session, struct span bytes)
         buffer_input(session, rest);
     if (!is_direct)
         handle_buffered(session);
+}
+
+void mqtt_session_from_client(struct mqtt_session *session, struct span bytes)
+{
+    if (session->read_ahead != NULL)
+        mqtt_read_ahead_push(session, bytes);
+    else
+        handle_input(session, bytes);
     finish_call(session);
+}
+
+/* Handles the input that has waited, until the session must wait again. */
+static inline void resume_input(struct mqtt_session *session)
+{
+    handle_buffered(session);
+    while (session->read_ahead != NULL && mqtt_session_wants_input(session)) {
+        struct span piece = mqtt_read_ahead_front(session);
+        if (piece.bytes == 0) {
+            mqtt_read_ahead_clear(session);
+            return;
+        }
+        handle_input(session, piece);
+        mqtt_read_ahead_pop(session);
+    }
 }
 
 static void release_hold(struct mqtt_session *session)
@@ -330,7 +361,7 @@ static void release_hold(struct mqtt_session *session)
     if (!session->is_held)
         return;
     session->overdue_serials = UINT64_MAX; /* includes the SUBSCRIBE packets in `input` */
-    handle_buffered(session);
+    resume_input(session);
     session->overdue_serials = session->filter_serials;
 }
 
@@ -513,6 +544,6 @@ void mqtt_session_from_core(struct mqtt_session *session, struct span frame, uin
     if (session->state == MQTT_OPEN && (session->received_seq / GRANT_MESSAGES != grants ||
                                         frame.bytes > CLIENT_MESSAGE_BYTES_MAX))
         grant_credit(session);
-    handle_buffered(session);
+    resume_input(session);
     finish_call(session);
 }

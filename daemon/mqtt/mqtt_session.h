@@ -55,6 +55,10 @@ void mqtt_session_keep_alive(struct mqtt_session *session);
  * wants input and has been given all that has arrived from the client. */
 void mqtt_session_confirm_input(struct mqtt_session *session);
 
+/* Begins to answer the PINGREQ packets of an open session that wants no input. The driver may then
+ * read on while mqtt_read_ahead_state allows it. */
+void mqtt_session_read_ahead(struct mqtt_session *session);
+
 /* Sends PINGRESP for a PINGREQ that may be waiting behind input which cannot be read yet. */
 void mqtt_session_answer_unread_ping(struct mqtt_session *session);
 

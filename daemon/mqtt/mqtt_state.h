@@ -46,8 +46,9 @@ enum mqtt_counter {
     MQTT_COUNT_WITHHELD,       /* deliveries on the topics of mqtt.requests */
     MQTT_COUNT_REQUESTS,       /* to devices */
     MQTT_COUNT_CALLS,          /* from devices */
-    MQTT_COUNT_BYTES_RECEIVED, /* the driver counts these two */
+    MQTT_COUNT_BYTES_RECEIVED, /* the driver counts these three */
     MQTT_COUNT_BYTES_SENT,
+    MQTT_COUNT_READ_AHEAD_FULL,
     MQTT_COUNTERS,
 };
 
@@ -55,6 +56,7 @@ enum mqtt_incident {
     MQTT_INCIDENT_CLOSED,
     MQTT_INCIDENT_REJECTED,
     MQTT_INCIDENT_WITHHELD,
+    MQTT_INCIDENT_UNREAD,
     MQTT_INCIDENTS
 };
 
@@ -82,6 +84,7 @@ struct mqtt_context {
     void (*trace)(struct mqtt_session *session, const struct trace_row *row);
     struct span connecting; /* the client identifier, while its CONNECT is handled */
     size_t buffered_bytes;  /* the capacity of all sessions' input buffers */
+    size_t read_ahead_bytes;
     struct bytebuf scratch;
     struct mqtt_cache caches[2]; /* before version 5, and version 5 */
 };
@@ -125,7 +128,8 @@ struct mqtt_session {
     struct mqtt_settings settings;
     uint16_t acks_count; /* consecutive positions from acks_first that the core must be sent */
     uint64_t acks_first;
-    struct bytebuf input; /* what could not be handled yet */
+    struct bytebuf input;               /* what could not be handled yet */
+    struct mqtt_read_ahead *read_ahead; /* what follows `input`; only while no input is wanted */
     struct mqtt_replies replies;
     struct {
         uint32_t left_bytes; /* 0: none */

@@ -10,12 +10,14 @@ from _mesh import Mesh, check, run_tests, wait_until
 
 
 def a_publisher_that_is_not_read_gets_pingresp(mesh: Mesh) -> None:
-    [a] = _mqtt.cluster(mesh, 1, *_mqtt.settings("sessions.bytes_per_second=1KiB"))
+    """They exceed Receive Maximum, so the node does not read ahead to their PINGREQ."""
+    [a] = _mqtt.cluster(mesh, 1, *_mqtt.settings("sessions.bytes_per_second=1KiB",
+                                                 "mqtt.receive_max=1"))
     cameras = [_mqtt.Client(a, version) for version in (_mqtt.V3, _mqtt.V5)]
     started = time.monotonic()
     for camera in cameras:  # The second picture waits for five minutes.
         pictures = [_mqtt.publish_packet(camera.version, "t", bytes(300_000), 1, id)
-                    for id in (1, 2)]
+                    for id in (1, 2, 3)]
         camera.send(_mqtt.connect_packet(camera.version, "", keepalive=2) + b"".join(pictures) +
                     _mqtt.packet(_mqtt.PINGREQ))
     for camera in cameras:
@@ -23,6 +25,19 @@ def a_publisher_that_is_not_read_gets_pingresp(mesh: Mesh) -> None:
         check(kinds[0] == _mqtt.CONNACK and kinds[2:] == [_mqtt.PINGRESP] * 2, f"{kinds}")
         check(time.monotonic() - started > 4, "each follows a whole keepalive of silence")
         camera.close()
+    a.wait_log("mqtt-unread")
+    wait_until(lambda: mesh.counters(a)["mqtt_read_ahead_full"] == 2, "both are counted")
+
+
+def a_throttled_publisher_gets_the_pingresp_that_it_requests(mesh: Mesh) -> None:
+    """Its PINGREQ is behind 1.5 MB, which take 5 s. Acknowledgements arrive all the time."""
+    [a] = _mqtt.cluster(mesh, 1, *_mqtt.settings("sessions.bytes_per_second=256KiB"))
+    camera = _mqtt.connect(a, keepalive=1)
+    camera.send(b"".join(_mqtt.publish_packet(_mqtt.V5, "t", bytes(50_000), 1, id)
+                         for id in range(1, 31)) + _mqtt.packet(_mqtt.PINGREQ))
+    kinds = [got.kind for _ in range(31) if (got := camera.receive())]
+    check(kinds.count(_mqtt.PUBACK) == 30, f"{kinds}")
+    check(kinds[-10:] == [_mqtt.PUBACK] * 10, f"PINGRESP overtakes more than 256 KiB: {kinds}")
 
 
 def a_publisher_that_receives_acknowledgements_gets_no_pingresp(mesh: Mesh) -> None:
@@ -92,6 +107,7 @@ def a_content_type_makes_messages_and_wills_binary(mesh: Mesh) -> None:
 
 
 run_tests([a_publisher_that_is_not_read_gets_pingresp,
+           a_throttled_publisher_gets_the_pingresp_that_it_requests,
            a_publisher_that_receives_acknowledgements_gets_no_pingresp,
            a_publish_does_not_overtake_its_subscription,
            a_waiting_publish_survives_the_reset_of_its_connection,

@@ -30,7 +30,7 @@ void mqtt_peers_init(void)
 void mqtt_peers_clear(void)
 {
     mqtt_session_destroy(&peers_session);
-    cr_assert_eq(peers_context.buffered_bytes, 0);
+    cr_assert_eq(peers_context.buffered_bytes + peers_context.read_ahead_bytes, 0);
     mqtt_session_clear_context(&peers_context);
     bytebuf_clear(&for_client);
     bytebuf_clear(&for_core);
