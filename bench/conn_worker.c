@@ -236,6 +236,7 @@ static bool reserve_slot(struct conn_worker *worker, uint32_t index)
         return false; /* it is being opened */
     worker->report.ended += old->is_open;
     worker->report.established -= old->is_open;
+    weft_close(old->client); /* also a durable session */
     weft_destroy(&old->client);
     return true;
 }
@@ -341,6 +342,9 @@ int conn_worker_run(const void *job, uint32_t number, int commands, int reports)
         return BENCH_NOT_RUN;
     int code = prepare_worker(worker, job, number) ? hold_sessions(worker, commands, reports)
                                                    : BENCH_NOT_RUN;
+    for (uint32_t i = 0; worker->sessions != NULL && i < worker->slots; i++)
+        if (worker->sessions[i].client != NULL)
+            weft_close(worker->sessions[i].client);
     weft_context_destroy(&worker->context);
     free(worker->sessions);
     free(worker);

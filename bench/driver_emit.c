@@ -151,6 +151,8 @@ static void close_endpoint(struct endpoint *endpoint)
     struct session *session = endpoint->connection;
     if (session == NULL)
         return;
+    if (session->client != NULL)
+        weft_close(session->client); /* also a durable session */
     weft_destroy(&session->client);
     while (session->all != NULL) {
         struct pending *pending = session->all;

@@ -481,9 +481,10 @@ WEFT_EXPORT void weft_watch_cancelled(struct weft_client *client, weft_cancelled
 
 /* ---- closing ---- */
 
-/* Ends the session, frees the client and sets *client to NULL. No further callback is called. It
- * may be called in a callback. Queued messages are still sent, as with weft_close. If the client
- * has its own context, this function waits for that and frees the context. */
+/* Ends the session, frees the client and sets *client to NULL. A durable session remains, unless
+ * weft_close came first. No further callback is called. It may be called in a callback. Queued
+ * messages are still sent, as with weft_close. If the client has its own context, this function
+ * waits for that and frees the context. */
 WEFT_EXPORT void weft_destroy(struct weft_client **client);
 
 /* Closes the session gracefully. During the next progress call, calls in flight end with
@@ -500,10 +501,12 @@ WEFT_EXPORT void weft_close(struct weft_client *client);
 WEFT_EXPORT enum weft_error weft_close_wait(struct weft_client *client, int timeout_ms);
 
 /* Stops a worker gracefully. Withdraws all handlers, serves what arrives until the node has
- * confirmed that, waits until every request and login is answered, and then closes as weft_close
- * does, ending with `closed`. After timeout_ms (negative: never) it closes anyway, which cancels
- * the rest. Calls still work meanwhile, but registering a handler returns WEFT_SESSION_CLOSED. It
- * may be called in a callback, and repeatedly: the earliest time limit applies. */
+ * confirmed that, waits until every request and login is answered, and then closes as weft_detach
+ * does, ending with `closed`. In a durable session or a group, it also waits for the messages that
+ * weft_manual_ack holds, and leaves further ones of levels 1 and 2 to its successor. After
+ * timeout_ms (negative: never) it closes anyway, which cancels the rest. Calls still work
+ * meanwhile, but registering a handler returns WEFT_SESSION_CLOSED. It may be called in a callback,
+ * and repeatedly: the earliest time limit applies. */
 WEFT_EXPORT void weft_shutdown(struct weft_client *client, int timeout_ms);
 
 /* Like weft_shutdown, but blocks until the client is closed. Returns WEFT_OK if all was finished,

@@ -213,8 +213,9 @@ WEFT_EXPORT enum weft_error weft_set_will(struct weft_client *client, const char
 /* Returns whether the last connection has continued a durable session. */
 WEFT_EXPORT bool weft_is_resumed(const struct weft_client *client);
 
-/* Like weft_close, but leaves a durable session in the cluster, which weft_close and weft_destroy
- * alone would discard with its queue. weft_close_wait or weft_destroy may follow at once. */
+/* Like weft_close, but leaves a durable session in the cluster, as weft_shutdown and weft_destroy
+ * do. Only weft_close and weft_close_wait discard it with its queue, unless the client is closing
+ * already. So weft_close_wait may follow at once. */
 WEFT_EXPORT void weft_detach(struct weft_client *client);
 
 /* Gets an unclaimed subscription: one that a resumed session has, but that this program has not

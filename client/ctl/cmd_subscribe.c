@@ -302,7 +302,6 @@ int cmd_subscribe_topics(struct ctl *ctl)
         code = error == WEFT_OK ? ctl_stream_follow(&stream, client)
                                 : output_error_weft(error, values_text(errmsg), 0, 0);
     }
-    weft_detach(client);
     weft_destroy(&client);
     return code;
 }

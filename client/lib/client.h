@@ -81,7 +81,8 @@ struct wait_result {
 struct named_session {
     char *name; /* NULL: the session has none */
     uint8_t *will;
-    bool is_resumed, detaches;
+    bool is_resumed;
+    bool is_discarded; /* the program has called weft_close, which ends even a durable session */
 };
 
 struct weft_client {

@@ -49,7 +49,8 @@ class Client(Logins, Messages, Emitter, Rooms, Grants):
         self._init_events()
         self._init_rooms()
         self._task: asyncio.Task[None] | None = None
-        self._shutdown = Shutdown(self._session, [self._at_work, self._deciding], self._stopping)
+        self._shutdown = Shutdown(self._session, [self._at_work, self._deciding], self._stopping,
+                                  self._inbox)
         self._closer: asyncio.Task[None] | None = None  # of shutdown(), which may be cancelled
 
     async def open(self) -> None:
@@ -100,17 +101,18 @@ class Client(Logins, Messages, Emitter, Rooms, Grants):
 
     async def shutdown(self, timeout: Duration = 10.0) -> bool:
         """Stops a worker gracefully: withdraws all handlers, finishes the requests and logins that
-        it has received, and closes as close() does. Meanwhile calls work, but registering a handler
-        fails with SESSION_CLOSED. Returns True if all work has finished, and False if some was
-        cancelled, as it is after `timeout` seconds.
+        it has received, and ends as detach() does. It also finishes the messages of levels 1 and 2
+        that it has received in a durable session or a group; later ones wait for its successor.
+        Meanwhile calls work, but registering a handler fails with SESSION_CLOSED. Returns True if
+        all work has finished, and False if some was cancelled, as it is after `timeout` seconds.
 
-        It waits for every running handler, so a handler starts it with asyncio.create_task(),
-        without awaiting it. One that awaits it is cancelled at the time limit. Cancelling the call
-        does not stop the shutdown."""
+        A handler or callback starts it with asyncio.create_task(), without awaiting it. One that
+        awaits it waits for itself, and is cancelled at the time limit. Cancelling the call does not
+        stop the shutdown."""
         session, shutdown = self._session, self._shutdown
         deadline = session.loop.time() + seconds(timeout)
         if session.is_abandoned or self._task is None or session.closed.done():
-            await self.close()
+            await self.detach()
             return shutdown.is_complete
         session.check_loop()
         shutdown.deadline = min(shutdown.deadline, deadline)
@@ -124,10 +126,10 @@ class Client(Logins, Messages, Emitter, Rooms, Grants):
     async def _close_when_idle(self) -> None:
         session = self._session
         await self._shutdown.wait()
-        if session.is_leaving:  # a second GOODBYE could turn a detach() into a close()
+        if session.is_leaving:  # a second GOODBYE could turn a close() into a detach()
             await asyncio.wait([session.closed],
                                timeout=max(self._shutdown.deadline - session.loop.time(), 0))
-        await self.close()
+        await self.detach()
 
     async def detach(self) -> None:
         """Like close(), but a durable session remains. Messages whose callbacks have not finished

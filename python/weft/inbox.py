@@ -540,6 +540,12 @@ class Inbox:
                 else:
                     after = rows[-1]["path"]
 
+    def has_work(self) -> bool:
+        """Whether a shutdown has to wait for a message. One that awaits a retry does not count."""
+        return any(job.timer is None for entry in self._entries.values()
+                   if self._session.is_durable or entry.key.group
+                   for consumer in entry.consumers for job in consumer.jobs)
+
     def _leave(self) -> None:
         """Ends the callbacks, because the client closes."""
         for entry in list(self._entries.values()):
@@ -610,6 +616,9 @@ class Inbox:
         fields = wire.decode("emit_delivery", message.fields)
         if not channel.acks.admit(fields) or self._session.is_leaving:
             return
+        if (self._session.is_shutting_down and "position" in fields and
+                (self._session.is_durable or "is_group" in fields)):
+            return  # it stays unacknowledged, for the next program or another member
         delivery = _Delivery(fields, message.body, channel.acks, channel is not self._session.here)
         if self._overlap.is_holding() and channel is self._session.here:
             self._overlap.hold(partial(self._dispatch, delivery))

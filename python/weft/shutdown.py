@@ -7,6 +7,7 @@ import math
 from collections.abc import Sized
 
 from .channel import Channel
+from .inbox import Inbox
 from .jobs import Jobs
 from .session import POLL_S, Session
 from .wire import Message
@@ -16,18 +17,19 @@ class Shutdown:
     """The progress of a graceful shutdown, which all calls of Client.shutdown() share.
     stopping: the handlers that the program itself is unregistering"""
 
-    def __init__(self, session: Session, jobs: list[Jobs], stopping: Sized) -> None:
+    def __init__(self, session: Session, jobs: list[Jobs], stopping: Sized, inbox: Inbox) -> None:
         self.confirmations: list[asyncio.Future[Message]] = []  # the replies to UNREGISTER
         self.deadline = math.inf  # the earliest of all calls
         self.is_complete = True  # no work has been cut off
         self._session, self._jobs, self._stopping = session, jobs, stopping
+        self._inbox = inbox
         self._was_open = False  # there has been a connection during the shutdown
         session.leaving.insert(0, self._note_close)  # both run before the work is dropped
         session.left.insert(0, self._note_loss)
 
     def _has_work(self) -> bool:
         session = self._session
-        return (session.backlog.has_work() or any(self._jobs) or
+        return (session.backlog.has_work() or any(self._jobs) or self._inbox.has_work() or
                 any(each.outbox.answer_bytes for each in (session.here, session.former) if each))
 
     def _is_settled(self) -> bool:

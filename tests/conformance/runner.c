@@ -160,6 +160,8 @@ static void do_close(struct client *client, const cJSON *step, cJSON *answer)
 {
     (void)step;
     (void)answer;
+    if (client->weft != NULL)
+        weft_close(client->weft);
     weft_destroy(&client->weft);
 }
 

@@ -463,6 +463,27 @@ class Durable(EmitTest):
         await other.close()
         self.assertEqual(await self.fields(a, Kind.GOODBYE, "client_goodbye"), [{"reason": 1}])
 
+    async def test_shutdown_finishes_the_messages_that_it_holds_and_detaches(self):
+        a, finish = self.nodes[0], asyncio.Event()
+        await self.subscribe("jobs/1", lambda _: finish.wait(), delivery=1)
+        job(a, 1)
+        job(a, 2)
+        stopping = asyncio.ensure_future(self.client.shutdown())
+        await asyncio.sleep(1)
+        job(a, 3)
+        finish.set()
+        self.assertEqual((await stopping, await self.acks(a)), (True, ["1-2"]))
+        self.assertEqual(await self.fields(a, Kind.GOODBYE, "client_goodbye"),
+                         [{"reason": 1, "detach": True}])
+
+    async def test_shutdown_also_detaches_at_its_time_limit(self):
+        a = self.nodes[0]
+        await self.subscribe("jobs/1", delivery=1, manual_ack=True)
+        job(a, 1)
+        self.assertEqual((await self.client.shutdown(), await self.acks(a)), (False, []))
+        self.assertEqual(await self.fields(a, Kind.GOODBYE, "client_goodbye"),
+                         [{"reason": 1, "detach": True}])
+
     async def test_replaced_is_final_and_a_full_queue_is_not(self):
         a = self.nodes[0]
         a.say(Kind.GOODBYE, "client_goodbye", reason=Reason.QUEUE_LIMIT_REACHED)

@@ -587,3 +587,17 @@ test('a window full of failed messages is logged with the remedy', async context
     mesh.say(job(896));
     await until(() => /maxAttempts/.test(lines.join()), 'the warning');
 });
+
+for (const isFinished of [true, false])
+    test(`shutdown detaches when its messages are ${isFinished ? '' : 'not '}finished`, async t => {
+        const { mesh, client, seen, subscribe, acks } = await start(t, DURABLE);
+        await subscribe('jobs/1', MANUAL);
+        mesh.say(job(1));
+        const stopping = client.shutdown();
+        await sleep(1000);
+        mesh.say(job(2));
+        if (isFinished) seen[0].ack();
+        assert.deepEqual([await stopping, await acks(), seen.length],
+            [isFinished, isFinished ? ['1'] : [], 1]);
+        assert.deepEqual((await mesh.heard('GOODBYE')).fields, { reason: 1, detach: true });
+    });

@@ -463,8 +463,8 @@ export class Client {
     async shutdown(options) {
         warnOptions('shutdown()', options, ['timeout']);
         const ms = milliseconds(options?.timeout ?? SHUTDOWN_MS, 'timeout');
-        this.#shutdown ??= new Shutdown(this.#session, this.#jobs, this.#handlers.withdrawAll(),
-            () => this.close());
+        this.#shutdown ??= new Shutdown(this.#session, this.#jobs, this.#inbox,
+            this.#handlers.withdrawAll(), () => this.detach());
         return this.#shutdown.wait(ms);
     }
 

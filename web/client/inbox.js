@@ -45,10 +45,11 @@ const NO_ACKS = { ack() {}, nack() {} }; // for updates that are not in the inbo
  *     a delivery for one consumer. isRepeat: another consumer has left it unfinished
  * @typedef {{ then: import('./weft.js').Watcher, delivery: number, skipOwn: boolean,
  *             replay: number, isReady: boolean, hasGap?: boolean, overtaken?: Set<string>,
- *             manualAck: boolean, maxAttempts: number, feed?: Feed,
+ *             manualAck: boolean, maxAttempts: number, feed?: Feed, attempts: number,
  *             deadLetter: import('./weft.js').SubscribeOptions['deadLetter'],
  *             waiting: Map<Job, ReturnType<typeof setTimeout> | undefined> }} Consumer
  *     waiting: the jobs that await a retry, with its timer, or else update.ack().
+ *     attempts: how many have begun, and have no outcome yet.
  *     feed: with `conflate`, for all updates that are not in the inbox
  * @typedef {{ key: string, selector: string, group: string, tags: (number | bigint)[],
  *             pattern: RegExp | null, consumers: Consumer[], offered: number, held: Job[],
@@ -85,7 +86,7 @@ function consumerOf(then, { delivery, skipOwn, replay = 'always', last, late, am
         : (value, update) => then(value, update.ack ? update : Object.assign(update, NO_ACKS)),
         delivery: readDelivery(delivery), skipOwn: !!skipOwn, replay: REPLAYS.indexOf(replay),
         manualAck: !!manualAck, maxAttempts: maxAttempts ?? Infinity,
-        deadLetter: bindContext(deadLetter), isReady: false, waiting: new Map(),
+        deadLetter: bindContext(deadLetter), isReady: false, waiting: new Map(), attempts: 0,
     };
 }
 
@@ -123,6 +124,7 @@ export class Inbox {
     #versions = new Places(); // of the last UPDATE of each path
     #overlap = new Overlap();
     #comparisons = 0; // a later one takes over
+    /** Set during a shutdown. @type {(() => void) | undefined} */ #onWorkEnded;
     #wire;
     #session;
 
@@ -229,6 +231,7 @@ export class Inbox {
             this.#giveBack(entry, job);
         }
         consumer.waiting.clear();
+        this.#onWorkEnded?.();
     }
 
     /** @param {Entry} entry */
@@ -342,6 +345,18 @@ export class Inbox {
         return this.#acks.get(this.#session.here);
     }
 
+    /** Leaves further messages of a durable session or a group unacknowledged, for the next program
+     *  or another member. @param {() => void} onWorkEnded called when `hasWork` may change */
+    beginShutdown(onWorkEnded) {
+        this.#onWorkEnded = onWorkEnded;
+    }
+
+    /** Whether a shutdown has to wait for a message. One that awaits a retry does not count. */
+    get hasWork() {
+        return [...this.#entries.values()].some(({ group, consumers }) =>
+            (this.#session.isDurable || group) && consumers.some(({ attempts }) => attempts > 0));
+    }
+
     /** The client is closed. Nothing more is acknowledged. */
     closed() {
         for (const entry of [...this.#entries.values()]) this.#delete(entry);
@@ -417,6 +432,8 @@ export class Inbox {
             this.#acks.set(connection, acks);
         }
         if (!acks.admit(fields)) return;
+        if (this.#onWorkEnded && fields.position && (this.#session.isDurable || fields.is_group))
+            return;
         const isFormer = connection !== this.#session.here;
         const delivery = { fields, body, acks, pending: 1, isFormer };
         if (this.#overlap.isHolding && !isFormer)
@@ -502,7 +519,13 @@ export class Inbox {
     #attempt(entry, consumer, job) {
         let isOpen = true;
         if (consumer.manualAck) consumer.waiting.set(job, undefined);
-        const take = () => isOpen && (!consumer.manualAck || consumer.waiting.delete(job));
+        consumer.attempts++;
+        const take = () => {
+            if (!isOpen || (consumer.manualAck && !consumer.waiting.delete(job))) return false;
+            consumer.attempts--;
+            this.#onWorkEnded?.();
+            return true;
+        };
         // A program may leave its loop and then acknowledge the batch, which the entry now holds.
         const reclaim = () => isOpen && entry.held.includes(job)
             && entry.held.splice(entry.held.indexOf(job), 1);

@@ -1,4 +1,4 @@
-// shutdown.js - stops a worker: withdraws its handlers, finishes its jobs, and closes.
+// shutdown.js - stops a worker: withdraws its handlers, finishes its jobs, and detaches.
 import { after } from './durations.js';
 
 export class Shutdown {
@@ -11,14 +11,18 @@ export class Shutdown {
     #isOver = false;
     #session;
     #jobs;
+    #inbox;
     #close;
 
     /** @param {import('./session.js').Session} session @param {import('./jobs.js').Jobs} jobs
-     *  @param {Promise<unknown>} withdrawn @param {() => Promise<void>} close */
-    constructor(session, jobs, withdrawn, close) {
+     *  @param {import('./inbox.js').Inbox} inbox @param {Promise<unknown>} withdrawn
+     *  @param {() => Promise<unknown>} close */
+    constructor(session, jobs, inbox, withdrawn, close) {
         this.#session = session;
         this.#jobs = jobs;
+        this.#inbox = inbox;
         this.#close = close;
+        inbox.beginShutdown(() => this.checkSoon());
         this.#result = new Promise(resolve => void (this.#resolve = resolve));
         jobs.onEnd = job => {
             if (job.state === 'done') this.#hasResponded = true;
@@ -51,7 +55,8 @@ export class Shutdown {
         this.#isOver = true;
         for (const timer of this.#timers) clearTimeout(timer);
         const left = [...this.#jobs.held];
-        const isComplete = left.length === 0 && !this.#jobs.hasUnsent && !this.#hasLostJobs;
+        const isComplete = left.length === 0 && !this.#jobs.hasUnsent && !this.#hasLostJobs
+            && !this.#inbox.hasWork;
         const resolve = () => this.#resolve(isComplete);
         // If the session is closing already, it must finish that first.
         queueMicrotask(() => {
@@ -67,9 +72,9 @@ export class Shutdown {
             // Without a connection, only a response is worth waiting for the next one.
             const isDelivered = state === 'open' ? this.#isWithdrawn
                 : !this.#hasResponded && !this.#jobs.hasUnsent;
+            const isIdle = this.#jobs.held.size === 0 && !this.#inbox.hasWork;
             // Closing at the new node could overtake the responses that went to the former one.
-            if (state === 'closed' || (isDelivered && !former && this.#jobs.held.size === 0))
-                this.end();
+            if (state === 'closed' || (isDelivered && !former && isIdle)) this.end();
         });
     }
 }

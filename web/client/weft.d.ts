@@ -217,10 +217,10 @@ export interface Client {
     /** Closes the session. Resolves when the node has received all pending messages, or has stopped
      *  responding. If no node confirms the close, it logs a warning and still resolves. */
     close(): Promise<void>;
-    /** Unregisters all handlers, finishes the requests and logins that it holds, and closes, at the
-     *  latest after `timeout` (default: 10 s). Resolves with whether all of them finished. It waits
-     *  for every running handler, so a handler starts it without awaiting it. One that awaits it is
-     *  cancelled at the time limit. */
+    /** Unregisters all handlers, finishes what it holds, and ends as `detach` does, at the latest
+     *  after `timeout` (default: 10 s). It holds requests, logins, and the messages of levels 1 and
+     *  2 that it has received in a durable session or a group. Resolves with whether all finished.
+     *  A handler or callback must not await it, because it would wait for itself. */
     shutdown(options?: ShutdownOptions): Promise<boolean>;
     /** Like `close`, but a durable session remains. Messages whose callbacks have not finished
      *  are delivered again. */

@@ -446,6 +446,15 @@ static bool hold_for_former(struct weft_client *client, const struct emit_delive
     return client->is_destroyed || client->is_closing;
 }
 
+/* Returns whether a message stays unacknowledged, for the next program or another member. */
+static bool is_left_to_successor(const struct weft_client *client,
+                                 const struct emit_delivery *fields)
+{
+    return client->is_closing ||
+           (client->shutdown.state != SHUTDOWN_NONE && fields->position != 0 &&
+            (client->hello.expiry_s > 0 || fields->is_group));
+}
+
 void inbox_on_deliver(struct weft_client *client, const struct message *message)
 {
     struct inbox *inbox = &client->inbox;
@@ -465,7 +474,7 @@ void inbox_on_deliver(struct weft_client *client, const struct message *message)
         acknowledge(client, &fields, route, !fields.is_stub && known == DECLINED);
         return;
     }
-    if (client->is_closing || (is_repeat && is_held(inbox, fields.position)) ||
+    if (is_left_to_successor(client, &fields) || (is_repeat && is_held(inbox, fields.position)) ||
         (is_current && has_former(client) && is_sent_by_both(&fields) &&
          hold_for_former(client, &fields, message->body)))
         return;

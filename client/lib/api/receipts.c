@@ -234,6 +234,18 @@ static void log_blockage(const struct receipt *receipt)
     hints_report(receipt->client, message);
 }
 
+bool receipts_has_work(const struct weft_client *client)
+{
+    for (uint32_t i = 0; i < client->receipts.count; i++) {
+        const struct receipt *receipt = client->receipts.entries[i];
+        const struct emit_subscription *entry = subscription_of(receipt);
+        if (receipt->state == HELD && entry != nullptr &&
+            (client->hello.expiry_s > 0 || entry->fields.group.bytes > 0))
+            return true;
+    }
+    return false;
+}
+
 /* ---- the API ---- */
 
 uint64_t weft_manual_ack(struct weft_client *client)
@@ -265,8 +277,10 @@ uint64_t weft_manual_ack(struct weft_client *client)
 void weft_ack(struct weft_client *client, uint64_t receipt)
 {
     struct receipt *held = find_held(client, receipt);
-    if (held != NULL)
-        finish_receipt(held, true);
+    if (held == NULL)
+        return;
+    finish_receipt(held, true);
+    reactor_make_ready(client->context, client); /* a shutdown may be waiting for it */
 }
 
 void weft_nack(struct weft_client *client, uint64_t receipt, const char *error)
@@ -275,5 +289,6 @@ void weft_nack(struct weft_client *client, uint64_t receipt, const char *error)
     if (held == NULL)
         return;
     fail_attempt(held, error == NULL ? "" : error);
+    reactor_make_ready(client->context, client);
     log_blockage(held);
 }

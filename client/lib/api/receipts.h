@@ -19,6 +19,10 @@ struct receipts {
     bool is_blockage_logged;
 };
 
+/* Returns whether the program holds a message of a durable session or a group, for which a shutdown
+ * waits. One that awaits a retry does not count. O(receipts). */
+bool receipts_has_work(const struct weft_client *client);
+
 /* Frees all receipts of a client that is being destroyed. Held and failed messages stay
  * unacknowledged. */
 void receipts_clear(struct weft_client *client);

@@ -83,9 +83,3 @@ bool weft_is_resumed(const struct weft_client *client)
 {
     return client->named.is_resumed;
 }
-
-void weft_detach(struct weft_client *client)
-{
-    client->named.detaches = client->hello.expiry_s > 0;
-    weft_close(client);
-}

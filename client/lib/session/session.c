@@ -277,12 +277,19 @@ void session_send_hello(struct weft_client *client)
     client->state = CLIENT_GREETING;
 }
 
-void weft_close(struct weft_client *client)
+void weft_detach(struct weft_client *client)
 {
     if (client->state == CLIENT_CLOSED)
         return;
     client->is_closing = true;
     reactor_make_ready(client->context, client);
+}
+
+void weft_close(struct weft_client *client)
+{
+    if (!client->is_closing)
+        client->named.is_discarded = true;
+    weft_detach(client);
 }
 
 /* ---- messages of the node ---- */
@@ -653,7 +660,8 @@ static bool must_confirm(const struct weft_client *client)
 static void send_goodbye(struct weft_client *client)
 {
     const struct client_goodbye goodbye = {.reason = CLOSE_REASON_CLOSED_BY_CLIENT,
-                                           .detach = client->named.detaches};
+                                           .detach = client->hello.expiry_s > 0 &&
+                                                     !client->named.is_discarded};
     struct session_close *closing = &client->closing;
     client_flush_acks(client);
     uint64_t now_ns = reactor_now_ns();

@@ -5,6 +5,7 @@
 
 #include "client/lib/api/concurrency.h"
 #include "client/lib/api/handlers.h"
+#include "client/lib/api/receipts.h"
 #include "client/lib/client.h"
 #include "client/lib/core/reactor.h"
 #include "client/lib/core/send_buffer.h"
@@ -25,6 +26,8 @@ static bool is_finished(const struct weft_client *client)
     /* The former node of a move may still send requests, and closing would drop their responses. */
     if (client->migration != NULL && client->migration->scout == NULL)
         return false;
+    if (receipts_has_work(client))
+        return false;
     if (client->state == CLIENT_OPEN)
         return handlers_are_drained(&client->handlers) && !holds_requests(client);
     /* Without a connection, only responses are worth waiting for the session to resume. A node
@@ -44,7 +47,7 @@ static void end_drain(struct weft_client *client, enum shutdown_state state)
 {
     client->shutdown.state = state;
     timer_heap_cancel(&client->shutdown.limit);
-    weft_close(client);
+    weft_detach(client);
 }
 
 static void on_limit(struct timer *timer, uint64_t now_ns)

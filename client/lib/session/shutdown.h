@@ -1,5 +1,5 @@
 /* shutdown.h - graceful shutdown of a worker: withdraws its handlers, waits until the node has
- * confirmed that and all requests and logins are answered, and then closes the session.
+ * confirmed that and all requests, logins and held messages are finished, and then detaches.
  *
  *     NONE -> DRAINING -> FINISHED
  *                      -> EXPIRED: at the time limit

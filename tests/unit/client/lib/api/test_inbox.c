@@ -402,7 +402,7 @@ Test(inbox, a_callback_may_destroy_the_client_while_held_messages_are_released)
     scene_settle();
     cr_assert_eq(weft_subscribe_emitted(scene.client, "a", NULL, destroy_client, NULL, NULL),
                  WEFT_OK);
-    scene_expect(scene.first.emit.log, "HELLO n expiry=60;SUBSCRIBE a;ACK 1;GOODBYE;");
+    scene_expect(scene.first.emit.log, "HELLO n expiry=60;SUBSCRIBE a;ACK 1;DETACH;");
     scene_expect(scene.log, "- a 1;");
 }
 
@@ -429,6 +429,39 @@ Test(inbox, invalid_subscriptions_are_explained)
 }
 
 /* ---- named sessions ---- */
+
+static void keep_receipt(struct weft_client *client, const struct weft_emitted *message, void *user)
+{
+    *(uint64_t *)user = weft_manual_ack(client);
+    scene_on_emitted(client, message, NULL);
+}
+
+Test(inbox, a_shutdown_finishes_the_messages_that_it_holds_and_detaches)
+{
+    uint64_t receipt = 0;
+    name_session();
+    cr_assert_eq(weft_subscribe_emitted(scene.client, "a", NULL, keep_receipt, NULL, &receipt),
+                 WEFT_OK);
+    scene_settle();
+    scene.first.emit.log[0] = '\0';
+    DELIVER(first, "a", "1", .delivery = 1, .position = 1);
+    scene_expect(scene.log, "- a 1;");
+    weft_shutdown(scene.client, -1);
+    DELIVER(first, "a", "2", .delivery = 1, .position = 2);
+    scene_expect(scene.first.emit.log, "");
+    weft_ack(scene.client, receipt);
+    scene_expect(scene.first.emit.log, "ACK 1;DETACH;");
+    scene_expect(scene.log, "");
+}
+
+Test(inbox, an_explicit_close_ends_a_durable_session)
+{
+    name_session();
+    subscribe("s", "a", NULL);
+    weft_close(scene.client);
+    weft_destroy(&scene.client);
+    scene_expect(scene.first.emit.log, "GOODBYE;");
+}
 
 Test(inbox, a_timeout_does_not_end_a_durable_subscription)
 {
