@@ -76,7 +76,7 @@ class Dealer(Link):
         self._is_full = False
         self._reader_context = copy_context()  # so that reading does not inherit that of a sender
         self.is_transferable = True  # while it has no socket
-        ownership.register(self)
+        self._ownership = ownership.register(self)
 
     async def connect(self) -> None:
         try:
@@ -141,7 +141,8 @@ class Dealer(Link):
         self.abandon()
 
     def abandon(self) -> None:
-        """Drops the sockets. In a forked child, pyzmq does not close those of the parent."""
+        """Drops the sockets. In a forked child, pyzmq does not close those of the parent, and
+        ownership.py has replaced the TCP descriptor."""
         self._socket = self._monitor = None
         self.is_transferable = True
 
@@ -149,10 +150,11 @@ class Dealer(Link):
         """Reads the monitor: each event after a successful handshake means the end."""
         if self._monitor is None:
             return
+        identity = None
         while self._ask_monitor(zmq.EVENTS) & _IN:
             event, value = _EVENT.unpack_from(self._monitor.recv_multipart(_NOBLOCK)[0])
             if event == zmq.EVENT_CONNECTED:
-                self._descriptor = value
+                self._descriptor, identity = value, ownership.identify(value)
             elif event == zmq.EVENT_HANDSHAKE_SUCCEEDED:
                 if self._dialed is not None and not self._dialed.done():
                     self._dialed.set_result(None)
@@ -160,6 +162,8 @@ class Dealer(Link):
                 self._end = max(self._end, event)
         if self._end:
             self._turn()
+        elif identity:  # libzmq reports an end before it closes, so this was still its socket
+            self._ownership.sockets[self._descriptor] = identity
 
     def _turn(self) -> None:
         """Reads what has come, and notices what became of the connection."""

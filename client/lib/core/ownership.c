@@ -7,6 +7,7 @@
 #include <sys/mman.h>
 
 #include "client/lib/client.h"
+#include "client/lib/net/escrow.h"
 
 atomic_uint ownership_forks;
 
@@ -17,17 +18,20 @@ static bool has_handlers;
 static void after_fork_in_parent(void)
 {
     atomic_fetch_add(&ownership_forks, 1);
+    escrow_after_fork_in_parent();
 }
 
 static void after_fork_in_child(void)
 {
     atomic_fetch_add(&ownership_forks, 1);
     generation++;
+    escrow_after_fork_in_child();
 }
 
 static void install_handlers(void)
 {
-    has_handlers = pthread_atfork(NULL, after_fork_in_parent, after_fork_in_child) == 0;
+    has_handlers =
+        pthread_atfork(escrow_before_fork, after_fork_in_parent, after_fork_in_child) == 0;
 }
 
 bool ownership_init(struct ownership *ownership)
@@ -83,6 +87,7 @@ void ownership_renounce(struct weft_context *context)
         resolver_after_fork(context->resolver);
         context->zmq = NULL; /* libzmq cannot free it without its threads */
     }
+    escrow_renounce(context->epoll);
     resolver_destroy(&context->resolver);
     ownership_clear(&context->ownership);
     (void)ownership_init(&context->ownership);
@@ -114,6 +119,7 @@ void ownership_claim(struct weft_context *context)
     own->claims++;
     own->forks = forks;
     own->generation = generation;
+    escrow_claim(context->epoll);
     if (is_child)
         resolver_after_fork(context->resolver);
 }

@@ -1,8 +1,9 @@
 /* ownership.h - decides which process keeps a context's connections after fork().
  *
- * Both processes inherit the sockets, so each could read the other's responses. The first one to
- * use the context claims them, which lets a program connect and then daemonize. Every other process
- * disowns its copy: the context gets new descriptors, and its clients close without any I/O.
+ * If both processes used the sockets, each could read the other's responses. The first one to use
+ * the context claims them, which lets a program connect and then daemonize. Every other process
+ * disowns its copy: the context gets new descriptors, and its clients close without any I/O. A
+ * child has the sockets only after its claim (net/escrow.h).
  * Memory: one shared page per context, which is not touched before a fork. */
 #ifndef WEFT_CLIENT_LIB_CORE_OWNERSHIP_H
 #define WEFT_CLIENT_LIB_CORE_OWNERSHIP_H

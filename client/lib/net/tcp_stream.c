@@ -14,6 +14,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
+#include "client/lib/net/escrow.h"
 #include "client/lib/net/tls.h"
 
 enum {
@@ -212,6 +213,7 @@ static bool connect_to(struct tcp_stream *stream, const struct addrinfo *to)
     stream->fd = socket(to->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (stream->fd < 0)
         return false;
+    escrow_add(stream->fd, stream->epoll);
     set_options(stream->fd);
     if (stream->tls != NULL)
         tls_attach(stream->tls, stream->fd);
@@ -266,6 +268,7 @@ void tcp_stream_close(struct tcp_stream *stream, int linger_ms)
     if (stream->fd >= 0) {
         /* While a forked process has the socket too, close would leave it in the epoll set. */
         (void)watch_socket(stream, EPOLL_CTL_DEL);
+        escrow_remove(stream->fd);
         (void)close(stream->fd);
     }
     stream->fd = -1;

@@ -24,6 +24,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "client/lib/net/escrow.h"
 #include "client/lib/net/tls.h"
 #include "proto/envelope.h"
 
@@ -187,6 +188,23 @@ void transport_adopt(const struct transport *transport, void *owner)
                         &event);
 }
 
+static in_port_t local_port(int fd)
+{
+    struct sockaddr_storage address = {0};
+    socklen_t bytes = sizeof address;
+    if (getsockname(fd, (struct sockaddr *)&address, &bytes) != 0)
+        return 0;
+    if (address.ss_family == AF_INET6)
+        return ((const struct sockaddr_in6 *)&address)->sin6_port;
+    return address.ss_family == AF_INET ? ((const struct sockaddr_in *)&address)->sin_port : 0;
+}
+
+/* Returns whether libzmq still has the descriptor that the frames came over. */
+static bool has_source(const struct transport *transport)
+{
+    return transport->tcp_port != 0 && local_port(transport->tcp) == transport->tcp_port;
+}
+
 static void close_stream(const struct transport *transport, int linger_ms)
 {
     struct tcp_stream *stream = transport->socket;
@@ -203,6 +221,8 @@ void transport_close(struct transport *transport, int linger_ms)
     if (transport->socket != NULL && transport->ops != NULL) {
         close_stream(transport, linger_ms);
     } else if (transport->socket != NULL) {
+        if (has_source(transport))
+            escrow_remove(transport->tcp);
         close_monitor(transport);
         set_int_option(transport->socket, ZMQ_LINGER, linger_ms);
         close_socket(transport, transport->socket);
@@ -244,23 +264,12 @@ static bool dial_failed(struct transport *transport)
     return failed;
 }
 
-static in_port_t local_port(int fd)
-{
-    struct sockaddr_storage address = {0};
-    socklen_t bytes = sizeof address;
-    if (getsockname(fd, (struct sockaddr *)&address, &bytes) != 0)
-        return 0;
-    if (address.ss_family == AF_INET6)
-        return ((const struct sockaddr_in6 *)&address)->sin6_port;
-    return address.ss_family == AF_INET ? ((const struct sockaddr_in *)&address)->sin_port : 0;
-}
-
 /* Returns whether the TCP connection that the frames came over is still established. */
 static bool is_established(const struct transport *transport)
 {
     struct tcp_info info = {0};
     socklen_t bytes = sizeof info;
-    return transport->tcp >= 0 && local_port(transport->tcp) == transport->tcp_port &&
+    return has_source(transport) &&
            getsockopt(transport->tcp, IPPROTO_TCP, TCP_INFO, &info, &bytes) == 0 &&
            info.tcpi_state == TCP_ESTABLISHED;
 }
@@ -324,9 +333,7 @@ void transport_check(struct transport *transport)
 
 struct traffic transport_traffic(const struct transport *transport)
 {
-    bool is_ours = transport->ops != NULL;
-    bool is_known =
-        transport->tcp >= 0 && (is_ours || local_port(transport->tcp) == transport->tcp_port);
+    bool is_known = transport->ops != NULL || has_source(transport);
     struct traffic traffic = tcp_stream_traffic(is_known ? transport->tcp : -1);
     if (transport->state == TRANSPORT_FULL)
         traffic.is_sending = traffic.is_blocked = true;
@@ -338,6 +345,8 @@ static void record_source(struct transport *transport, zmq_msg_t *frame)
     transport->tcp = zmq_msg_get(frame, ZMQ_SRCFD);
     if (transport->tcp >= 0)
         transport->tcp_port = local_port(transport->tcp);
+    if (transport->tcp_port != 0)
+        escrow_add(transport->tcp, ESCROW_NO_CONTEXT);
 }
 
 static bool receive_from_stream(struct transport *transport, zmq_msg_t *frame, uint64_t *read_ns)
