@@ -73,7 +73,8 @@ static enum weft_error configure(struct endpoint *endpoint, struct weft_client *
 {
     const struct bench_settings *settings = endpoint->load->settings;
     const struct weft_emitted_options options = {
-        .delivery = (enum weft_delivery)settings->level,
+        .delivery =
+            settings->level == 0 ? WEFT_FORCE_AT_MOST_ONCE : (enum weft_delivery)settings->level,
         .group = settings->shape == SHAPE_SHARED ? "weftbench" : NULL,
     };
     enum weft_error error = WEFT_OK;

@@ -21,7 +21,12 @@ extern "C" {
 
 /* The numbers are those of MQTT's QoS. A message is delivered at the lower of its own level and the
  * subscription's. */
-enum weft_delivery { WEFT_AT_MOST_ONCE = 0, WEFT_AT_LEAST_ONCE = 1, WEFT_EXACTLY_ONCE = 2 };
+enum weft_delivery {
+    WEFT_AT_MOST_ONCE = 0,
+    WEFT_AT_LEAST_ONCE = 1,
+    WEFT_EXACTLY_ONCE = 2,
+    WEFT_FORCE_AT_MOST_ONCE = 4 /* only in weft_emitted_options, where zero means the default */
+};
 
 /* Headers keep their order, and names may repeat. Both parts are UTF-8 without NUL. Names that
  * begin with ':' hold MQTT's properties; the value of ":correlation" may have any bytes. */
@@ -85,7 +90,9 @@ enum weft_replay { WEFT_REPLAY_ALWAYS = 0, WEFT_REPLAY_IF_NEW = 1, WEFT_REPLAY_N
 
 /* All zero means the defaults. */
 struct weft_emitted_options {
-    enum weft_delivery delivery; /* the highest level accepted */
+    /* The highest level accepted. Zero means level 1 in a durable session or a group, and otherwise
+     * level 0. WEFT_FORCE_AT_MOST_ONCE always means level 0. */
+    enum weft_delivery delivery;
     enum weft_replay replay;
     /* Each message goes to one of the sessions that have this group and selector. Groups receive
      * only emitted messages, without replay. NULL: none. */

@@ -283,6 +283,8 @@ int cmd_subscribe_topics(struct ctl *ctl)
     struct weft_emitted_options emitted = {.group = ctl_flag(ctl, FLAG_GROUP)};
     if (!cmd_emit_read_delivery(ctl, &emitted.delivery))
         return EXIT_USAGE;
+    if (ctl_flag(ctl, FLAG_DELIVERY) != NULL && emitted.delivery == WEFT_AT_MOST_ONCE)
+        emitted.delivery = WEFT_FORCE_AT_MOST_ONCE;
     if (wants_emitted(ctl) && last != UINT64_MAX)
         return output_error_usage(
             "emitted messages have no history: omit --last, --late and --amendments");

@@ -63,7 +63,7 @@ class Subscription(NamedTuple):
 class Wanted(NamedTuple):
     """The options of subscribe() that require `emitted`."""
 
-    delivery: int = 0
+    delivery: int | None = None  # 1 in a durable session or a group, otherwise 0
     group: str = ""
     skip_own: bool = False
     replay: str = "always"
@@ -73,7 +73,8 @@ class Wanted(NamedTuple):
 
     def check(self) -> None:
         """Raises Error for an invalid option."""
-        check_delivery(self.delivery)
+        if self.delivery is not None:
+            check_delivery(self.delivery)
         if self.replay not in REPLAYS:
             raise Error(Code.INVALID_ARGUMENT, f"replay is {self.replay!r:.60}, not one of "
                         f"{', '.join(REPLAYS)}")
@@ -165,6 +166,8 @@ class _Consumer:
     def __init__(self, session: Session, entry: _Entry, callback: Callable[[Update], Any],
                  wanted: Wanted, give_back: Callable[[_Job], None]) -> None:
         self.entry, self.wanted, self.replay = entry, wanted, REPLAYS.index(wanted.replay)
+        is_reliable = bool(session.options.expiry or wanted.group)
+        self.delivery = int(is_reliable) if wanted.delivery is None else wanted.delivery
         self.standing = Standing(Kind.SUBSCRIBE, fields_of(entry.fields(), "subscription"),
                                  entry.key.selector)
         self.standing.is_ended_by_owner = True
@@ -390,7 +393,7 @@ class Inbox:
         return wire.encode("subscription", {
             **entry.fields(), "tag": entry.tags[0], "replay": replay,
             "restores": consumer.standing.first.done(),
-            "delivery": max(each.wanted.delivery for each in entry.consumers),
+            "delivery": max(each.delivery for each in entry.consumers),
             "skip_own": all(each.wanted.skip_own for each in entry.consumers)})
 
     async def _end(self, consumer: _Consumer, keeps: bool) -> None:
@@ -492,7 +495,7 @@ class Inbox:
         """Notes that an inbox is gone, and acknowledged messages may have gone with it. Returns the
         consumers that are affected."""
         affected = [each for entry in self._entries.values() for each in entry.consumers
-                    if each.wanted.delivery > 0 and each.standing.first.done()]
+                    if each.delivery > 0 and each.standing.first.done()]
         for consumer in affected:
             consumer.has_gap = True
         return affected

@@ -309,20 +309,21 @@ class Topics:
     @overload
     def subscribe(self, selector: str, callback: Callable[[Update], Any], *,
                   last: int | None = None, late: bool = False, amendments: bool = False,
-                  emitted: bool = False, delivery: int = 0, group: str = "", skip_own: bool = False,
-                  replay: str = "always", manual_ack: bool = False, max_attempts: int | None = None,
-                  dead_letter: DeadLetter | None = None) -> Coroutine[Any, Any, Stop]: ...
+                  emitted: bool = False, delivery: int | None = None, group: str = "",
+                  skip_own: bool = False, replay: str = "always", manual_ack: bool = False,
+                  max_attempts: int | None = None, dead_letter: DeadLetter | None = None
+                  ) -> Coroutine[Any, Any, Stop]: ...
 
     @overload
     def subscribe(self, selector: str, *, last: int | None = None, late: bool = False,
-                  amendments: bool = False, emitted: bool = False, delivery: int = 0,
+                  amendments: bool = False, emitted: bool = False, delivery: int | None = None,
                   group: str = "", skip_own: bool = False, replay: str = "always",
                   manual_ack: bool = False, max_attempts: int | None = None,
                   dead_letter: DeadLetter | None = None) -> AsyncGenerator[Update, None]: ...
 
     def subscribe(self, selector: str, callback: Any = FOR_LOOP, *, last: int | None = None,
                   late: bool = False, amendments: bool = False, emitted: bool = False,
-                  delivery: int = 0, group: str = "", skip_own: bool = False,
+                  delivery: int | None = None, group: str = "", skip_own: bool = False,
                   replay: str = "always", manual_ack: bool = False, max_attempts: int | None = None,
                   dead_letter: DeadLetter | None = None) -> Any:
         """Calls callback(update) with the value of each matching topic, and then with each change
@@ -339,9 +340,10 @@ class Topics:
         amendments: also deliver erasures and replacements of messages, as updates with `amends`
         emitted: also deliver emitted messages. It excludes the three options above, and those below
             require it. A leading wildcard then does not match a leading `$`
-        delivery: the highest level to accept. A message of level 1 or 2 is acknowledged when the
-            callback returns. If that raises, it is retried after 1 s, doubling to 30 s, while later
-            messages continue, until 896 of the session's messages are unacknowledged
+        delivery: the highest level to accept; by default 1 in a durable session or a group, and
+            otherwise 0. A message of level 1 or 2 is acknowledged when the callback returns. If
+            that raises, it is retried after 1 s, doubling to 30 s, while later messages continue,
+            until 896 of the session's messages are unacknowledged
         manual_ack: a message is acknowledged only by update.ack(), at any time and in any order.
             update.nack(error) counts as a failed attempt, like an exception
         max_attempts, dead_letter: after this many failed attempts, call dead_letter(update, error),
@@ -361,7 +363,7 @@ class Topics:
         if emitted:
             return (self._inbox.iterate(selector, of_emitted) if callback is FOR_LOOP
                     else self._inbox.subscribe(selector, callback, of_emitted))
-        if of_emitted != Wanted():
+        if of_emitted not in (Wanted(), Wanted(delivery=0)):
             raise Error(Code.INVALID_ARGUMENT, "delivery, group, skip_own, replay, manual_ack, "
                         "max_attempts and dead_letter require emitted=True")
         if callback is FOR_LOOP:

@@ -62,6 +62,13 @@ class EmitTest(ClientTest):
         self.assertEqual(caught.exception.code, code)
         return caught.exception
 
+    async def check_levels(self, expected):
+        for options in {}, {"group": "g"}, {"group": "h", "delivery": 0}:
+            await self.subscribe("a", **options)
+        self.assertEqual([each.get("delivery", 0) for each in
+                          await self.fields(self.nodes[0], Kind.SUBSCRIBE, "subscription")],
+                         expected)
+
     async def check_retry(self, is_durable):
         a = self.nodes[0]
         calls = asyncio.gather(self.client.emit("a", 1, delivery=2),
@@ -169,6 +176,9 @@ class Emitting(EmitTest):
 
 
 class Receiving(EmitTest):
+    async def test_the_default_level_is_1_in_a_group(self):
+        await self.check_levels([0, 1, 0])
+
     async def test_the_text_of_json_is_kept(self):
         await self.subscribe("jobs/1")
         deliver(self.nodes[0], "1.10", type=Type.JSON)
@@ -362,6 +372,9 @@ class Durable(EmitTest):
         self.assertEqual(second["ping_interval_s"], 5)
         self.assertEqual(wire.groups_decode("emit", second["will"]),
                          [{"path": "state/w", "type": Type.STRING, "retain": True}])
+
+    async def test_the_default_level_is_1(self):
+        await self.check_levels([1, 1, 0])
 
     async def test_retry_resends_level_2(self):
         await self.check_retry(True)

@@ -601,3 +601,12 @@ for (const isFinished of [true, false])
             [isFinished, isFinished ? ['1'] : [], 1]);
         assert.deepEqual((await mesh.heard('GOODBYE')).fields, { reason: 1, detach: true });
     });
+
+test('the default level is 1 in a durable session or a group', async context => {
+    for (const [session, expected] of [[{}, [0, 1, 0]], [DURABLE, [1, 1, 0]]]) {
+        const { subscribe } = await start(context, session), levels = [];
+        for (const options of [{}, { group: 'g' }, { group: 'h', delivery: 0 }])
+            levels.push((await subscribe('a', options)).delivery ?? 0);
+        assert.deepEqual(levels, expected);
+    }
+});

@@ -140,7 +140,9 @@ export class Inbox {
      *  @param {import('./weft.js').SubscribeOptions} options
      *  @param {boolean} [isLoop] the returned function is called implicitly */
     async subscribe(selector, then, options, isLoop = false) {
-        const consumer = consumerOf(then, options), { group = '', timeout, signal } = options;
+        const { group = '', timeout, signal } = options;
+        const { delivery = this.#session.isDurable || group ? 1 : 0 } = options;
+        const consumer = consumerOf(then, { ...options, delivery });
         if (typeof group !== 'string') throw mistake('group must be a string');
         if (options.conflate) consumer.feed = new Feed(this.#wire, watcherOf(consumer), isLoop);
         const entry = this.#entry(trimmed(selector), group);

@@ -423,7 +423,8 @@ export interface SubscribeOptions extends CallOptions {
     /** Also delivers emitted messages. It excludes the three options above, and all those below
      *  require it. A leading wildcard then does not match a leading `$`. */
     emitted?: boolean;
-    /** The highest delivery level to accept. Default: 0. */
+    /** The highest delivery level to accept. Default: 1 in a durable session or a group, and
+     *  otherwise 0. */
     delivery?: Delivery;
     /** Each emitted message goes to one member of the group with this name and selector. A group
      *  receives nothing else. */

@@ -263,10 +263,20 @@ static void schedule_comparison(struct weft_client *client)
 
 /* ---- subscribing ---- */
 
+/* Resolves the option `delivery`. The program may name its session after it has subscribed. */
+static uint8_t level_of(const struct weft_client *client, const struct subscription *fields)
+{
+    if (fields->delivery == WEFT_FORCE_AT_MOST_ONCE)
+        return WEFT_AT_MOST_ONCE;
+    if (fields->delivery == 0 && (client->hello.expiry_s > 0 || fields->group.bytes > 0))
+        return WEFT_AT_LEAST_ONCE;
+    return fields->delivery;
+}
+
 void emit_subscriptions_note_gap(struct emit_subscriptions *all)
 {
     for (uint32_t i = 0; i < all->count; i++)
-        all->entries[i].has_gap = all->entries[i].has_begun && all->entries[i].fields.delivery > 0;
+        all->entries[i].has_gap = all->entries[i].has_begun && all->entries[i].level > 0;
 }
 
 /* The callback may destroy the client, or move the entry by subscribing. */
@@ -360,6 +370,7 @@ static bool send_entry(struct weft_client *client, struct emit_subscription *ent
 static bool send_subscribe(struct weft_client *client, struct emit_subscription *entry,
                            struct subscription fields)
 {
+    fields.delivery = entry->level = level_of(client, &fields);
     fields.wants_end = client->subscriptions.snapshots_sent != NULL && fields.group.bytes == 0;
     return send_entry(client, entry, KIND_SUBSCRIBE, &fields);
 }
@@ -420,9 +431,11 @@ static enum weft_error check_options(const struct weft_client *client, struct sp
     if (memcmp(options->reserved, zeroes, sizeof zeroes) != 0)
         return last_error_set(client, WEFT_INVALID_ARGUMENT,
                               "the reserved subscription options are not 0; zero the struct first");
-    if ((unsigned)options->delivery >= EMIT_LEVELS || (unsigned)options->replay >= TOPIC_REPLAYS)
+    bool is_level =
+        (unsigned)options->delivery < EMIT_LEVELS || options->delivery == WEFT_FORCE_AT_MOST_ONCE;
+    if (!is_level || (unsigned)options->replay >= TOPIC_REPLAYS)
         return last_error_set(client, WEFT_INVALID_ARGUMENT,
-                              "delivery and replay must be 0, 1 or 2");
+                              "delivery or replay is not a value of its enum");
     if (group.bytes + selector.bytes > PATH_BYTES_MAX || !span_is_text(group))
         return last_error_set(client, WEFT_INVALID_ARGUMENT,
                               "the group is not valid UTF-8, or exceeds %d bytes with its selector",

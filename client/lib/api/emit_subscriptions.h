@@ -16,6 +16,7 @@ struct emit_subscription {
     weft_subscribed_fn *subscribed;
     weft_dead_letter_fn *dead_letter;
     uint32_t max_attempts; /* 0: unlimited */
+    uint8_t level;         /* as last sent; fields.delivery is the program's option */
     void *user;
     struct emit_conflation *conflation; /* NULL: its callback gets every value */
     uint64_t claim;                     /* numbers the claims, from 1; 0: its messages are held */

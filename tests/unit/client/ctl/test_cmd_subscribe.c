@@ -43,6 +43,15 @@ Test(cmd_subscribe, the_same_selector_twice_is_one)
     cr_assert_eq(strncmp(play.err, "weftctl: ready ", 15), 0);
 }
 
+Test(cmd_subscribe, a_group_is_at_level_1_unless_it_names_a_level)
+{
+    struct play play;
+    play_run(&play, "-s $S topic sub a --group g --for 300ms");
+    play_run(&play, "-s $S topic sub b --group g --delivery 0 --for 300ms");
+    cr_assert_not_null(strstr(straw.emit.log, "SUBSCRIBE a group=g delivery=1;"));
+    cr_assert_not_null(strstr(straw.emit.log, "SUBSCRIBE b group=g;"));
+}
+
 Test(cmd_subscribe, a_refusal_ends_it)
 {
     struct play play;

@@ -119,7 +119,7 @@ Test(inbox, a_message_is_acknowledged_after_its_callback_and_later_ones_stay_aft
     name_session();
     cr_assert_eq(weft_subscribe_emitted(scene.client, "a", NULL, check_unacknowledged, NULL, NULL),
                  WEFT_OK);
-    scene_expect(scene.first.emit.log, "HELLO n expiry=60;SUBSCRIBE a;");
+    scene_expect(scene.first.emit.log, "HELLO n expiry=60;SUBSCRIBE a delivery=1;");
     DELIVER(first, "a", "1", .delivery = 1, .position = 1);
     DELIVER(first, "a", "2", .delivery = 1, .position = 2);
     scene_expect(scene.first.emit.log, "ACK 1;DETACH;");
@@ -192,7 +192,7 @@ Test(inbox, level_two_is_delivered_once_across_a_failover)
     scene_expect(scene.first.emit.log, "RECEIVED 1;ACK 2;");
     scene_fail_over();
     cr_assert(weft_is_resumed(scene.client));
-    scene_expect(scene.second.emit.log, "HELLO n expiry=60;SUBSCRIBE a replay=2;");
+    scene_expect(scene.second.emit.log, "HELLO n expiry=60;SUBSCRIBE a delivery=1 replay=2;");
     DELIVER(second, "a", "1", .delivery = 2, .position = 1, .is_redelivery = true);
     DELIVER(second, "a", "2", .delivery = 1, .position = 2, .is_redelivery = true);
     DELIVER(second, NULL, NULL, .position = 1, .is_stub = true);
@@ -217,7 +217,8 @@ Test(inbox, a_drain_delivers_each_message_once_and_in_order)
     subscribe("s", "a", NULL);
     subscribe("g", "a", "g");
     scene_move();
-    scene_expect(scene.second.emit.log, "SUBSCRIBE a replay=2;SUBSCRIBE a group=g replay=2;");
+    scene_expect(scene.second.emit.log,
+                 "SUBSCRIBE a replay=2;SUBSCRIBE a group=g delivery=1 replay=2;");
     DELIVER(second, "a", "2", .origin = 1, .seq = 2, .delivery = 1, .position = 1);
     DELIVER(second, "a", "3", .origin = 1, .seq = 3, .delivery = 1, .position = 2);
     DELIVER(second, "a", "2", .origin = 1, .seq = 2, .is_group = true,
@@ -328,11 +329,11 @@ Test(inbox, messages_of_an_unclaimed_subscription_wait_unacknowledged)
     scene_fail_over();
     list_subscription(&scene.second, "a/+", NULL);
     DELIVER(second, "a/1", "x", .delivery = 1, .position = 1, .is_redelivery = true);
-    scene_expect(scene.second.emit.log, "HELLO n expiry=60;SUBSCRIBE a/1 replay=2;");
+    scene_expect(scene.second.emit.log, "HELLO n expiry=60;SUBSCRIBE a/1 delivery=1 replay=2;");
     DELIVER(second, "a/2", "z", .delivery = 1, .position = 3);
     subscribe("late", "a/+", NULL);
     scene_expect(scene.log, "late a/1 x;late a/2 y;late a/2 z;");
-    scene_expect(scene.second.emit.log, "SUBSCRIBE a/+;ACK 1;RECEIVED 2;ACK 3;");
+    scene_expect(scene.second.emit.log, "SUBSCRIBE a/+ delivery=1;ACK 1;RECEIVED 2;ACK 3;");
 }
 
 Test(inbox, an_unclaimed_group_is_left_before_its_messages_are_acknowledged)
@@ -402,7 +403,7 @@ Test(inbox, a_callback_may_destroy_the_client_while_held_messages_are_released)
     scene_settle();
     cr_assert_eq(weft_subscribe_emitted(scene.client, "a", NULL, destroy_client, NULL, NULL),
                  WEFT_OK);
-    scene_expect(scene.first.emit.log, "HELLO n expiry=60;SUBSCRIBE a;ACK 1;DETACH;");
+    scene_expect(scene.first.emit.log, "HELLO n expiry=60;SUBSCRIBE a delivery=1;ACK 1;DETACH;");
     scene_expect(scene.log, "- a 1;");
 }
 
@@ -452,6 +453,17 @@ Test(inbox, a_shutdown_finishes_the_messages_that_it_holds_and_detaches)
     weft_ack(scene.client, receipt);
     scene_expect(scene.first.emit.log, "ACK 1;DETACH;");
     scene_expect(scene.log, "");
+}
+
+Test(inbox, the_default_level_is_1_in_a_durable_session_or_a_group)
+{
+    const struct weft_emitted_options lowest = {.group = "g", .delivery = WEFT_FORCE_AT_MOST_ONCE};
+    cr_assert_eq(weft_subscribe_emitted(scene.client, "a", NULL, scene_on_emitted, NULL, NULL), 0);
+    cr_assert_eq(weft_subscribe_emitted(scene.client, "b", &lowest, scene_on_emitted, NULL, NULL),
+                 0);
+    name_session();
+    scene_expect(scene.first.emit.log,
+                 "HELLO n expiry=60;SUBSCRIBE a delivery=1;SUBSCRIBE b group=g;");
 }
 
 Test(inbox, an_explicit_close_ends_a_durable_session)
