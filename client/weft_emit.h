@@ -85,7 +85,8 @@ weft_emit_with_sender_wait(struct weft_client *client, const char *path,
 
 /* ---- receiving ---- */
 
-/* When a subscription begins with the current values of matching topics. */
+/* When a subscription begins with the current values of matching topics. With WEFT_REPLAY_ALWAYS, a
+ * durable session that reconnects also receives those that have changed meanwhile. */
 enum weft_replay { WEFT_REPLAY_ALWAYS = 0, WEFT_REPLAY_IF_NEW = 1, WEFT_REPLAY_NEVER = 2 };
 
 /* All zero means the defaults. */

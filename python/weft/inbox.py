@@ -14,7 +14,9 @@ entry is a consumer. An entry without consumers is stale: a durable session stil
 (I5) In a move, the new node replays retained values while the former one still delivers. A replay
      is dropped if the former node has delivered a message for its path, which may be newer.
 (I6) A job is one attempt, and only its first outcome counts. A retry is a new job, so a late ack()
-     or nack() cannot affect it. After `max_attempts` failures, the jobs call `dead_letter`."""
+     or nack() cannot affect it. After `max_attempts` failures, the jobs call `dead_letter`.
+(I7) A durable session queues no values, so each resumption asks for a replay. That has no versions,
+     so each consumer keeps a digest of its last value of each path, and skips an equal one."""
 
 from __future__ import annotations
 
@@ -156,6 +158,7 @@ class _Entry:
         for path in sorted(self.unseen):
             self.note_retained(path, True)
             for consumer in self.consumers:
+                consumer.note_value(path, 0, None)
                 consumer.feed.put(emitted_update_of(
                     {"path": path, "is_retained": True, "clears": True}, b"", False), 0)
 
@@ -176,6 +179,8 @@ class _Consumer:
         self.jobs: dict[_Job, None] = {}
         self.has_gap = False  # it may have missed messages, and has not received `missed` yet
         self.overtaken: set[str] = set()  # paths whose replay it must not get (I5)
+        self.digests: dict[str, int] | None = \
+            {} if session.is_durable and self.replay != NEVER and not wanted.group else None
         self._loop, self._callback, self._give_back = session.loop, callback, give_back
         self._running: _Job | None = None  # the job whose callback has not returned
 
@@ -184,6 +189,16 @@ class _Consumer:
         self.jobs[job] = None
         if not self.feed.stopped.done():
             self.feed.put(job, len(job.delivery.body))
+
+    def note_value(self, path: str, kind: int, body: bytes | None) -> bool:
+        """Records a path's value, or with None its removal. Returns whether it is new (I7)."""
+        if self.digests is None:
+            return True
+        last = self.digests.pop(path, None)
+        if body is None or len(self.digests) >= RETAINED_MAX:
+            return True
+        self.digests[path] = digest = hash((kind, bytes(body)))
+        return digest != last
 
     def report_gap(self) -> None:
         """Reports a gap once the subscription is in effect, so that a program that reloads its
@@ -303,7 +318,7 @@ class Inbox:
         self._dropped: set[Subscription] = set()  # their UNSUBSCRIBE is not confirmed
         self._versions = Places()  # of the last UPDATE of each path
         self._overlap = Overlap()
-        self._is_continuous = False  # the node has the subscriptions, and nothing was lost
+        self._is_moved = False  # the former node has sent every value until this one took over
         session.receivers[Kind.DELIVER] = self._deliver
         session.receivers[Kind.SUBSCRIPTIONS] = self._resumed
         session.begun.append(self._begun)
@@ -388,7 +403,7 @@ class Inbox:
         entry, replay = consumer.entry, consumer.replay
         if consumer.standing.first.done():  # a repetition: one replay serves all
             replay = min(each.replay for each in entry.consumers)
-            if self._is_continuous or consumer is not entry.consumers[0]:
+            if self._is_moved or consumer is not entry.consumers[0]:
                 replay = max(replay, IF_NEW)
         return wire.encode("subscription", {
             **entry.fields(), "tag": entry.tags[0], "replay": replay,
@@ -465,17 +480,19 @@ class Inbox:
     def _begun(self, _: bool) -> None:
         """Begins at a new node, or with a new session."""
         session = self._session
-        is_moved = session.former is not None
-        self._is_continuous = is_moved or session.is_resumed_by_name
+        self._is_moved = session.former is not None
         self._forget_overtaken()
-        if is_moved:
+        if self._is_moved:
             self._overlap.begin()
         else:
             self._versions = Places()
             self._begin_comparison()
-        if not self._is_continuous:
+        if not (self._is_moved or session.is_resumed_by_name):
             self._note_gap()
         if not session.is_resumed_by_name:
+            for consumer in [each for entry in self._entries.values() for each in entry.consumers]:
+                if consumer.digests:
+                    consumer.digests.clear()
             for entry in [entry for entry in self._entries.values() if not entry.consumers]:
                 self._delete(entry)
 
@@ -501,7 +518,7 @@ class Inbox:
         return affected
 
     def _subscribe_again(self) -> None:
-        self._is_continuous = False
+        self._is_moved = False
         self._forget_overtaken()
         self._begin_comparison()
         for entry in self._entries.values():
@@ -583,7 +600,7 @@ class Inbox:
         """Whether the node sends a path's UPDATEs for one of these subscriptions."""
         return bool(self._entries) and any(not entry.key.group for entry in self._matching(path))
 
-    def update(self, update: Update, size: int, merging: Merging) -> None:
+    def update(self, update: Update, kind: int, body: bytes, size: int, merging: Merging) -> None:
         """Delivers a value that was set, or a published message."""
         path, version = update.path, update.version
         if (update.is_snapshot or update.is_late or update.amends or not self.matches(path) or
@@ -594,7 +611,9 @@ class Inbox:
                          for each in entry.consumers]:
             if update.number:
                 consumer.feed.put(update, size)
-            elif merging != "if_full" or not consumer.feed.merge(path, update):
+                continue
+            consumer.note_value(path, kind, body)
+            if merging != "if_full" or not consumer.feed.merge(path, update):
                 consumer.feed.put(update, size, path, merging)
 
     def forget(self, path: str) -> None:
@@ -665,6 +684,11 @@ class Inbox:
                     continue
             elif delivery.is_former and fields.get("is_retained"):
                 consumer.overtaken.add(fields.get("path", ""))
+            if "is_replay" in fields or "is_retained" in fields:
+                is_new = consumer.note_value(fields.get("path", ""), fields.get("type", 0),
+                                             None if "clears" in fields else delivery.body)
+                if "is_replay" in fields and not is_new:
+                    continue
             if "position" in fields:
                 delivery.pending += 1
                 consumer.put(_Job(delivery, job.is_retry))

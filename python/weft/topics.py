@@ -353,7 +353,8 @@ class Topics:
         skip_own: omit this session's emitted messages, unless an overlapping subscription requests
             them
         replay: whether current values are delivered first: `always`, `never`, or `if_new` for a
-            subscription that the session did not have"""
+            subscription that the session did not have. With `always`, a durable session that
+            reconnects also receives the values that have changed meanwhile"""
         wanted = _Wanted(last, late, amendments)
         of_emitted = Wanted(delivery, group, skip_own, replay, manual_ack, max_attempts,
                             dead_letter)
@@ -547,7 +548,7 @@ class Topics:
         update = update_of(fields, body)
         size += len(body if "base_term" in fields else sent)
         if "is_emitted" not in fields:
-            self._inbox.update(update, size, merging)
+            self._inbox.update(update, fields.get("type", 0), body, size, merging)
         if (self._outdated and channel is self._session.former and
                 not self._subscribers(update.path) and
                 any(is_match(selector, update.path) for selector in self._outdated)):

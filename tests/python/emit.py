@@ -376,6 +376,21 @@ class Durable(EmitTest):
     async def test_the_default_level_is_1(self):
         await self.check_levels([1, 1, 0])
 
+    async def test_a_resumption_brings_only_the_values_that_were_set_meanwhile(self):
+        a = self.nodes[0]
+        await self.subscribe("v/+")
+        tag = (await self.fields(a, Kind.SUBSCRIBE, "subscription"))[0]["tag"]
+        for name in "123":
+            deliver(a, "old", path=f"v/{name}", is_replay=True, tag=tag)
+        a.update("v/2", 2, "set")
+        self.assertEqual(self.values(), ["old", "old", "old", "set"])
+        self.mesh.welcome["is_resumed"] = True
+        b = await self.fail_over()
+        self.assertNotIn("replay", (await self.fields(b, Kind.SUBSCRIBE, "subscription"))[0])
+        for name, value in zip("1234", ("old", "set", "changed", "created")):
+            deliver(b, value, path=f"v/{name}", is_replay=True, tag=tag)
+        self.assertEqual(self.values(), ["changed", "created"])
+
     async def test_retry_resends_level_2(self):
         await self.check_retry(True)
 
@@ -387,7 +402,7 @@ class Durable(EmitTest):
         self.assertEqual((await self.acks(a), self.client.resumed), (["r1-2"], False))
         self.mesh.welcome["is_resumed"] = True
         b = await self.fail_over()
-        self.assertEqual((await self.fields(b, Kind.SUBSCRIBE, "subscription"))[0]["replay"], 1)
+        await self.taken(b, Kind.SUBSCRIBE)
         stub(b, 1)
         job(b, 2, delivery=2, is_redelivery=True)
         stub(b, 2)

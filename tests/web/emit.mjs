@@ -213,7 +213,7 @@ test('level 2 is processed once across a failover of a durable session', async c
     mesh.say(job(1, { delivery: 2 }), job(2, { delivery: 2 }));
     assert.deepEqual([await acks(), client.resumed], [['r1-2'], false]);
     await reconnect({ is_resumed: true });
-    assert.equal((await mesh.done('SUBSCRIBE')).fields.replay, 1);
+    await mesh.done('SUBSCRIBE');
     mesh.say(stub(1), job(2, { delivery: 2, is_redelivery: true }));
     mesh.say(stub(2), stub(7));
     assert.deepEqual([await acks(), values()], [['1', 'r2', '2', '7'], ['j1', 'j2']]);
@@ -609,4 +609,19 @@ test('the default level is 1 in a durable session or a group', async context => 
             levels.push((await subscribe('a', options)).delivery ?? 0);
         assert.deepEqual(levels, expected);
     }
+});
+
+test('a resumption brings only the values that were set meanwhile', async context => {
+    const { mesh, subscribe, reconnect, values } = await start(context, DURABLE);
+    const { tag } = await subscribe('v/+');
+    const replay = (...all) => mesh.say(...all.map((value, at) =>
+        deliver(value, { path: `v/${at + 1}`, is_replay: true, tag })));
+    replay('old', 'old', 'old');
+    mesh.say({ kind: 'UPDATE', body: text('set'),
+        fields: { path: 'v/2', type: 2, term: 1, instance: 1, n: 2 } });
+    assert.deepEqual(values(), ['old', 'old', 'old', 'set']);
+    await reconnect({ is_resumed: true });
+    assert.equal((await mesh.done('SUBSCRIBE')).fields.replay, undefined);
+    replay('old', 'set', 'changed', 'created');
+    assert.deepEqual(values(), ['changed', 'created']);
 });

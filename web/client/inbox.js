@@ -18,6 +18,7 @@ import { Acks } from './acks.js';
 import { EMPTY, readGroups } from './codec.js';
 import { bindContext } from './context.js';
 import { INBOX_WINDOW } from './credit.js';
+import { Digests } from './digests.js';
 import { readDelivery } from './emitter.js';
 import { mistake } from './errors.js';
 import { Feed } from './feed.js';
@@ -46,6 +47,7 @@ const NO_ACKS = { ack() {}, nack() {} }; // for updates that are not in the inbo
  * @typedef {{ then: import('./weft.js').Watcher, delivery: number, skipOwn: boolean,
  *             replay: number, isReady: boolean, hasGap?: boolean, overtaken?: Set<string>,
  *             manualAck: boolean, maxAttempts: number, feed?: Feed, attempts: number,
+ *             digests?: Digests,
  *             deadLetter: import('./weft.js').SubscribeOptions['deadLetter'],
  *             waiting: Map<Job, ReturnType<typeof setTimeout> | undefined> }} Consumer
  *     waiting: the jobs that await a retry, with its timer, or else update.ack().
@@ -145,6 +147,8 @@ export class Inbox {
         const consumer = consumerOf(then, { ...options, delivery });
         if (typeof group !== 'string') throw mistake('group must be a string');
         if (options.conflate) consumer.feed = new Feed(this.#wire, watcherOf(consumer), isLoop);
+        if (this.#session.isDurable && consumer.replay !== NEVER && !group)
+            consumer.digests = new Digests();
         const entry = this.#entry(trimmed(selector), group);
         this.#dropped.delete(entry.key);
         entry.consumers.push(consumer);
@@ -263,15 +267,17 @@ export class Inbox {
         }
         for (const entry of [...this.#entries.values()]) {
             const ready = entry.consumers.filter(({ isReady }) => isReady);
-            for (const { overtaken } of entry.consumers) overtaken?.clear();
+            for (const { overtaken, digests } of entry.consumers) {
+                overtaken?.clear();
+                if (!isResumedByName) digests?.clear();
+            }
             if (entry.consumers.length === 0 && !isResumedByName) this.#delete(entry);
             if (ready.length === 0) continue;
             const replay = Math.min(...ready.map(consumer => consumer.replay));
-            const isContinuous = isMoved || isResumedByName;
             entry.isRenewing = true;
             if (!isMoved) entry.unseen = new Set(entry.retained);
             const send = () => this.#request(entry,
-                isContinuous ? Math.max(replay, IF_NEW) : replay, { timeout: Infinity }, true)
+                isMoved ? Math.max(replay, IF_NEW) : replay, { timeout: Infinity }, true)
                 .then(() => this.#reportGap(entry));
             restore(entry, () => entry.consumers.length > 0, send).catch(error => {
                 if (this.#session.state === 'closed') return;
@@ -311,8 +317,10 @@ export class Inbox {
         for (const path of entry.unseen) {
             const fields = { path, is_retained: true, clears: true };
             noteRetained(entry, fields);
-            for (const consumer of entry.consumers)
+            for (const consumer of entry.consumers) {
+                consumer.digests?.note(fields);
                 this.#notify(consumer, emittedUpdateOf(fields, EMPTY, false));
+            }
         }
     }
 
@@ -404,8 +412,10 @@ export class Inbox {
         if (fields.is_emitted || fields.is_snapshot || fields.amends_term) return;
         const consumers = this.#matching(fields.path).flatMap(entry => entry.consumers);
         if (consumers.length === 0 || !this.#versions.take(fields)) return;
-        for (const consumer of consumers)
+        for (const consumer of consumers) {
+            if (!fields.number) consumer.digests?.note(fields, body);
             this.#notify(consumer, updateOf(fields, body), isMergeable);
+        }
     }
 
     /** A topic is gone, so its versions may start again. @param {string} path */
@@ -473,10 +483,13 @@ export class Inbox {
             ? [consumers[entry.offered++ % consumers.length]] : consumers;
         for (const consumer of chosen) {
             if (fields.is_replay) {
-                if (consumer.replay === NEVER || consumer.overtaken?.has(fields.path)) continue;
+                if (consumer.replay === NEVER || consumer.overtaken?.has(fields.path)
+                    || consumer.digests?.has(fields, delivery.body)) continue;
             } else if (delivery.isFormer && fields.is_retained) {
                 (consumer.overtaken ??= new Set()).add(fields.path);
             }
+            if (fields.is_replay || fields.is_retained)
+                consumer.digests?.note(fields, delivery.body);
             delivery.pending++;
             this.#run(entry, consumer, { ...job });
         }

@@ -432,7 +432,8 @@ export interface SubscribeOptions extends CallOptions {
     /** Omits this session's emitted messages, unless an overlapping subscription wants them. */
     skipOwn?: boolean;
     /** Whether current values are delivered first; with 'if_new', only if the session did not have
-     *  the subscription. Default: 'always'. */
+     *  the subscription. Default: 'always', with which a durable session that reconnects also
+     *  receives the values that have changed meanwhile. */
     replay?: 'always' | 'if_new' | 'never';
     /** A slow callback or loop skips to the latest value that was set in a topic with the policy
      *  `always`, as it does without `emitted`. Messages are never skipped. */

@@ -11,7 +11,9 @@
  *      node is asked for those that no replay has brought again, one page at a time and with
  *      pauses, so that the program keeps its share of a rate limit.
  * (S4) With conflation, only mergeable values wait in the backlog, so at most one for each path. It
- *      is delivered before anything else of its path, and before that is acknowledged. */
+ *      is delivered before anything else of its path, and before that is acknowledged.
+ * (S5) A durable session queues no values, so each resumption asks for a replay. That has no
+ *      versions, so a subscription keeps a digest of each path's value, and skips an equal one. */
 #include "client/lib/api/emit_subscriptions.h"
 
 #include <stdio.h>
@@ -123,6 +125,12 @@ static struct emit_subscription *add_entry(struct emit_subscriptions *all, struc
     return entry;
 }
 
+static void forget_digests(struct emit_subscription *entry)
+{
+    path_map_clear(&entry->digests[0]);
+    path_map_clear(&entry->digests[1]);
+}
+
 static void remove_entry(struct emit_subscriptions *all, struct emit_subscription *entry)
 {
     all->unclaimed -= is_unclaimed(entry);
@@ -131,6 +139,7 @@ static void remove_entry(struct emit_subscriptions *all, struct emit_subscriptio
     free(entry->memory);
     free(entry->reason);
     path_map_clear(&entry->retained);
+    forget_digests(entry);
     *entry = all->entries[--all->count]; /* the last one fills the gap */
     if (entry != &all->entries[all->count])
         (void)map_tag(all, entry->fields.tag, (uint32_t)(entry - all->entries));
@@ -143,11 +152,52 @@ void emit_subscriptions_clear(struct emit_subscriptions *all)
         free(all->entries[i].reason);
         free(all->entries[i].conflation);
         path_map_clear(&all->entries[i].retained);
+        forget_digests(&all->entries[i]);
     }
     free(all->entries);
     free(all->comparison.after);
     path_map_clear(&all->tags);
     *all = (struct emit_subscriptions){0};
+}
+
+/* ---- values of a durable session (S5) ---- */
+
+static bool compares_values(const struct weft_client *client, const struct emit_subscription *entry)
+{
+    return client->hello.expiry_s > 0 && entry->fields.replay == TOPIC_REPLAY_ALWAYS &&
+           entry->fields.group.bytes == 0;
+}
+
+static uint64_t digest_of(const struct weft_value *value)
+{
+    const uint8_t *bytes = value->data;
+    uint64_t digest = hash_mix(value->bytes << 8 | value->type);
+    size_t at = 0;
+    for (uint64_t word; value->bytes - at >= sizeof word; at += sizeof word) {
+        memcpy(&word, bytes + at, sizeof word);
+        digest = hash_mix(digest ^ word);
+    }
+    return at == value->bytes
+               ? digest
+               : hash_mix(hash_fnv1a(digest, span_of(bytes + at, value->bytes - at)));
+}
+
+/* Records a value or its removal. Returns whether it differs from the path's last one. */
+static bool note_value(struct emit_subscription *entry, const struct weft_emitted *message)
+{
+    const struct span path = span_of(message->path.data, message->path.bytes);
+    const uint64_t digest = digest_of(&message->value);
+    bool is_new = message->is_removed;
+    for (unsigned i = 0; i < 2; i++) {
+        struct path_map *halves = &entry->digests[i];
+        uint32_t half = (uint32_t)(digest >> 32 * i) | 1, last = path_map_get(halves, path);
+        is_new |= half != last;
+        if (message->is_removed)
+            path_map_remove(halves, path);
+        else if (last != 0 || halves->count < RETAINED_MAX)
+            (void)path_map_put(halves, path, half);
+    }
+    return is_new;
 }
 
 /* ---- retained messages (S3) ---- */
@@ -311,8 +361,8 @@ static void on_retry(struct timer *timer, uint64_t now_ns)
     if (!restoration_is_due(slot, false) || !is_latest)
         return;
     struct subscription fields = entry->fields;
-    if (fields.replay == TOPIC_REPLAY_ALWAYS) /* the node may have kept the subscription */
-        fields.replay = TOPIC_REPLAY_IF_NEW;
+    if (fields.replay == TOPIC_REPLAY_ALWAYS && !compares_values(client, entry))
+        fields.replay = TOPIC_REPLAY_IF_NEW; /* the node may have kept the subscription */
     (void)send_subscribe(client, entry, fields);
 }
 
@@ -398,7 +448,9 @@ void emit_subscriptions_renew(struct weft_client *client, enum emit_renewal rene
         struct emit_subscription *entry = &all->entries[i];
         struct subscription fields = entry->fields;
         fields.restores = entry->has_begun;
-        if (entry->has_begun && renewal != EMIT_RENEW_AFTER_GAP)
+        if (renewal == EMIT_RENEW_AFTER_GAP)
+            forget_digests(entry);
+        else if (entry->has_begun && !compares_values(client, entry))
             fields.replay = TOPIC_REPLAY_NEVER;
         if (renewal != EMIT_RENEW_MOVED) {
             entry->round++;
@@ -470,6 +522,7 @@ enum weft_error weft_subscribe_emitted(struct weft_client *client, const char *s
     if (client_is_in_session(client) && !send_subscribe(client, entry, fields))
         return WEFT_LIMIT_REACHED;
     entry->fields = fields;
+    forget_digests(entry);
     entry->callback = callback;
     entry->subscribed = subscribed;
     entry->max_attempts = 0;
@@ -709,9 +762,14 @@ bool emit_subscriptions_deliver(struct weft_client *client, const struct emit_au
         has_any = true;
         if (message == NULL || entry->claim <= after_claim || entry->claim > last_claim)
             continue;
+        struct emit_subscription *own = &all->entries[entry - all->entries];
         if ((message->is_retained || message->is_removed) && !audience->is_group)
-            note_retained(&all->entries[entry - all->entries],
-                          span_of(message->path.data, message->path.bytes), message->is_removed);
+            note_retained(own, span_of(message->path.data, message->path.bytes),
+                          message->is_removed);
+        bool is_value = message->is_emitted ? message->is_retained : !audience->is_published;
+        if (is_value && compares_values(client, entry) && !note_value(own, message) &&
+            message->is_replay)
+            continue;
         client->emit_subscriptions.called_tag = entry->fields.tag;
         if (audience->mergeable != NULL && entry->conflation != NULL)
             deliver_conflated(client, entry, *audience->mergeable);

@@ -28,10 +28,11 @@ struct emit_subscription {
     struct restoration restoration;
     bool is_answered;
     enum weft_error answer;
-    char *reason;             /* the node's text for a refusal, or NULL */
-    struct path_map retained; /* path of a retained message -> `round` when it was last seen */
-    uint32_t round;           /* counts its interruptions, from 1 */
-    uint32_t unseen;          /* paths of `retained` from earlier rounds */
+    char *reason;               /* the node's text for a refusal, or NULL */
+    struct path_map retained;   /* path of a retained message -> `round` when it was last seen */
+    struct path_map digests[2]; /* path -> the halves of its last value's digest (S5) */
+    uint32_t round;             /* counts its interruptions, from 1 */
+    uint32_t unseen;            /* paths of `retained` from earlier rounds */
 };
 
 struct emit_subscriptions {
@@ -59,6 +60,7 @@ struct emit_audience {
     struct span path;
     bool is_tagged; /* only the one with `tag`; else all outside groups that match the path */
     bool is_group;
+    bool is_published; /* a published message, which is not the value of its path */
     uint64_t tag;
     const struct backlog_call *mergeable; /* for those with conflation; NULL: it is no such value */
 };

@@ -598,6 +598,7 @@ bool inbox_on_update(struct weft_client *client, const struct topic_update *fiel
 {
     const struct backlog_call call = {NULL, BACKLOG_MERGEABLE, fields, topic};
     const struct emit_audience audience = {.path = fields->path,
+                                           .is_published = fields->number > 0,
                                            .mergeable = is_mergeable ? &call : NULL};
     const struct weft_emitted message = {.path = client_text(fields->path), .value = topic->value};
     /* Snapshots, late messages and amendments are for the session's other subscriptions. */

@@ -192,7 +192,7 @@ Test(inbox, level_two_is_delivered_once_across_a_failover)
     scene_expect(scene.first.emit.log, "RECEIVED 1;ACK 2;");
     scene_fail_over();
     cr_assert(weft_is_resumed(scene.client));
-    scene_expect(scene.second.emit.log, "HELLO n expiry=60;SUBSCRIBE a delivery=1 replay=2;");
+    scene_expect(scene.second.emit.log, "HELLO n expiry=60;SUBSCRIBE a delivery=1;");
     DELIVER(second, "a", "1", .delivery = 2, .position = 1, .is_redelivery = true);
     DELIVER(second, "a", "2", .delivery = 1, .position = 2, .is_redelivery = true);
     DELIVER(second, NULL, NULL, .position = 1, .is_stub = true);
@@ -329,7 +329,7 @@ Test(inbox, messages_of_an_unclaimed_subscription_wait_unacknowledged)
     scene_fail_over();
     list_subscription(&scene.second, "a/+", NULL);
     DELIVER(second, "a/1", "x", .delivery = 1, .position = 1, .is_redelivery = true);
-    scene_expect(scene.second.emit.log, "HELLO n expiry=60;SUBSCRIBE a/1 delivery=1 replay=2;");
+    scene_expect(scene.second.emit.log, "HELLO n expiry=60;SUBSCRIBE a/1 delivery=1;");
     DELIVER(second, "a/2", "z", .delivery = 1, .position = 3);
     subscribe("late", "a/+", NULL);
     scene_expect(scene.log, "late a/1 x;late a/2 y;late a/2 z;");
@@ -464,6 +464,24 @@ Test(inbox, the_default_level_is_1_in_a_durable_session_or_a_group)
     name_session();
     scene_expect(scene.first.emit.log,
                  "HELLO n expiry=60;SUBSCRIBE a delivery=1;SUBSCRIBE b group=g;");
+}
+
+Test(inbox, a_resumption_brings_only_the_values_that_were_set_meanwhile)
+{
+    name_session();
+    subscribe("s", "v/+", NULL);
+    uint64_t tag = scene.first.emit.tag;
+    DELIVER(first, "v/1", "old", .is_replay = true, .tag = tag);
+    DELIVER(first, "v/2", "old", .is_replay = true, .tag = tag);
+    update("v/3", (struct topic_update){});
+    scene_expect(scene.log, "s v/1 old replay;s v/2 old replay;s v/3 v written;");
+    scene_fail_over();
+    scene_expect(scene.second.emit.log, "HELLO n expiry=60;SUBSCRIBE v/+ delivery=1;");
+    DELIVER(second, "v/1", "old", .is_replay = true, .tag = tag);
+    DELIVER(second, "v/2", "changed", .is_replay = true, .tag = tag);
+    DELIVER(second, "v/3", "v", .is_replay = true, .tag = tag);
+    DELIVER(second, "v/4", "created", .is_replay = true, .tag = tag);
+    scene_expect(scene.log, "s v/2 changed replay;s v/4 created replay;");
 }
 
 Test(inbox, an_explicit_close_ends_a_durable_session)

@@ -84,7 +84,7 @@ Test(receipts, another_copy_of_the_inbox_may_have_reused_a_position)
     scene_fail_over();
     weft_ack(scene.client, receipts[0]);
     weft_ack(scene.client, receipts[1]);
-    scene_expect(scene.second.emit.log, "HELLO n expiry=60;SUBSCRIBE a delivery=1 replay=2;");
+    scene_expect(scene.second.emit.log, "HELLO n expiry=60;SUBSCRIBE a delivery=1;");
     DELIVER(second, "1", .seq = 1, .delivery = 1, .position = 1, .is_redelivery = true);
     DELIVER(second, "3", .seq = 3, .delivery = 1, .position = 2, .is_redelivery = true);
     scene_expect(scene.log, "- a 3 again;");
@@ -105,7 +105,7 @@ Test(receipts, a_draining_node_gets_the_acknowledgements_of_its_own_messages)
     scene_expect(scene.first.emit.log, "ACK 2;ACK 1;");
     scene_end_move();
     weft_ack(scene.client, receipts[2]);
-    scene_expect(scene.second.emit.log, "SUBSCRIBE a delivery=1 replay=2;");
+    scene_expect(scene.second.emit.log, "SUBSCRIBE a replay=2;");
 }
 
 static void destroy_client(struct weft_client *client, const struct weft_emitted *message,
