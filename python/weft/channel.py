@@ -42,6 +42,7 @@ class Channel:
         self._receive, self._lost = receive, lost
         self._link = Link(self._frame, self.flush, self._ended)
         self._urgent: list[bytes] = []  # frames of the connection that it could not take yet
+        self._goodbye = b""  # the frame that follows the outbox
         self.is_flushing = False  # flush() is scheduled
         self._backlog = backlog
         self._flushed_at = 0.0
@@ -58,6 +59,7 @@ class Channel:
         Raises Unreachable."""
         self.hang_up()
         self._urgent.clear()
+        self._goodbye = b""
         self._link, self.address = connection.link, connection.address
         self._link.bind(self._frame, self.flush, self._ended)
         self.greeting = greeting = self.loop.create_future()
@@ -108,7 +110,15 @@ class Channel:
         self._flush_urgent()
         if self.is_open:
             self.outbox.flush(self._link.send)
+            if self._goodbye and not self.outbox.bytes and self._link.send(self._goodbye):
+                self._goodbye = b""
             self.grant()
+
+    def part(self, **fields: Any) -> None:
+        """Sends GOODBYE after all that waits, because the node reads nothing behind it."""
+        encoded = wire.encode("client_goodbye", fields)
+        self._goodbye = wire.ENVELOPE + wire.message(Kind.GOODBYE, encoded, b"", 0)
+        self.flush()
 
     def tell(self, kind: int, schema: str = "", correlation: int = 0, **fields: Any) -> None:
         """Sends a message that belongs to the connection, not to the session, at once."""

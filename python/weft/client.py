@@ -94,10 +94,11 @@ class Client(Logins, Messages, Emitter, Rooms, Grants):
         called if `credentials` is omitted."""
         await self._session.login(principal, credentials, seconds(timeout))
 
-    async def close(self) -> None:
-        """Closes the session, even a durable one. Calls in flight fail with CANCELLED. If no node
-        confirms the close, it logs a warning and returns normally."""
-        await self._close(False)
+    async def close(self) -> bool:
+        """Closes the session, even a durable one. Calls in flight fail with CANCELLED. Returns
+        False if the last messages may be lost: no node has confirmed the close, which is also
+        logged, or the session had ended for another reason."""
+        return await self._close(False)
 
     async def shutdown(self, timeout: Duration = 10.0) -> bool:
         """Stops a worker gracefully: withdraws all handlers, finishes the requests and logins that
@@ -131,17 +132,17 @@ class Client(Logins, Messages, Emitter, Rooms, Grants):
                                timeout=max(self._shutdown.deadline - session.loop.time(), 0))
         await self.detach()
 
-    async def detach(self) -> None:
+    async def detach(self) -> bool:
         """Like close(), but a durable session remains. Messages whose callbacks have not finished
         are delivered again. The end of `async with` does the same."""
-        await self._close(self._session.is_durable)
+        return await self._close(self._session.is_durable)
 
-    async def _close(self, detach: bool, fire_will: bool = False) -> None:
+    async def _close(self, detach: bool, fire_will: bool = False) -> bool:
         if self._session.is_abandoned:
-            return
+            return False
         if self._task is not None and asyncio.get_running_loop() is not self._session.loop:
             self._session.check_loop()
-            return  # it is closed already, and its task cannot be awaited here
+            return self._session.is_delivered  # its task cannot be awaited here
         await self._session.leave(detach, fire_will)
         if self._task is not None:
             self._task.cancel()
@@ -149,6 +150,7 @@ class Client(Logins, Messages, Emitter, Rooms, Grants):
         self._session.end(Closed(Reason.CLOSED_BY_CLIENT))
         for stop in list(self._session.stops):
             stop()
+        return self._session.is_delivered or self._session.id is None
 
     async def wait_closed(self) -> Closed:
         """Waits until the session is closed permanently, and returns the reason."""

@@ -130,6 +130,7 @@ class Session:
         self._over: asyncio.Future[bool] = self.loop.create_future()  # True: try the node last
         self._is_begun = False
         self._is_end_confirmed = False  # a node has reported that the session is closed
+        self.is_delivered = False  # it has answered GOODBYE, so it has all that was sent
         self._runner: asyncio.Task[Any] | None = None  # the task of run()
         self.is_abandoned = False  # another process has it since a fork
         self._timers: weakref.WeakSet[asyncio.TimerHandle] = weakref.WeakSet()
@@ -701,6 +702,7 @@ class Session:
             self._break(channel, text or str(Reason(reason)))
         elif not self._over.done():
             self._token, self._is_end_confirmed = b"", True
+            self.is_delivered = reason == Reason.CLOSED_BY_CLIENT
             self._over.set_exception(Closed(reason, text))
 
     def _break(self, channel: Channel, why: str, is_last: bool = False) -> None:
@@ -732,9 +734,8 @@ class Session:
             if self.former is not None:
                 self.former.acks.leave(detach)
             self.here.acks.leave(detach)
-            self.here.flush()
-            self.here.tell(Kind.GOODBYE, "client_goodbye", reason=Reason.CLOSED_BY_CLIENT,
-                           detach=detach, fire_will=fire_will and self.options.will is not None)
+            self.here.part(reason=Reason.CLOSED_BY_CLIENT, detach=detach,
+                           fire_will=fire_will and self.options.will is not None)
 
     async def _part(self, detach: bool, fire_will: bool) -> None:
         """Sends GOODBYE if there is a connection, and waits for the node's while bytes are moving.

@@ -74,8 +74,8 @@ const steps = {
     },
     where: ({ weft }) =>
         ({ session: weft.id, node: weft.node, principal: weft.principal, resumed: weft.resumed }),
-    detach: ({ weft }) => weft.detach(),
-    close: ({ weft }) => weft.close(),
+    detach: async ({ weft }) => void await weft.detach(),
+    close: async ({ weft }) => void await weft.close(),
     async closed(client) {
         while (!client.error) await new Promise(resolve => setTimeout(resolve, 20));
         return { reason: client.error.reason, text: client.error.message };

@@ -546,12 +546,28 @@ class Named(EmitTest):
 
 
 class Closing(EmitTest):
+    async def test_a_close_reports_a_session_that_had_ended_before(self):
+        self.nodes[0].say(Kind.GOODBYE, "client_goodbye", reason=Reason.QUEUE_LIMIT_REACHED)
+        self.assertIs(await self.client.close(), False)
+
+    async def test_goodbye_does_not_overtake_what_a_full_link_has_refused(self):
+        a = self.nodes[0]
+        a.links[-1].send = lambda _: False
+        await self.client.emit("a", "last")
+        closing = asyncio.ensure_future(self.client.close())
+        await asyncio.sleep(0.1)
+        del a.links[-1].send
+        self.client._session.here.flush()  # as the link does when it has room again
+        self.assertTrue(await closing)
+        self.assertEqual([each.kind for each in a.heard if each.kind in (Kind.EMIT, Kind.GOODBYE)],
+                         [Kind.EMIT, Kind.GOODBYE])
+
     async def test_a_close_is_logged_only_if_no_node_confirms_it(self):
         a = self.nodes[0]
         logging.disable(logging.NOTSET)
         with self.assertNoLogs("weft", "WARNING"):
-            await self.client.close()
-            await self.new_client().close()
+            for client in self.client, self.client, self.new_client():
+                self.assertIs(await client.close(), True)
         for is_cut in False, True:
             client, a.is_hung = self.new_client(), False
             await client.open()
@@ -559,8 +575,7 @@ class Closing(EmitTest):
             if is_cut:
                 a.links[-1].cut()
             with self.assertLogs("weft", "WARNING") as logged:
-                await client.close()
-                await client.close()
+                self.assertEqual([await client.close(), await client.detach()], [False, False])
             self.assertEqual(len(logged.output), 1)
             self.assertIn("no node has confirmed the close", logged.output[0])
 

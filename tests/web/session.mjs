@@ -506,7 +506,8 @@ for (const [what, fail] of Object.entries(CLOSES))
             const client = await mesh.connect(options);
             mesh.greet = () => ({ kind: 'REFUSED', fields: { code: DENIED, text: 'revoked' } });
             fail(mesh);
-            await Promise.all([client.close(), client.close()]);
+            assert.deepEqual(await Promise.all([client.close(), client.detach()]),
+                [what === 'answers', what === 'answers']);
             assert.deepEqual(warn.mock.calls.map(call => call.arguments[0].split(': ')[1]),
                 what === 'answers' ? [] : ['no node has confirmed the close']);
         });

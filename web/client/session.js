@@ -98,7 +98,8 @@ export class Session {
     /** While it is set, no other quorum search begins.
      *  @type {ReturnType<typeof setTimeout> | undefined} */ #quorumTimer;
     /** After close(), until a node has confirmed it. @type {Promise<void> | undefined} */ #leaving;
-    #isEndConfirmed = false; // a node has reported that the session is closed
+    /** The result of close(). @type {Promise<boolean> | undefined} */ #closing;
+    /** With which a node has closed the session. @type {string | undefined} */ #endReason;
     #isDraining = false; // the current node has sent MOVE
     #addresses;
     #denials = 0; // since the session was last open
@@ -178,11 +179,18 @@ export class Session {
         });
     }
 
-    /** Ends the session. The promise is resolved when the node has all that was said, or does not
-     *  answer, which is logged.
+    /** Ends the session. Resolves with true when the node has all that was said, and with false if
+     *  that is unknown. Only the first call counts.
      *  @param {boolean} [detach] ends only the connection of a durable session
      *  @param {import('./acks.js').Acks} [acks] */
-    async close(detach = false, acks = undefined) {
+    close(detach = false, acks = undefined) {
+        const closing = this.#closing ?? this.#close(detach, acks);
+        this.#closing = closing; // replaces the result of a call from a listener of `closed`
+        return closing;
+    }
+
+    /** @param {boolean} detach @param {import('./acks.js').Acks} [acks] */
+    async #close(detach, acks) {
         const owner = this.#owner, error = new WeftError('SESSION_CLOSED',
             'this client closed the session', { reason: 'closed_by_client' });
         const hasSession = this.state !== 'closed' && !!this.id, wasOpen = this.#state === 'open';
@@ -199,11 +207,15 @@ export class Session {
         }
         if (this.#leaving) await this.#leaving;
         this.#finish(error, true);
-        const [isClean] = await Promise.all([this.here.link?.ended, this.#former?.link?.ended]);
+        const [isClean, isFormerClean = true] =
+            await Promise.all([this.here.link?.ended, this.#former?.link?.ended]);
+        if (!hasSession) return !this.id;
         // A closing WebSocket drops the node's GOODBYE, but its closing handshake follows ours.
-        if (!hasSession || (this.#leaving ? this.#isEndConfirmed : wasOpen && isClean)) return;
+        if (this.#leaving ? this.#endReason : wasOpen && isClean)
+            return isFormerClean && (this.#endReason ?? error.reason) === error.reason;
         console.warn('weft: no node has confirmed the close: '
             + (wasOpen && !this.#leaving ? `${this.node} has not answered GOODBYE` : this.failure));
+        return false;
     }
 
     /** @param {boolean} detach @param {import('./acks.js').Acks} [acks] */
@@ -603,7 +615,7 @@ export class Session {
             || (reason === 'queue_limit_reached' && this.isDurable)) {
             this.#lost(text || reason, false);
         } else {
-            this.#isEndConfirmed = true;
+            this.#endReason = reason;
             this.#finish(new WeftError('SESSION_CLOSED',
                 text || `the session was closed: ${reason}`, { reason }));
         }

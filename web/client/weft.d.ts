@@ -214,9 +214,10 @@ export interface Client {
      *  credentials from then on; others open a later new session with the options of connect(). */
     login(principal: string, credentials: string | Uint8Array,
         options?: CallOptions): Promise<void>;
-    /** Closes the session. Resolves when the node has received all pending messages, or has stopped
-     *  responding. If no node confirms the close, it logs a warning and still resolves. */
-    close(): Promise<void>;
+    /** Closes the session, even a durable one. Resolves with true when the node has received all
+     *  pending messages. False means that the last ones may be lost: no node has confirmed the
+     *  close, which is also logged, or the session had ended for another reason. */
+    close(): Promise<boolean>;
     /** Unregisters all handlers, finishes what it holds, and ends as `detach` does, at the latest
      *  after `timeout` (default: 10 s). It holds requests, logins, and the messages of levels 1 and
      *  2 that it has received in a durable session or a group. Resolves with whether all finished.
@@ -224,7 +225,7 @@ export interface Client {
     shutdown(options?: ShutdownOptions): Promise<boolean>;
     /** Like `close`, but a durable session remains. Messages whose callbacks have not finished
      *  are delivered again. */
-    detach(): Promise<void>;
+    detach(): Promise<boolean>;
 }
 
 export type ShutdownOptions = Pick<CallOptions, 'timeout'>;
