@@ -14,6 +14,7 @@ enum {
     EMIT_POSITIONS_SPAN = 65535,
     /* In the `tag` of an MQTT client's subscription: it matches the statistics under $SYS. */
     EMIT_TAG_MQTT_STATS = 1 << 29,
+    EMIT_TAG_MQTT_PUSHED = 1 << 30, /* likewise: a controller has made it */
 };
 
 #define EMIT_TTL_MS_MAX (UINT64_C(1000) * 3600 * 24 * 3653) /* 10 years */

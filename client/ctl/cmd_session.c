@@ -659,29 +659,6 @@ static const struct weft_result *do_unsubscribe(struct ctl *ctl, const struct ch
                                          ctl->timeout_ms);
 }
 
-/* Notes that MQTT sessions get less than their own SUBSCRIBE would give them. */
-static void note_mqtt_targets(struct ctl *ctl, const struct change *change)
-{
-    enum { NOTE_TIMEOUT_MS = 2000 }; /* a silent node must not hold up a finished command */
-    char *filter;
-    int bytes =
-        change->has_filter
-            ? asprintf(&filter, "$Transport is 'mqtt' and (%s)", change->matching.filter)
-            : asprintf(&filter, "$Transport is 'mqtt' and $SessionId is '%s'", ctl->words[0]);
-    if (bytes < 0)
-        return;
-    const struct weft_matching matching = {.filter = filter, .dry_run = true};
-    weft_set_until_complete(ctl->client, false);
-    const struct weft_result *result =
-        weft_subscribe_matching_wait(ctl->client, &matching, change->selector, NOTE_TIMEOUT_MS);
-    if (result->error == WEFT_OK && result->matched > 0)
-        output_error_note("NOTE",
-                          "MQTT sessions (%u) receive only topic values from this subscription; "
-                          "for MQTT messages, the device must subscribe itself",
-                          result->matched);
-    free(filter);
-}
-
 static int run_select(struct ctl *ctl, const char *command, change_fn *execute)
 {
     struct change change = {.command = command};
@@ -691,10 +668,7 @@ static int run_select(struct ctl *ctl, const char *command, change_fn *execute)
         return output_error_usage(
             "session %s needs one SELECTOR after the ID, or alone with --filter", command);
     change.selector = change.words[0];
-    int code = run_change(ctl, &change, execute, false);
-    if (code == EXIT_COMPLETE && execute == do_subscribe)
-        note_mqtt_targets(ctl, &change);
-    return code;
+    return run_change(ctl, &change, execute, false);
 }
 
 int cmd_session_subscribe(struct ctl *ctl)

@@ -254,7 +254,8 @@ void mqtt_subscribe_on_resumed(struct mqtt_session *session, const struct messag
     struct subscription subscription;
     enum error error;
     while (schema_group_next(&subscription_schema, &rest, &subscription, &error)) {
-        if (subscription.group.bytes > 0 || subscription.selector.bytes == 0)
+        if (subscription.group.bytes > 0 || subscription.selector.bytes == 0 ||
+            subscription.tag == EMIT_TAG_MQTT_PUSHED)
             continue;
         session->has_stats |= (subscription.tag & MQTT_TAG_STATS) != 0;
         if (!mqtt_filters_set(&session->filters, subscription.selector, subscription.tag, 0))

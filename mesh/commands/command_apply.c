@@ -9,6 +9,7 @@
 #include "mesh/sessions/session_lifecycle.h"
 #include "mesh/sessions/session_overrides.h"
 #include "mesh/sessions/session_table.h"
+#include "mesh/sessions/transport_traits.h"
 #include "mesh/topics/read/pushed_subscriptions.h"
 #include "mesh/topics/topics.h"
 #include "proto/path.h"
@@ -105,13 +106,26 @@ void command_apply_close(struct commands *commands, struct session *session, str
     sessions_close(commands->env.sessions, session, CLOSE_REASON_CLOSED_BY_CONTROLLER, text);
 }
 
-/* Only its client can end a subscription to emitted messages, because MQTT has no way to notify it.
- * A command that finds only such a subscription fails, since the messages would keep arriving. */
+/* A session that was adopted or read from a file has its transport only as a property. */
+static bool is_mqtt(const struct session *session)
+{
+    return span_equal(properties_fixed(&session->properties, KEY_TRANSPORT),
+                      span_text(transport_traits_of(MESH_TRANSPORT_MQTT)->name));
+}
+
+bool command_apply_needs_barrier(const struct command_effect *effect, const struct session *session)
+{
+    return effect->verb == COMMAND_SUBSCRIBE && is_mqtt(session);
+}
+
+/* Only a client can end its own subscription to emitted messages, because MQTT has no way to notify
+ * it. A command that finds only such a subscription fails, since messages would keep arriving. */
 static enum error unsubscribe_session(struct commands *commands, struct session *session,
                                       struct span selector)
 {
     size_t bytes = emit_subscriptions_measure(commands->emitter, session);
-    if (bytes == 0 || topics_is_subscribed(commands->env.topics, session, selector) ||
+    if (bytes == 0 || emit_subscriptions_end_pushed(commands->emitter, session, selector) ||
+        topics_is_subscribed(commands->env.topics, session, selector) ||
         pushed_subscriptions_is(session, selector, PUSHED_ACTIVE)) {
         pushed_subscriptions_end(commands->env.topics, session, selector);
         return ERROR_OK;
@@ -141,7 +155,12 @@ static enum error subscribe_session(struct commands *commands, struct session *s
         return ERROR_ACCESS_DENIED;
     if (sessions_is_parked(session)) /* a reload must recheck this at once */
         session_table_set_attachment(sessions, session, SESSION_DETACHED);
-    return topics_subscribe(commands->env.topics, session, selector);
+    if (!is_mqtt(session))
+        return topics_subscribe(commands->env.topics, session, selector);
+    enum error error = emit_subscriptions_push(commands->emitter, session, selector);
+    if (error == ERROR_OK)
+        pushed_subscriptions_note(commands->env.topics, session, selector, PUSHED_SUPERSEDED);
+    return error;
 }
 
 const char *command_apply_errmsg(uint8_t verb, enum error error)
@@ -150,8 +169,8 @@ const char *command_apply_errmsg(uint8_t verb, enum error error)
         return "the target session has no permission read_topic for that selector, so it would "
                "receive nothing; it is unchanged";
     if (error == ERROR_INVALID_ARGUMENT)
-        return "only its client can end a subscription to emitted messages; remove the session's "
-               "permission, or close it; it is unchanged";
+        return "only its client can end a subscription to emitted messages that it has made; "
+               "remove the session's permission, or close it; it is unchanged";
     if (verb == COMMAND_CHANGE_ROLES)
         return "the session would have more than 32 roles; it is unchanged";
     if (verb == COMMAND_SUBSCRIBE)
@@ -187,7 +206,15 @@ static void merge_subscription(struct commands *commands, const struct command_e
                                                        &session->permissions, selector) ||
                        !pushed_subscriptions_admit(session, selector)))
         return;
-    pushed_subscriptions_merge_one(topics, session, selector, subscribes, effect->issued_ms);
+    enum pushed_state state = !subscribes        ? PUSHED_ENDED
+                              : is_mqtt(session) ? PUSHED_SUPERSEDED
+                                                 : PUSHED_ACTIVE;
+    bool is_later =
+        pushed_subscriptions_merge_one(topics, session, selector, state, effect->issued_ms);
+    if (is_later && state == PUSHED_SUPERSEDED)
+        (void)emit_subscriptions_push(commands->emitter, session, selector);
+    if (is_later && state == PUSHED_ENDED)
+        (void)emit_subscriptions_end_pushed(commands->emitter, session, selector);
     /* A disconnected session without a name resumes without the login that would subscribe it. */
     if (session->terms == NULL && pushed_subscriptions_is(session, selector, PUSHED_ACTIVE) &&
         !topics_is_subscribed(topics, session, selector))

@@ -74,4 +74,9 @@ void command_apply_audit_matching(struct commands *commands, const struct comman
                                   const struct command_effect *effect, struct span filter,
                                   uint32_t applied);
 
+/* Returns whether the change has its effect only once all members have learned of it, because it
+ * subscribes an MQTT session to emitted messages. */
+bool command_apply_needs_barrier(const struct command_effect *effect,
+                                 const struct session *session);
+
 #endif

@@ -3,6 +3,7 @@
 #include "mesh/commands/command_commit.h"
 
 #include "mesh/durable/named_control.h"
+#include "mesh/emit/subscriptions/barrier_requests.h"
 #include "mesh/failover/session_replicas.h"
 #include "mesh/failover/session_replicator.h"
 #include "mesh/sessions/session_terms.h"
@@ -18,7 +19,7 @@ struct held_result {
     struct deadline deadline; /* not set: it is overdue, or its wait for wills is over */
     struct commit_needs needs;
     uint64_t unsent; /* of needs.buckets */
-    uint64_t ticket;
+    uint64_t ticket, barrier;
     uint64_t wills_until_ns; /* 0: it has not committed */
     struct command_origin origin;
     struct result result;
@@ -53,6 +54,7 @@ void command_commit_note(struct commands *commands, struct commit_needs *needs,
     if (!command_commit_may_wait(commands, session))
         return;
     if (session->terms != NULL) {
+        needs->needs_barrier |= command_apply_needs_barrier(effect, session);
         if (will_state_of(session) != WILL_NONE &&
             (effect->verb == COMMAND_CLOSE || effect->fire_will))
             note_will(needs, session->slot);
@@ -73,7 +75,7 @@ void command_commit_note_ended(const struct commands *commands, struct commit_ne
 
 static bool needs_commit(const struct commit_needs *needs)
 {
-    return needs->needs_ticket || needs->buckets != 0;
+    return needs->needs_ticket || needs->needs_barrier || needs->buckets != 0;
 }
 
 static void mark_unconfirmed(struct command_result *reply)
@@ -82,7 +84,7 @@ static void mark_unconfirmed(struct command_result *reply)
         reply->result.gaps |= RESULT_GAP_UNREPLICATED;
     else
         command_result_refuse(reply, ERROR_OUTCOME_UNKNOWN,
-                              "the session's node executed the command, but its replicas have not "
+                              "the session's node executed the command, but other nodes have not "
                               "confirmed that, so a failover may undo it; try again");
 }
 
@@ -126,6 +128,8 @@ bool command_commit_hold(struct commands *commands, const struct commit_needs *n
     *held = (struct held_result){.deadline = deadline_make(expire_held, commands),
                                  .needs = *needs,
                                  .unsent = needs->buckets,
+                                 .barrier =
+                                     needs->needs_barrier ? barrier_request(commands->emitter) : 0,
                                  .origin = *origin,
                                  .result = reply->result,
                                  .rows_bytes = reply->rows.bytes};
@@ -163,7 +167,13 @@ static void assign_tickets(struct commands *commands)
     }
 }
 
-/* Skips the sessions whose wills have finished. Returns true, and sets the timer, if any remain. */
+static bool awaits_barrier(const struct commands *commands, const struct held_result *held)
+{
+    return held->barrier != 0 && !barrier_is_confirmed(commands->emitter, held->barrier);
+}
+
+/* Skips the sessions whose wills have finished. Returns true, and sets the timer, if any remain, or
+ * if the barrier does. */
 static bool poll_wills(struct commands *commands, struct held_result *held)
 {
     struct context *context = commands->env.context;
@@ -172,7 +182,9 @@ static bool poll_wills(struct commands *commands, struct held_result *held)
     while (needs->wills_from < needs->wills_to && needs->wills_from < end &&
            !named_control_has_due_will(commands->durable, needs->wills_from, held->wills_until_ns))
         needs->wills_from++;
-    if (needs->wills_from == needs->wills_to || context->now_ns >= held->wills_until_ns)
+    if (awaits_barrier(commands, held) && context->now_ns < needs->until_ns)
+        barrier_remind(commands->emitter, held->barrier);
+    else if (needs->wills_from == needs->wills_to || context->now_ns >= held->wills_until_ns)
         return false;
     timer_wheel_set(context->deadlines, &held->deadline, context->now_ns + MS_NS);
     return true;
@@ -234,7 +246,7 @@ bool command_commit_next(struct commands *commands, struct command_origin *origi
     reply->rows =
         arena_copy(&commands->env.context->scratch, span_of(held->rows, held->rows_bytes));
     if ((held->wills_until_ns == 0 && needs_commit(&held->needs)) ||
-        reply->rows.bytes < held->rows_bytes)
+        awaits_barrier(commands, held) || reply->rows.bytes < held->rows_bytes)
         mark_unconfirmed(reply);
     free_held(commands, held);
     return true;

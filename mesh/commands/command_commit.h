@@ -5,6 +5,7 @@
  *
  * A result also waits briefly for the wills that its command has caused, because a retained will
  * would otherwise overwrite what the controller writes next. It never fails for them.
+ * In the same stage, the subscription of an MQTT session waits for a barrier, as SUBACK does.
  *
  * The records of unnamed sessions are not acknowledged, so a fence follows them on each link.
  * Memory: MEMORY_QUEUES for each held result. */
@@ -19,6 +20,7 @@ struct commit_needs {
     uint64_t buckets;              /* of the changed unnamed sessions, a bit for each */
     uint32_t wills_from, wills_to; /* a range of slots that covers the sessions with wills */
     bool needs_ticket;             /* replicas or the disk must confirm */
+    bool needs_barrier;            /* all members must confirm a subscription */
 };
 
 /* Returns the needs of a command that begins now, and has changed nothing yet. */

@@ -415,15 +415,13 @@ void emit_subscriptions_undo(struct emitter *emitter, struct emit_subscription *
 }
 
 /* Returns false if the session has no such subscription. */
-static bool unsubscribe(struct emitter *emitter, struct session *session,
-                        const struct subscription *fields, uint64_t correlation)
+static bool cancel_subscription(struct emitter *emitter, struct recipient *recipient,
+                                const struct subscription *fields)
 {
-    struct recipient *recipient = recipient_find(emitter, session);
     uint64_t id = interest_index_id(fields->group, fields->selector);
-    struct emit_subscription *subscription =
-        recipient == NULL ? NULL : emit_subscription_of(emitter, recipient, id);
+    struct emit_subscription *subscription = emit_subscription_of(emitter, recipient, id);
     /* Another copy of the session may have the subscription even if this one does not. */
-    if (recipient != NULL && session->is_durable) {
+    if (recipient->session->is_durable) {
         cancellations_add(emitter, recipient, (struct cancellation){id, recipient->last_stamp + 1});
         emit_note_change(emitter, recipient, RECIPIENT_CHANGED_RECORD);
     }
@@ -433,6 +431,16 @@ static bool unsubscribe(struct emitter *emitter, struct session *session,
     emit_subscriptions_undo(emitter, subscription);
     if (fields->group.bytes == 0)
         downgrades_add(emitter, recipient, fields->selector, former_level);
+    return true;
+}
+
+/* Does that for its client, and queues the reply. */
+static bool unsubscribe(struct emitter *emitter, struct session *session,
+                        const struct subscription *fields, uint64_t correlation)
+{
+    struct recipient *recipient = recipient_find(emitter, session);
+    if (recipient == NULL || !cancel_subscription(emitter, recipient, fields))
+        return false;
     /* It follows the replies to earlier SUBSCRIBEs, but needs no barrier of its own. */
     uint64_t barrier = recipient->unanswered > 0 ? emitter->barrier.wanted : 0;
     replies_add(emitter, recipient, (struct reply){.correlation = correlation, .barrier = barrier});
@@ -661,6 +669,59 @@ void emit_subscriptions_announce_load(struct emitter *emitter, const struct reci
         if (member->group_bytes > 0 && !member->is_suspended)
             (void)register_session(emitter, member);
     }
+}
+
+/* -- controllers -- */
+
+static struct emit_subscription *find_ungrouped(const struct emitter *emitter,
+                                                const struct session *session, struct span selector)
+{
+    const struct recipient *recipient = recipient_find(emitter, session);
+    uint64_t id = interest_index_id((struct span){}, selector);
+    return recipient == nullptr ? nullptr : emit_subscription_of(emitter, recipient, id);
+}
+
+enum error emit_subscriptions_push(struct emitter *emitter, struct session *session,
+                                   struct span selector)
+{
+    const struct subscription fields = {.selector = selector,
+                                        .emitted = true,
+                                        .delivery = EMIT_AT_LEAST_ONCE,
+                                        .replay = TOPIC_REPLAY_IF_NEW,
+                                        .tag = EMIT_TAG_MQTT_PUSHED};
+    const struct emit_subscription *known = find_ungrouped(emitter, session, selector);
+    if (!is_permitted(emitter, session, &fields))
+        return ERROR_ACCESS_DENIED;
+    if (known != nullptr && known->tag != EMIT_TAG_MQTT_PUSHED)
+        return ERROR_OK;
+    const char *errmsg = check_limits(emitter, session, &fields);
+    if (errmsg != nullptr ||
+        !subscribe(emitter, session, &fields, recipient_find(emitter, session)->last_stamp + 1,
+                   (struct reply){.is_silent = true})) {
+        count(emitter->env.context, COUNTER_emit_subscriptions_refused);
+        sessions_note_failure(emitter->env.sessions, session, ERROR_LIMIT_REACHED,
+                              span_text(errmsg != nullptr ? errmsg : cannot_register));
+        return ERROR_LIMIT_REACHED;
+    }
+    if (known == nullptr) { /* unlike a restored subscription, no other node knows it yet */
+        struct emit_subscription *added = find_ungrouped(emitter, session, selector);
+        added->unknown_until = added->first_barrier;
+        added->is_restored = false;
+    }
+    return ERROR_OK;
+}
+
+bool emit_subscriptions_end_pushed(struct emitter *emitter, struct session *session,
+                                   struct span selector)
+{
+    const struct emit_subscription *known = find_ungrouped(emitter, session, selector);
+    if (known == nullptr || known->tag != EMIT_TAG_MQTT_PUSHED)
+        return false;
+    struct recipient *recipient = known->recipient;
+    (void)cancel_subscription(emitter, recipient, &(struct subscription){.selector = selector});
+    /* The former level is forgotten when a reply is due. */
+    replies_add(emitter, recipient, (struct reply){.is_silent = true});
+    return true;
 }
 
 /* -- merges -- */

@@ -30,6 +30,16 @@ void emit_subscriptions_encode(const struct emitter *emitter, const struct sessi
 enum error emit_subscriptions_restore(struct emitter *emitter, struct session *session,
                                       const struct subscription *fields, uint64_t stamp);
 
+/* Subscribes an MQTT session on behalf of a controller, at level 1 and with a replay. If its client
+ * has subscribed to that selector itself, its options stay. Other nodes know the subscription after
+ * the next barrier. Returns ERROR_ACCESS_DENIED or ERROR_LIMIT_REACHED if nothing has changed. */
+enum error emit_subscriptions_push(struct emitter *emitter, struct session *session,
+                                   struct span selector);
+
+/* Ends such a subscription. Returns false if there is none, or the client has made it its own. */
+bool emit_subscriptions_end_pushed(struct emitter *emitter, struct session *session,
+                                   struct span selector);
+
 /* Returns whether a subscription of another copy is later than this copy's subscription or
  * cancellation with the same group and selector, or this copy has neither. */
 bool emit_subscriptions_is_later(const struct emitter *emitter, const struct recipient *recipient,

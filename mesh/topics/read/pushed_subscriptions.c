@@ -270,16 +270,18 @@ void pushed_subscriptions_restore(struct topics *topics, struct session *session
     }
 }
 
-void pushed_subscriptions_merge_one(struct topics *topics, struct session *session,
-                                    struct span selector, bool is_active, uint64_t stamp)
+bool pushed_subscriptions_merge_one(struct topics *topics, struct session *session,
+                                    struct span selector, enum pushed_state state, uint64_t stamp)
 {
-    struct row known, row = {selector, stamp, is_active ? PUSHED_ACTIVE : PUSHED_ENDED};
+    struct row known, row = {selector, stamp, (uint8_t)state};
     bool is_known = find_row(session, selector, &known);
     if (is_known && known.stamp >= stamp)
-        return;
-    if (!is_active && is_known && (known.state == PUSHED_ACTIVE || known.state == PUSHED_ENDING))
+        return false;
+    if (state == PUSHED_ENDED && is_known &&
+        (known.state == PUSHED_ACTIVE || known.state == PUSHED_ENDING))
         row.state = PUSHED_ENDING;
     put_row(topics, session, row, true);
+    return true;
 }
 
 void pushed_subscriptions_shift(struct context *context, struct session *session, uint64_t jump_ms)

@@ -12,6 +12,9 @@
  * A client that misses the end of a controller's subscription would find its topics absent at the
  * next node, and report them as removed. UNSUBSCRIBED therefore comes with a PING, and is repeated
  * after each move until a PONG has arrived.
+ *
+ * An MQTT session is subscribed to emitted messages instead, which its record holds anyway. The
+ * list has such a selector as PUSHED_SUPERSEDED, only to order it among commands that arrive late.
  * Memory: one block of MEMORY_SUBSCRIPTIONS, in the format of `pushed` in proto/durable.h. */
 #ifndef WEFT_MESH_TOPICS_READ_PUSHED_SUBSCRIPTIONS_H
 #define WEFT_MESH_TOPICS_READ_PUSHED_SUBSCRIPTIONS_H
@@ -64,9 +67,10 @@ void pushed_subscriptions_restore(struct topics *topics, struct session *session
  * current subscriptions. */
 void pushed_subscriptions_merge(struct topics *topics, struct session *session, struct span packed);
 
-/* Does the same for one subscription that a controller began or ended at that time. */
-void pushed_subscriptions_merge_one(struct topics *topics, struct session *session,
-                                    struct span selector, bool is_active, uint64_t stamp);
+/* Does the same for one subscription that a controller began or ended at that time. Returns false
+ * if the list has a later change. */
+bool pushed_subscriptions_merge_one(struct topics *topics, struct session *session,
+                                    struct span selector, enum pushed_state state, uint64_t stamp);
 
 /* Corrects the timestamps after the shared clock has jumped by that much. */
 void pushed_subscriptions_shift(struct context *context, struct session *session, uint64_t jump_ms);

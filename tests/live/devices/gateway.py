@@ -79,20 +79,23 @@ def a_waiting_publish_survives_the_reset_of_its_connection(mesh: Mesh) -> None:
     _mqtt.expect_messages(reader, reader, [b"first", b"last"])
 
 
-def a_controller_subscribes_a_device_only_to_values(mesh: Mesh) -> None:
+def a_controller_subscribes_a_device(mesh: Mesh) -> None:
     [a] = _mqtt.cluster(mesh, 1)
     device, writer = _mqtt.connect(a, "pump"), _mqtt.connect(a)
-    [row] = mesh.json(a, "session", "ls", "-f", "$Name is 'pump'")["sessions"]
-    for target, is_noted in (([row["id"]], True), (["-f", "$Name is 'pump' or has x"], True),
-                             (["-f", "all", "--dry-run"], True),
-                             (["-f", "not $Transport is 'mqtt'"], False)):
-        _, notes = mesh.ctl(a, "session", "subscribe", *target, "news", code=None)
-        check(("receive only topic values" in notes) == is_noted, f"{target}: {notes}")
-    writer.publish("news", b"message")
-    writer.publish("news", b"1", retain=True)
-    mesh.ctl(a, "topic", "set", "news", "2")
+    device.subscribe("own")
+    writer.publish("news", b"retained", retain=True)
+    mesh.ctl(a, "session", "subscribe", "-f", "$Name is 'pump'", "news")
     got = device.message()
-    check((got.payload, got.qos) == (b"2", 0), f"{got}")
+    check((got.payload, got.retain) == (b"retained", True), f"{got}")
+    device.acknowledge(got)
+    writer.publish("news", b"message")
+    got = device.message()
+    check((got.payload, got.qos) == (b"message", 1), f"{got}")
+    device.acknowledge(got)
+    mesh.ctl(a, "session", "unsubscribe", "-f", "$Name is 'pump'", "news")
+    writer.publish("news", b"unwanted")
+    writer.publish("own", b"last")
+    check(device.message().payload == b"last", "the subscription has ended")
 
 
 def a_content_type_makes_messages_and_wills_binary(mesh: Mesh) -> None:
@@ -111,5 +114,5 @@ run_tests([a_publisher_that_is_not_read_gets_pingresp,
            a_publisher_that_receives_acknowledgements_gets_no_pingresp,
            a_publish_does_not_overtake_its_subscription,
            a_waiting_publish_survives_the_reset_of_its_connection,
-           a_controller_subscribes_a_device_only_to_values,
+           a_controller_subscribes_a_device,
            a_content_type_makes_messages_and_wills_binary])

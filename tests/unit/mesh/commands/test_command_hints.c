@@ -281,6 +281,25 @@ Test(command_hints, subscriptions_begin_and_end_in_order)
     cr_assert(is_subscribed(till, "new") && !is_subscribed(till, "old"));
 }
 
+Test(command_hints, so_do_those_of_an_mqtt_session)
+{
+    cluster_transport = MESH_TRANSPORT_MQTT;
+    uint32_t device = open_named("till", 3600);
+    cluster_transport = MESH_TRANSPORT_ZMQ;
+    const struct session_id till = equip(controller, id_of(device));
+    change(controller, BY_ID(till, .verb = COMMAND_SUBSCRIBE, .selector = span_text("old")));
+    raise_firewall();
+    change(controller, WHERE("has shop", .verb = COMMAND_SUBSCRIBE, .selector = span_text("new")));
+    change(controller,
+           WHERE("has shop", .verb = COMMAND_UNSUBSCRIBE, .selector = span_text("old")));
+    heal();
+    uint32_t node;
+    const struct session *session = find_session(till, &node);
+    struct emitter *emitter = cluster_nodes[node].mesh->services->emitter;
+    cr_assert(emitter_is_subscribed(emitter, session, span_text("new")));
+    cr_assert_not(emitter_is_subscribed(emitter, session, span_text("old")));
+}
+
 Test(command_hints, a_command_by_id_that_found_no_session_is_kept)
 {
     struct session_id ids[TILLS];
