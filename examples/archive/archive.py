@@ -6,10 +6,12 @@ import argparse
 import asyncio
 import logging
 import os
+import secrets
 import signal
 import sys
 import time
 from collections import Counter, deque
+from contextlib import suppress
 from datetime import datetime, timezone
 from pathlib import Path
 from typing import Any
@@ -20,12 +22,15 @@ import weft  # noqa: E402
 from database import Database, Message, database_at, payload_of  # noqa: E402
 from weft import _service  # noqa: E402
 from weft._service import Metric, event  # noqa: E402
+from weft.callbacks import Stop  # noqa: E402
 
 BATCH_MAX = 448  # half of a session's window, so that the next batch arrives during a commit
 # Nodes send level 0 messages without waiting for acknowledgements, so these limit their memory.
 QUEUE_MAX, QUEUE_BYTES_MAX = 50_000, 64 * 1024 * 1024
 RETRY_S, REPORT_S, STOP_S = 1, 10, 5
 PROBE_S = 5  # with --monitor, an idle archive checks its database this often
+QUIET_S = 1  # a node that sends nothing for this long, between two replies, has no backlog
+MARKER = "archive-marker-"  # the prefix of the groups that find the end of a backlog
 
 # The problems that can repeat quickly, by their event names.
 WARNINGS = {
@@ -50,7 +55,9 @@ class Archive:
         self._stored = self._writing = 0
         self._queue: deque[Message] = deque()
         self._queued_bytes = 0
-        self._has_work = asyncio.Event()
+        self._has_work, self._has_committed = asyncio.Event(), asyncio.Event()
+        self._committed = 0
+        self.received = 0  # messages above level 0
         self._is_stopping = False
         self._totals: Counter[str] = Counter()
         self._quiet_until: dict[str, float] = {}
@@ -67,6 +74,9 @@ class Archive:
         """Returns why messages cannot be stored now, or an empty string."""
         return self._weft_problem or self._database_problem
 
+    def waiting(self) -> int:
+        return len(self._queue) + self._writing
+
     def metrics(self) -> list[Metric]:
         totals = self._totals
         return [
@@ -76,7 +86,7 @@ class Archive:
                    {} if self._database_problem == NOT_OPEN else not self._database_problem),
             Metric("weft_archive_queued_messages", "gauge",
                    "Messages in the archive's memory that wait for their commit.",
-                   len(self._queue) + self._writing),
+                   self.waiting()),
             Metric("weft_archive_messages_total", "counter", "Messages by their outcome.",
                    {"stored": self._stored, "refused": totals["messages-refused"],
                     "dropped": totals["messages-dropped"], "missed": totals["messages-missed"]},
@@ -94,7 +104,15 @@ class Archive:
             now = datetime.now(timezone.utc).isoformat(" ", "milliseconds")
             self._queue.append(Message(update, now, payload_of(update)))
             self._queued_bytes += size_of(self._queue[-1])
+            self.received += update.delivery > 0
             self._has_work.set()
+
+    async def flush(self) -> None:
+        """Waits until the messages that have been received so far are committed."""
+        goal = self._committed + self.waiting()
+        while self._committed < goal:
+            self._has_committed.clear()
+            await self._has_committed.wait()
 
     def stop(self) -> None:
         """Makes run() return when the queue is empty."""
@@ -119,6 +137,8 @@ class Archive:
             for message in batch:
                 message.update.ack()
                 self._queued_bytes -= size_of(message)
+            self._committed += len(batch)
+            self._has_committed.set()
         self._database.close()
 
     async def _commit(self, batch: list[Message]) -> None:
@@ -169,6 +189,77 @@ def read_password(path: str | None) -> bytes:
     return b"".join(Path(path).read_bytes().removeprefix(b"\xef\xbb\xbf").splitlines()[:1])
 
 
+async def claim_former(client: weft.Client, archive: Archive) -> dict[weft.Subscription, Stop]:
+    """Passes the messages of an earlier run's other subscriptions to the archive, and returns the
+    functions that end those subscriptions. Ends at once the ones that it may not read."""
+    # The library can list the subscriptions without a callback only by ending them.
+    former = [key for key, entry in client._inbox._entries.items()
+              if not entry.consumers and not key.group.startswith(MARKER)]
+    stops = {}
+    for key in former:
+        try:
+            stops[key] = await client.subscribe(key.selector, archive.receive, emitted=True,
+                                                delivery=1, group=key.group, replay="never",
+                                                manual_ack=True)
+        except weft.Error as error:
+            if error.code != weft.Code.ACCESS_DENIED:
+                raise
+    for selector, group in set(await client.drop_stale_subscriptions()) & set(former):
+        LOG.warning("left %s in the group %s without its backlog, which the archive may not read",
+                    selector, group, extra=event("backlog-denied", selector=selector, group=group))
+    return stops
+
+
+async def store_backlog(client: weft.Client, archive: Archive, selectors: set[str]) -> None:
+    """Returns when all that the session's inbox holds now is committed.
+
+    Nodes do not announce the end of a backlog. It is reached when the node has nothing to send or,
+    because an inbox is in order, when a new group receives a message. That group copies each new
+    message into the inbox, so it is joined only once the archive keeps up."""
+    has_marker, marker = asyncio.Event(), f"{MARKER}{secrets.token_hex(8)}"
+    stops: dict[str, Stop] = {}
+
+    def note(update: weft.Update) -> None:
+        if update.delivery:
+            has_marker.set()
+
+    while True:
+        # A whole round follows the marker, whose callback may overtake that of earlier messages.
+        received, is_last = archive.received, has_marker.is_set()
+        await archive.flush()
+        try:
+            await client.drop_stale_subscriptions()  # drops nothing: a round trip behind the ACKs
+            await asyncio.sleep(QUIET_S)
+            await client.drop_stale_subscriptions()
+        except weft.Closed:
+            raise
+        except weft.Error:  # the silence may be an outage
+            await asyncio.sleep(RETRY_S)
+            continue
+        if is_last or archive.received == received:
+            break
+        for selector in selectors - stops.keys() if archive.waiting() < BATCH_MAX else ():
+            with suppress(weft.Error):  # the next round tries again
+                stops[selector] = await client.subscribe(selector, note, emitted=True, delivery=1,
+                                                         group=marker)
+    for stop in stops.values():
+        await stop()
+    await archive.flush()
+
+
+async def leave_former(client: weft.Client, archive: Archive, selectors: list[str]) -> weft.Closed:
+    """Leaves the subscriptions of an earlier run, after storing their backlog. Then waits for the
+    end of the session."""
+    if former := await claim_former(client, archive):
+        await store_backlog(client, archive, {*selectors, *(each.selector for each in former)})
+    for (selector, group), stop in former.items():
+        await stop()
+        LOG.warning("left %s in the group %s, which an earlier run had joined, after storing its "
+                    "backlog", selector, group,
+                    extra=event("subscription-dropped", selector=selector, group=group))
+    return await client.wait_closed()
+
+
 async def serve(archive: Archive, options: argparse.Namespace) -> str | None:
     """Runs until a signal arrives, or returns the reason why it cannot continue."""
     read_password(options.password_file)  # fails now if the file is unreadable
@@ -183,15 +274,13 @@ async def serve(archive: Archive, options: argparse.Namespace) -> str | None:
         for selector in options.selectors:
             await client.subscribe(selector, archive.receive, emitted=True, delivery=1,
                                    group=options.group, manual_ack=True)
-        for selector, group in await client.drop_stale_subscriptions():
-            LOG.warning("left %s in the group %s, which an earlier run had joined", selector, group,
-                        extra=event("subscription-dropped", selector=selector, group=group))
         for number in (signal.SIGINT, signal.SIGTERM):
             asyncio.get_running_loop().add_signal_handler(number, ends.put_nowait, None)
         writer = asyncio.create_task(archive.run())
-        tasks: list[asyncio.Task[Any]] = [writer, asyncio.create_task(ends.get()),
-                                          asyncio.create_task(client.wait_closed())]
+        session = asyncio.create_task(leave_former(client, archive, options.selectors))
+        tasks: list[asyncio.Task[Any]] = [writer, session, asyncio.create_task(ends.get())]
         done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+        session.cancel()  # a stopping archive takes no messages, which would look like no backlog
         for number in (signal.SIGINT, signal.SIGTERM):  # a second signal ends a blocked write
             signal.signal(number, signal.SIG_DFL)
         archive.stop()

@@ -4,7 +4,7 @@ import asyncio
 import os
 import sqlite3
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import closing, contextmanager
 from pathlib import Path
 from typing import Any
@@ -47,10 +47,10 @@ class Store:
         wait_until(lambda: self.count() == count, f"{count} values are stored", 2 * LIMIT_S)
 
     def start_copy(self, name: str, *nodes: Node, program: list[str] = PROGRAM,
-                   location: str = "") -> Process:
+                   location: str = "", words: Sequence[str] = ("sensors/**",)) -> Process:
         copy = self.mesh.run(name, [*program, "--name", name,
                                     "--database", location or self.location,
-                                    "-s", ",".join(node.clients for node in nodes), "sensors/**"])
+                                    "-s", ",".join(node.clients for node in nodes), *words])
         copy.wait_log("INFO ready")
         return copy
 

@@ -363,6 +363,32 @@ def a_missing_server_key_is_named(mesh: Mesh) -> None:
     stop(copy)
 
 
+def the_backlog_of_former_selectors_and_groups_is_stored(mesh: Mesh) -> None:
+    node, store = start_node(mesh), Store(mesh)
+    stop(store.start_copy("n", node, words=["sensors/**", "doors/+"]))
+    emit(node, range(1100))  # more than a window, so that the other selector's messages wait
+    emit(node, range(1100, 1120), "doors/1")
+    copy = store.start_copy("n", node, program=program_after("archive.QUIET_S = 0.1"))
+    copy.wait_log("left doors/. in the group archive")
+    check(store.count("*") == 1120, "the removed selector's backlog is stored first, and once")
+    stop(copy)
+
+    emit(node, range(2000, 3100))
+    copy = store.start_copy("n", node, words=["--group", "new", "doors/+"])
+
+    def has_left() -> bool:
+        emit(node, [0] * 5)
+        return "left sensors/** in the group archive" in copy.log()
+
+    wait_until(has_left, "it leaves a subscription that never becomes idle")
+    check(store.count() == 2220, "the former group's backlog is stored first")
+    emit(node, [-1])
+    emit(node, [-2], "doors/1")
+    store.wait_count(2221)
+    check(store.query("SELECT min(value + 0) FROM messages") == [(-2,)], "only the new one counts")
+    stop(copy)
+
+
 def unsafe_options_are_refused(mesh: Mesh) -> None:
     for words in (["--database", "postgresql://u:sesame@127.0.0.1:1/d"], ["--expiry", "0"],
                   ["--database", ":memory:"], ["--database", "a.db\r"], ["sensors/#"]):
@@ -373,6 +399,7 @@ def unsafe_options_are_refused(mesh: Mesh) -> None:
 
 if __name__ == "__main__":
     run_tests([sqlite_keeps_any_content, postgres_keeps_any_content, unsafe_options_are_refused,
+               the_backlog_of_former_selectors_and_groups_is_stored,
                it_waits_for_an_authentication_handler, a_write_that_hangs_is_logged,
                sqlite_ids_never_repeat, released_sqlite_tables_stay_and_their_ids_never_repeat,
                sqlite_with_999_variables_takes_full_batches, postgres_with_row_level_security,
