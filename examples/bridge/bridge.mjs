@@ -16,6 +16,7 @@ import { overlaps, readArguments, readConfig } from './config.mjs';
 import { Link } from './link.mjs';
 import { Log } from './log.mjs';
 import { serveMonitor } from './monitor.mjs';
+import { EXPIRED } from './outbox.mjs';
 
 /**
  * @typedef {import('./link.mjs').Packet} Packet
@@ -32,7 +33,7 @@ let problem = 'starting';
 /** By direction, while this copy forwards. @type {Record<Direction, Link> | undefined} */
 let targets;
 const counts = { interruptions: 0, forwarded: { out: 0, in: 0 }, refused: { out: 0, in: 0 },
-    dropped: { out: 0, in: 0 }, throttled: { out: 0, in: 0 } };
+    dropped: { out: 0, in: 0 }, expired: { out: 0, in: 0 }, throttled: { out: 0, in: 0 } };
 
 /** Saves a message that cannot be forwarded, so that it is not lost and blocks no others.
  *  @param {Direction} direction @param {Packet} packet @param {string} why */
@@ -62,7 +63,10 @@ async function forward(direction, packet, target, signal) {
         counts.forwarded[direction]++;
     } catch (/** @type {any} */ error) {
         signal.throwIfAborted();
-        await setAside(direction, packet, error.message);
+        if (error !== EXPIRED) return setAside(direction, packet, error.message);
+        counts.expired[direction]++;
+        log.write('warn', 'messages-expired', { direction },
+            `${direction}: dropping messages that have expired while they waited for the target`);
     }
 }
 
@@ -168,6 +172,7 @@ const listMetrics = () => [
     ['forwarded_total', 'Messages forwarded, without resends.', counts.forwarded],
     ['refused_total', 'Messages that could not be forwarded.', counts.refused],
     ['dropped_total', 'QoS 0 messages dropped because the target was too slow.', counts.dropped],
+    ['expired_total', 'Messages dropped because they expired in the bridge.', counts.expired],
     ['throttled_total', 'Times that the rate was lowered.', counts.throttled],
     ['rate_limit', 'Messages per second that may now be sent.',
         targets ? { out: targets.out.rate, in: targets.in.rate } : {}],

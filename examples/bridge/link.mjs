@@ -11,14 +11,16 @@ import { Pacer } from './pacer.mjs';
 import { Quarantine } from './quarantine.mjs';
 
 /**
- * @typedef {import('mqtt').IPublishPacket} Packet
+ * @typedef {import('./outbox.mjs').Packet} Packet
  * @typedef {(packet: Packet) => Promise<void> | void} Receiver
  * @typedef {import('./outbox.mjs').Transport['report']} Reporter
  */
 
 const WINDOW = 1024; // messages in flight, which allows 20,000 per second over a 50 ms round trip
 const WINDOW_V3 = 100; // MQTT 3.1.1 cannot announce a limit
+const RECEIVE_MAXIMUM_DEFAULT = 65535;
 const CONNECT_MS = 10000;
+const STALLED_MS = 60000; // about the longest that the outbox waits for an acknowledgement
 const THROTTLED = [0x96, 0x97]; // DISCONNECT: message rate too high, quota exceeded
 const DEFERRED = new Error('the acknowledgement is deferred');
 // mosquitto disconnects a client that sends these, which would interrupt all other messages.
@@ -30,6 +32,14 @@ const TOPIC_BYTES_MAX = 65535;
 const requireInMqtt = createRequire(createRequire(import.meta.url).resolve('mqtt'));
 const { MQTT5_PUBACK_PUBREC_CODES: pubackCodes } = requireInMqtt('mqtt-packet/constants.js');
 for (let code = 0x80; code <= 0xff; code++) pubackCodes[code] ??= 'Refused';
+
+/** Returns a message's properties, with the time that it has waited deducted from its expiry.
+ *  @param {Packet} packet */
+function propertiesNow({ properties, expiresAt }) {
+    if (expiresAt === undefined) return properties;
+    const leftS = Math.ceil((expiresAt - performance.now()) / 1000);
+    return { ...properties, messageExpiryInterval: Math.max(1, leftS) };
+}
 
 /** What the links of a persistent session have learned about its broker. */
 class History {
@@ -48,6 +58,13 @@ const histories = new Map();
 export class Link {
     /** What CONNACK announces. @type {import('mqtt').IConnackPacket['properties']} */ limits;
     /** The message that is in flight alone. @type {Packet | undefined} */ #probe;
+    /** The identifiers of the messages that the outbox has given up. The broker may only be slow,
+     *  so they count toward its Receive Maximum until it acknowledges them. @type {Set<number>} */
+    #abandoned = new Set();
+    /** Ends the link while they fill the Receive Maximum. @type {NodeJS.Timeout | undefined} */
+    #stallTimer;
+    /** @type {(why: unknown, code?: unknown) => void} */ #fail;
+    #receiveMaximum = Infinity;
     #window = 0;
     #client;
     #history;
@@ -73,23 +90,29 @@ export class Link {
         });
         this.#keepalive = new Keepalive(client);
         this.outbox = new Outbox({
-            window: () => Math.min(this.#window, history.quarantine.probesLeft > 0 ? 1 : Infinity),
+            window: () => Math.min(this.#window, this.#receiveMaximum - this.#abandoned.size,
+                history.quarantine.probesLeft > 0 ? 1 : Infinity),
             send: (packet, done) => this.#send(packet, done),
             // weft never discards a message silently, but can answer late while a node fails.
             ping: label === 'remote' ? () => this.#keepalive.ping() : undefined,
             report,
         }, history.pacer);
+        this.#fail = (why, code) => term.abort(
+            new Error(`${label} broker ${this.#url}: ${why}`, { cause: { label, code } }));
         this.#handleFailures(label, term, report);
         /** @type {import('net').Socket} */ (client.stream).setNoDelay?.(true);
         client.on('packetreceive', ({ cmd, messageId = 0 }) => {
-            if (cmd === 'puback' && !client.outgoing[messageId])
-                this.outbox.noteLateAcknowledgement();
+            if (cmd !== 'puback' || !this.#abandoned.delete(messageId)) return;
+            clearTimeout(this.#stallTimer);
+            this.outbox.noteLateAcknowledgement();
+            this.outbox.flush();
         });
         // MQTT.js reads no further packet until `done`, which would allow one message per round
         // trip. Passing an error makes it continue without sending PUBACK.
         client.handleMessage = (packet, done) => {
-            const { qos, messageId } = packet;
-            Promise.resolve(receive(packet)).then(() => {
+            const { qos, messageId } = packet, expiryS = packet.properties?.messageExpiryInterval;
+            const expiresAt = expiryS ? performance.now() + 1000 * expiryS : undefined;
+            Promise.resolve(receive({ ...packet, expiresAt })).then(() => {
                 if (qos === 1 && !term.signal.aborted) this.#acknowledge(messageId);
             }, error => term.abort(error));
             done(qos === 1 ? DEFERRED : undefined);
@@ -99,6 +122,8 @@ export class Link {
             this.limits = connack.properties;
             this.#window = this.limits?.receiveMaximum
                 ?? (login.protocolVersion === 5 ? WINDOW : WINDOW_V3);
+            if (login.protocolVersion === 5)
+                this.#receiveMaximum = this.limits?.receiveMaximum ?? RECEIVE_MAXIMUM_DEFAULT;
             this.outbox.flush();
             resolve(connack.sessionPresent);
         }));
@@ -139,14 +164,12 @@ export class Link {
 
     /** @param {string} label @param {AbortController} term @param {Reporter} report */
     #handleFailures(label, term, report) {
-        const client = this.#client, history = this.#history;
-        /** @param {unknown} why @param {unknown} [code] */
-        const fail = (why, code) => term.abort(
-            new Error(`${label} broker ${this.#url}: ${why}`, { cause: { label, code } }));
+        const client = this.#client, history = this.#history, fail = this.#fail;
         term.signal.addEventListener('abort', () => {
             if (this.#window > 0 && label === 'remote')
                 history.keepaliveS = this.#keepalive.neededS;
             this.#window = 0;
+            clearTimeout(this.#stallTimer);
             client.end(true);
         });
         client.on('error', error => {
@@ -168,7 +191,7 @@ export class Link {
 
     /** @type {import('./outbox.mjs').Transport['send']} */
     #send(packet, done) {
-        const { topic, payload, properties } = packet, { quarantine } = this.#history;
+        const { topic, payload } = packet, { quarantine } = this.#history;
         try {
             this.#validate(packet);
             quarantine.check(packet);
@@ -190,12 +213,21 @@ export class Link {
             this.#probe = undefined;
             return isOver = true;
         };
-        this.#client.publish(topic, payload, { qos, retain, properties },
+        this.#client.publish(topic, payload, { qos, retain, properties: propertiesNow(packet) },
             error => queueMicrotask(() => end(qos > 0) && done(error ?? undefined)));
         const messageId = this.#client.getLastMessageId();
         return () => {
-            if (end(false) && qos > 0) this.#client.removeOutgoingMessage(messageId);
+            if (end(false) && qos > 0) this.#abandon(messageId);
         };
+    }
+
+    /** Only a new connection frees the places of messages that the broker has really discarded.
+     *  @param {number} messageId */
+    #abandon(messageId) {
+        this.#client.removeOutgoingMessage(messageId);
+        if (this.#abandoned.add(messageId).size < this.#receiveMaximum) return;
+        const why = `it has not acknowledged ${this.#receiveMaximum} messages, its Receive Maximum`;
+        this.#stallTimer = setTimeout(() => this.#fail(why), STALLED_MS);
     }
 
     /** @param {Packet} packet */

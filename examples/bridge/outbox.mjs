@@ -11,7 +11,8 @@
 // rate. It then leaves the queue, so that it does not block the others, and is retried on its own.
 
 /**
- * @typedef {import('mqtt').IPublishPacket} Packet
+ * @typedef {import('mqtt').IPublishPacket & { expiresAt?: number }} Packet
+ *     `expiresAt` is a time of performance.now().
  * @typedef {{ packet: Packet, isRetry: boolean, isAnswered: boolean, error?: Error,
  *             resolve: (value?: undefined) => void, reject: (error: Error) => void }} Entry
  * @typedef {object} Transport
@@ -25,6 +26,7 @@
 
 const TEMPORARY = [0x80, 0x91, 0x97]; // PUBACK: unspecified, identifier in use, quota exceeded
 const DISCARDED = new Error('the broker did not acknowledge it');
+export const EXPIRED = new Error('it has expired');
 const RETRY_DELAYS_S = [1, 2, 4, 8, 15, 30, 60];
 const PAUSE_MS = 1000; // brokers state their limits per second
 const OVERDUE_MS = 1000, GRACE_MS = 2000, GRACE_MAX_MS = 64000;
@@ -81,8 +83,8 @@ export class Outbox {
             || !retain && this.#queue.length - this.#sent.all > this.#pacer.rate * BACKLOG_S_MAX;
     }
 
-    /** Resolves when the broker has the message. Rejects if it refuses it for good.
-     *  @param {Packet} packet */
+    /** Resolves when the broker has the message. Rejects if it refuses it for good, or with
+     *  EXPIRED. @param {Packet} packet */
     async publish(packet) {
         const key = `${packet.retain} ${packet.topic}`;
         const bytes = PACKET_OVERHEAD_BYTES + (packet.length ?? 0);
@@ -110,6 +112,11 @@ export class Outbox {
     /** Sends what the window and the rate allow. */
     flush() {
         while (this.#state !== 'draining' && this.#sent.all < this.#queue.length) {
+            const entry = this.#queue[this.#sent.all];
+            if (performance.now() >= (entry.packet.expiresAt ?? Infinity)) {
+                this.#skipExpired(entry);
+                continue;
+            }
             const window = Math.min(this.#transport.window(),
                 this.#state === 'probing' ? 1 : Infinity);
             if (Math.max(this.#inFlight.size, this.#sent.reliable) >= window || this.#hasTimer)
@@ -123,7 +130,7 @@ export class Outbox {
                 }, waitMs);
                 return;
             }
-            this.#send(this.#queue[this.#sent.all]);
+            this.#send(entry);
         }
     }
 
@@ -171,6 +178,15 @@ export class Outbox {
         if (!this.#isWatching && this.#transport.ping) this.#watch(this.#transport.ping);
     }
 
+    /** @param {Entry} entry */
+    #skipExpired(entry) {
+        this.#sent.all++;
+        this.#sent.reliable += entry.packet.qos;
+        if (!entry.isAnswered) entry.error = EXPIRED; // otherwise this would have been a repeat
+        entry.isAnswered = true;
+        this.#settle();
+    }
+
     /** @param {Entry} entry @param {Error} [error] */
     #answer(entry, error) {
         this.#inFlight.delete(entry);
@@ -194,8 +210,8 @@ export class Outbox {
         this.#advance();
     }
 
-    /** Settles the answered messages at the front, and goes back once the broker is quiet. */
-    #advance() {
+    /** Settles the answered messages at the front. */
+    #settle() {
         while (this.#sent.all > 0 && this.#queue[0].isAnswered) {
             const { packet, error, resolve, reject } = /** @type {Entry} */ (this.#queue.shift());
             this.#sent.all--;
@@ -203,6 +219,11 @@ export class Outbox {
             if (error) reject(error);
             else resolve();
         }
+    }
+
+    /** Sends further messages, or goes back once the broker is quiet. */
+    #advance() {
+        this.#settle();
         if (this.#state === 'draining' && this.#inFlight.size === 0) {
             this.#state = 'probing';
             this.#sent = { all: 0, reliable: 0 };

@@ -37,9 +37,10 @@ def messages_cross_unchanged_or_are_set_aside(mesh: Mesh) -> None:
     device.subscribe("commands/#", 9)
     device.publish("devices/early", retain=True)
     bridge = start_bridge(mesh, [], local=local)
-    links = mesh.run("links", ["node", f"{SOURCE}/tests/live/integrations/_bridge_link.mjs",
-                               f"{mesh.folder}/example", local["urls"][0]])
-    check(links.wait_exit() == 0, links.log())
+    for script in ("link", "limits"):
+        links = mesh.run(script, ["node", f"{SOURCE}/tests/live/integrations/_bridge_{script}.mjs",
+                                  f"{mesh.folder}/example", local["urls"][0]])
+        check(links.wait_exit() == 0, links.log())
     bridge.wait_log("forwarding;")
     check(backend.message().topic == "site7/devices/early", "retained values are copied")
     properties: dict[str, Any] = {
@@ -93,14 +94,21 @@ def a_backlog_passes_brokers_that_throttle(mesh: Mesh) -> None:
 def a_slow_upload_is_no_dead_link_and_connack_is_heeded(mesh: Mesh) -> None:
     node, = cluster(mesh, 1)
     slow = Cloud(bytes_per_s=10000, server_keepalive=1)
-    basic = Cloud(qos_max=0, has_retain=0, session_expiry=3600)
-    bridges = [start_copy(mesh, node, "slow", slow), start_copy(mesh, node, "basic", basic, 50)]
+    basic, paced = Cloud(qos_max=0, has_retain=0, session_expiry=3600), Cloud()
+    bridges = [start_copy(mesh, node, "slow", slow), start_copy(mesh, node, "basic", basic, 50),
+               start_copy(mesh, node, "paced", paced, 1)]
     for bridge in bridges:
         bridge.wait_log("forwarding;")
     device = connect(node)
     device.publish_many([("slow/picture", bytes(30000)), ("slow/reading", b"1")])
     device.publish("basic/reading", retain=True)
-    wait_until(lambda: len(slow.accepted) == 2 and basic.accepted, "all messages arrive")
+    device.publish_many([("paced/reading", b"1")] * 4)
+    device.publish("paced/door", b"open", message_expiry=2)
+    device.publish("paced/reading", b"2")
+    wait_until(lambda: len(slow.accepted) == 2 and basic.accepted and len(paced.accepted) >= 5,
+               "all messages arrive")
+    check(paced.accepted[4][1] == b"2", f"an expired message is dropped: {paced.accepted}")
+    bridges[2].wait_log("out: dropping messages that have expired")
     check(slow.keepalives == [15] and "resending" not in bridges[0].log(), bridges[0].log())
     check(basic.accepted == [("basic/reading", b"x", 0)], f"{basic.accepted}")
     for text in ("only QoS 0", "retains nothing", "only 3600 s"):
@@ -132,6 +140,7 @@ def health_metrics_and_log_follow_the_brokers(mesh: Mesh) -> None:
     Stream("devices/1").send(nodes[0], 10)
     wait_until(lambda: 'forwarded_total{direction="out"} 10\n' in get("/metrics")[1], "counted")
     check('weft_bridge_rate_limit{direction="out"} 500\n' in get("/metrics")[1], "the rate")
+    check('weft_bridge_expired_total{direction="out"} 0\n' in get("/metrics")[1], "none expired")
     if shutil.which("promtool"):
         subprocess.run(["promtool", "check", "metrics"], input=get("/metrics")[1], text=True,
                        check=True)
