@@ -22,6 +22,7 @@ from __future__ import annotations
 
 import asyncio
 import inspect
+from collections import Counter
 from collections.abc import AsyncGenerator, Awaitable, Callable
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -50,6 +51,7 @@ REPLAYS, IF_NEW, NEVER = ("always", "if_new", "never"), 1, 2
 RETRY_S, RETRY_MAX_S = 1.0, 30.0
 ROUTES_MAX = 65536  # paths whose entries are remembered
 RETAINED_MAX = 100_000  # paths that an entry remembers
+MISSED_MAX = 1024  # paths whose losses a stale entry counts; further ones count for its selector
 COMPARE_S, PAGE = 0.25, 10000
 
 DeadLetter = Callable[[Update, BaseException], Any]
@@ -139,6 +141,7 @@ class _Entry:
     tags: list[int]  # its own, and that of another program which made it
     consumers: list[_Consumer] = field(default_factory=list)
     held: list[_Job] = field(default_factory=list)
+    missed: Counter[str] = field(default_factory=Counter)  # by path, while it is stale
     offered: int = 0  # a group's messages go to its consumers in rotation
     may_exist: bool = False  # at the node
     retained: set[str] = field(default_factory=set)  # paths of its retained messages
@@ -153,6 +156,14 @@ class _Entry:
             self.retained.discard(path)
         elif len(self.retained) < RETAINED_MAX:
             self.retained.add(path)
+
+    def report_missed(self, path: str, count: int, is_unknown: bool) -> None:
+        """Reports lost messages, or keeps the report for the next consumer."""
+        if not self.consumers:
+            is_exact = not is_unknown and (path in self.missed or len(self.missed) < MISSED_MAX)
+            self.missed[path if is_exact else ""] += count
+        for consumer in self.consumers:
+            consumer.feed.put(Update(path, missed=count, is_emitted=True, is_unknown=is_unknown), 0)
 
     def report_cleared(self) -> None:
         for path in sorted(self.unseen):
@@ -383,6 +394,9 @@ class Inbox:
         held, entry.held = entry.held, []
         for job in held:
             self._offer(entry, job)
+        missed, entry.missed = entry.missed, Counter()
+        for path, count in missed.items():
+            entry.report_missed(path or key.selector, count, not path)
         answer = session.standings.begin(consumer.standing)
         return consumer, self._confirm_consumer(consumer, answer)
 
@@ -627,11 +641,9 @@ class Inbox:
             return False
         path, is_selector = fields["path"], fields.get("is_selector", False)
         # A selector finds its own entry twice, by its text and by its wildcards.
-        for consumer in [each for entry in dict.fromkeys(self._matching(path))
-                         if not is_selector or entry.key.selector == path
-                         for each in entry.consumers]:
-            consumer.feed.put(Update(path, missed=fields["count"], is_emitted=True,
-                                     is_unknown=is_selector), 0)
+        for entry in dict.fromkeys(self._matching(path)):
+            if not is_selector or entry.key.selector == path:
+                entry.report_missed(path, fields["count"], is_selector)
         return True
 
     def _deliver(self, channel: Channel, message: Message) -> None:

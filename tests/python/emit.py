@@ -391,6 +391,18 @@ class Durable(EmitTest):
             deliver(b, value, path=f"v/{name}", is_replay=True, tag=tag)
         self.assertEqual(self.values(), ["changed", "created"])
 
+    async def test_missed_waits_until_the_program_has_subscribed_again(self):
+        a = self.nodes[0]
+        a.say(Kind.SUBSCRIPTIONS, body=wire.groups_encode(
+            "subscription", [{"selector": "jobs/+", "emitted": True}]))
+        for count in 200, 300:
+            a.say(Kind.MISSED, "topic_missed", path="jobs/1", count=count)
+        a.say(Kind.MISSED, "topic_missed", path="jobs/+", count=1, is_selector=True)
+        for _ in range(2):
+            await self.subscribe("jobs/+")
+        self.assertEqual([(each.path, each.missed, each.is_unknown) for each in self.seen],
+                         [("jobs/1", 500, False), ("jobs/+", 1, True)])
+
     async def test_retry_resends_level_2(self):
         await self.check_retry(True)
 

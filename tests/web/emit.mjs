@@ -625,3 +625,14 @@ test('a resumption brings only the values that were set meanwhile', async contex
     replay('old', 'set', 'changed', 'created');
     assert.deepEqual(values(), ['changed', 'created']);
 });
+
+test('missed waits until the program has subscribed again', async context => {
+    const { mesh, seen, subscribe } = await start(context, DURABLE, { is_resumed: true });
+    mesh.say(listed({ selector: 'jobs/+' }),
+        ...[200, 300].map(count => ({ kind: 'MISSED', fields: { path: 'jobs/1', count } })),
+        { kind: 'MISSED', fields: { path: 'jobs/+', count: 1, is_selector: true } });
+    await subscribe('jobs/+');
+    await subscribe('jobs/+');
+    assert.deepEqual(seen.map(({ path, missed, isUnknown }) => [path, missed, isUnknown]),
+        [['jobs/1', 500, undefined], ['jobs/+', 1, true]]);
+});

@@ -32,6 +32,7 @@ import { emittedUpdateOf, NOT_TAKEN, trimmed, updateOf } from './updates.js';
 const REPLAYS = ['always', 'if_new', 'never'], IF_NEW = 1, NEVER = 2;
 const RETRY_MS = 1000, RETRY_MAX_MS = 30000;
 const RETAINED_MAX = 100000; // paths that an entry remembers
+const MISSED_MAX = 1024; // paths whose losses a stale entry counts; others count for its selector
 const COMPARE_MS = 250, PAGE = 10000;
 const NO_ACKS = { ack() {}, nack() {} }; // for updates that are not in the inbox
 
@@ -56,7 +57,8 @@ const NO_ACKS = { ack() {}, nack() {} }; // for updates that are not in the inbo
  * @typedef {{ key: string, selector: string, group: string, tags: (number | bigint)[],
  *             pattern: RegExp | null, consumers: Consumer[], offered: number, held: Job[],
  *             mayExist: boolean, isRenewing?: boolean, retained: Set<string>,
- *             unseen: Set<string> }} Entry
+ *             unseen: Set<string>, missed: Map<string, number> }} Entry
+ *     missed: the losses by path while it is stale; the empty path has an estimate.
  *     tags: its own, and that of another program which made it. mayExist: at the node.
  *     retained: paths of its retained messages. unseen: those not confirmed since a reconnection
  */
@@ -160,7 +162,7 @@ export class Inbox {
             await this.#remove(entry, consumer, keeps);
         };
         const abort = () => void end(this.#session.isDurable).catch(() => {});
-        if (!signal?.aborted) for (const job of entry.held.splice(0)) this.#offer(entry, job);
+        if (!signal?.aborted) this.#release(entry);
         try {
             await subscribed;
         } catch (error) {
@@ -173,6 +175,15 @@ export class Inbox {
         consumer.isReady = entry.mayExist = true;
         release = this.#wire.onAbort(signal, abort);
         return () => end(isLoop && this.#session.isDurable);
+    }
+
+    /** Passes on what an entry has kept while it was stale. @param {Entry} entry */
+    #release(entry) {
+        const missed = [...entry.missed];
+        entry.missed.clear();
+        for (const job of entry.held.splice(0)) this.#offer(entry, job);
+        for (const [path, count] of missed)
+            this.#reportMissed(entry, path || entry.selector, count, !path);
     }
 
     /** Ends the subscriptions that have no consumer, and returns them.
@@ -192,7 +203,7 @@ export class Inbox {
         const entry = this.#entries.get(key) ?? {
             key, selector, group, tags: [tagOf(key)], pattern: selectorPattern(selector),
             consumers: [], offered: 0, held: [], mayExist: false, retained: new Set(),
-            unseen: new Set(),
+            unseen: new Set(), missed: new Map(),
         };
         this.#entries.set(key, entry);
         this.#byTag.set(entry.tags[0], entry);
@@ -427,13 +438,22 @@ export class Inbox {
      *  @param {Incoming} message */
     missed({ fields: { path, count, term, is_unknown: isUnknown, is_selector: isSelector } }) {
         if (term || isUnknown || !count) return false;
-        const update = { path, missed: count, ...isSelector && { isUnknown: true } };
         // A selector finds its own entry twice, by its text and by its wildcards.
-        const entries = [...new Set(this.#matching(path, true))]
-            .filter(entry => !isSelector || entry.selector === path);
-        for (const consumer of entries.flatMap(entry => entry.consumers))
-            this.#notify(consumer, { ...update, isEmitted: true });
+        for (const entry of new Set(this.#matching(path, true)))
+            if (!isSelector || entry.selector === path)
+                this.#reportMissed(entry, path, count, !!isSelector);
         return true;
+    }
+
+    /** Reports lost messages, or keeps the report for the next consumer. @param {Entry} entry
+     *  @param {string} path @param {number} count @param {boolean} isUnknown */
+    #reportMissed({ consumers, missed }, path, count, isUnknown) {
+        if (consumers.length === 0) {
+            const key = !isUnknown && (missed.has(path) || missed.size < MISSED_MAX) ? path : '';
+            missed.set(key, (missed.get(key) ?? 0) + count);
+        }
+        const flags = { isEmitted: true, ...isUnknown && { isUnknown } };
+        for (const each of consumers) this.#notify(each, { path, missed: count, ...flags });
     }
 
     /** Takes DELIVER. @param {Incoming} message @param {Connection} connection */

@@ -16,6 +16,7 @@
  *      versions, so a subscription keeps a digest of each path's value, and skips an equal one. */
 #include "client/lib/api/emit_subscriptions.h"
 
+#include <stdckdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -38,6 +39,7 @@ static_assert((int)WEFT_REPLAY_IF_NEW == (int)TOPIC_REPLAY_IF_NEW &&
 
 enum {
     RETAINED_MAX = 100000, /* paths that a subscription remembers */
+    MISSED_MAX = 1024,     /* paths whose losses wait for the program's callback */
     COMPARE_MS = 250,
     PAGE_ROWS = 10000,
 };
@@ -157,6 +159,8 @@ void emit_subscriptions_clear(struct emit_subscriptions *all)
     free(all->entries);
     free(all->comparison.after);
     path_map_clear(&all->tags);
+    path_map_clear(&all->missed[0]);
+    path_map_clear(&all->missed[1]);
     *all = (struct emit_subscriptions){0};
 }
 
@@ -347,6 +351,33 @@ void emit_subscriptions_report_gaps(struct weft_client *client)
         report_gap(client, &client->emit_subscriptions.entries[i]);
 }
 
+void emit_subscriptions_on_missed(struct weft_client *client, const struct topic_missed *missed)
+{
+    struct path_map *kept = &client->emit_subscriptions.missed[missed->is_selector];
+    if (client->subscriptions.missed != nullptr || client->emit_subscriptions.unclaimed == 0) {
+        subscriptions_report_missed(client, missed->path, missed->count, missed->is_selector);
+        return;
+    }
+    uint32_t before = path_map_get(kept, missed->path), count;
+    if (ckd_add(&count, before, missed->count))
+        count = UINT32_MAX;
+    if (before > 0 || kept->count < MISSED_MAX)
+        (void)path_map_put(kept, missed->path, count);
+}
+
+static void report_kept_losses(struct weft_client *client, bool is_unknown)
+{
+    struct path_map *kept = &client->emit_subscriptions.missed[is_unknown];
+    while (!client->is_destroyed && client->subscriptions.missed != nullptr && kept->count > 0) {
+        const struct path_entry *loss = path_map_any(kept);
+        const uint32_t count = loss->value;
+        char path[PATH_BYTES_MAX + 1];
+        (void)snprintf(path, sizeof path, "%s", loss->path);
+        path_map_remove(kept, span_of(loss->path, loss->path_bytes));
+        subscriptions_report_missed(client, span_text(path), count, is_unknown);
+    }
+}
+
 static bool send_subscribe(struct weft_client *client, struct emit_subscription *entry,
                            struct subscription fields);
 
@@ -400,6 +431,8 @@ static void on_reply(struct slot *slot, const struct client_error *reply)
                               entry->user);
         if (!client->is_destroyed && (entry = find_tagged(all, tag)) != NULL)
             report_gap(client, entry);
+        report_kept_losses(client, false);
+        report_kept_losses(client, true);
     }
     inbox_release(client);
 }

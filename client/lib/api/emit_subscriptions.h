@@ -46,6 +46,7 @@ struct emit_subscriptions {
     uint64_t called_tag; /* of the subscription that received the latest message */
     void (*ended)(struct weft_client *client, uint64_t tag); /* after an unsubscribe; may be NULL */
     bool has_had_group;
+    struct path_map missed[2]; /* path -> losses that wait for a callback; [1]: estimates */
     /* The search for retained messages that were cleared during an interruption. */
     struct {
         uint32_t number; /* its timer and its fetch do nothing in a later one */
@@ -82,6 +83,10 @@ void emit_subscriptions_renew(struct weft_client *client, enum emit_renewal rene
  * misses nothing in between. Only emit_subscriptions_report_gaps runs callbacks. */
 void emit_subscriptions_note_gap(struct emit_subscriptions *all);
 void emit_subscriptions_report_gaps(struct weft_client *client);
+
+/* Handles MISSED. A resumed session can receive it before the program has set its callback, so it
+ * is then kept until a subscription is answered. A callback may have destroyed the client. */
+void emit_subscriptions_on_missed(struct weft_client *client, const struct topic_missed *missed);
 
 /* Handles SUBSCRIPTIONS: adds those that the program has not made as unclaimed. */
 void emit_subscriptions_on_list(struct weft_client *client, struct span groups);

@@ -698,8 +698,7 @@ static void on_missed(struct weft_client *client, const struct message *message,
     if (schema_decode(&topic_missed_schema, message->fields, &decoded) != ERROR_OK)
         return;
     if (decoded.term == 0 && decoded.number == 0 && client->emit_subscriptions.count > 0) {
-        subscriptions_report_missed(client, decoded.path, decoded.count,
-                                    decoded.is_selector); /* emitted ones */
+        emit_subscriptions_on_missed(client, &decoded);
         return;
     }
     struct search search = search_begin(all, decoded.path, seq, true);

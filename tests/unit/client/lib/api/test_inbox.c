@@ -484,6 +484,21 @@ Test(inbox, a_resumption_brings_only_the_values_that_were_set_meanwhile)
     scene_expect(scene.log, "s v/2 changed replay;s v/4 created replay;");
 }
 
+Test(inbox, missed_waits_until_the_program_has_subscribed_again)
+{
+    const struct topic_missed missed = {.path = span_text("a/1"), .count = 250};
+    name_session();
+    scene_settle();
+    list_subscription(&scene.first, "a/+", NULL);
+    for (int i = 0; i < 2; i++)
+        node_say(&scene.first, 0, &topic_missed_schema, &missed, KIND_MISSED, 0, (struct span){});
+    scene_settle();
+    weft_watch_missed(scene.client, on_missed, NULL);
+    subscribe("s", "a/+", NULL);
+    subscribe("s", "b", NULL);
+    scene_expect(scene.log, "missed a/1 500;");
+}
+
 Test(inbox, an_explicit_close_ends_a_durable_session)
 {
     name_session();
