@@ -179,9 +179,17 @@ static void send_at_most_once(struct arrival *arrival, struct recipient *recipie
     }
 }
 
+static bool awaits_grants(const struct emitter *emitter, const struct recipient *recipient,
+                          struct span path)
+{
+    return recipient_is_listening(recipient) &&
+           sessions_awaits_grants(emitter->env.sessions, recipient->session, PERMISSION_READ_TOPIC,
+                                  path);
+}
+
 /* Drops a message that the session may not read, unless its inbox is to keep it until the
  * permission is checked again. */
-static bool drop_denied(const struct arrival *arrival, struct recipient *recipient, uint8_t level,
+static bool drop_denied(struct arrival *arrival, struct recipient *recipient, uint8_t level,
                         bool is_for_group)
 {
     struct emitter *emitter = arrival->emitter;
@@ -194,6 +202,9 @@ static bool drop_denied(const struct arrival *arrival, struct recipient *recipie
                                    : denials_accept(emitter, recipient, arrival->fields->path,
                                                     arrival->matches)))
         return false;
+    if (arrival->fields->is_retained && !is_for_group &&
+        awaits_grants(emitter, recipient, arrival->fields->path))
+        replay_note_missed(emitter, recipient, arrival->fields->path, hold_message(arrival));
     count(emitter->env.context, COUNTER_emit_denied);
     recipient_note_drop(emitter, recipient, DROP_NOT_PERMITTED, arrival->fields->path);
     return true;
@@ -788,9 +799,13 @@ void arrival_deliver_change(struct emitter *emitter, const struct topic_change *
     for (; matches != NULL; matches = matches->next) {
         broadcasts_catch_up(emitter, matches);
         if (!recipient_is_listening(matches) ||
-            !recipient_may_read(emitter, matches, change->path, false) ||
             retained_values_is_subscribed(emitter->env.topics, matches->session, change->path))
             continue;
+        if (!recipient_may_read(emitter, matches, change->path, false)) {
+            if (awaits_grants(emitter, matches, change->path))
+                replay_note_missed(emitter, matches, change->path, nullptr);
+            continue;
+        }
         if (update.message == NULL)
             update.message = conflation_share(outbox, change->message);
         if (update.message == NULL) {

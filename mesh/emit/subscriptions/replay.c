@@ -1,7 +1,9 @@
 /* replay.c - round-robin over the sessions, one subscription of each at a time.
  *
  * A selector such as `+/17/state` visits every top-level path to find its few values. If a session
- * has many of them, one joint scan instead matches each topic against all its subscriptions. */
+ * has many of them, one joint scan instead matches each topic against all its subscriptions.
+ *
+ * A replay also has the values that its session has missed while grants were suspended. */
 #include "mesh/emit/subscriptions/replay.h"
 
 #include "mesh/emit/delivery/broadcasts.h"
@@ -10,9 +12,12 @@
 #include "mesh/emit/delivery/inbox_limits.h"
 #include "mesh/emit/delivery/recipient.h"
 #include "mesh/emit/state.h"
+#include "mesh/queue/outbox.h"
 #include "mesh/sessions/large_messages.h"
 #include "mesh/topics/retained_values.h"
+#include "proto/hash.h"
 #include "proto/path.h"
+#include "proto/selector.h"
 
 enum {
     ROUND_BUDGET = 2048, /* topics visited in a millisecond, which takes about as long */
@@ -20,6 +25,15 @@ enum {
     JOINT_MIN = 32,    /* fewer subscriptions are always replayed in the order of subscribing */
     BURST_GAP_MS = 50, /* between SUBSCRIBEs of a client that awaits each reply */
     BLOCKED_MS = 5,
+    MISSED_MAX = 256, /* paths per session; the list is searched linearly */
+};
+
+struct missed_value {
+    struct list_node link;
+    struct emit_message *message; /* nullptr: the value was set, and is read when it is sent */
+    uint64_t hash;
+    uint16_t bytes;
+    uint8_t path[];
 };
 
 struct replay {
@@ -28,6 +42,7 @@ struct replay {
     struct list_node link;
     struct list due;         /* subscriptions; the first is being sent, unless .. */
     struct list joint;       /* .. these are */
+    struct list missed;      /* struct missed_value, oldest first */
     uint32_t joint_serial;   /* from this replay_serial on, they lack the cursor's topic; 0: none */
     uint64_t scans, skipped; /* single scans, and the topics that they visited in vain */
     uint32_t expected;       /* subscriptions that await their reply */
@@ -68,11 +83,40 @@ bool replay_reserve(struct emitter *emitter, struct recipient *recipient)
     return true;
 }
 
+static void free_missed(struct emitter *emitter, struct replay *replay, struct missed_value *missed)
+{
+    list_remove(&replay->missed, &missed->link);
+    emit_message_release(&emitter->store.pool, missed->message);
+    emit_message_pool_release(&emitter->store.pool, missed);
+}
+
+static void clear_missed(struct emitter *emitter, struct replay *replay)
+{
+    while (replay->missed.first != nullptr)
+        free_missed(emitter, replay, EMIT_ITEM(replay->missed.first, missed_value, link));
+}
+
+static void forget_missed(struct emitter *emitter, struct replay *replay, struct span path)
+{
+    if (replay == nullptr || replay->missed.count == 0)
+        return;
+    uint64_t hash = hash_fnv1a(HASH_FNV1A_SEED, path);
+    outbox_charge(emitter->env.context->outbox, replay->missed.count / 32);
+    for (struct list_node *at = replay->missed.last; at != nullptr; at = at->previous) {
+        struct missed_value *missed = CONTAINER_OF(at, struct missed_value, link);
+        if (missed->hash == hash && span_equal(span_of(missed->path, missed->bytes), path)) {
+            free_missed(emitter, replay, missed);
+            return;
+        }
+    }
+}
+
 void replay_clear(struct emitter *emitter, struct recipient *recipient)
 {
     struct replay *replay = recipient->replay;
     if (replay == NULL)
         return;
+    clear_missed(emitter, replay);
     move_replay(replay, NULL);
     hashmap_clear(&replay->passed);
     memory_free(&emitter->env.context->memory, MEMORY_TABLES, replay, sizeof *replay);
@@ -157,6 +201,7 @@ void replay_withdraw(struct emitter *emitter, struct recipient *recipient, struc
 {
     const struct inbox *inbox = &recipient->inbox;
     uint32_t left = inbox->replays_waiting;
+    forget_missed(emitter, recipient->replay, path);
     for (uint64_t at = inbox->cursor; left > 0; at++) {
         const struct inbox_entry *entry = inbox_at(inbox, at);
         if (entry == NULL || !entry->is_replay)
@@ -173,6 +218,8 @@ void replay_supersede(struct emitter *emitter, struct recipient *recipient, stru
     struct replay *replay = recipient->replay;
     if (is_overtaking)
         replay_withdraw(emitter, recipient, path);
+    else
+        forget_missed(emitter, replay, path);
     if (replay != NULL && !hashmap_put(&replay->passed, hashmap_key_of_bytes(&replay->passed, path),
                                        recipient->subscribes))
         sessions_close(emitter->env.sessions, recipient->session, CLOSE_REASON_QUEUE_LIMIT_REACHED,
@@ -212,6 +259,19 @@ static bool has_inbox_space(struct emitter *emitter, struct recipient *recipient
            inbox_limits_has_space(emitter, recipient, bytes);
 }
 
+static struct emit_message *message_of_value(struct emitter *emitter,
+                                             const struct retained_value *value, uint8_t level)
+{
+    const struct emit_delivery fields = {.path = value->path,
+                                         .type = value->type,
+                                         .headers = value->headers,
+                                         .principal = value->principal,
+                                         .ttl_ms = value->ttl_ms,
+                                         .is_retained = value->is_emitted};
+    return emit_message_new(&emitter->store.pool, &fields, value->value, level,
+                            emit_message_expiry_ns(emit_now_ns(emitter), value->ttl_ms, 0));
+}
+
 /* Queues one value. Returns false if it has to wait. */
 static bool send_value(struct emitter *emitter, struct replay *replay,
                        const struct emit_subscription *subscription,
@@ -225,15 +285,7 @@ static bool send_value(struct emitter *emitter, struct replay *replay,
     if (level == 0 ? !has_queue_space(replay) : !has_inbox_space(emitter, recipient, bytes))
         return false;
 
-    const struct emit_delivery fields = {.path = value->path,
-                                         .type = value->type,
-                                         .headers = value->headers,
-                                         .principal = value->principal,
-                                         .ttl_ms = value->ttl_ms,
-                                         .is_retained = value->is_emitted};
-    struct emit_message *message =
-        emit_message_new(&emitter->store.pool, &fields, value->value, level,
-                         emit_message_expiry_ns(emit_now_ns(emitter), value->ttl_ms, 0));
+    struct emit_message *message = message_of_value(emitter, value, level);
     if (level == 0) {
         const struct emit_delivery own = {.is_replay = true, .tag = subscription->tag};
         recipient_send(emitter, recipient, emit_message_fields(message), &own, value->value);
@@ -439,6 +491,90 @@ void replay_message(struct emitter *emitter, const struct emit_subscription *sub
         recipient_note_loss(emitter, recipient, path);
 }
 
+/* -- suspended grants -- */
+
+/* Replays a subscription that matches the path from the start. */
+static void replay_again(struct emitter *emitter, struct recipient *recipient, struct span path)
+{
+    for (struct list_node *at = recipient->subscriptions.first; at != nullptr; at = at->next) {
+        struct emit_subscription *own = CONTAINER_OF(at, struct emit_subscription, of_recipient);
+        const struct span selector = emit_selector_text(own->selector);
+        if (own->group_bytes > 0 || !selector_matches(selector, path) ||
+            interest_index_is_hidden(selector, path))
+            continue;
+        if (own->replay_state == REPLAY_NONE ||
+            (own->replay_state != REPLAY_AWAITS_REPLY && recipient->replay->cursor.bytes > 0 &&
+             is_being_sent(recipient->replay, own))) {
+            replay_expect(emitter, own);
+            replay_start(emitter, recipient, own, false);
+        }
+        return;
+    }
+}
+
+void replay_note_missed(struct emitter *emitter, struct recipient *recipient, struct span path,
+                        struct emit_message *message)
+{
+    const struct context *context = emitter->env.context;
+    if (!replay_reserve(emitter, recipient)) {
+        recipient_note_loss(emitter, recipient, path);
+        return;
+    }
+    struct replay *replay = recipient->replay;
+    forget_missed(emitter, replay, path);
+    if (replay->missed.count == MISSED_MAX ||
+        context->memory.used[MEMORY_INBOXES] > context->config->inbox_memory_max / 2) {
+        hashmap_remove(&replay->passed, hashmap_key_of_bytes(&replay->passed, path));
+        replay_again(emitter, recipient, path);
+        return;
+    }
+    struct missed_value *missed =
+        emit_message_pool_take(&emitter->store.pool, sizeof *missed + path.bytes);
+    missed->message = message == nullptr ? nullptr : emit_message_hold(message);
+    missed->hash = hash_fnv1a(HASH_FNV1A_SEED, path);
+    missed->bytes = (uint16_t)path.bytes;
+    memcpy(missed->path, path.data, path.bytes);
+    list_append(&replay->missed, &missed->link);
+}
+
+/* Returns a reference to the message of a missed value; nullptr: the topic has no value now. */
+static struct emit_message *hold_missed(struct emitter *emitter, const struct missed_value *missed)
+{
+    struct retained_value value;
+    if (missed->message != nullptr)
+        return emit_message_hold(missed->message);
+    if (!retained_values_find(emitter->env.topics, span_of(missed->path, missed->bytes), &value))
+        return nullptr;
+    return message_of_value(emitter, &value, 0);
+}
+
+/* Sends the readable ones as live messages. They wait for the inbox, which may have older messages
+ * of their paths. Returns false if the next one has to wait. */
+static bool send_missed(struct emitter *emitter, struct replay *replay)
+{
+    struct recipient *recipient = replay->recipient;
+    uint64_t now_ns = emit_now_ns(emitter);
+    struct missed_value *missed;
+    while ((missed = EMIT_ITEM(replay->missed.first, missed_value, link)) != nullptr) {
+        if (holdback_is_needed(recipient) ||
+            send_queue_share_left(&recipient->session->outbound, QUEUE_FOR_DEFERRABLE) == 0)
+            return false;
+        struct emit_message *message = hold_missed(emitter, missed);
+        free_missed(emitter, replay, missed);
+        if (message != nullptr && !emit_message_is_expired(message, now_ns) &&
+            recipient_may_read(emitter, recipient, emit_message_path(message), false)) {
+            const struct emit_delivery own = {.age_ms = emit_message_age_ms(message, now_ns)};
+            replay_supersede(emitter, recipient, emit_message_path(message), true);
+            recipient_send(emitter, recipient, emit_message_fields(message), &own,
+                           emit_message_value(message));
+        }
+        emit_message_release(&emitter->store.pool, message);
+    }
+    return true;
+}
+
+/* -- turns -- */
+
 static void end_replay(struct emitter *emitter, struct recipient *recipient)
 {
     for (struct list_node *at = recipient->subscriptions.first;
@@ -452,6 +588,8 @@ static void serve_replay(struct emitter *emitter, struct replay *replay)
 {
     struct recipient *recipient = replay->recipient;
     broadcasts_catch_up(emitter, recipient); /* they may supersede stored values */
+    if (!recipient_is_listening(recipient))  /* they could be outdated when it is back */
+        clear_missed(emitter, replay);
     if (!recipient_can_send(emitter, recipient)) {
         move_replay(replay, NULL);
         return;
@@ -459,7 +597,8 @@ static void serve_replay(struct emitter *emitter, struct replay *replay)
     uint32_t *round = &emitter->replays.budget;
     uint32_t budget = *round < SLICE_BUDGET ? *round : SLICE_BUDGET;
     *round -= budget;
-    bool has_space = send_slice(emitter, replay, &budget);
+    bool has_space = send_missed(emitter, replay);
+    has_space &= send_slice(emitter, replay, &budget);
     *round += budget;
     recipient_update(emitter);
 

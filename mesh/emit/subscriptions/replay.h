@@ -48,6 +48,13 @@ void replay_late_value(struct emitter *emitter, struct emit_subscription *subscr
 void replay_message(struct emitter *emitter, const struct emit_subscription *subscription,
                     struct emit_message *message);
 
+/* Records a value that a connected session may not read only because grants are suspended. If it
+ * may read the path afterwards, it gets the latest one at level 0. Beyond 256 paths, or half of
+ * memory.inboxes, a subscription that matches the path is replayed instead.
+ *   message  a retained one, which may not be stored yet; nullptr: the topic's value */
+void replay_note_missed(struct emitter *emitter, struct recipient *recipient, struct span path,
+                        struct emit_message *message);
+
 /* Continues the replays of a session that can receive again. */
 void replay_wake(struct emitter *emitter, struct recipient *recipient);
 
