@@ -385,13 +385,24 @@ static bool admit_duplicate(const struct arrival *arrival, struct marks *marks)
     return true;
 }
 
+/* Returns whether a duplicate is the retry of a retained message whose write has failed at a node
+ * that is still a member. It can come at any time after the first attempt. */
+static bool is_retry_of_write(const struct arrival *arrival)
+{
+    return arrival->fields->is_retained && is_retry(arrival) &&
+           emit_peer_of(arrival->emitter, arrival->fields->origin) != NULL && !is_expired(arrival);
+}
+
 /* Does for a durable session what deliver_to_newer does for others. Its mark has passed the first
  * attempt, but a subscription made since then may have had neither that nor the value. */
 static void replay_to_newer(struct arrival *arrival, struct recipient *recipient)
 {
     struct marks *marks = &recipient->inbox.marks;
-    if (!is_retry(arrival) || !admit_duplicate(arrival, marks))
+    if (!is_retry(arrival) || !admit_duplicate(arrival, marks)) {
+        if (is_retry_of_write(arrival))
+            replay_retry(arrival->emitter, recipient, arrival->matches, hold_message(arrival));
         return;
+    }
     bool is_outdated = is_path_outdated(arrival, marks);
     if (is_outdated || arrival->value.bytes > 0)
         replay_duplicate(arrival, recipient, !is_outdated);
@@ -647,7 +658,8 @@ static uint32_t deliver_to_newer(struct arrival *arrival)
     struct emitter *emitter = arrival->emitter;
     struct recipient *matches = NULL;
     uint32_t dropped = 0;
-    if (!admit_duplicate(arrival, &emitter->marks))
+    bool is_admitted = admit_duplicate(arrival, &emitter->marks);
+    if (!is_admitted && !is_retry_of_write(arrival))
         return 0;
     bool is_origin_lost = emit_peer_of(emitter, arrival->fields->origin) == NULL;
     bool is_outdated = is_path_outdated(arrival, &emitter->marks);
@@ -661,7 +673,9 @@ static uint32_t deliver_to_newer(struct arrival *arrival)
     }
     for (; matches != NULL; matches = matches->next) {
         broadcasts_catch_up(emitter, matches);
-        if (is_origin_lost && matches->number > emitter->retained.recipients_at_loss)
+        if (!is_admitted)
+            replay_retry(emitter, matches, arrival->matches, hold_message(arrival));
+        else if (is_origin_lost && matches->number > emitter->retained.recipients_at_loss)
             dropped += deliver(arrival, matches, matches->level, NULL) == ERROR_LIMIT_REACHED;
         else if (is_outdated || (is_origin_lost && arrival->value.bytes > 0))
             replay_duplicate(arrival, matches, !is_outdated);

@@ -12,6 +12,7 @@ enum { TOGETHER_MS = 1000 };
 struct last_retained {
     struct hashmap_key path;
     uint64_t digest, arrived_ns;
+    uint64_t barrier; /* the last one that had started by then */
     struct retained_receipt receipt;
 };
 
@@ -47,6 +48,7 @@ void last_retained_record(struct emitter *emitter, const struct emit_delivery *f
         (struct last_retained){.path = hashmap_key_of_bytes(by_path, fields->path),
                                .digest = hashmap_key_of_bytes(by_path, value).low,
                                .arrived_ns = emit_now_ns(emitter),
+                               .barrier = emitter->barrier.started,
                                .receipt = {.origin = fields->origin,
                                            .seq = fields->seq,
                                            .barrier = is_for_node ? emitter->barrier.started : 0}};
@@ -59,6 +61,13 @@ void last_retained_forget(struct emitter *emitter, struct span path)
     struct hashmap *by_path = &emitter->last_retained.by_path;
     if (by_path->count > 0)
         hashmap_remove(by_path, hashmap_key_of_bytes(by_path, path));
+}
+
+uint64_t last_retained_barrier(const struct emitter *emitter, struct span path)
+{
+    const struct hashmap *by_path = &emitter->last_retained.by_path;
+    uint32_t at = hashmap_get(by_path, hashmap_key_of_bytes(by_path, path));
+    return at == HASHMAP_NONE ? 0 : emitter->last_retained.ring[at].barrier;
 }
 
 bool last_retained_is_outdated(const struct emitter *emitter, const struct topic_change *change)

@@ -34,6 +34,9 @@ void last_retained_record(struct emitter *emitter, const struct emit_delivery *f
 /* Records that the path's subscribers have received another value. */
 void last_retained_forget(struct emitter *emitter, struct span path);
 
+/* Returns the last barrier that had started when the path's last message arrived; 0: unknown. */
+uint64_t last_retained_barrier(const struct emitter *emitter, struct span path);
+
 /* Returns whether a missed value's message has arrived after all, and later ones have followed it.
  * A node that has stalled reads such messages before it can merge their values. */
 struct topic_change;

@@ -11,6 +11,7 @@
 #include "mesh/emit/delivery/holdback.h"
 #include "mesh/emit/delivery/inbox_limits.h"
 #include "mesh/emit/delivery/recipient.h"
+#include "mesh/emit/recovery/last_retained.h"
 #include "mesh/emit/state.h"
 #include "mesh/queue/outbox.h"
 #include "mesh/sessions/large_messages.h"
@@ -489,6 +490,34 @@ void replay_message(struct emitter *emitter, const struct emit_subscription *sub
         recipient_append(emitter, recipient, &entry);
     else if (!send_behind_inbox(emitter, subscription, message))
         recipient_note_loss(emitter, recipient, path);
+}
+
+static bool is_stored(struct emitter *emitter, const struct emit_message *message)
+{
+    struct emit_delivery fields;
+    struct retained_value stored;
+    const struct span value = emit_message_decode(message, &fields);
+    if (!retained_values_find(emitter->env.topics, fields.path, &stored))
+        return fields.clears;
+    return !fields.clears && span_equal(stored.value, value);
+}
+
+void replay_retry(struct emitter *emitter, const struct recipient *recipient,
+                  const struct selector_node *matches, struct emit_message *message)
+{
+    uint64_t barrier = last_retained_barrier(emitter, emit_message_path(message));
+    const struct emit_subscription *best = nullptr;
+    for (const struct selector_node *node = matches; node != nullptr; node = node->trie.next) {
+        const struct emit_subscription *own =
+            node->local == nullptr ? nullptr
+                                   : emit_subscription_of(emitter, recipient, node->local->id);
+        /* One that may be stale gets the value from replay_late_value. */
+        if (own != nullptr && own->wants_replay && !own->may_be_stale &&
+            own->unknown_until > barrier && (best == nullptr || own->level > best->level))
+            best = own;
+    }
+    if (best != nullptr && !is_stored(emitter, message))
+        replay_message(emitter, best, message);
 }
 
 /* -- suspended grants -- */

@@ -48,6 +48,12 @@ void replay_late_value(struct emitter *emitter, struct emit_subscription *subscr
 void replay_message(struct emitter *emitter, const struct emit_subscription *subscription,
                     struct emit_message *message);
 
+/* Replays the retry of a retained message whose first attempt was delivered, but not stored, if the
+ * session has subscribed in between. If this node does not know when that was, it replays it too. */
+struct selector_node;
+void replay_retry(struct emitter *emitter, const struct recipient *recipient,
+                  const struct selector_node *matches, struct emit_message *message);
+
 /* Records a value that a connected session may not read only because grants are suspended. If it
  * may read the path afterwards, it gets the latest one at level 0. Beyond 256 paths, or half of
  * memory.inboxes, a subscription that matches the path is replayed instead.

@@ -422,6 +422,30 @@ Test(retained, a_subscription_between_a_failed_write_and_its_retry_gets_the_valu
     EXPECT(reader, at_path("=1+replay+retained", NULL));
 }
 
+Test(retained, it_also_does_if_the_retry_is_late)
+{
+    uint32_t older = emitters_open(1), later = emitters_open(1), elsewhere = emitters_open(0);
+    SUBSCRIBE(older, path, .delivery = 2);
+    cluster_nodes[0].config.emit_timeout_ms = 1000;
+    cluster_hold(0, 2, CHANNEL_FORWARD);
+    EMIT(publisher, path, "1", .delivery = 2, .key = 7, .retain = true);
+    cluster_wait_ms(12000);
+    EXPECT(publisher, "OUTCOME_UNKNOWN");
+    stop_holding(0, 2);
+    SUBSCRIBE(reader, path, .delivery = 0);
+    cluster_wait_ms(20000);
+    SUBSCRIBE(later, path, .delivery = 2);
+    SUBSCRIBE(elsewhere, path, .delivery = 1);
+    cluster_wait_ms(100);
+    EMIT(publisher, path, "1", .delivery = 2, .key = 7, .retain = true);
+    cluster_wait_ms(100);
+    EXPECT(publisher, "ok");
+    EXPECT(reader, at_path("=1+replay+retained", NULL));
+    EXPECT(later, at_path("=1/2@1+replay+retained", NULL));
+    EXPECT(elsewhere, at_path("=1/1@1+retained", NULL)); /* its node has seen no attempt */
+    EXPECT(older, at_path("=1/2@1+retained", NULL));
+}
+
 Test(retained, a_replay_at_level_1_waits_for_a_slow_write_of_its_own_node)
 {
     uint32_t local = emitters_open(0);
