@@ -132,9 +132,9 @@ WEFT_EXPORT bool weft_next_header(struct weft_rows *rows, struct weft_header *he
 /* Subscribes to emitted messages and, outside groups, to the values and published messages of the
  * same paths. A leading wildcard does not match a leading '$'. The library resubscribes at each new
  * node. A second call with the same selector and group replaces the first; weft_subscribe is
- * independent of it. weft_watch_missed reports level 0 messages that a slow reader has lost. At
- * levels 1 and 2, it reports the selector with an estimate of 1 (weft_missed_is_unknown) if the
- * session has lost its inbox with its node, once the subscription is in effect again.
+ * independent of it. weft_watch_missed reports level 0 messages that a slow reader has lost. It
+ * reports the selector with an estimate of 1 (weft_missed_is_unknown), once the subscription is in
+ * effect again, if a lost connection may have lost messages: at levels 1 and 2, with their inbox.
  *   options     NULL: the defaults
  *   subscribed  gets each reply of a node; after WEFT_OK, every message that any node accepts
  *               reaches the subscription. May be NULL

@@ -47,6 +47,7 @@ class Acks:
 
     def __init__(self, say: Callable[[int, bytes], None]) -> None:
         self.is_muted = False  # after GOODBYE, or because positions now mean other messages
+        self.admitted = 0  # how many positions the callbacks have been given
         self._say = say
         self._receipts: dict[int, _Receipt] = {}
         self._range: dict[str, int] | None = None  # consecutive positions share an ACK
@@ -72,6 +73,7 @@ class Acks:
             if known.is_processed:
                 self._acknowledge(position, known)
             return False
+        self.admitted += 1
         self._receipts[position] = _Receipt(fields, _is_job(fields))
         if _is_job(fields):
             self._last_job = max(self._last_job, position)
@@ -115,6 +117,10 @@ class Acks:
     def stop(self) -> None:
         """Settles nothing more, because the client closes and abandons what is unfinished."""
         self._is_stopped = True
+
+    def count_finished(self) -> int:
+        """Returns how many of the admitted positions have left the node's window."""
+        return self.admitted - len(self._receipts)
 
     def awaits_stubs(self) -> bool:
         """Whether the node has yet to confirm the ACK of a level 2 message."""

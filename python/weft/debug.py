@@ -35,7 +35,7 @@ async def probe_emitted(inbox: Inbox, selector: str) -> None:
     with suppress(Error):
         async with aclosing(inbox.iterate(selector, wanted)) as updates:
             async for update in updates:
-                if update.is_emitted and not update.is_retained:
+                if update.is_emitted and not (update.is_retained or update.missed):
                     _warn_once(selector, "has only emitted messages. Use emitted=True")
                     return
 

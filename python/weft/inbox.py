@@ -319,7 +319,9 @@ class Inbox:
     """The subscriptions with `emitted` of one session."""
 
     def __init__(self, session: Session,
-                 fetch_rows: Callable[..., Awaitable[tuple[list[dict[str, Any]], bool]]]) -> None:
+                 fetch_rows: Callable[..., Awaitable[tuple[list[dict[str, Any]], bool]]],
+                 caught_up: Callable[[], None]) -> None:
+        """caught_up: called when a move need not wait for its former connection any more"""
         self._session, self._fetch_rows = session, fetch_rows
         self._comparison: asyncio.Task[None] | None = None
         self._entries: dict[Subscription, _Entry] = {}
@@ -328,7 +330,7 @@ class Inbox:
         self._routes: dict[str, list[_Entry]] = {}
         self._dropped: set[Subscription] = set()  # their UNSUBSCRIBE is not confirmed
         self._versions = Places()  # of the last UPDATE of each path
-        self._overlap = Overlap()
+        self._overlap = Overlap(session, caught_up)
         self._is_moved = False  # the former node has sent every value until this one took over
         session.receivers[Kind.DELIVER] = self._deliver
         session.receivers[Kind.SUBSCRIPTIONS] = self._resumed
@@ -496,13 +498,12 @@ class Inbox:
         session = self._session
         self._is_moved = session.former is not None
         self._forget_overtaken()
-        if self._is_moved:
-            self._overlap.begin()
+        if session.former is not None:
+            self._overlap.begin(session.former)
         else:
+            self._note_gap(session.is_resumed_by_name)
             self._versions = Places()
             self._begin_comparison()
-        if not (self._is_moved or session.is_resumed_by_name):
-            self._note_gap()
         if not session.is_resumed_by_name:
             for consumer in [each for entry in self._entries.values() for each in entry.consumers]:
                 if consumer.digests:
@@ -519,14 +520,14 @@ class Inbox:
         if channel is not self._session.here:
             self._overlap.finish()
             if not channel.is_drained and not self._session.is_leaving:
-                for consumer in self._note_gap():
+                for consumer in self._note_gap(False):
                     consumer.report_gap()
 
-    def _note_gap(self) -> list[_Consumer]:
-        """Notes that an inbox is gone, and acknowledged messages may have gone with it. Returns the
-        consumers that are affected."""
+    def _note_gap(self, is_inbox_kept: bool) -> list[_Consumer]:
+        """Notes that messages may be lost: those of level 0, and the others with their inbox.
+        Returns the consumers that are affected."""
         affected = [each for entry in self._entries.values() for each in entry.consumers
-                    if each.delivery > 0 and each.standing.first.done()]
+                    if each.standing.first.done() and not (is_inbox_kept and each.delivery)]
         for consumer in affected:
             consumer.has_gap = True
         return affected
@@ -535,8 +536,9 @@ class Inbox:
         self._is_moved = False
         self._forget_overtaken()
         self._begin_comparison()
+        self._note_gap(True)
         for entry in self._entries.values():
-            for consumer in entry.consumers[:1]:
+            for consumer in entry.consumers:
                 self._session.standings.repeat(consumer.standing)
 
     def _begin_comparison(self) -> None:
@@ -614,11 +616,20 @@ class Inbox:
         """Whether the node sends a path's UPDATEs for one of these subscriptions."""
         return bool(self._entries) and any(not entry.key.group for entry in self._matching(path))
 
-    def update(self, update: Update, kind: int, body: bytes, size: int, merging: Merging) -> None:
+    def update(self, channel: Channel, update: Update, kind: int, body: bytes, size: int,
+               merging: Merging) -> None:
         """Delivers a value that was set, or a published message."""
+        if update.is_snapshot or update.is_late or update.amends or not self.matches(update.path):
+            return
+        if self._overlap.is_holding() and channel is self._session.here:
+            self._overlap.hold(partial(self._dispatch_update, update, kind, body, size, merging))
+        else:
+            self._dispatch_update(update, kind, body, size, merging)
+
+    def _dispatch_update(self, update: Update, kind: int, body: bytes, size: int, merging: Merging
+                         ) -> None:
         path, version = update.path, update.version
-        if (update.is_snapshot or update.is_late or update.amends or not self.matches(path) or
-                self._versions.has(path, version, False)):
+        if self._versions.has(path, version, False):
             return
         self._versions.set(path, version, update.number)
         for consumer in [each for entry in self._matching(path) if not entry.key.group

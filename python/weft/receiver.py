@@ -9,6 +9,7 @@ from dataclasses import replace
 from .callbacks import notify
 from .feed import Feed, Merging
 from .numbers import Ended
+from .overlap import HELD_MAX
 from .paths import is_match
 from .places import Places
 from .records import Version
@@ -47,6 +48,8 @@ class Receiver:
         self.places = Places()
         self.held: dict[str, deque[_Told]] = {}  # what comes behind messages of the former node
         self.versions: dict[str, Version] = {}
+        self.shared: set[str] = set()  # topics whose values the former node still sends
+        self._held_values: list[tuple[Update, int, Merging]] = []  # of those, from the new node
         self.unseen: set[str] | None = None  # topics that a new node has not sent yet
         self.is_renewed = False  # the session is new: versions may begin anew, as the mesh may have
         self.is_joining = False  # its values are being fetched
@@ -58,6 +61,8 @@ class Receiver:
         """Forgets the topics of a selector that has ended, so that they can arrive again."""
         self.versions = {path: version for path, version in self.versions.items()
                          if not is_match(selector, path)}
+        self._held_values = [each for each in self._held_values
+                             if not is_match(selector, each[0].path)]
         self.places.forget_matching(selector)
 
     def follow(self, told: _Told, is_early: bool, has_moved: bool) -> None:
@@ -80,6 +85,23 @@ class Receiver:
         for each in held.values():
             for told in each:
                 self._take(told, True)
+        self._release_values()
+
+    def _release_values(self) -> None:
+        held, self._held_values, self.shared = self._held_values, [], set()
+        for update, size, merging in held:
+            self.put(update, size, True, merging)
+
+    def put_early(self, update: Update, size: int, merging: Merging) -> None:
+        """Takes a value or removal of the new node, which must not overtake the former node's."""
+        if len(self._held_values) >= HELD_MAX:
+            self._release_values()
+        if update.path not in self.shared:
+            self.put(update, size, True, merging)
+            return
+        self._held_values.append((update, size, merging))
+        if self.unseen:
+            self.unseen.discard(update.path)
 
     def _take(self, told: _Told, has_moved: bool) -> None:
         update, size, is_missed = told

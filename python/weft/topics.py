@@ -48,7 +48,6 @@ ROUTES_MAX = 65536  # paths whose subscriptions are remembered, and paths whose 
 # What waits at one node is sent within so long, or the node has closed the session. So nothing
 # older than a removal that another node told comes later.
 REMOVALS_S = 60.0
-MERGE_S = 2.0  # for which messages of a new node wait for those before, from the former one
 BUSY_S = 0.1  # until a node that has too many fetches at work is asked again
 PAGE = 10000  # rows of one answer; a node sends fewer if they are large
 LAST_MAX = 10000  # past messages of each path that a subscription can ask for
@@ -121,7 +120,7 @@ class Topics:
         self._fetching = asyncio.Lock()
         self._outdated: set[str] = set()  # selectors that have ended, except at the former node
         self._retries = Retries(self._session) if self._session.options.retry else None
-        self._inbox = Inbox(self._session, self._fetch_rows)
+        self._inbox = Inbox(self._session, self._fetch_rows, self._end_merging)
         self._texts: dict[Channel, Texts] = {}  # each node has its own bases
         self._types: dict[str, int] = {}  # of topics that did not take a number as it was
         self._has_warned_of_none = False
@@ -548,7 +547,7 @@ class Topics:
         update = update_of(fields, body)
         size += len(body if "base_term" in fields else sent)
         if "is_emitted" not in fields:
-            self._inbox.update(update, fields.get("type", 0), body, size, merging)
+            self._inbox.update(channel, update, fields.get("type", 0), body, size, merging)
         if (self._outdated and channel is self._session.former and
                 not self._subscribers(update.path) and
                 any(is_match(selector, update.path) for selector in self._outdated)):
@@ -595,7 +594,10 @@ class Topics:
         """Delivers a value or a removal, or a message that no own subscription matches."""
         found, has_two_nodes = self._subscribers(update.path), self._session.former is not None
         for subscription in found:
-            subscription.put(update, size, has_two_nodes, merging)
+            if is_early:
+                subscription.put_early(update, size, merging)
+            else:
+                subscription.put(update, size, has_two_nodes, merging)
         if found or self._inbox.matches(update.path):
             self._pushed.versions.pop(update.path, None)
             return
@@ -606,6 +608,8 @@ class Topics:
             notify(self._session.context, self._session.options.pushed, update)
         elif update.number:
             self._pushed.follow((update, size, False), is_early, self._has_moved)
+        elif is_early:
+            self._pushed.put_early(update, size, merging)
         else:
             self._pushed.put(update, size, has_two_nodes, merging)
 
@@ -618,7 +622,8 @@ class Topics:
                 self._texts[channel].forget(gone)
             self._inbox.forget(gone)
             self._deliver(Update(gone, None, version_of(fields), ended=reason), 0,
-                          merging="never" if channel.is_unconflated else "if_full")
+                          self._is_merging and channel is self._session.here,
+                          "never" if channel.is_unconflated else "if_full")
             return
         selector = fields.get("selector", "")
         self._pushed.forget(selector)
@@ -671,9 +676,9 @@ class Topics:
         """Begins to note which topics come again."""
         self._is_comparing = True
         self._is_merging = self._has_moved = self._session.former is not None
-        if self._is_merging:
-            self._session.call_later(MERGE_S, self._end_merging)
         self._restart_texts()
+        for receiver in (*self._all(), self._pushed) if self._is_merging else ():
+            receiver.shared = set(receiver.versions)
         for subscription in self._all():
             if subscription.last is None and not self._is_merging:
                 subscription.places.restart()

@@ -293,15 +293,58 @@ class Receiving(EmitTest):
         self.end_former()
         self.assertEqual(self.values(), ["new", "other"])
 
-    async def test_a_drain_that_leaves_messages_behind_is_reported_at_levels_1_and_2(self):
+    async def test_a_former_connection_that_lags_keeps_the_order(self):
+        a, b = self.nodes[:2]
+        published, inboxed, values = [], [], []
+        await self.subscribe("jobs/1")
+        await self.watch("chat", published)
+        await self.subscribe("chat", lambda update: inboxed.append(update.value))
+        await self.watch("value", values)
+        a.update("value", 1, "v0")
+        a.is_slow = True
+        await self.drain()
+        for node, numbers in (b, [3]), (a, [1, 2]):
+            await asyncio.sleep(3)
+            for n in numbers:
+                deliver(node, f"m{n}", seq=n)
+                node.update("value", n + 1, f"v{n}")
+                node.links[-1].hear(wire.ENVELOPE + wire.message(Kind.UPDATE, wire.encode(
+                    "topic_update", {"path": "chat", "type": Type.STRING, "term": 1, "instance": 1,
+                                     "n": n, "number": n}), f"m{n}".encode(), 0))
+        for call in await self.taken(a, Kind.ACK):
+            a.say(Kind.DONE, number=call.correlation)
+        await until(lambda: len(self.seen) == 3)
+        self.assertEqual([self.values(), published, inboxed], [["m1", "m2", "m3"]] * 3)
+        self.assertEqual(values, ["v0", "v1", "v2", "v3"])
+
+    async def test_a_backlog_at_the_former_node_keeps_the_order(self):
+        a, b = self.nodes[:2]
+        await self.subscribe("jobs/1", delivery=1, manual_ack=True)
+        for position in range(1, 897):
+            job(a, position)
+        await self.drain()
+        job(b, 1, seq=898)
+        await asyncio.sleep(3)
+        job(a, 897)
+        self.end_former()
+        self.assertEqual(self.values()[-2:], ["j897", "j1"])
+
+    async def test_a_failover_is_reported_at_level_0(self):
+        await self.subscribe("ticks")
+        await self.fail_over()
+        await until(lambda: self.seen)
+        self.assertEqual(self.seen, [weft.Update("ticks", missed=1, is_unknown=True,
+                                                 is_emitted=True)])
+
+    async def test_a_drain_that_leaves_messages_behind_is_reported(self):
         await self.subscribe("jobs/+", delivery=1)
         await self.subscribe("ticks")
         await self.drain()
         self.end_former(is_drained=False)
         await until(lambda: self.seen)
         await self.acks(self.nodes[1])
-        self.assertEqual(self.seen,
-                         [weft.Update("jobs/+", missed=1, is_unknown=True, is_emitted=True)])
+        self.assertEqual(self.seen, [weft.Update(path, missed=1, is_unknown=True, is_emitted=True)
+                                     for path in ("jobs/+", "ticks")])
 
     async def test_missed_for_a_selector_reaches_only_that_subscription_once(self):
         others = []
@@ -320,7 +363,7 @@ class Receiving(EmitTest):
         await until(lambda: len(self.seen) == 6)
         deliver(await self.fail_over(), "v", path="f/replayed", is_retained=True)
         await asyncio.sleep(2)
-        self.assertEqual([(each.path, each.ended) for each in self.seen[6:]],
+        self.assertEqual([(each.path, each.ended) for each in self.seen[6:] if not each.missed],
                          [("f/replayed", None), ("f/lost", Ended.REMOVED)])
 
     async def test_a_member_unsubscribes_before_it_gives_up_its_messages(self):
@@ -402,6 +445,13 @@ class Durable(EmitTest):
             await self.subscribe("jobs/+")
         self.assertEqual([(each.path, each.missed, each.is_unknown) for each in self.seen],
                          [("jobs/1", 500, False), ("jobs/+", 1, True)])
+
+    async def test_a_resumption_is_reported_only_at_level_0(self):
+        await self.subscribe("jobs/+")
+        await self.subscribe("ticks", delivery=0)
+        self.mesh.welcome["is_resumed"] = True
+        await self.acks(await self.fail_over())
+        self.assertEqual([(each.path, each.missed) for each in self.seen], [("ticks", 1)])
 
     async def test_retry_resends_level_2(self):
         await self.check_retry(True)

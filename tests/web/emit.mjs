@@ -298,8 +298,9 @@ test('a drain that leaves messages behind is reported after the resubscription',
     assert.deepEqual(seen, []);
     await mesh.done('SUBSCRIBE');
     await mesh.done('SUBSCRIBE');
-    await until(() => seen.length > 0, 'the report');
-    assert.deepEqual(seen, [{ path: 'jobs/+', missed: 1, isUnknown: true, isEmitted: true }]);
+    await until(() => seen.length === 2, 'the reports');
+    assert.deepEqual(seen,
+        ['jobs/+', 'ticks'].map(path => ({ path, missed: 1, isUnknown: true, isEmitted: true })));
 });
 
 test('MISSED for a selector reaches only that subscription, once', async context => {
@@ -325,6 +326,7 @@ test('retained messages that were cleared during a failover are reported', async
     await reconnect({ epoch: 1 });
     await mesh.done('SUBSCRIBE');
     mesh.say(retained('f/replayed'));
+    await until(() => seen.some(({ missed }) => missed), 'the report of the failover');
     seen.length = 0;
     mesh.say(refused(await mesh.heard('FETCH'), 'LIMIT_REACHED'));
     assert.deepEqual([await answer(2, 'f/a'), await answer(1, 'f/b')], [undefined, 'f/a']);
@@ -635,4 +637,37 @@ test('missed waits until the program has subscribed again', async context => {
     await subscribe('jobs/+');
     assert.deepEqual(seen.map(({ path, missed, isUnknown }) => [path, missed, isUnknown]),
         [['jobs/1', 500, undefined], ['jobs/+', 1, true]]);
+});
+
+test('a former connection that lags keeps the order', async context => {
+    const { mesh, client, subscribe, values } = await start(context), [plain, inboxed] = [[], []];
+    await subscribe('jobs/1');
+    await subscribe('news', {}, value => inboxed.push(value));
+    await Promise.all([client.subscribe('chat', each => plain.push(each)), mesh.done('SUBSCRIBE')]);
+    const former = mesh.socket, all = n => [deliver(`m${n}`, { seq: n }),
+        ...['chat', 'news'].map(path => ({ kind: 'UPDATE', body: text(`m${n}`),
+            fields: { path, type: 2, term: 1, instance: 1, n, number: n } }))];
+    Object.assign(mesh.welcome, { epoch: 1, node: 'b' });
+    mesh.say({ kind: 'MOVE' });
+    for (let i = 0; i < 3; i++) await mesh.done('SUBSCRIBE');
+    mesh.say({ kind: 'SNAPSHOTS_SENT' }, ...all(3));
+    await sleep(3000);
+    mesh.sayTo(former, ...all(1), ...all(2));
+    for (const { correlation } of await mesh.all('ACK'))
+        mesh.sayTo(former, { kind: 'DONE', correlation });
+    await sleep(1);
+    assert.deepEqual([values(), plain, inboxed], Array(3).fill(['m1', 'm2', 'm3']));
+});
+
+test('a cut is reported at level 0, also in a durable session', async context => {
+    for (const [options, expected] of [[{}, ['jobs/+', 'ticks']], [DURABLE, ['ticks']]]) {
+        const { mesh, seen, subscribe, reconnect } = await start(context, options);
+        await subscribe('jobs/+', { delivery: 1 });
+        await subscribe('ticks', { delivery: 0 });
+        await reconnect({ epoch: 1, is_resumed: options === DURABLE });
+        await mesh.done('SUBSCRIBE');
+        await mesh.done('SUBSCRIBE');
+        await sleep(1);
+        assert.deepEqual(seen.map(({ path, missed }) => missed && path), expected);
+    }
 });

@@ -132,6 +132,8 @@ test('a session leaves a node that drains, and nothing is lost', async () => {
 
     mesh.sayTo(b, update(3, 'three'), { kind: 'SNAPSHOTS_SENT' });
     mesh.sayTo(a, update(2, 'two'), update(3, 'three'), update(4, 'four'));
+    mesh.sayTo(a, { kind: 'DONE', correlation: (await mesh.heard('ACK')).correlation });
+    await turn();
     mesh.sayTo(b, update(4, 'four'), update(5, 'five'));
     assert.deepEqual(told, ['one', 'two', 'three', 'four', 'five'], 'each once, in order');
 

@@ -28,6 +28,7 @@ export class Acks {
     /** Consecutive positions share an ACK. @type {Fields | undefined} */ #range;
     /** Unsettled positions whose callback has failed. @type {Set<number>} */ #failed = new Set();
     isMuted = false; // after GOODBYE, or because positions now mean other messages
+    admitted = 0; // how many positions the callbacks have been given
     #send;
     #isStopped = false;
     #isSuspended = false;
@@ -55,6 +56,7 @@ export class Acks {
             if (known.isProcessed) this.#acknowledge(known);
             return false;
         }
+        this.admitted++;
         this.#receipts.set(position, { fields, isProcessed: false, isOffered: true });
         if (isJob(fields)) this.#lastJob = Math.max(this.#lastJob, position);
         return true;
@@ -105,6 +107,11 @@ export class Acks {
     stop(send) {
         this.#send = send;
         this.#isStopped = true;
+    }
+
+    /** How many of the admitted positions have left the node's window. */
+    get finished() {
+        return this.admitted - this.#receipts.size;
     }
 
     /** Whether the node has yet to confirm the ACK of a level 2 message. */

@@ -62,8 +62,8 @@ const ENDED = new Set(['NO_HANDLER', 'NO_SUCH_TOPIC', 'OUTCOME_UNKNOWN', 'SESSIO
  * @property {(kind: Kind, fields: Fields, done?: () => void) => Promise<void>} end
  * @property {(fields: Fields) => Promise<unknown>} unregister ends a handler; during a move at
  *     both nodes, because the old one routes to it too
- * @property {(options?: CallOptions) => Promise<unknown>} roundTrip resolves when the node has
- *     processed all that was sent, and the client all that the node had queued
+ * @property {(options?: CallOptions, former?: Connection) => Promise<unknown>} roundTrip resolves
+ *     when the node has processed all that was sent, and the client all that the node had queued
  * @property {(connection: Connection, message: import('./codec.js').Outgoing) => void} reply
  * @property {(then: ((first: any, second: any) => unknown) | undefined, first: any,
  *     second?: any) => void} tell
@@ -187,8 +187,8 @@ export class Client {
             end: (kind, fields, done) => this.#end(kind, fields, { done }),
             unregister: fields => Promise.all([this.#session.here, this.#session.former].map(
                 connection => connection && this.#end('UNREGISTER', fields, { connection }))),
-            roundTrip: ({ timeout, signal } = {}) =>
-                this.#calls.call('ACK', {}, undefined, { timeout, signal, isRepeatable: true }),
+            roundTrip: ({ timeout, signal } = {}, former = undefined) => this.#calls.call('ACK', {},
+                undefined, { timeout, signal, connection: former, isRepeatable: !former }),
             reply: (connection, message) => {
                 if (this.state !== 'closed') this.#session.say(message, connection);
             },
@@ -582,7 +582,7 @@ export class Client {
             this.#subscriptions.restartTexts(this.#session.takesDeltas, isMoved);
         if (isMoved) {
             this.#subscriptions.isMerging = true;
-            this.#merging = new Merging(this.#subscriptions, () => {
+            this.#merging = new Merging(this.#subscriptions, this.#inbox.afterFormer, () => {
                 this.#merging = null;
             });
         }

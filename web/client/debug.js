@@ -27,7 +27,7 @@ export function isDevelopment() {
 export function probeEmitted(inbox, selector) {
     const probe = new AbortController(), { signal } = probe;
     const timer = setTimeout(() => inbox.subscribe(selector, (_, update) => {
-        if (!update.isEmitted || update.isRetained) return;
+        if (!update.isEmitted || update.isRetained || update.missed) return;
         hint(`"${selector}" has only emitted messages. Use \`emitted: true\` or useEmitted()`);
         probe.abort();
     }, { signal, skipOwn: true, replay: 'never' }).catch(() => {}), SILENCE_MS);

@@ -269,10 +269,13 @@ export class Inbox {
     opened({ isSameNode, isRecovered, isMoved, isResumedByName }) {
         this.#overlap.prolong();
         if (isSameNode && isRecovered) return;
-        if (isMoved) this.#overlap.begin();
-        else this.#versions = new Places();
+        if (isMoved) {
+            this.#overlap.begin(this.afterFormer);
+        } else {
+            this.#versions = new Places();
+            this.#noteGap(isSameNode || !!isResumedByName);
+        }
         if (!isSameNode && !isResumedByName) {
-            if (!isMoved) this.#noteGap();
             if (this.acks) this.acks.isMuted = true;
             this.#acks.delete(this.#session.here);
         }
@@ -335,19 +338,40 @@ export class Inbox {
         }
     }
 
+    /** No clock can tell that the former connection has caught up, because a link can lag by any
+     *  amount. A call can: its answer follows all that the node had queued, except the messages
+     *  behind a full window. @type {import('./overlap.js').AfterFormer} */
+    afterFormer = (ms, then) => {
+        const former = /** @type {Connection} */ (this.#session.former);
+        let isCancelled = false, timer = setTimeout(() => ask().catch(() => {}), ms);
+        const ask = async () => {
+            const finished = this.#acks.get(former)?.finished ?? 0;
+            await this.#wire.roundTrip({ timeout: Infinity }, former); // fails if that is lost
+            if (isCancelled) return;
+            if ((this.#acks.get(former)?.admitted ?? 0) - finished < INBOX_WINDOW / 2) then();
+            else timer = setTimeout(() => ask().catch(() => {}), ms);
+        };
+        return () => {
+            isCancelled = true;
+            clearTimeout(timer);
+        };
+    };
+
     /** The former connection has ended. @param {boolean} isDrained its inbox was delivered */
     parted(isDrained) {
         this.#overlap.finish();
         if (isDrained) return;
-        this.#noteGap();
+        this.#noteGap(false);
         for (const entry of [...this.#entries.values()])
             if (!entry.isRenewing) this.#reportGap(entry);
     }
 
-    /** Notes that an inbox is gone, and acknowledged messages may have gone with it. */
-    #noteGap() {
+    /** Notes that messages may be lost: those of level 0, and the others with their inbox.
+     *  @param {boolean} isInboxKept */
+    #noteGap(isInboxKept) {
         for (const { consumers } of this.#entries.values())
-            for (const each of consumers) each.hasGap = each.isReady && each.delivery > 0;
+            for (const each of consumers)
+                each.hasGap ||= each.isReady && !(isInboxKept && each.delivery > 0);
     }
 
     /** Reports that once the subscription is in effect, so that a program that reloads its state

@@ -4,10 +4,10 @@
 //     former node   -> told at once
 //     new node      -> held until its values are complete and the former node is as far
 //                   -> then told, without what the former node has told
+import { HELD_MAX, TRANSIT_MS } from './overlap.js';
 
-const LIMIT_MS = 2000, HELD_MAX = 20000;
-// Without `last`, messages from before the session's arrival come only from the former node. They
-// are awaited for this long, unless a later one has come from both nodes.
+// Without `last`, messages from before the session's arrival come only from the former node, and
+// may be the first of their paths. So the merge always waits for what it queues within this time.
 const LINGER_MS = 500;
 
 /**
@@ -20,18 +20,20 @@ export class Merging {
     /** The newest version that the new node has sent of each topic. @type {Map<string, any>} */
     #wanted = new Map();
     #isComplete = false;
-    #hasMessage = false; // from the new node
-    /** @type {ReturnType<typeof setTimeout> | undefined} */ #linger;
-    #timer;
+    #hasLingered = false;
+    #waits;
     #topics;
     #done;
 
-    /** @param {Subscriptions} topics
+    /** @param {Subscriptions} topics @param {import('./overlap.js').AfterFormer} afterFormer
      *  @param {() => void} done called once: only the new node is heard */
-    constructor(topics, done) {
+    constructor(topics, afterFormer, done) {
         this.#topics = topics;
         this.#done = done;
-        this.#timer = setTimeout(() => this.finish(), LIMIT_MS); // updates between may be missing
+        this.#waits = [afterFormer(TRANSIT_MS, () => this.finish()), afterFormer(LINGER_MS, () => {
+            this.#hasLingered = true;
+            this.#finishIfDue();
+        })];
     }
 
     /** @param {Incoming} message @param {boolean} isFormer */
@@ -43,16 +45,17 @@ export class Merging {
         } else {
             this.#held.push(message);
             if (kind === 'UPDATE' || fields.count > 0) this.#wanted.set(fields.path, fields);
-            this.#hasMessage ||= kind === 'UPDATE' && !!fields.number && !fields.is_snapshot;
             if (kind === 'SNAPSHOTS_SENT') {
                 this.#isComplete = true;
                 for (const path of [...this.#wanted.keys()]) this.#compare(path);
             }
         }
-        const isDue = this.#isComplete && this.#wanted.size === 0;
-        if (isDue && !this.#hasMessage && this.#topics.hasLiveMessages())
-            this.#linger ??= setTimeout(() => this.#wanted.size === 0 && this.finish(), LINGER_MS);
-        else if (isDue || this.#held.length >= HELD_MAX) this.finish();
+        this.#finishIfDue();
+    }
+
+    #finishIfDue() {
+        const isDue = this.#hasLingered && this.#isComplete && this.#wanted.size === 0;
+        if (isDue || this.#held.length >= HELD_MAX) this.finish();
     }
 
     /** @param {string} path */
@@ -62,8 +65,7 @@ export class Merging {
     }
 
     finish() {
-        clearTimeout(this.#timer);
-        clearTimeout(this.#linger);
+        for (const stopWaiting of this.#waits) stopWaiting();
         this.#done();
         this.#held.splice(0).forEach(message => this.#topics.take(message));
         this.#topics.endMerging();

@@ -1,27 +1,32 @@
 // overlap.js - delivers each emitted message once while a session moves, when both of its nodes may
-// send it. The new node's messages wait for the former node to finish, which keeps their order.
+// send it. The new node's messages wait until the former connection has caught up, which keeps their
+// order.
 
-const LIMIT_MS = 2000, HELD_MAX = 20000;
+export const TRANSIT_MS = 2000; // for messages that other nodes had sent only to the former one
+export const HELD_MAX = 100000;
 // A duplicate may still be queued at the new node when the former one has finished.
 const REMEMBER_MS = 10000, SEEN_MAX = 100000;
+
+/** Calls `then` when all has arrived that the former node had queued `ms` from now. Returns the
+ *  function that cancels it. @typedef {(ms: number, then: () => void) => () => void} AfterFormer */
 
 export class Overlap {
     /** @type {Set<string>} */ #seen = new Set();
     /** @type {(() => void)[] | undefined} */ #held;
-    /** @type {ReturnType<typeof setTimeout> | undefined} */ #timer;
+    #stopWaiting = () => {};
     #forgetAt = 0;
 
-    /** The new node has taken the session over. */
-    begin() {
+    /** The new node has taken the session over. @param {AfterFormer} afterFormer */
+    begin(afterFormer) {
         this.finish();
         this.#held = [];
-        this.#timer = setTimeout(() => this.finish(), LIMIT_MS);
+        this.#stopWaiting = afterFormer(TRANSIT_MS, () => this.finish());
     }
 
     /** Delivers what the new node has sent. */
     finish() {
         const held = this.#held;
-        clearTimeout(this.#timer);
+        this.#stopWaiting();
         this.#held = undefined;
         held?.forEach(deliver => deliver());
     }

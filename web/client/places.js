@@ -31,10 +31,6 @@ export class Places {
     /** By path, that of the newest message last. @type {Map<string, Place>} */ #places = new Map();
     /** Paths and versions of recent late messages. @type {Set<string>} */ #late = new Set();
 
-    get isEmpty() {
-        return this.#places.size === 0;
-    }
-
     /** @param {string} path */
     get(path) {
         return this.#places.get(path);

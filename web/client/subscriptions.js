@@ -288,13 +288,6 @@ export class Subscriptions {
         else if (kind === 'SNAPSHOTS_SENT') this.#snapshotsSent();
     }
 
-    /** Whether a subscription without `last` has received messages. */
-    hasLiveMessages() {
-        for (const { last, places } of this.#all())
-            if (last === undefined && !places.isEmpty) return true;
-        return false;
-    }
-
     /** Whether all that want the topic were told this version or a newer one.
      *  @param {string} path @param {Version & { number?: number }} wanted */
     isTold(path, wanted) {

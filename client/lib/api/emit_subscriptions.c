@@ -327,10 +327,13 @@ static uint8_t level_of(const struct weft_client *client, const struct subscript
     return fields->delivery;
 }
 
-void emit_subscriptions_note_gap(struct emit_subscriptions *all)
+void emit_subscriptions_note_gap(struct emit_subscriptions *all, bool is_inbox_kept)
 {
-    for (uint32_t i = 0; i < all->count; i++)
-        all->entries[i].has_gap = all->entries[i].has_begun && all->entries[i].level > 0;
+    for (uint32_t i = 0; i < all->count; i++) {
+        struct emit_subscription *entry = &all->entries[i];
+        entry->has_gap |=
+            entry->has_begun && !entry->is_ending && !(is_inbox_kept && entry->level > 0);
+    }
 }
 
 /* The callback may destroy the client, or move the entry by subscribing. */

@@ -78,10 +78,10 @@ enum emit_renewal {
 /* Sends all subscriptions, and all unconfirmed ends, again. Runs no callback. */
 void emit_subscriptions_renew(struct weft_client *client, enum emit_renewal renewal);
 
-/* Notes that the inbox is gone, and acknowledged messages may have gone with it. Each subscription
- * of level 1 or 2 reports that once it is in effect, so that a program that reloads its state then
+/* Notes that messages may be lost: those of level 0, and the others with their inbox. Each affected
+ * subscription reports that once it is in effect, so that a program that reloads its state then
  * misses nothing in between. Only emit_subscriptions_report_gaps runs callbacks. */
-void emit_subscriptions_note_gap(struct emit_subscriptions *all);
+void emit_subscriptions_note_gap(struct emit_subscriptions *all, bool is_inbox_kept);
 void emit_subscriptions_report_gaps(struct weft_client *client);
 
 /* Handles MISSED. A resumed session can receive it before the program has set its callback, so it

@@ -561,7 +561,7 @@ void migration_end_former(struct weft_client *client)
     }
     bool must_move_again = client->migration->must_move_again;
     if (!client->migration->is_drained)
-        emit_subscriptions_note_gap(&client->emit_subscriptions);
+        emit_subscriptions_note_gap(&client->emit_subscriptions, false);
     send_buffer_append(&client->connection.buffer, &client->migration->held);
     keep_versions(client);
     migration_clear(client);

@@ -425,8 +425,9 @@ static void restore_state(struct weft_client *client, const struct client_welcom
     if (has_moved)
         client->inbox.former_generation = client->inbox.generation;
     inbox_on_open(&client->inbox, is_same_node, is_same_node || welcome->is_resumed);
-    if (!has_moved && !is_same_node && !welcome->is_resumed)
-        emit_subscriptions_note_gap(&client->emit_subscriptions);
+    if (has_gap)
+        emit_subscriptions_note_gap(&client->emit_subscriptions,
+                                    is_same_node || welcome->is_resumed);
     if (has_moved || has_gap) {
         bool has_failed_over = client->named.name == NULL && !is_same_node && welcome->epoch > 0;
         subscriptions_renew(client, has_failed_over || welcome->is_resumed);

@@ -16,8 +16,8 @@ from _scenarios import ENDS, Step
 
 WITH_EFFECT = ("request", "append", "emit", "set_properties", "peer_request")
 DEFAULT_TIMEOUT_S = 10  # of the calls that take no other, such as the end of a subscription
-# In a move, the script clients wait 2 s for the former node, or 0.5 s for a published message that
-# they do not know of. A busy machine can exceed that; see the known limitations.
+# In a move, the script clients allow 2 s for a message to reach the former node, or 0.5 s for a
+# published one that they do not know of. A busy machine can exceed that.
 MERGE_S, LINGER_S = 1.9, 0.4
 CLOSE_S = 4.9  # a durable client tries for 5 s to have its close confirmed
 

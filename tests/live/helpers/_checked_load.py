@@ -29,7 +29,8 @@ class Load:
                                     emitted=True, delivery=1)
             await durable.handle(f"echo/{node.node_name}", lambda request: request.value)
         witness = await lane.connect(lane.nodes[0].url)
-        await witness.subscribe("wills", lambda will: self.wills.append(will.value), emitted=True)
+        await witness.subscribe("wills", lambda will: will.missed or self.wills.append(will.value),
+                                emitted=True)
         for node in lane.nodes:
             lane.spawn(self.drive(node, await lane.connect(node.url)))
         await eventually(lambda: len(self.emitted) > len(lane.nodes), "messages are acknowledged")

@@ -12,6 +12,7 @@ from _python import until
 from _world import WORKERS, eventually
 
 STAY_S = 5  # a named client that has calls in flight for this long stays in a rebalancing round
+LAG_S = 2.5  # beyond every timer of a move in the libraries, and half of what handlers may take
 
 
 async def all_reconnect(cases, times=1):
@@ -30,6 +31,13 @@ async def drain(world, cases):
     world.nodes[0].process.terminate()
     await all_reconnect(cases)
     await wait_stopped(world.nodes[0])
+
+
+async def lagging_drain(world, cases):
+    """The old connections deliver everything, but late."""
+    for balancer in world.balancers:
+        balancer.lag(LAG_S)
+    await drain(world, cases)
 
 
 async def overlapping_drains(world, cases):
@@ -125,11 +133,13 @@ class Cause(NamedTuple):
     needs_files: bool = False
     proxies_zmq: bool = False  # otherwise ZeroMQ clients dial the first node, and learn the others
     is_selective: bool = False  # what a session holds decides whether it moves
+    has_lag: bool = False  # only an unnamed session has two connections, so only that kind runs
     lacks_permissions: bool = False  # for a while, sessions are denied everything
 
 
 CAUSES = {
     "drain": Cause(drain),
+    "lagging-drain": Cause(lagging_drain, proxies_zmq=True, has_lag=True),
     "overlapping-drains": Cause(overlapping_drains, nodes=5, hold_s=8),
     "crash": Cause(crash),
     "rebalancing": Cause(rebalancing, is_selective=True),

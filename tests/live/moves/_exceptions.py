@@ -10,7 +10,7 @@ from _plan import CAUSES, KINDS
 PAGE = "docs/reference/guarantees.md"
 HEADER = "| Lost | Sessions | Causes | Reported by |"
 # The manual does not distinguish one drain from several, nor the kinds of restart.
-CAUSE_WORDS = {"drain": {"drain", "overlapping-drains"},
+CAUSE_WORDS = {"drain": {"drain", "lagging-drain", "overlapping-drains"},
                "restart": {"restart", "outdated-restart"} & set(CAUSES)}
 
 

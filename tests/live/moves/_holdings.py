@@ -248,6 +248,8 @@ class RecoveringSubscription(Subscription):
 
     async def acquire(self):
         await self.world.controller.keep(self.path, last=10000)
+        if self.case.row["cause"] == "lagging-drain" and self.case.row["emitted"]:
+            self.command = "subscribe"  # in such a move, it needs no recovery
         await super().acquire()
 
     async def act(self, number):
@@ -270,6 +272,13 @@ class EmittedSubscription(Subscription):
 
     async def act(self, number):
         await self.world.controller.emit(self.path, self.value(number), delivery=1)
+
+    async def losses(self):
+        async for loss in super().losses():
+            yield loss
+        numbers = [number for number, _ in self.received()]
+        if self.case.row["cause"] == "lagging-drain" and numbers != sorted(set(numbers)):
+            yield Loss("order of emitted messages", f"{numbers}", may_heal=False)
 
 
 class RetainedMessages(Streamed):

@@ -42,6 +42,9 @@ def is_valid(row):
     if "cause" in row and CAUSES[row["cause"]].lacks_permissions and (
             row.get("ephemeral") or row.get("client", "").endswith("-zmq")):
         return False
+    if "cause" in row and CAUSES[row["cause"]].has_lag and (
+            row.get("kind", "unnamed") != "unnamed" or row.get("client", "").startswith("mqtt")):
+        return False
     if "client" not in row:
         return True
     library, possible = CLIENTS[row["client"]][0], holdings_of(row["client"])

@@ -9,12 +9,13 @@ import itertools
 import json
 import os
 import pathlib
+import queue
 import signal
 import time
 
 import _mqtt
 from _mesh import BIN, SMALL, Failed, check
-from _proxy import Forwarder
+from _proxy import Forwarder, start_thread
 from _python import LIMIT_S, weft
 from _users import hash_of
 
@@ -75,6 +76,39 @@ class Balancer(Forwarder):
         if not nodes:
             raise ConnectionRefusedError
         return nodes[turn % len(nodes)].host, self.port
+
+    def lag(self, seconds):
+        """Delays all that the current connections send to their clients from now on."""
+        with self.lock:
+            for connection in self.connections:
+                connection.lag_s = seconds
+
+    def prepare(self, connection):
+        connection.lag_s = 0
+
+    def receive(self, connection, source):
+        chunks = super().receive(connection, source)
+        return chunks if source is connection.sockets[0] else self.delay(connection, chunks)
+
+    @staticmethod
+    def delay(connection, chunks):
+        """Reads ahead once the connection lags, so that the delays do not add up."""
+        def read():
+            with contextlib.suppress(OSError):
+                for chunk in chunks:
+                    waiting.put((time.monotonic() + connection.lag_s, chunk))
+            waiting.put((0, b""))
+
+        waiting = queue.SimpleQueue()
+        for first in chunks:
+            if connection.lag_s:
+                waiting.put((time.monotonic() + connection.lag_s, first))
+                break
+            yield first
+        start_thread(read)
+        while (item := waiting.get())[1]:
+            time.sleep(max(item[0] - time.monotonic(), 0))
+            yield item[1]
 
 
 class World:

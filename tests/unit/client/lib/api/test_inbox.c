@@ -265,7 +265,7 @@ Test(inbox, a_replay_does_not_follow_the_former_nodes_newer_message)
     scene_expect(scene.log, "s a/2 other replay;");
 }
 
-Test(inbox, a_drain_that_leaves_messages_behind_is_reported_at_levels_1_and_2)
+Test(inbox, a_drain_that_leaves_messages_behind_is_reported)
 {
     const struct weft_emitted_options options = {.delivery = 1};
     weft_watch_missed(scene.client, on_missed, NULL);
@@ -276,7 +276,7 @@ Test(inbox, a_drain_that_leaves_messages_behind_is_reported_at_levels_1_and_2)
     scene_move();
     scene_expect(scene.log, "");
     scene_end_move();
-    scene_expect(scene.log, "missed jobs/+ 1 unknown;");
+    scene_expect(scene.log, "missed jobs/+ 1 unknown;missed ticks 1 unknown;");
 }
 
 Test(inbox, retained_messages_that_were_cleared_during_a_failover_are_reported)
@@ -497,6 +497,19 @@ Test(inbox, missed_waits_until_the_program_has_subscribed_again)
     subscribe("s", "a/+", NULL);
     subscribe("s", "b", NULL);
     scene_expect(scene.log, "missed a/1 500;");
+}
+
+Test(inbox, a_resumption_is_reported_only_at_level_0)
+{
+    const struct weft_emitted_options lowest = {.delivery = WEFT_FORCE_AT_MOST_ONCE};
+    name_session();
+    weft_watch_missed(scene.client, on_missed, NULL);
+    cr_assert_eq(
+        weft_subscribe_emitted(scene.client, "ticks", &lowest, scene_on_emitted, NULL, NULL),
+        WEFT_OK);
+    subscribe("s", "jobs/+", NULL);
+    scene_fail_over();
+    scene_expect(scene.log, "missed ticks 1 unknown;");
 }
 
 Test(inbox, an_explicit_close_ends_a_durable_session)
