@@ -239,9 +239,10 @@ void pushed_subscriptions_confirm(struct topics *topics, struct session *session
 {
     struct row row;
     for (struct span rest = sessions_extras(session)->pushed; read_row(&rest, &row);) {
-        if (row.state != PUSHED_ENDING)
+        if (row.state != PUSHED_ENDING && row.state != PUSHED_SUSPENDING)
             continue;
-        put_row(topics, session, (struct row){row.selector, 0, PUSHED_ENDED}, false);
+        uint8_t state = row.state == PUSHED_ENDING ? PUSHED_ENDED : PUSHED_SUSPENDED;
+        put_row(topics, session, (struct row){row.selector, 0, state}, false);
         rest = sessions_extras(session)->pushed; /* the list has been replaced */
     }
 }
@@ -249,16 +250,39 @@ void pushed_subscriptions_confirm(struct topics *topics, struct session *session
 void pushed_subscriptions_suspend(struct topics *topics, struct session *session)
 {
     const struct subscription_entry *at = subscriber_state_of(topics, session->slot)->first;
+    bool asks = false;
     for (uint32_t left = REMOVALS_MAX; at != NULL && left > 0; at = at->next_of_session) {
-        const struct row row = {subscription_index_text(at), 0, PUSHED_SUSPENDED};
         struct row known;
-        if (permissions_allow_subscription(sessions_permissions_of(topics->sessions, session),
-                                           &session->permissions, row.selector))
+        const struct span selector = subscription_index_text(at);
+        bool is_path = selector_is_path(selector);
+        if (is_path && !session->is_durable) /* its record has the subscription */
             continue;
+        if (!find_row(session, selector, &known))
+            known.state = PUSHED_SUPERSEDED;
+        if (permissions_allow_subscription(sessions_permissions_of(topics->sessions, session),
+                                           &session->permissions, selector)) {
+            if (known.state == PUSHED_SUSPENDED || known.state == PUSHED_SUSPENDING)
+                put_row(topics, session, (struct row){selector, 0, PUSHED_SUPERSEDED}, false);
+            continue;
+        }
         left--;
-        if (!find_row(session, row.selector, &known) || known.state == PUSHED_SUPERSEDED)
-            put_row(topics, session, row, false);
+        /* Suspended grants revoke nothing, so the client receives no notices. */
+        if (known.state != PUSHED_SUPERSEDED ||
+            (!is_path && (session->permissions.awaits_grants || !sessions_is_attached(session))))
+            continue;
+        put_row(topics, session,
+                (struct row){selector, 0, is_path ? PUSHED_SUSPENDED : PUSHED_SUSPENDING}, false);
+        asks = asks || !is_path;
     }
+    if (asks)
+        sessions_send(topics->sessions, session, &(struct outgoing){.kind = KIND_PING});
+}
+
+bool pushed_subscriptions_may_restore(const struct topics *topics, const struct session *session,
+                                      struct span selector)
+{
+    return pushed_subscriptions_is(session, selector, PUSHED_SUSPENDED) ||
+           (selector_is_path(selector) && subscribers_find(topics, session, selector) != NULL);
 }
 
 void pushed_subscriptions_restore(struct topics *topics, struct session *session)

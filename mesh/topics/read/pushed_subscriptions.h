@@ -26,7 +26,8 @@ enum pushed_state {
     PUSHED_ENDED,
     PUSHED_SUPERSEDED, /* it was subscribed again, so an older copy's PUSHED_ENDED must not apply */
     PUSHED_ENDING,     /* like PUSHED_ENDED, but the client may not have received UNSUBSCRIBED */
-    PUSHED_SUSPENDED,  /* a durable session's own subscription, which has lost its permission */
+    PUSHED_SUSPENDED,  /* the client's own subscription, which has lost its permission */
+    PUSHED_SUSPENDING, /* the same with a wildcard, until the client has confirmed the notices */
 };
 
 /* Returns whether the list has room for the selector, or has it already. */
@@ -45,9 +46,16 @@ void pushed_subscriptions_end(struct topics *topics, struct session *session, st
 /* Handles PONG, which shows that the client has received the earlier UNSUBSCRIBEDs. */
 void pushed_subscriptions_confirm(struct topics *topics, struct session *session);
 
-/* Lists the subscriptions that the session's permissions no longer allow. A durable session may
- * restore only these without the permission, because its record has no others of its own. */
+/* Lists the subscriptions that a connected session's permissions no longer allow, and unlists those
+ * that they allow again. */
 void pushed_subscriptions_suspend(struct topics *topics, struct session *session);
+
+/* Returns whether a client may restore a subscription that its permissions do not allow. It takes
+ * the topics that it then lacks for removed, unless it receives UNSUBSCRIBED for each. The node can
+ * send that for a path, but must not reveal the paths that match a wildcard. Such a subscription is
+ * therefore restored only if the client has confirmed those notices before it moved. */
+bool pushed_subscriptions_may_restore(const struct topics *topics, const struct session *session,
+                                      struct span selector);
 
 /* Returns whether the selector is listed in that state. */
 bool pushed_subscriptions_is(const struct session *session, struct span selector,

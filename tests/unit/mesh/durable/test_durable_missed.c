@@ -87,7 +87,7 @@ Test(missed, a_subscription_is_restored_while_its_permission_is_suspended)
                      (struct subscription){.selector = span_text("new"), .restores = true});
     (void)pubsub_set(publisher, "jobs/b", "1");
     cluster_wait_ms(100);
-    EXPECT(device, "done ACCESS_DENIED");
+    EXPECT(device, "done gone ACCESS_DENIED");
     permit(device, "read_topic:jobs/**");
     cluster_wait_ms(500);
     EMIT(publisher, "jobs/a", "2", .delivery = 0);
@@ -116,7 +116,7 @@ Test(missed, only_a_subscription_that_the_session_has_is_restored_without_its_pe
         permit(emitters_open(node), "read_topic:other");
     cr_assert_eq(pubsub_unsubscribe(device, "ended"), ERROR_OK);
     for (uint32_t move = 0; move < 3; move++) { /* the same node, another one, and a crash */
-        cr_assert_str_eq(restore(device, "kept"), "done", "move %u", move);
+        cr_assert_str_eq(restore(device, "kept"), "done gone", "move %u", move);
         if (move == 2) {
             devices_await_replicas();
             cluster_crash(1);
@@ -126,7 +126,7 @@ Test(missed, only_a_subscription_that_the_session_has_is_restored_without_its_pe
         cr_assert_str_eq(restore(device, "new"), "ACCESS_DENIED", "move %u", move);
         cr_assert_str_eq(restore(device, "ended"), "ACCESS_DENIED", "move %u", move);
     }
-    cr_assert_str_eq(restore(device, "kept"), "done");
+    cr_assert_str_eq(restore(device, "kept"), "done gone");
 }
 
 Test(missed, is_reported_for_each_loss)
