@@ -1,6 +1,6 @@
 // overlap.js - delivers each emitted message once while a session moves, when both of its nodes may
-// send it. The new node's messages wait until the former connection has caught up, which keeps their
-// order.
+// send it. The new node's messages wait until the former connection has caught up, which keeps
+// their order.
 
 export const TRANSIT_MS = 2000; // for messages that other nodes had sent only to the former one
 export const HELD_MAX = 100000;
