@@ -49,7 +49,7 @@ void replay_message(struct emitter *emitter, const struct emit_subscription *sub
                     struct emit_message *message);
 
 /* Replays the retry of a retained message whose first attempt was delivered, but not stored, if the
- * session has subscribed in between. If this node does not know when that was, it replays it too. */
+ * session has subscribed in between. In doubt it replays the message too. */
 struct selector_node;
 void replay_retry(struct emitter *emitter, const struct recipient *recipient,
                   const struct selector_node *matches, struct emit_message *message);
