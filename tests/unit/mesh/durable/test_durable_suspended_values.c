@@ -1,4 +1,4 @@
-/* test_suspended_values.c - subscribers to emitted messages get the values that have changed while
+/* test_durable_suspended_values.c - subscribers to emitted messages get the values that have changed while
  * grants were suspended. */
 #include <stdio.h>
 
