@@ -1,5 +1,5 @@
-/* test_durable_restored_denials.c - a client that loses access while it fails over learns of the denial,
- * and does not take the topics for removed. */
+/* test_durable_restored_denials.c - a client that loses access while it fails over learns of the
+ * denial, and does not take the topics for removed. */
 #include "mesh/loop/core.h"
 #include "mesh/sessions/session_grants.h"
 #include "tests/unit/mesh/emit/emitters.h"

@@ -1,5 +1,5 @@
-/* test_durable_suspended_values.c - subscribers to emitted messages get the values that have changed while
- * grants were suspended. */
+/* test_durable_suspended_values.c - subscribers to emitted messages get the values that have
+ * changed while grants were suspended. */
 #include <stdio.h>
 
 #include "mesh/loop/core.h"
