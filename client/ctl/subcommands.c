@@ -520,13 +520,13 @@ static const struct subcommand subcommands[] = {
      "  weftctl session subscribe 6731a0c19e02b7d4-99c2f3a1b2c3d4e5 'prices/**'\n"
      "  weftctl session subscribe -f \"tier is 'gold'\" news/gold\n\n"
      "Each session receives only what its own permissions allow.\n"
-     "It receives topic values, but no emitted messages. An MQTT session therefore gets\n"
-     "what `topic set` writes, but not what MQTT clients publish.\n",
+     "An MQTT session is subscribed as by its own SUBSCRIBE at QoS 1.\n"
+     "Others receive topic values, but no emitted messages.\n",
      select_options, cmd_session_subscribe},
     {"session", "unsubscribe", "[ID | -f F] SELECTOR", 0, 2, SUBCOMMAND_ACTION,
      "unsubscribe sessions from topics",
      "  weftctl session unsubscribe -f \"tier is 'trial'\" 'prices/**'\n\n"
-     "SELECTOR must equal a subscribed selector. The session's client is notified.\n",
+     "SELECTOR must equal a subscribed selector. Clients are notified, except over MQTT.\n",
      select_options, cmd_session_unsubscribe},
     {"handler", "ls", NULL, 0, 0, SUBCOMMAND_LISTING,
      "list the handlers known to the connected node",
