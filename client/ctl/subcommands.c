@@ -304,7 +304,7 @@ static const struct argp_option topic_sub_options[] = {
     {"group", FLAG_GROUP, "GROUP", 0,
      "share emitted messages with the group's other members; implies --emitted", 0},
     {"delivery", FLAG_DELIVERY, "N", 0,
-     "highest level of emitted messages: 0 (default), 1 or 2; implies --emitted", 0},
+     "highest level, 0 to 2 (default: 1 with --expiry or --group); implies --emitted", 0},
     NAME_OPTIONS,
     {0},
 };
