@@ -205,6 +205,11 @@ def configures_topics_file(words, folder):
     return False
 
 
+# GCC 16's runtime prints this if a signal interrupts its probe of ptrace at a program's exit, as
+# when a test stops a program that is already ending. The leak check still runs, and reports.
+INTERRUPTED_LEAK_CHECK = "(is seccomp enabled?). LeakSanitizer may hang."
+
+
 class Mesh:
     def __init__(self):
         self.processes = []
@@ -221,8 +226,7 @@ class Mesh:
             kind = error = None
         faults = []
         for process in self.processes:
-            # A second signal can interrupt the leak check at a program's exit, which then warns.
-            # Nodes block signals, so nothing interrupts theirs.
+            # A second signal would end a program before its leak check. Nodes block signals.
             if process.is_stopping and not isinstance(process, Node):
                 with contextlib.suppress(subprocess.TimeoutExpired):
                     process.process.wait(5)
@@ -240,7 +244,8 @@ class Mesh:
         for proxy in self.proxies:
             proxy.close()
         for process in self.processes:
-            if "Sanitizer" in process.log() or "runtime error:" in process.log() or \
+            log = process.log().replace(INTERRUPTED_LEAK_CHECK, "")
+            if "Sanitizer" in log or "runtime error:" in log or \
                     process.process.returncode in (99, -signal.SIGABRT, -signal.SIGSEGV):
                 faults.append(f"{process.name}: a sanitizer or an assertion spoke")
         if faults and error is None:
