@@ -18,7 +18,7 @@ try:
     import passwords
     import weft
     from importer import import_file
-    from revocation import WATCH_S, Incomplete, revoke
+    from revocation import WATCH_S, Incomplete, find_others, revoke
     from server import Server
     from store import (REMOVING, Account, DatabaseError, Store, check_claims, check_name,
                        check_roles)
@@ -79,11 +79,15 @@ def write_accounts(store: Store, args: argparse.Namespace) -> list[str]:
     return written
 
 
-async def end_sessions(store: Store, args: argparse.Namespace, names: list[str]) -> None:
+async def end_sessions(store: Store, args: argparse.Namespace, names: list[str]) -> list[str]:
+    """Returns the names whose removal needs a decision about their other sessions."""
     log.info("ending sessions, and watching for %d s for logins that were under way", WATCH_S)
     try:
         async with make_client(args) as client:
-            await revoke(client, store, names)
+            await revoke(client, store, names, args.other_sessions == "close")
+            if args.command != "remove" or args.other_sessions:
+                return []
+            return await find_others(client, [name for name in names if store.find(name)])
     except (weft.Error, Incomplete, DatabaseError, OSError, ValueError,
             asyncio.CancelledError) as error:
         raise Incomplete(f"{str(error) or 'interrupted'}. The database is updated, but sessions "
@@ -111,15 +115,22 @@ def run(args: argparse.Namespace) -> bool:
         for name in args.names:
             if not store.change(name, REMOVING, "") and store.find(name) is None:
                 log.warning("warning: %s has no account %s", store.label, name)
-        asyncio.run(end_sessions(store, args, args.names))
+        undecided = asyncio.run(end_sessions(store, args, args.names))
         for name in args.names:
-            store.finish_removal(name)
+            if name in undecided:
+                log.error("%s can no longer log in with its account, but has named sessions that "
+                          "did not use it; repeat `remove` with `--other-sessions keep` if the "
+                          "nodes' users file has this name too, or else with `close`", name)
+            else:
+                store.finish_removal(name)
+        return not undecided
     return True
 
 
 def parse_arguments() -> argparse.Namespace:
     common = argparse.ArgumentParser(add_help=False, argument_default=argparse.SUPPRESS)
-    args = argparse.Namespace(names=[], role=None, claim=None, log_format=None)
+    args = argparse.Namespace(names=[], role=None, claim=None, log_format=None,
+                              other_sessions=None)
     for flag, variable, default, text in OPTIONS:
         action = common.add_argument(flag, help=f"{text} (${variable}, else {default or 'none'})")
         setattr(args, action.dest, os.environ.get(variable) or default)
@@ -138,6 +149,9 @@ def parse_arguments() -> argparse.Namespace:
             command.add_argument("file", metavar="FILE")
         if name in ("add", "change", "remove"):
             command.add_argument("names", metavar="NAME", nargs="+")
+        if name == "remove":
+            command.add_argument("--other-sessions", choices=("keep", "close"),
+                                 help="for named sessions that did not log in with the account")
         if name in ("add", "change", "import"):
             command.add_argument("--role", metavar="R,..", action="append", help="the roles of " +
                                  ("lines that have none" if name == "import" else "the account"))

@@ -30,15 +30,31 @@ def quote(text: str) -> str:
     return "'" + text.replace("\\", "\\\\").replace("'", "\\'") + "'"
 
 
-async def sweep(client: weft.Client, store: Store, names: Sequence[str]) -> str:
+def other_sessions(name: str) -> str:
+    """Selects the named sessions that another step of auth.chain has admitted under that name. They
+    are from before the account was imported, or belong to a namesake who still needs them."""
+    return f"$Principal is {quote(name)} and has $Name and not has {REVISION}"
+
+
+async def find_others(client: weft.Client, names: Sequence[str]) -> list[str]:
+    """Returns the names that have such sessions."""
+    return [name for name in names
+            if (await client.list_sessions(other_sessions(name), keys="$Name", limit=1)).rows]
+
+
+async def sweep(client: weft.Client, store: Store, names: Sequence[str], closes_others: bool
+                ) -> str:
     """Returns why an outdated session may remain, or "" if none does."""
     close, disconnect = [], []
     for name in names:
         account, sessions = store.find(name), f"$Principal is {quote(name)}"
         if account is None:  # spare a user of that name from another step of auth.chain
             close.append(f"{sessions} and has {REVISION}")
-        elif account.hash == REMOVING:
+        elif account.hash == REMOVING and closes_others:
             close.append(sessions)
+        elif account.hash == REMOVING:
+            close.append(f"{sessions} and (has {REVISION} or not has $Name)")
+            disconnect.append(other_sessions(name))
         else:
             # An unnamed session would resume without a login. A named one always needs a login,
             # and outlives its connection only if it is durable.
@@ -66,11 +82,12 @@ async def sweep(client: weft.Client, store: Store, names: Sequence[str]) -> str:
     return ""
 
 
-async def revoke(client: weft.Client, store: Store, names: Sequence[str]) -> None:
+async def revoke(client: weft.Client, store: Store, names: Sequence[str], closes_others: bool
+                 ) -> None:
     """Call it after the commit. Raises Incomplete if the sweeps keep failing for WATCH_S."""
     complete, progress = 0, time.monotonic()
     while True:
-        problems = [await sweep(client, store, names[at:at + NAMES_PER_FILTER])
+        problems = [await sweep(client, store, names[at:at + NAMES_PER_FILTER], closes_others)
                     for at in range(0, len(names), NAMES_PER_FILTER)]
         if not any(problems):
             complete, progress = complete + 1, time.monotonic()

@@ -116,6 +116,13 @@ def changes_and_removals_end_sessions(mesh: Mesh) -> None:
         check(member.try_publish("teams/a/x") == 0x87, "the old claim is gone")
         member = _mqtt.connect(b, user=user, password=key)
         check((member.try_publish("teams/b/x") < 0x80) == (user == "moved"), "the new one applies")
+    site.run("add", "admin", "--generate")
+    namesake = {"user": "admin", "password": (site.folder / "admin").read_text()}
+    operator = _mqtt.connect(b, "d", persistent=True, **namesake)
+    operator.subscribe("config/admin")
+    operator.disconnect()
+    site.ctl("topic", "emit", "--delivery", "1", "config/admin", "queued")
+    mistake = site.spawn("remove", "admin")
     demote = site.spawn("change", "demoted", "--role", "guest")
     durable["demoted"].wait_closed()
     remove, first = overtake_login(site, handler, "gone", keys["gone"], "remove", "gone", ODD)
@@ -129,6 +136,8 @@ def changes_and_removals_end_sessions(mesh: Mesh) -> None:
     check(not demoted.messages, "and so is the right to its messages")
     for command in (demote, remove, rekey, *claims):
         check(command.wait_exit(COMMAND_S) == 0, f"{command.name} succeeds")
+    check(mistake.wait_exit(COMMAND_S) == 1 and "--other-sessions" in mistake.log(), "it asks")
+    check(_mqtt.resume(a, "d", **namesake).message().payload == b"queued", "the namesake's inbox")
     for client in (first, second, durable[ODD]):
         client.wait_closed()
     for stream in streams:

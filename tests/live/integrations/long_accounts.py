@@ -62,6 +62,19 @@ def measure_fleet(site: Site, database: str) -> None:
         expect(node, "new", key, DENIED)
 
 
+def the_operator_decides_on_other_sessions(mesh: Mesh) -> None:
+    site = Site(mesh, 1)
+    _mqtt.connect(site.nodes[0], "d", persistent=True, user="admin",
+                  password=(site.folder / "admin").read_text()).disconnect()
+    for choice, left in (("keep", 1), ("close", 0)):
+        site.run("add", "admin", "--generate")
+        site.run("remove", "admin", "--other-sessions", choice)
+        check("admin" not in site.run("list")[0], "the account is deleted")
+        rows = site.mesh.ctl(site.nodes[0], *site.admin, "-o", "json", "session", "ls", "-f",
+                             "$Name is 'd'", code=None)[0]
+        check(rows.count('"id"') == left, f"{left} sessions are left: {rows}")
+
+
 def fleet_in_sqlite(mesh: Mesh) -> None:
     measure_fleet(Site(mesh, 3), "SQLite")
 
@@ -123,6 +136,7 @@ def a_longer_step_timeout_is_refused(mesh: Mesh) -> None:
 
 if __name__ == "__main__":
     resource.setrlimit(resource.RLIMIT_NOFILE, resource.getrlimit(resource.RLIMIT_NOFILE)[1:] * 2)
-    run_tests([removal_fails_while_a_member_is_dead,
+    run_tests([the_operator_decides_on_other_sessions,
+               removal_fails_while_a_member_is_dead,
                removal_outlasts_a_login_that_waits_for_its_name, a_longer_step_timeout_is_refused],
               [fleet_in_sqlite, fleet_in_postgres], needs=["python3"])
