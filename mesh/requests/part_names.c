@@ -4,11 +4,7 @@
 #include "mesh/filter/subject.h"
 #include "proto/reader.h"
 
-enum {
-    NAMES_FIRST = 64,
-    /* with the ID, the tags and the lengths */
-    GROUP_BYTES_MAX = SESSION_NAME_BYTES_MAX + PRINCIPAL_BYTES_MAX + 64,
-};
+enum { NAMES_FIRST = 64 };
 
 struct part_name {
     struct session_id session;
@@ -107,24 +103,25 @@ void part_names_fill(const struct part_names *names, struct part *part)
 
 void part_names_write(const struct part *part, struct writer *writer)
 {
-    if (part->name.bytes + part->principal.bytes > 0 && writer->left >= GROUP_BYTES_MAX)
+    if (part->name.bytes + part->principal.bytes > 0 && writer->left >= PART_NAMES_GROUP_MAX)
         schema_group_encode(&part_schema, part, writer);
 }
 
-struct span part_names_encode(const struct part_names *names, struct span ids)
+struct span part_names_encode(const struct part_names *names, struct span rows, size_t row_bytes)
 {
     struct reader reader;
     struct writer writer;
-    size_t space = ids.bytes / SPREAD_ID_BYTES * GROUP_BYTES_MAX;
+    size_t space = rows.bytes / row_bytes * PART_NAMES_GROUP_MAX;
     if (space > CLIENT_MESSAGE_BYTES_MAX / 2)
         space = CLIENT_MESSAGE_BYTES_MAX / 2;
     void *memory = arena_new_writer(&names->env->context->scratch, space, &writer);
     if (memory == NULL)
         return (struct span){0};
-    reader_init(&reader, ids);
-    while (reader.left >= SPREAD_ID_BYTES && writer.left >= GROUP_BYTES_MAX) {
+    reader_init(&reader, rows);
+    while (reader.left >= row_bytes && writer.left >= PART_NAMES_GROUP_MAX) {
         struct part part = {.session.instance = reader_u64(&reader)};
         part.session.serial = reader_u64(&reader);
+        (void)reader_span(&reader, row_bytes - SPREAD_ID_BYTES);
         part_names_fill(names, &part);
         part_names_write(&part, &writer);
     }

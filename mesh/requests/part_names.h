@@ -8,7 +8,11 @@
 #include "mesh/service_base/service_env.h"
 #include "proto/request.h"
 
-enum { PART_NAMES_MAX = 65536 }; /* a further entry replaces the oldest */
+enum {
+    PART_NAMES_MAX = 65536, /* a further entry replaces the oldest */
+    /* The bytes of an encoded part, with the ID, the tags and the lengths. */
+    PART_NAMES_GROUP_MAX = SESSION_NAME_BYTES_MAX + PRINCIPAL_BYTES_MAX + 64,
+};
 
 struct part_names {
     const struct service_env *env;
@@ -40,8 +44,9 @@ void part_names_fill(const struct part_names *names, struct part *part);
 /* Appends a part from part_names_of as a group, if it has a name or a principal, and fits. */
 void part_names_write(const struct part *part, struct writer *writer);
 
-/* Returns what is known of the IDs of a recount as groups of struct part, in scratch memory. */
-struct span part_names_encode(const struct part_names *names, struct span ids);
+/* Returns what is known of the IDs that begin the rows as groups of struct part, in scratch
+ * memory. */
+struct span part_names_encode(const struct part_names *names, struct span rows, size_t row_bytes);
 void part_names_decode(struct part_names *names, struct span groups);
 
 #endif

@@ -456,8 +456,6 @@ static void record_count(struct requests *requests, struct scatter *scatter,
         scatter->gaps |= RESULT_GAP_SETTLING;
     if (scatter->phase == SCATTER_COUNTING)
         scatter_follow_collect(requests, scatter, part->tracked.instance, spread, report);
-    else
-        part_names_decode(&requests->recent.names, report);
     (void)reply_tracker_end(&scatter->replies, part->tracked.instance, ERROR_OK);
 }
 
@@ -634,8 +632,10 @@ enum error scatter_spread_from_node(struct requests *requests, const struct node
         scatter == NULL ? NULL : reply_tracker_find(&scatter->replies, node->instance);
     if (part == NULL || part->tracked.state != REPLY_PENDING)
         return ERROR_OK; /* late: the node has already failed */
+    if (spread.recount == SPREAD_RECOUNT_REPLY)
+        part_names_decode(&requests->recent.names, message->body);
     if ((spread.recount == SPREAD_RECOUNT_REPLY) != (scatter->phase == SCATTER_RECOUNTING))
-        return ERROR_OK; /* a duplicate of the first count */
+        return ERROR_OK; /* names ahead of the first count, or a duplicate of that */
     if (spread.sent > SCATTER_SENT_MAX || scatter->sent > UINT32_MAX - 2 * SCATTER_SENT_MAX)
         return ERROR_INVALID_MESSAGE;
     record_count(requests, scatter, part, &spread, message->body);

@@ -197,7 +197,6 @@ struct spread scatter_local_begin(struct requests *requests, struct scatter_orig
     }
     wake_at(requests, share, share->ends_ns);
     spread.sent = matching.count;
-    spread.movers = (struct span){0}; /* a recount follows if they are needed */
     return spread;
 }
 
@@ -216,6 +215,25 @@ static void send_spread(struct requests *requests, const struct node *node, uint
         count(requests->env.context, COUNTER_responses_forwarded);
 }
 
+/* Sends the names of the reported sessions if they may not all fit into the count. A node with
+ * matches need not, because it is asked for a recount. */
+static void send_names(struct requests *requests, const struct node *node, uint64_t number,
+                       const struct spread *count, struct span report)
+{
+    enum { SLICE_BYTES = 4096 * SPREAD_MOVE_BYTES };
+    if (count->sent > 0 || count->movers.bytes < SPREAD_MOVERS_BYTES_MAX - PART_NAMES_GROUP_MAX)
+        return;
+    part_names_retain(&requests->recent.names);
+    recent_moves_recall_names(&requests->recent);
+    for (size_t at = 0; at < report.bytes; at += SLICE_BYTES) {
+        size_t bytes = report.bytes - at < SLICE_BYTES ? report.bytes - at : SLICE_BYTES;
+        send_spread(requests, node, number, &(struct spread){.recount = SPREAD_RECOUNT_REPLY},
+                    part_names_encode(&requests->recent.names, span_of(report.data + at, bytes),
+                                      SPREAD_MOVE_BYTES));
+    }
+    part_names_release(&requests->recent.names);
+}
+
 void scatter_local_from_node(struct requests *requests, const struct node *node,
                              const struct request *request, const struct payload *payload,
                              uint64_t number)
@@ -230,6 +248,7 @@ void scatter_local_from_node(struct requests *requests, const struct node *node,
         return; /* a duplicate frame */
     if (request->timeout_ms > 0)
         spread = scatter_local_begin(requests, origin, request, payload, &report);
+    send_names(requests, node, number, &spread, report);
     send_spread(requests, node, number, &spread, report);
 }
 
@@ -274,7 +293,7 @@ void scatter_local_recount_from_node(struct requests *requests, const struct nod
                                      uint64_t number, struct span ids)
 {
     recent_moves_recall_names(&requests->recent);
-    struct span names = part_names_encode(&requests->recent.names, ids);
+    struct span names = part_names_encode(&requests->recent.names, ids, SPREAD_ID_BYTES);
     const struct spread spread =
         scatter_local_recount(requests, (struct scatter_origin){node->instance, number}, ids);
     send_spread(requests, node, number, &spread, names);

@@ -2,6 +2,8 @@
  * moves from node 0 to node 1. The caller is on node 2. */
 #include <criterion/criterion.h>
 
+#include <stdio.h>
+
 #include "mesh/loop/core.h"
 #include "mesh/session_timeouts.h"
 #include "tests/unit/mesh/returners.h"
@@ -174,6 +176,60 @@ Test(scatter_follow, reports_a_named_client_until_it_has_its_next_session)
     uint32_t next = open_named(1, 0);
     broadcast(5000);
     expect_delivery(next);
+}
+
+enum { FLEET = 140 }; /* its names exceed SPREAD_MOVERS_BYTES_MAX */
+
+static void log_fleet_in(uint32_t node, uint32_t clients[FLEET])
+{
+    for (uint32_t i = 0; i < FLEET; i++) {
+        char name[SESSION_NAME_BYTES_MAX + 1];
+        (void)snprintf(name, sizeof name, "%0*u", SESSION_NAME_BYTES_MAX, i);
+        const struct client_hello hello = {
+            .version_min = 1, .version_max = 1, .name = span_text(name), .expiry_s = 3600};
+        clients[i] = cluster_connect(node);
+        cluster_say(clients[i], KIND_HELLO, 1, &client_hello_schema, &hello, (struct span){0});
+    }
+    for (uint32_t i = 0; i < FLEET; i++) {
+        for (int ms = 0; ms < 5000 && cluster_letters(clients[i], KIND_WELCOME) == 0; ms++)
+            cluster_wait_ms(1);
+        (void)serve(clients[i]);
+    }
+    cluster_wait_ms(200);
+}
+
+Test(scatter_follow, names_every_session_that_has_left_a_node_without_other_matches)
+{
+    uint32_t clients[FLEET];
+    cluster_end();
+    cluster_begin();
+    for (uint32_t node = 0; node < 3; node++) {
+        cluster_nodes[node].config.sessions_max = 1024;
+        cluster_nodes[node].config.requests_in_flight_max = 4096;
+        cluster_start(node);
+    }
+    cluster_wait_ms(3000);
+    caller = cluster_open(2, NULL, NULL);
+    log_fleet_in(0, clients);
+    cluster_hold(2, 0, CHANNEL_FORWARD);
+    broadcast(20000);
+    log_fleet_in(1, clients);
+    cluster_release_all();
+    for (uint32_t answered = 0, i = 0, turns = 0; answered < FLEET; i = (i + 1) % FLEET) {
+        const struct message *request = cluster_find(clients[i], KIND_REQUEST, 0);
+        struct part part;
+        cr_assert_lt(turns++, 100 * FLEET);
+        cluster_wait_ms(1);
+        if (request == NULL)
+            continue;
+        cluster_forget(caller);
+        cluster_respond(clients[i], request->correlation, "seen");
+        cluster_forget(clients[i]);
+        cr_assert_eq(schema_decode(&part_schema, cluster_find(caller, KIND_PART, 9)->fields, &part),
+                     ERROR_OK);
+        cr_assert_eq(part.name.bytes, SESSION_NAME_BYTES_MAX, "part %u", answered);
+        answered++;
+    }
 }
 
 Test(scatter_follow, ignores_the_properties_from_before_a_move)
