@@ -19,7 +19,7 @@ enum {
     /* The host of a session that a login has requested waits (hosting.c): */
     TAKEOVER_LEASE_MS = 1000, /* for the next TAKE; then it assumes that the client has gone */
     TAKEOVER_INPUT_MS = 1000, /* for what the old connection has sent, unless a link holds it */
-    TAKEOVER_EMITS_MS = 2000, /* for the answers to its messages; then it leaves them behind */
+    TAKEOVER_EMITS_MS = 2000, /* for the answers to its messages, unless they are for groups */
     TAKEOVER_WILL_MS = 7000,  /* for the answer to its will; then it does the same */
     TAKEOVER_SILENT_MS = 500, /* for a member's acknowledgment; then that member is silent */
     TAKEOVER_RELAY_MS = 2500, /* for others to relay a silent member's log; then it resumes */

@@ -9,6 +9,7 @@
 #include "mesh/durable/named.h"
 #include "mesh/durable/replicas/inbox_copy.h"
 #include "mesh/durable/replicas/replicator.h"
+#include "mesh/emit/api/publishing.h"
 #include "mesh/sessions/session_capacity.h"
 #include "mesh/sessions/session_overrides.h"
 #include "mesh/sessions/session_table.h"
@@ -186,6 +187,8 @@ static bool may_push(const struct durable *durable, const struct named *named,
         durable_now_ns(durable) + (uint64_t)terms->expiry_s * 1000 * MS_NS - host->expires_ns;
     if (host->name.is_served && offline_ns < PUSH_RETURN_MS * MS_NS)
         return false;
+    if (window_has_group_messages(durable->emitter, named_recipient(durable, named)))
+        return false; /* they would have no replica */
     /* While a will is withheld, its client is expected back. */
     return is_urgent(reason) || (named_recipient(durable, named)->emitting == 0 &&
                                  !(terms->will_state != WILL_NONE && host->grace_ns != 0));

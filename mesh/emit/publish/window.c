@@ -348,17 +348,24 @@ void window_report_left_behind(struct emitter *emitter, struct session_id sessio
         outbox_notice(context->outbox, NOTICE_MESSAGES_LEFT_BEHIND, values, NULL);
 }
 
+static bool is_level_2_of(const struct window_entry *entry, const struct recipient *recipient)
+{
+    return entry->owner.number == recipient->number && entry->level == EMIT_EXACTLY_ONCE;
+}
+
 bool window_has_group_messages(const struct emitter *emitter, const struct recipient *recipient)
 {
+    uint32_t count = 0;
     if (recipient->reassigning + recipient->emitting == 0 ||
         slots_next(&emitter->index.groups, &(uint32_t){0}) == NULL)
         return false;
-    for (struct list_node *at = emitter->window.entries.first; at != NULL; at = at->next) {
-        const struct window_entry *entry = CONTAINER_OF(at, struct window_entry, of_window);
-        if (entry->owner.number == recipient->number && entry->level == EMIT_EXACTLY_ONCE)
-            return true;
+    for (struct list_node *at = emitter->window.entries.first; at != NULL; at = at->next)
+        count += is_level_2_of(CONTAINER_OF(at, struct window_entry, of_window), recipient);
+    for (struct list_node *at = emitter->window.unrouted.first; at != NULL; at = at->next) {
+        const struct window_entry *entry = CONTAINER_OF(at, struct window_entry, queued);
+        count -= is_level_2_of(entry, recipient) && entry->position != 0; /* see recall_unrouted */
     }
-    return false;
+    return count > 0;
 }
 
 /* Returns to the inbox the level 2 messages that no other member can have yet. */
@@ -367,8 +374,7 @@ static void recall_unrouted(struct emitter *emitter, const struct recipient *rec
     for (struct list_node *next, *at = emitter->window.unrouted.first; at != NULL; at = next) {
         struct window_entry *entry = CONTAINER_OF(at, struct window_entry, queued);
         next = at->next;
-        if (entry->owner.number != recipient->number || entry->position == 0 ||
-            entry->level != EMIT_EXACTLY_ONCE)
+        if (!is_level_2_of(entry, recipient) || entry->position == 0)
             continue;
         list_remove(&emitter->window.unrouted, at);
         entry->dropped++;
@@ -384,7 +390,7 @@ void window_leave_behind(struct emitter *emitter, struct recipient *recipient)
     recall_unrouted(emitter, recipient);
     for (struct list_node *at = emitter->window.entries.first; at != NULL; at = at->next) {
         struct window_entry *entry = CONTAINER_OF(at, struct window_entry, of_window);
-        if (entry->owner.number != recipient->number || entry->level != EMIT_EXACTLY_ONCE)
+        if (!is_level_2_of(entry, recipient))
             continue;
         struct window_key *key = window_key_of(emitter, entry);
         if (key != NULL) /* the next host would not learn of a reassignment */

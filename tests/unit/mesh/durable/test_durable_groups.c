@@ -34,27 +34,43 @@ Test(durable_groups, a_replica_knows_what_was_sent_past_a_reassigned_message)
     EXPECT(device, "jobs/a=2/1@2+again+group own=3/2@3+again");
 }
 
-Test(durable_groups, a_retry_serves_them_if_the_first_node_is_lost_while_it_waits)
+Test(durable_groups, a_login_is_refused_while_a_job_of_its_session_could_have_no_replica)
 {
     devices_start(3);
     uint32_t member = emitters_open(2), device = devices_open(0, DURABLE());
     JOIN(member);
     cluster_hold(0, 2, CHANNEL_FORWARD);
     EMIT(device, "jobs/a", "1", .delivery = 2, .key = 1);
-    cluster_wait_ms(2500);
     cluster_disconnect(device);
-    device = devices_resume(1, DURABLE());
-    cr_assert_eq(cluster_count(0, COUNTER_emit_left_behind), 1);
-    cluster_hold(1, 0, CHANNEL_FORWARD); /* the retry waits for its replica */
-    cluster_hold(1, 2, CHANNEL_FORWARD);
-    EMIT(device, "jobs/a", "1", .delivery = 2, .key = 1);
+    cr_assert_str_eq(devices_answer(devices_hello(1, DURABLE())), "CLUSTER_ROUTING");
+    cr_assert_eq(cluster_count(0, COUNTER_emit_left_behind), 0);
     cluster_crash(0);
-    while (cluster_count(1, COUNTER_deaths) == 0)
-        cluster_wait_ms(10);
-    cluster_nodes[1].waits_to[2] = 0;
-    cluster_release();
+    cluster_drop_held();
+    device = devices_resume(1, DURABLE());
+    EMIT(device, "jobs/a", "1", .delivery = 2, .key = 1);
     devices_await(device, KIND_EMITTED);
     EXPECT_VALUES(member, "1");
+}
+
+Test(durable_groups, a_job_that_a_moving_member_passes_on_survives_its_former_host)
+{
+    cluster_nodes[1].config.copies_number = 2;
+    devices_start(3);
+    uint32_t worker = devices_open(1, DURABLE(.window = 1)), publisher = emitters_open(0);
+    SUBSCRIBE(worker, "jobs/+", .group = span_text("workers"), .delivery = 2);
+    devices_emit(publisher, 2, "started");
+    devices_emit(publisher, 2, "waiting");
+    uint32_t other = emitters_open(2);
+    SUBSCRIBE(other, "jobs/+", .group = span_text("workers"), .delivery = 2);
+    cluster_hold(1, 2, CHANNEL_FORWARD);
+    cluster_disconnect(worker);
+    worker = devices_hello(0, DURABLE());
+    cluster_wait_ms(4500);
+    cluster_crash(1);
+    cluster_drop_held();
+    cluster_wait_ms(20000);
+    bool is_at_other = strstr(devices_values(other), "waiting") != NULL;
+    cr_assert(is_at_other != (strstr(devices_values(worker), "waiting") != NULL));
 }
 
 /* A connected member refuses messages, as it does while it awaits a merge, and has hints on the

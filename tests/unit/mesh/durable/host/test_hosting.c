@@ -27,6 +27,22 @@ static void release_all(void)
 
 static uint32_t moved, other;
 
+/* Logs in at node 0, and requires that the session stays on node 1 for now. */
+static uint32_t begin_move(struct device device)
+{
+    uint32_t client = devices_hello(0, device);
+    cluster_wait_ms(3000);
+    cr_expect_eq(cluster_letters(client, KIND_WELCOME), 0);
+    return client;
+}
+
+static void finish_move(uint32_t client)
+{
+    release_all();
+    cr_assert_str_eq(devices_answer(client), "resumed");
+    cr_assert_eq(devices_total(COUNTER_emit_left_behind), 0);
+}
+
 /* Moves a member from node 1 to node 0, while its message for `other` is held on the way. */
 static void move_while_reassigning(void)
 {
@@ -38,25 +54,23 @@ static void move_while_reassigning(void)
     JOIN(other);
     cluster_hold(1, 2, CHANNEL_FORWARD);
     cluster_disconnect(member);
-    moved = devices_resume(0, DURABLE());
-    EXPECT_VALUES(moved, "sent");
+    moved = begin_move(DURABLE());
 }
 
-Test(hosting, a_member_moves_without_what_it_is_passing_to_another)
+Test(hosting, a_member_moves_once_another_has_what_it_is_passing_on)
 {
     move_while_reassigning();
-    cr_assert_eq(devices_total(COUNTER_emit_left_behind), 1);
-    release_all();
+    finish_move(moved);
     EXPECT_VALUES(other, "unsent");
-    EXPECT_VALUES(moved, "");
+    EXPECT_VALUES(moved, "sent");
 }
 
 Test(hosting, that_message_follows_it_if_no_other_member_takes_it)
 {
     move_while_reassigning();
     devices_goodbye(other, (struct client_goodbye){0});
-    release_all();
-    EXPECT_VALUES(moved, "unsent");
+    finish_move(moved);
+    EXPECT_VALUES(moved, "sent unsent");
 }
 
 Test(hosting, a_drain_waits_for_that_message)
@@ -98,12 +112,17 @@ Test(hosting, a_refused_message_is_no_duplicate_after_its_member_has_moved)
 
 /* ---- a publisher moves ---- */
 
-/* Makes a first attempt on node 1, whose link to or from node 2 is held, and moves to node 0. */
-static uint32_t move_while_emitting(uint32_t from, uint32_t to)
+/* Makes a first attempt on node 1, whose link to or from node 2 is held. */
+static void emit_behind_held_link(uint32_t from, uint32_t to)
 {
     uint32_t publisher = devices_open(1, SOURCE);
     cluster_hold(from, to, CHANNEL_FORWARD);
     EMIT(publisher, "jobs/a", "1", .delivery = 2, .key = 7);
+}
+
+static uint32_t move_while_emitting(uint32_t from, uint32_t to)
+{
+    emit_behind_held_link(from, to);
     return devices_resume(0, SOURCE);
 }
 
@@ -119,20 +138,22 @@ Test(hosting, a_retry_leaves_groups_to_the_first_attempt)
     JOIN(first);
     JOIN(second);
     SUBSCRIBE(plain, "jobs/+", .delivery = 2);
-    retry(move_while_emitting(1, 2));
-    EXPECT_VALUES(plain, "1");
-    release_all();
+    emit_behind_held_link(1, 2);
+    uint32_t publisher = begin_move(SOURCE);
+    finish_move(publisher);
+    retry(publisher);
     cr_assert_eq(cluster_letters(first, KIND_DELIVER) + cluster_letters(second, KIND_DELIVER), 1);
-    EXPECT_VALUES(plain, "");
+    EXPECT_VALUES(plain, "1");
 }
 
 Test(hosting, a_retry_serves_groups_if_the_first_node_has_failed)
 {
     uint32_t member = emitters_open(2);
     JOIN(member);
-    uint32_t publisher = move_while_emitting(1, 2);
+    emit_behind_held_link(1, 2);
+    uint32_t publisher = begin_move(SOURCE);
     cluster_crash(1);
-    cluster_wait_ms(6000);
+    cr_assert_str_eq(devices_answer(publisher), "new");
     retry(publisher);
     EXPECT_VALUES(member, "1");
 }
