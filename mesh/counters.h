@@ -173,6 +173,7 @@
     X(commands_incomplete, "Commands by filter whose result was incomplete.")                      \
     X(command_pauses_expired,                                                                      \
       "Times that this node stopped waiting for a close or a removal of roles that it missed.")    \
+    X(commands_unordered, "Commands that ran before earlier topic writes had arrived.")            \
     X(traces_started, "Traces, and samples of `weftctl topic top`, that began on this node.")      \
     X(traces_ended, "Traces and samples that their caller stopped, or no longer polled.")          \
     X(traces_refused, "Traces and samples refused because 16 were running.")                       \

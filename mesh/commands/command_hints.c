@@ -234,7 +234,9 @@ static struct hint *append_hint(struct commands *commands, const struct command 
 {
     struct context *context = commands->env.context;
     struct command_hints *hints = &commands->hints;
-    size_t fields_bytes = schema_measure(&command_schema, command);
+    struct command kept = *command;
+    kept.heads = (struct span){0}; /* a hint waits for no log */
+    size_t fields_bytes = schema_measure(&command_schema, &kept);
     size_t bytes = sizeof(struct hint) + fields_bytes + body.bytes;
     struct hint *hint =
         make_space(commands, bytes) ? memory_new(&context->memory, MEMORY_TABLES, bytes) : NULL;
@@ -250,7 +252,7 @@ static struct hint *append_hint(struct commands *commands, const struct command 
                           .body_bytes = body.bytes};
     struct writer writer;
     writer_init(&writer, hint->bytes, fields_bytes + body.bytes);
-    schema_encode(&command_schema, command, &writer);
+    schema_encode(&command_schema, &kept, &writer);
     writer_span(&writer, body);
     require(!writer.is_bad && writer.left == 0);
     list_append(&hints->kept, &hint->link);

@@ -55,6 +55,8 @@ struct commands {
     struct list held;         /* results that wait for replicas; see command_commit.h */
     struct list_node *unsent; /* the first of them whose records are not all sent */
     struct list committed;    /* results that wait only for wills */
+    struct list ordered;      /* members' commands that wait for topic logs; see command_order.h */
+    struct deadline order_poll;
     struct command_hints hints;
     struct deferred_command deferred;
     struct handler_load *load; /* for the metrics; NULL until it is needed */
@@ -152,6 +154,9 @@ enum error commands_by_id_from_session(struct commands *commands, struct session
  * malformed message. */
 enum error commands_by_id_from_node(struct commands *commands, const struct node *node,
                                     const struct command *command, const struct message *message);
+
+/* Starts a paused command over. */
+void commands_by_id_resume(struct commands *commands, struct pending_command *pending);
 
 /* Handles the reply of the node that was tried. */
 void commands_by_id_reply(struct commands *commands, struct pending_command *pending,

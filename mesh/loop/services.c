@@ -7,6 +7,7 @@
 #include "mesh/commands/command_dedup.h"
 #include "mesh/commands/command_hints.h"
 #include "mesh/commands/command_jobs.h"
+#include "mesh/commands/command_order.h"
 #include "mesh/durable/moves/departure.h"
 #include "mesh/durable/named_control.h"
 #include "mesh/events/event_sender.h"
@@ -178,6 +179,7 @@ void services_destroy(struct services **services)
     command_jobs_clear(&self->commands);
     command_commit_clear(&self->commands);
     command_hints_clear(&self->commands);
+    command_order_clear(&self->commands);
     tombstones_clear(&self->env);
     lost_reports_clear(&self->env);
     last_members_clear(&self->env);

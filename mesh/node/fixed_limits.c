@@ -36,6 +36,10 @@ static const struct {
         {COUNTER_command_pauses_expired,
          "this node has waited 5 s for a close or a removal of roles that it missed, and delivers "
          "data again; the affected sessions can receive it until the command has run"},
+    [FIXED_LIMIT_COMMAND_ORDER] =
+        {COUNTER_commands_unordered,
+         "this node lags behind the topic writes, and has run a close or an unsubscription without "
+         "those that came before it; the affected sessions can lack their last values"},
 };
 
 void fixed_limits_report(struct context *context, enum fixed_limit limit, struct span selector)
