@@ -59,6 +59,9 @@ FIELDS(durable_op) = {
     FIELD(durable_op, 32, epoch, UINT, OPTIONAL, UINT32_MAX),
     FIELD(durable_op, 33, stage, UINT, OPTIONAL, UINT64_MAX),
     FIELD(durable_op, 34, kept_stage, UINT, OPTIONAL, UINT64_MAX),
+    FIELD(durable_op, 35, dropped, UINT, OPTIONAL, UINT64_MAX),
+    FIELD(durable_op, 36, dropped_for, UINT, OPTIONAL, UINT64_MAX),
+    FIELD(durable_op, 37, unannounced, UINT, OPTIONAL, UINT64_MAX),
 };
 SCHEMA_COMPILED(durable_op);
 

@@ -134,7 +134,8 @@ struct durable_op {
     struct span entries;
     struct span ranges;  /* all that remain: first position u64, count u32, are stubs u8 */
     uint64_t last, sent; /* the highest position, and the highest that was sent to the client */
-    struct span marks;   /* changed ones: origin u64, seq u64 */
+    uint64_t dropped, dropped_for, unannounced; /* as in struct inbox_drops */
+    struct span marks;                          /* changed ones: origin u64, seq u64 */
     struct span retries; /* likewise: messages that arrived as a retry from another node */
     struct span gaps;    /* all, or none if unchanged: origin u64, from u64, to u64 */
     bool has_intents;    /* `intents` replace the previous ones */

@@ -50,6 +50,7 @@ FIELDS(emit_barrier) = {
     FIELD(emit_barrier, 5, logs, BYTES, OPTIONAL, UINT16_MAX),
     FIELD(emit_barrier, 6, expects_retry, BOOL, OPTIONAL, 0),
     FIELD(emit_barrier, 7, topics_known, UINT, OPTIONAL, UINT64_MAX),
+    FIELD(emit_barrier, 8, has_dropped, BOOL, OPTIONAL, 0),
 };
 SCHEMA(emit_barrier);
 

@@ -54,6 +54,7 @@ struct emit_barrier {
     bool was_absent;
     bool was_dead; /* the same, even if it had no interest: sessions may have moved without it */
     uint64_t topics_known; /* with those: how much of the receiver's topics log it then had */
+    bool has_dropped;      /* with those: it has not kept all messages for durable sessions */
     bool wants_logs;       /* BARRIER: the sender is catching up after a partition */
     /* The answer to that. For each other member, and each lost node with unreachable sessions: its
      * instance (u64), how much of its directory log the sender has (u64), and whether it is a

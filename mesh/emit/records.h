@@ -152,7 +152,12 @@ struct recipient {
     struct list_node waiting, shrinking;
     bool is_unlisted;         /* it is offline, and its subscriptions are in no `listed` */
     struct follower follower; /* of its only subscription, in batches */
-    struct list losses;       /* level 0 messages that were dropped and not reported yet */
+
+    /* Used by losses.c: */
+    struct list losses; /* not reported yet */
+    struct {
+        uint64_t count, position; /* of inbox.drops, and the first entry sent behind their report */
+    } reported;
 
     /* For inbox_limits.c: */
     uint64_t timed_position, timed_ns; /* a sampled entry, and when it was appended */

@@ -53,6 +53,7 @@ void hosting_connected(struct durable *durable, struct named *named, uint64_t ba
     host->settling++;
     named_recipient(durable, named)->holds_welcome = true;
     named_recipient(durable, named)->skips_level_0 = true;
+    losses_report_summary(durable->emitter, named_recipient(durable, named));
     following_update(durable->emitter, named_recipient(durable, named));
     /* A device that picks a new name for each connection may have a will that fell due just now.
      * Nothing orders sessions of different names, but the log's pause gives that will a lead.
@@ -398,7 +399,8 @@ static void advance_ending(struct durable *durable, struct named *named)
 {
     struct hosted_part *host = &named->host;
     if (has_finished(durable, named) ||
-        (host->taker.instance != 0 && has_waited(durable, named, TAKEOVER_WILL_MS))) {
+        (host->taker.instance != 0 && has_waited(durable, named, TAKEOVER_WILL_MS) &&
+         named_recipient(durable, named)->reassigning == 0)) {
         window_report_left_behind(durable->emitter, named->id,
                                   named_recipient(durable, named)->reassigning);
         handover_close(durable, named, host->reason);
@@ -411,10 +413,9 @@ static void advance_ending(struct durable *durable, struct named *named)
 }
 
 /* Returns whether the messages that the session has sent have reached other nodes, or have had the
- * time to. Otherwise those of its next connection could overtake them. A message that is left
- * behind at the handover has no replica, so those that it passes to other members of a group get
- * the full time, however long the takeover has already waited. With a majority, no timeout may put
- * a message at risk, so the login waits for those, and is refused if they take too long. */
+ * time to. Otherwise those of its next connection could overtake them. A level 2 message for a group
+ * that is left behind at the handover has no replica, so no timeout applies to those: the login
+ * waits for them, and is refused if they take too long. */
 static bool has_drained(struct durable *durable, struct named *named)
 {
     const struct recipient *recipient = named_recipient(durable, named);
@@ -427,7 +428,7 @@ static bool has_drained(struct durable *durable, struct named *named)
     if (!has_waited(durable, named,
                     TAKEOVER_EMITS_MS + (recipient->reassigning > 0 ? earlier_ms : 0)))
         return false;
-    if (!durable->quorum.is_majority || !window_has_group_messages(durable->emitter, recipient))
+    if (!window_has_group_messages(durable->emitter, recipient))
         return true;
     durable_arm(durable, &named->timer, durable_poll_ns(durable, host->taker.since_ns));
     return false;

@@ -588,6 +588,8 @@ void merge_replica(struct durable *durable, struct named *into, struct named *re
     hashmap_clear(&jobs);
     merge_marks(emitter, recipient, replica, record.subscriptions, is_unrelated);
     unite_subscriptions(durable, into, replica, &record);
+    if (losses_merge(emitter, recipient, from->drops))
+        recipient_wake(emitter, recipient);
     uint32_t epoch = record.epoch;
     merge_overrides(durable, into->session, &record);
     if (!durable->quorum.is_majority && session_id_equal(into->id, replica->id) &&

@@ -336,6 +336,9 @@ void state_codec_write_rest(struct durable *durable, struct named *named, struct
                             .rank = rank,
                             .last = inbox->next - 1,
                             .sent = inbox->sent,
+                            .dropped = inbox->drops.count,
+                            .dropped_for = inbox->drops.subscriptions,
+                            .unannounced = inbox->drops.unannounced,
                             .stage = prefix.stage,
                             .kept_stage = prefix.kept_stage,
                             .has_intents = since->keys != named->keys_count};
@@ -670,6 +673,7 @@ uint32_t state_codec_apply(struct durable *durable, struct named *named,
     replica->adopted_ticket = replica->queue_bytes = 0;
     named->version = op->version;
     replica->inbox.sent = op->sent;
+    replica->inbox.drops = (struct inbox_drops){op->dropped, op->dropped_for, op->unannounced};
     apply_ranges(store, &replica->inbox, op);
     uint32_t omitted = apply_entries(durable, &replica->inbox, reader, op);
     apply_marks(durable->env.context, &replica->inbox.marks, op);

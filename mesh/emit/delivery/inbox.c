@@ -24,6 +24,7 @@ void inbox_clear(struct inbox_store *store, struct inbox *inbox)
     while (inbox->count > 0)
         inbox_settle(store, inbox, inbox->first);
     inbox_shrink(store, inbox);
+    inbox->drops = (struct inbox_drops){0};
     marks_clear(&inbox->marks, store->pool.memory);
 }
 

@@ -32,6 +32,13 @@ struct inbox_entry {
     bool is_skipped;      /* the cursor has passed it unsent, as reassigned or withheld */
 };
 
+/* What a durable session's inbox has dropped, and its client may not know of; see losses.h. */
+struct inbox_drops {
+    uint64_t count;
+    uint64_t subscriptions; /* the affected ones; the highest bit: `count` is uncertain */
+    uint64_t unannounced;   /* those that were confirmed without an absent node */
+};
+
 struct inbox {
     struct inbox_entry *ring;
     uint32_t capacity;            /* 0 or a power of two */
@@ -48,7 +55,8 @@ struct inbox {
     uint32_t stubs_due;           /* entries with is_stub_due */
     uint32_t replays_waiting;     /* entries with is_replay from the cursor on */
     uint64_t bytes;               /* of the messages */
-    struct marks marks;           /* of the messages that were addressed to the session */
+    struct inbox_drops drops;
+    struct marks marks; /* of the messages that were addressed to the session */
 };
 
 enum { INBOX_MESSAGE_COST = 128 }; /* about what an entry and its message need besides `bytes` */

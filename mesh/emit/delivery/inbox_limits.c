@@ -10,6 +10,7 @@
 #include "mesh/emit/delivery/inbox_limits.h"
 
 #include "mesh/emit/delivery/denials.h"
+#include "mesh/emit/delivery/losses.h"
 #include "mesh/emit/delivery/recipient.h"
 #include "mesh/emit/recovery/hints.h"
 #include "mesh/queue/outbox.h"
@@ -135,12 +136,13 @@ static bool may_read(const struct emitter *emitter, const struct recipient *reci
     return recipient_may_read(emitter, recipient, emit_message_path(message), message->is_event);
 }
 
-/* Reports a dropped message to traces, and to the client if its connection can still continue. */
+/* Reports a dropped message to traces, and to the client now or when it returns. */
 static void report_message(struct emitter *emitter, struct recipient *recipient,
                            enum inbox_limit limit, const struct emit_message *message)
 {
     if (message == NULL)
         return;
+    losses_note_drop(emitter, recipient, emit_message_path(message));
     if (!may_read(emitter, recipient, message))
         denials_report_missed(emitter, recipient, emit_message_path(message));
     else if (!recipient->session->is_durable || sessions_is_attached(recipient->session))

@@ -16,6 +16,7 @@
 
 #include "mesh/emit/delivery/denials.h"
 #include "mesh/emit/delivery/holdback.h"
+#include "mesh/emit/delivery/losses.h"
 #include "mesh/emit/publish/window.h"
 #include "mesh/emit/recovery/routing_pause.h"
 #include "mesh/emit/routing/group_load.h"
@@ -26,26 +27,16 @@
 #include "mesh/sessions/large_messages.h"
 #include "mesh/sessions/session_table.h"
 #include "mesh/sessions/session_terms.h"
-#include "proto/hash.h"
 
 enum {
     CONGESTED_MS = 10,    /* a client reads half a default queue in about this time */
     PREFETCH_ENTRIES = 8, /* messages have left the cache when they are acknowledged */
     SHRINK_MS = 5000,     /* bursts that are closer together reuse their ring */
-    LOSSES_MAX = 256,     /* paths per session; losses on further ones count for the last of them */
     /* A session that fails over gets an empty inbox. Its positions begin above the old ones, which
      * late ACKs may still name. */
     EPOCH_POSITION_BITS = 36,
     STALLED_MS = 1000,     /* a client that acknowledges nothing for this long may never do so */
     SHARED_AT_ONCE = 2048, /* entries that recipient_share_backlog visits */
-};
-
-struct loss {
-    struct list_node link;
-    uint64_t hash;
-    uint64_t count; /* 0: unknown, and `path` is a selector */
-    uint16_t bytes;
-    uint8_t path[];
 };
 
 struct recipient *recipient_get(struct emitter *emitter, struct session *session)
@@ -88,18 +79,6 @@ static inline void set_wait(struct emitter *emitter, struct recipient *recipient
         emit_wake_in(emitter, EMIT_TIMER_SLOW, wake_slow, SLOW_START_STALL_MS / 4);
 }
 
-static void free_loss(struct emitter *emitter, struct recipient *recipient, struct loss *loss)
-{
-    list_remove(&recipient->losses, &loss->link);
-    emit_message_pool_release(&emitter->store.pool, loss);
-}
-
-static void forget_losses(struct emitter *emitter, struct recipient *recipient)
-{
-    while (recipient->losses.first != NULL)
-        free_loss(emitter, recipient, EMIT_ITEM(recipient->losses.first, loss, link));
-}
-
 void recipient_free(struct emitter *emitter, struct recipient *recipient)
 {
     require(recipient->subscriptions.count == 0 && recipient->replay == NULL);
@@ -108,7 +87,7 @@ void recipient_free(struct emitter *emitter, struct recipient *recipient)
     group_load_forget(&emitter->group_load, recipient);
     holdback_clear(emitter, recipient);
     inbox_clear(&emitter->store, &recipient->inbox);
-    forget_losses(emitter, recipient);
+    losses_clear(emitter, recipient);
     downgrades_forget(emitter, recipient, UINT64_MAX);
     cancellations_drop(emitter, recipient, cancellations_count(recipient));
     while (recipient->keys.first != NULL)
@@ -170,22 +149,7 @@ void recipient_send(struct emitter *emitter, struct recipient *recipient, struct
 void recipient_report_missed(struct emitter *emitter, struct recipient *recipient, struct span path,
                              bool is_selector)
 {
-    uint64_t hash = hash_fnv1a(HASH_FNV1A_SEED, path) + is_selector;
-    struct loss *loss = EMIT_ITEM(recipient->losses.last, loss, link);
-    while (loss != NULL &&
-           (loss->hash != hash || !span_equal(span_of(loss->path, loss->bytes), path)))
-        loss = EMIT_ITEM(loss->link.previous, loss, link);
-    if (loss == NULL && recipient->losses.count == LOSSES_MAX)
-        loss = EMIT_ITEM(recipient->losses.last, loss, link);
-    if (loss == NULL) {
-        loss = emit_message_pool_take(&emitter->store.pool, sizeof *loss + path.bytes);
-        loss->hash = hash;
-        loss->bytes = (uint16_t)path.bytes;
-        memcpy(loss->path, path.data, path.bytes);
-        list_append(&recipient->losses, &loss->link);
-    }
-    loss->count += !is_selector;
-    outbox_charge(emitter->env.context->outbox, 1 + recipient->losses.count / 32);
+    losses_add(emitter, recipient, path, is_selector, 1);
     if (recipient->wait == RECIPIENT_IDLE)
         set_wait(emitter, recipient, RECIPIENT_CONGESTED);
 }
@@ -195,28 +159,6 @@ void recipient_note_loss(struct emitter *emitter, struct recipient *recipient, s
     recipient_report_missed(emitter, recipient, path, false);
     count(emitter->env.context, COUNTER_emit_dropped_queue);
     recipient_note_drop(emitter, recipient, DROP_QUEUE_FULL, path);
-}
-
-/* Sends MISSED while the queue has space. It may go a little beyond half of the queue, which live
- * messages would otherwise keep filled. */
-static void report_losses(struct emitter *emitter, struct recipient *recipient)
-{
-    const struct send_queue *queue = &recipient->session->outbound;
-    struct loss *loss;
-    while ((loss = EMIT_ITEM(recipient->losses.first, loss, link)) != NULL) {
-        if (send_queue_must_wait(queue) && send_queue_share_left(queue, QUEUE_FOR_DEFERRABLE) == 0)
-            return;
-        if (queue->messages >= queue->messages_max / 8 * 5 ||
-            queue->bytes >= queue->bytes_max / 8 * 7)
-            return;
-        const struct topic_missed missed = {.path = span_of(loss->path, loss->bytes),
-                                            .count = loss->count + (loss->count == 0),
-                                            .is_selector = loss->count == 0};
-        const struct outgoing message = {
-            .kind = KIND_MISSED, .schema = &topic_missed_schema, .fields = &missed};
-        sessions_send(emitter->env.sessions, recipient->session, &message);
-        free_loss(emitter, recipient, loss);
-    }
 }
 
 /* -- the inbox -- */
@@ -612,7 +554,8 @@ static enum recipient_wait serve_recipient(struct emitter *emitter, struct recip
             holdback_clear(emitter, recipient);
         return RECIPIENT_IDLE;
     }
-    report_losses(emitter, recipient);
+    if (recipient->losses.first != NULL)
+        losses_send(emitter, recipient);
     enum recipient_wait stubs = inbox->stubs_due == 0
                                     ? RECIPIENT_READY
                                     : send_stubs(emitter, recipient, inbox->first, inbox->cursor);
@@ -710,6 +653,8 @@ void recipient_acknowledge(struct emitter *emitter, struct recipient *recipient,
             entry->ticket = recipient->ticket;
         }
     }
+    if (recipient->reported.count > 0)
+        losses_confirm(emitter, recipient);
     outbox_charge(emitter->env.context->outbox, from < to ? (uint32_t)(to - from) / 8 : 0);
     if (!had_stubs && recipient_can_send(emitter, recipient)) /* spares a scan of those in flight */
         (void)send_stubs(emitter, recipient, from, to);
@@ -850,7 +795,7 @@ void recipient_restart(struct emitter *emitter, struct recipient *recipient)
     recipient->accepted_seq = 0;
     recipient->has_stranded = recipient->has_returned = false;
     recipient->admitted = 0; /* its window may differ */
-    forget_losses(emitter, recipient);
+    losses_clear(emitter, recipient);
     holdback_clear(emitter, recipient);
     recipient->acknowledged = recipient->withheld.from = 0;
     recipient->slow_start = (struct slow_start){0};

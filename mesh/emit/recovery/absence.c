@@ -2,6 +2,7 @@
  * releases confirm nothing, and get a report once, with the correlation 0. */
 #include "mesh/emit/recovery/absence.h"
 
+#include "mesh/emit/delivery/losses.h"
 #include "mesh/emit/delivery/recipient.h"
 #include "mesh/emit/recovery/routing_pause.h"
 #include "mesh/emit/state.h"
@@ -25,9 +26,14 @@ static void notify_slice(struct deadline *due)
             slots_next(&emitter->subscriptions.slots, &emitter->absence.cursor);
         if (subscription == NULL) {
             emitter->absence.recipients = 0;
+            emitter->absence.has_dropped = false;
             return;
         }
         struct recipient *recipient = subscription->recipient;
+        if (recipient->session->is_durable &&
+            recipient->subscriptions.first == &subscription->of_recipient &&
+            losses_note_absence(emitter, recipient, emitter->absence.has_dropped))
+            recipient_wake(emitter, recipient);
         if (subscription->level == 0 || recipient->session->is_durable)
             continue;
         recipient_report_missed(emitter, recipient, emit_selector_text(subscription->selector),
@@ -39,7 +45,7 @@ static void notify_slice(struct deadline *due)
     emit_wake_in(emitter, EMIT_TIMER_ABSENCE, notify_slice, 1);
 }
 
-/* Sends MISSED to the subscriptions of level 1 and 2 of ordinary sessions, within a second. */
+/* Sends MISSED to the subscriptions of level 1 and 2 that may have lost messages, within a second. */
 static void notify_subscribers(struct emitter *emitter)
 {
     emitter->absence.cursor = 0;
@@ -126,6 +132,11 @@ void absence_node_joined(struct emitter *emitter, struct emit_peer *peer)
         lost_nodes_may_return(env, peer->instance) || lost_nodes_is_removed(env, peer->instance);
     if (fields->was_absent)
         emitter->absence.returned_ns = peer->returned_ns = emit_now_ns(emitter);
+    const struct lost_node *lost = lost_nodes_find(env, peer->instance);
+    fields->has_dropped =
+        lost != NULL && lost->state == LOST_EXPECTED && lost->source <= LOST_LEARNED &&
+        (!lost_nodes_is_expected(env, lost) || emitter->absence.dropped_ns >= lost->lost_ns);
+    fields->was_dead = fields->was_dead || fields->has_dropped;
     fields->topics_known = topics_known_of(env->topics, peer->instance);
     peer->report.id = emit_now_ns(emitter);
     peer->report.is_due = fields->was_absent || fields->was_dead;
@@ -161,6 +172,7 @@ void absence_receive(struct emitter *emitter, struct emit_peer *peer, const stru
         routing_pause_begin(emitter, emit_now_ns(emitter));
     if (fields->was_absent)
         retained_values_note_absence(emitter->env.topics, peer->instance);
+    emitter->absence.has_dropped = emitter->absence.has_dropped || fields->has_dropped;
     note_report(emitter, peer);
     topics_death_reported(emitter->env.topics, peer->instance, fields->topics_known);
 }

@@ -1,11 +1,13 @@
 /* replies.c - separate FIFOs, so that the release of a key never waits behind a barrier. */
 #include "mesh/emit/subscriptions/replies.h"
 
+#include "mesh/emit/delivery/losses.h"
 #include "mesh/emit/delivery/recipient.h"
 #include "mesh/emit/state.h"
 #include "mesh/emit/subscriptions/barrier.h"
 #include "mesh/emit/subscriptions/downgrades.h"
 #include "mesh/emit/subscriptions/replay.h"
+#include "mesh/service_base/lost_nodes.h"
 #include "mesh/topics/topics.h"
 
 enum { AWAITS_BARRIER, AWAITS_MEMBERS, AWAITS_COMMIT };
@@ -33,6 +35,11 @@ static void send_reply(struct emitter *emitter, const struct reply *reply)
         return;
     struct emit_subscription *subscription =
         emit_subscription_of(emitter, recipient, reply->subscription);
+    /* Nodes that lack members accept no messages of levels 1 and 2. */
+    if (subscription != NULL && reply->is_new && reply->needs_members &&
+        recipient->session->is_durable && emitter->env.context->config->min_members <= 1 &&
+        lost_nodes_any_may_return(&emitter->env, 0))
+        losses_note_unannounced(emitter, subscription);
     if (subscription != NULL && subscription->replay_serial != reply->serial)
         subscription = NULL;
     replay_start(emitter, recipient, subscription, is_awaited && reply->wants_end);

@@ -1,5 +1,6 @@
 /* test_durable_missed.c - whatever keeps an acknowledged message from a connected subscriber of
  * level 1 or 2, that subscriber receives either the message or MISSED. */
+#include "tests/unit/mesh/cluster_disks.h"
 #include "tests/unit/mesh/durable/devices.h"
 
 TestSuite(missed, .fini = cluster_end);
@@ -271,4 +272,117 @@ Test(missed, is_reported_if_a_node_that_was_cut_off_never_returns)
     for (uint32_t node = 0; node < CLUSTER_NODES; node++)
         cluster_nodes[node].config.min_members = 2;
     cr_assert_eq(count_reports_after_restart(true), 0, "the minority has accepted nothing");
+}
+
+/* ---- offline subscribers ---- */
+
+enum absence { SAME_NODE, OTHER_NODE, FAILOVER, RESTART, ABSENCES };
+
+/* Leaves the subscriber of node 0 offline with two messages of five. */
+static void overflow_offline_inbox(uint32_t nodes, const char *other_selector)
+{
+    devices_begin();
+    cluster_disks_begin();
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++)
+        cluster_nodes[node].config.inbox_messages = 2;
+    devices_start(nodes);
+    uint32_t subscriber = devices_subscriber(0, 1), publisher = emitters_open(nodes - 1);
+    SUBSCRIBE(subscriber, other_selector, .delivery = 1);
+    cluster_disconnect(subscriber);
+    for (int i = 0; i < 5; i++)
+        EMIT(publisher, "jobs/a", "x", .delivery = 1);
+    cluster_wait_ms(100);
+    EXPECT(publisher, "ok ok ok-1 ok-1 ok-1");
+}
+
+static void end_with_disks(void)
+{
+    cluster_end();
+    cluster_disks_clear();
+}
+
+Test(missed, a_subscriber_learns_at_its_return_what_its_inbox_has_dropped)
+{
+    for (enum absence absence = 0; absence < ABSENCES; absence++) {
+        overflow_offline_inbox(absence == RESTART ? 1 : 3, "news/+");
+        if (absence == RESTART) {
+            (void)cluster_disks_save(0);
+            cluster_crash(0);
+            cluster_disks_restore(0, 0);
+            cluster_wait_ms(1000);
+        } else if (absence == FAILOVER) {
+            cluster_crash(0);
+            devices_await_adoption(1);
+        }
+        uint32_t subscriber =
+            devices_resume(absence == OTHER_NODE || absence == FAILOVER, DURABLE());
+        EXPECT(subscriber, "jobs/+-3 jobs/a=x/1@1 jobs/a=x/1@2");
+        end_with_disks();
+    }
+}
+
+Test(missed, is_repeated_until_the_client_has_shown_that_it_has_read_it)
+{
+    overflow_offline_inbox(3, "news/+");
+    cluster_disconnect(devices_resume(0, DURABLE()));
+    uint32_t subscriber = devices_resume(0, DURABLE());
+    cr_assert_eq(cluster_letters(subscriber, KIND_MISSED), 1);
+    emitters_ack(subscriber, (struct emit_ack){.position = 1});
+    cluster_disconnect(subscriber);
+    cr_assert_eq(cluster_letters(devices_resume(1, DURABLE()), KIND_MISSED), 0);
+    end_with_disks();
+}
+
+Test(missed, has_no_count_if_several_subscriptions_are_affected)
+{
+    overflow_offline_inbox(3, "jobs/a");
+    EXPECT(devices_resume(0, DURABLE()), "jobs/+-1 jobs/a-1 jobs/a=x/1@1 jobs/a=x/1@2");
+    end_with_disks();
+}
+
+/* ---- partitions ---- */
+
+Test(missed, a_subscription_from_behind_a_partition_learns_that_the_other_side_did_not_know_it)
+{
+    for (int is_offline = 0; is_offline < 2; is_offline++) {
+        devices_begin();
+        devices_start(3);
+        uint32_t publisher = emitters_open(0),
+                 earlier = devices_open(2, DURABLE(.name = "earlier"));
+        SUBSCRIBE(earlier, "jobs/+", .delivery = 1);
+        cluster_disconnect(devices_subscriber(0, 1));
+        cluster_cut_off(2);
+        cluster_wait_ms(15000);
+        uint32_t subscriber = devices_open(2, DURABLE(.is_fresh = true));
+        SUBSCRIBE(subscriber, "jobs/a", .delivery = 1);
+        if (is_offline)
+            cluster_disconnect(subscriber);
+        devices_emit(publisher, 1, "x"); /* for the session that the fresh one replaces */
+        cluster_heal(2);
+        cluster_wait_ms(15000);
+        if (is_offline)
+            subscriber = devices_resume(0, DURABLE());
+        cr_assert_gt(cluster_letters(subscriber, KIND_MISSED), 0);
+        cr_assert_eq(cluster_letters(earlier, KIND_MISSED), 0);
+        cluster_end();
+    }
+}
+
+Test(missed, is_reported_to_durable_sessions_after_a_partition_beyond_the_hint_window)
+{
+    devices_begin();
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++)
+        cluster_nodes[node].config.hint_window_ms = 30000;
+    devices_start(3);
+    uint32_t publisher = emitters_open(0),
+             subscriber = devices_open(2, (struct device){.expiry_s = 5});
+    SUBSCRIBE(subscriber, "jobs/+", .delivery = 1);
+    cluster_cut_off(2);
+    cluster_wait_ms(20000);
+    devices_emit(publisher, 1, "x"); /* for the overdue copy on this side */
+    cluster_wait_ms(40000);
+    cluster_heal(2);
+    cluster_wait_ms(15000);
+    cr_assert_eq(cluster_letters(subscriber, KIND_DELIVER), 0);
+    cr_assert_gt(cluster_letters(subscriber, KIND_MISSED), 0);
 }
