@@ -155,9 +155,6 @@ enum error commands_by_id_from_session(struct commands *commands, struct session
 enum error commands_by_id_from_node(struct commands *commands, const struct node *node,
                                     const struct command *command, const struct message *message);
 
-/* Starts a paused command over. */
-void commands_by_id_resume(struct commands *commands, struct pending_command *pending);
-
 /* Handles the reply of the node that was tried. */
 void commands_by_id_reply(struct commands *commands, struct pending_command *pending,
                           const struct node *node, struct command_result *reply);

@@ -413,7 +413,7 @@ static void advance_ending(struct durable *durable, struct named *named)
 }
 
 /* Returns whether the messages that the session has sent have reached other nodes, or have had the
- * time to. Otherwise those of its next connection could overtake them. A level 2 message for a group
+ * time to. Otherwise those of its next connection could overtake them. A group's level 2 message
  * that is left behind at the handover has no replica, so no timeout applies to those: the login
  * waits for them, and is refused if they take too long. */
 static bool has_drained(struct durable *durable, struct named *named)

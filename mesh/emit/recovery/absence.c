@@ -45,7 +45,7 @@ static void notify_slice(struct deadline *due)
     emit_wake_in(emitter, EMIT_TIMER_ABSENCE, notify_slice, 1);
 }
 
-/* Sends MISSED to the subscriptions of level 1 and 2 that may have lost messages, within a second. */
+/* Sends MISSED to the subscriptions that may have lost messages, within a second. */
 static void notify_subscribers(struct emitter *emitter)
 {
     emitter->absence.cursor = 0;
@@ -135,7 +135,7 @@ void absence_node_joined(struct emitter *emitter, struct emit_peer *peer)
     const struct lost_node *lost = lost_nodes_find(env, peer->instance);
     fields->has_dropped =
         lost != NULL && lost->state == LOST_EXPECTED && lost->source <= LOST_LEARNED &&
-        (!lost_nodes_is_expected(env, lost) || emitter->absence.dropped_ns >= lost->lost_ns);
+        (!lost_nodes_is_expected(env, lost) || emitter->hints.dropped_ns >= lost->lost_ns);
     fields->was_dead = fields->was_dead || fields->has_dropped;
     fields->topics_known = topics_known_of(env->topics, peer->instance);
     peer->report.id = emit_now_ns(emitter);

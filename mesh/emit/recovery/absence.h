@@ -12,7 +12,6 @@ struct absences {
     uint64_t recipients;  /* recipients.made at this node's return, until that is reported */
     uint32_t silent;      /* lost nodes that may only be cut off */
     uint64_t returned_ns; /* the latest of all peers */
-    uint64_t dropped_ns;  /* when this node last gave up messages for an unreachable session */
     bool has_dropped;     /* a member has reported that, and the subscribers have yet to learn it */
 };
 

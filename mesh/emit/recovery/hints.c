@@ -275,7 +275,7 @@ void hints_note_loss(struct emitter *emitter, struct session_id session, enum hi
                      uint32_t messages)
 {
     emitter->env.context->counters[COUNTER_hints_dropped] += messages;
-    emitter->absence.dropped_ns = emit_now_ns(emitter);
+    emitter->hints.dropped_ns = emit_now_ns(emitter);
     if (messages == 0)
         count(emitter->env.context, COUNTER_hint_gaps);
     else

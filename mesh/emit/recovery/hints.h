@@ -29,6 +29,7 @@ struct hints {
     struct hashmap logged;   /* the sessions whose losses were logged, until log_ns */
     struct slots tallies;    /* their losses since */
     uint64_t log_ns;
+    uint64_t dropped_ns; /* of the last loss */
     hints_add_fn *on_hint_added;
     hints_remove_fn *on_hint_removed; /* may be NULL */
 };
