@@ -220,13 +220,13 @@ static void send_spread(struct requests *requests, const struct node *node, uint
 static void send_names(struct requests *requests, const struct node *node, uint64_t number,
                        const struct spread *count, struct span report)
 {
-    enum { SLICE_BYTES = 4096 * SPREAD_MOVE_BYTES };
+    enum { ROWS_BYTES = 4096 * SPREAD_MOVE_BYTES };
     if (count->sent > 0 || count->movers.bytes < SPREAD_MOVERS_BYTES_MAX - PART_NAMES_GROUP_MAX)
         return;
     part_names_retain(&requests->recent.names);
     recent_moves_recall_names(&requests->recent);
-    for (size_t at = 0; at < report.bytes; at += SLICE_BYTES) {
-        size_t bytes = report.bytes - at < SLICE_BYTES ? report.bytes - at : SLICE_BYTES;
+    for (size_t at = 0; at < report.bytes; at += ROWS_BYTES) {
+        size_t bytes = report.bytes - at < ROWS_BYTES ? report.bytes - at : ROWS_BYTES;
         send_spread(requests, node, number, &(struct spread){.recount = SPREAD_RECOUNT_REPLY},
                     part_names_encode(&requests->recent.names, span_of(report.data + at, bytes),
                                       SPREAD_MOVE_BYTES));
