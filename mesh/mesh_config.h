@@ -182,6 +182,7 @@ struct mesh_config {
     bool syncs_always;    /* acknowledgements wait for that file: mesh/node/disk_sync.h */
     bool syncs_alone;     /* they do so only if no peer can confirm them */
     bool has_crashed;     /* the previous run did not write all its changes to that file */
+    bool has_lost_peers;  /* its state file is unreadable, so it may have had a cluster */
     uint32_t topics_wait_ms;   /* then it serves clients with fewer members than `expect` */
     bool expects_strictly;     /* unless it has no data, and has met no serving member */
     bool awaits_last_members;  /* `expect` is unset: see mesh/service_base/last_members.h */

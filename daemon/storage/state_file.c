@@ -209,6 +209,7 @@ void state_file_restore(struct state_file *file, struct config *config,
                        previous->topics.mark == topics->end.mark &&
                        previous->topics.bytes == topics->end.bytes;
     config->mesh.has_crashed = file->is_gap_pending = topics->path != NULL && !is_complete;
+    config->mesh.has_lost_peers = status != STATE_FILE_VALID;
     if (status == STATE_FILE_FOREIGN) {
         log_problem(file, logger,
                     "not a state file; until it is moved away, every start counts as a crash");

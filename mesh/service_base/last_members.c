@@ -18,6 +18,7 @@ enum { ROW_SAW_LEAVE = 0x80 }; /* added to the state; see lost_node.saw_leave */
 /* Nodes on one machine are started together, so one that is still not listening after this time is
  * probably left from an earlier experiment. */
 constexpr uint64_t LOCAL_WAIT_NS = 15000 * MS_NS;
+constexpr uint64_t UNSAVED_LAG_S = 2; /* that counter is rounded, and set once a second */
 constexpr uint64_t PROBE_NS = 1000 * MS_NS;
 
 struct row {
@@ -64,6 +65,19 @@ static size_t encode_row(struct writer *writer, const struct node *node, uint8_t
     return ROW_HEAD_BYTES + node->name_bytes + address.bytes;
 }
 
+static uint64_t unsaved_s(const struct service_env *env)
+{
+    return env->context->counters[COUNTER_topics_file_unsaved_seconds];
+}
+
+/* Returns whether a former member may have writes that this node's failing disk lacks. The node is
+ * then not the last with all data, even if it stops last. */
+static bool has_unsaved_writes(const struct service_env *env, const struct lost_node *lost)
+{
+    return unsaved_s(env) > 0 && lost->state != LOST_REMOVED && lost->source <= LOST_LEARNED &&
+           env->context->now_ns - lost->lost_ns <= (unsaved_s(env) + UNSAVED_LAG_S) * 1000 * MS_NS;
+}
+
 /* Writes the present list, and returns its size. Without a writer, only measures. */
 static size_t encode_list(const struct service_env *env, struct writer *writer)
 {
@@ -72,9 +86,14 @@ static size_t encode_list(const struct service_env *env, struct writer *writer)
          (node = peers_next(env->peers, node)) != nullptr;)
         bytes += encode_row(writer, node, ROW_ALIVE);
     for (uint32_t i = 0; i < env->lost_nodes->count; i++) {
+        if (has_unsaved_writes(env, &env->lost_nodes->all[i]))
+            bytes += encode_row(writer, &env->lost_nodes->all[i].node, ROW_ALIVE);
+    }
+    for (uint32_t i = 0; i < env->lost_nodes->count; i++) {
         const struct lost_node *lost = &env->lost_nodes->all[i];
         uint8_t state = lost->has_stopped ? ROW_STOPPED : ROW_ABSENT;
-        if (lost->state == LOST_EXPECTED && lost->source != LOST_UNNAMED)
+        if (lost->state == LOST_EXPECTED && lost->source != LOST_UNNAMED &&
+            !has_unsaved_writes(env, lost))
             bytes +=
                 encode_row(writer, &lost->node, lost->saw_leave ? state | ROW_SAW_LEAVE : state);
     }
@@ -114,10 +133,12 @@ struct span last_members_save(const struct service_env *env)
 {
     struct last_members *last = env->last_members;
     const struct mesh_config *config = env->context->config;
-    if (last->state == LAST_MEMBERS_CURRENT && last->seen != env->lost_nodes->changes) {
+    if (last->state == LAST_MEMBERS_CURRENT &&
+        (last->seen != env->lost_nodes->changes || last->is_unsaved != (unsaved_s(env) > 0))) {
         struct writer writer;
         bool is_used = config->awaits_last_members || config->requires_larger_side;
         last->seen = env->lost_nodes->changes;
+        last->is_unsaved = unsaved_s(env) > 0;
         resize(env, is_used && config->persists_topics ? encode_list(env, nullptr) : 0);
         writer_init(&writer, last->rows, last->bytes);
         if (last->bytes > 0)

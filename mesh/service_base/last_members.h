@@ -1,6 +1,6 @@
 /* last_members.h - the members that a node had when it stopped. They may have acknowledged writes
  * since, and have sessions that this node lacks, so after a stop of all nodes it waits for them.
- * The node that stopped last had none, and starts at once.
+ * The node that stopped last had none, and starts at once, unless its disk was failing.
  *
  * The list is in the sessions file. It is fixed when a stop begins, because nodes that stop
  * together see each other leave, and would all take themselves for the last.
@@ -25,6 +25,7 @@ struct last_members {
     uint64_t probed_ns; /* when the ports of the awaited members were last examined */
     uint32_t awaited;
     enum last_members_state state;
+    bool is_unsaved; /* the topics file was failing when they were encoded */
 };
 
 void last_members_clear(const struct service_env *env);

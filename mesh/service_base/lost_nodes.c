@@ -466,6 +466,14 @@ bool lost_nodes_outnumber_members(const struct service_env *env)
     return count > env->peers->count;
 }
 
+uint32_t lost_nodes_count_absent(const struct service_env *env)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < env->lost_nodes->count; i++)
+        count += lost_node_is_absent(&env->lost_nodes->all[i]);
+    return count;
+}
+
 bool lost_nodes_any_may_return(const struct service_env *env, uint64_t since_ns)
 {
     for (uint32_t i = 0; i < env->lost_nodes->count; i++) {

@@ -186,6 +186,9 @@ bool lost_nodes_any_may_return(const struct service_env *env, uint64_t since_ns)
  * crashed count for the other side, because a rejecting firewall looks the same. */
 bool lost_nodes_outnumber_members(const struct service_env *env);
 
+/* Counts those for which lost_node_is_absent holds, including the ones from before a restart. */
+uint32_t lost_nodes_count_absent(const struct service_env *env);
+
 /* Returns for how much longer lost_nodes_may_return holds, up to UINT32_MAX. */
 uint64_t lost_nodes_left_ms(const struct service_env *env, uint64_t instance);
 

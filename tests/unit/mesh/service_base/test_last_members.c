@@ -127,6 +127,37 @@ Test(last_members, the_first_to_stop_wait_for_the_last)
     writers_expect_value(span_text("log"), "ABC");
 }
 
+Test(last_members, the_last_to_stop_waits_too_if_its_disk_was_full)
+{
+    mesh_receive(cluster_nodes[C].mesh,
+                 &(struct mesh_input){.type = MESH_COUNTED,
+                                      .now_ns = cluster_now_ns,
+                                      .wall_ms = cluster_wall_ms + cluster_now_ns / MS_NS,
+                                      .counter = COUNTER_topics_file_unsaved_seconds,
+                                      .amount = 10});
+    for (uint32_t node = A; node <= C; node++) {
+        begin_stop(node);
+        end_stop(node);
+    }
+    start(C);
+    cr_assert_not(is_ready_after(C, 30));
+    start(A);
+    start(B);
+    cr_assert(is_ready_after(C, 5));
+}
+
+Test(last_members, are_awaited_although_the_state_file_is_unreadable)
+{
+    stop_in_turn();
+    disks[A].peers_bytes = 0;
+    cluster_nodes[A].config.has_lost_peers = true;
+    start(A);
+    cr_assert_not(is_ready_after(A, 30));
+    cr_assert(is_ready_after(A, 40));
+    cr_assert_eq(append_at(A, "X"), ERROR_CLUSTER_REPARTITION);
+    cr_assert(mesh_is_cut_off(cluster_nodes[A].mesh), "so its files are no backup");
+}
+
 Test(last_members, the_last_to_stop_ends_the_wait_for_the_others)
 {
     stop_in_turn();
