@@ -61,7 +61,7 @@
  * Forks. After fork(), the first process that runs a context or makes a call on it owns its
  * connections; with CURVE keys, the parent always does. In other processes its clients close, calls
  * fail with WEFT_SESSION_CLOSED, and weft_destroy only frees memory. weft_destroy counts as a call
- * in the parent, but not in a child.
+ * in the parent, but not in a child. Once the parent owns a connection, no child keeps it open.
  *
  * Callbacks may call every function, also weft_destroy, for any client of the context. The
  * functions that run the context are not reentrant: in a callback, weft_progress and weft_run do

@@ -139,6 +139,7 @@ class WebSocket(Link, asyncio.Protocol):
         self._transport.set_write_buffer_limits(UNSENT_BYTES)
         connection = transport.get_extra_info("socket")
         self._descriptor = connection.fileno()
+        self._ownership.sockets[self._descriptor] = ownership.identify(self._descriptor)
         connection.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
         for option, value in (("TCP_KEEPIDLE", KEEPALIVE_IDLE_S),
                               ("TCP_KEEPINTVL", KEEPALIVE_PAUSE_S),

@@ -80,8 +80,8 @@ def python_children_hold_no_connection(mesh: Mesh) -> None:
     node = start(mesh, "a")
     mesh.wait_ready(node)
     for way in ("running", "stopped"):
-        kill_parent(mesh, PYTHON, node.clients, way)
-    kill_parent(mesh, PYTHON, f"ws://127.0.0.1:{node.web}", "running")
+        for server in (node.clients, f"ws://127.0.0.1:{node.web}"):
+            kill_parent(mesh, PYTHON, server, way)
 
 
 need_port()
