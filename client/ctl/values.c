@@ -380,15 +380,25 @@ static void add_base64(cJSON *object, const struct weft_value *value)
     cJSON_AddStringToObject(object, "encoding", "base64");
 }
 
-/* JSON goes in as it came, its numbers untouched; on one line, as a stream's lines must be. */
+/* JSON goes in as it came, its numbers untouched; on one line, as a stream's lines must be.
+ * cJSON_Minify misses the end of a string that ends with a backslash, and alters later ones. */
 static void add_json(cJSON *object, const struct weft_value *value)
 {
     char *copy = malloc(value->bytes + 1);
     if (copy == NULL)
         return;
-    memcpy(copy, value->data, value->bytes);
-    copy[value->bytes] = '\0';
-    cJSON_Minify(copy);
+    const char *text = value->data;
+    size_t used = 0;
+    bool is_in_string = false;
+    for (size_t i = 0; i < value->bytes; i++) {
+        if (is_in_string || !isspace((unsigned char)text[i]))
+            copy[used++] = text[i];
+        if (text[i] == '"')
+            is_in_string = !is_in_string;
+        else if (text[i] == '\\')
+            copy[used++] = text[++i]; /* the JSON is valid, so a character follows */
+    }
+    copy[used] = '\0';
     cJSON_AddRawToObject(object, "value", copy);
     free(copy);
 }

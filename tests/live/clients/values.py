@@ -62,6 +62,7 @@ ROWS = [
     Row("json", {}, "{}"),
     Row("json", [], "[]"),
     Row("json", {"é": [None, "🧵"], "b": "a b"}, "{ é: [null, '🧵'], b: 'a b' }"),
+    Row("json", ["\\", 'a "b // c'], r"""['\\', 'a "b // c']"""),
     Row("string", "", "''"),
     Row("string", "null", "'null'", not_from=("mqtt",)),
     Row("string", "Grüße,\n世界 🧵", r"'Grüße,\n世界 🧵'"),
