@@ -558,7 +558,7 @@ static void apply_hosted(struct failover *failover, struct arrival *arrival,
         tombstones_add(&failover->env, session->id, session->token_hash,
                        sessions_extras(session)->goodbye);
     else if (applies)
-        session_snapshot_subscribe(failover, session, record, &opened);
+        session_snapshot_merge_pushed(failover->env.topics, session, record);
 }
 
 bool failover_open(struct failover *failover, struct session *session)
@@ -583,7 +583,7 @@ bool failover_open(struct failover *failover, struct session *session)
         count(failover->env.context, COUNTER_sessions_failed_over);
     arrival->state = ARRIVAL_OPEN;
     context_set_timer(failover->env.context, &arrival->deadline, FOLLOW_NS);
-    session_snapshot_subscribe(failover, session, &record, NULL);
+    session_snapshot_subscribe(failover, session, &record);
     restoration_reserve(failover->env.sessions, session, RESTORATION_HOLDINGS_OF(record));
     if (arrival->offered_ms > 0)
         session_resume_wait(failover->env.sessions, session, arrival->offered_ms);

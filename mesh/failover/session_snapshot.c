@@ -217,34 +217,8 @@ bool session_snapshot_matches(struct failover *failover, const struct session_re
     return matches;
 }
 
-/* Adds each encoded subscription of a list to the set. Without memory, it counts as new later. */
-static void index_subscriptions(struct hashmap *set, struct span groups)
-{
-    struct subscription subscription;
-    enum error error;
-    for (struct span at = groups;
-         schema_group_next(&subscription_schema, &groups, &subscription, &error); at = groups)
-        (void)hashmap_put(set, hashmap_key_of_bytes(set, span_of(at.data, at.bytes - groups.bytes)),
-                          0);
-}
-
-/* Reads the next subscription of a list that is not in the set. Returns false at the end. */
-static bool next_new_subscription(const struct hashmap *set, struct span *groups,
-                                  struct subscription *subscription)
-{
-    enum error error;
-    for (struct span at = *groups;
-         schema_group_next(&subscription_schema, groups, subscription, &error); at = *groups) {
-        struct span group = span_of(at.data, at.bytes - groups->bytes);
-        if (set->count == 0 || hashmap_get(set, hashmap_key_of_bytes(set, group)) == HASHMAP_NONE)
-            return true;
-    }
-    return false;
-}
-
-/* Takes over the later changes that controllers have made to the record's subscriptions. */
-static void merge_pushed(struct topics *topics, struct session *session,
-                         const struct session_record *record)
+void session_snapshot_merge_pushed(struct topics *topics, struct session *session,
+                                   const struct session_record *record)
 {
     pushed_subscriptions_merge(topics, session, record->pushed);
     /* That merge leaves a disconnected session's new subscriptions to a login, but an unnamed
@@ -257,34 +231,25 @@ static void merge_pushed(struct topics *topics, struct session *session,
 }
 
 void session_snapshot_subscribe(struct failover *failover, struct session *session,
-                                const struct session_record *record,
-                                const struct session_record *applied)
+                                const struct session_record *record)
 {
-    struct context *context = failover->env.context;
     struct topics *topics = failover->env.topics;
     struct span rest = record->selectors, selector;
     struct subscription subscription = {.selector = {0}};
-    struct hashmap known;
-    hashmap_init_trusted(&known, &context->memory, MEMORY_QUEUES,
-                         failover->env.sessions->by_id.salt);
-    if (applied != NULL) {
-        index_subscriptions(&known, applied->selectors);
-        index_subscriptions(&known, applied->emitted);
-    }
-    while (next_new_subscription(&known, &rest, &subscription)) {
+    enum error error;
+    while (schema_group_next(&subscription_schema, &rest, &subscription, &error)) {
         if (selector_parse(subscription.selector, &selector) == ERROR_OK &&
             !topics_is_subscribed(topics, session, selector) &&
             !pushed_subscriptions_has_ended(session, selector))
             (void)topics_restore_subscription(topics, session, selector);
     }
-    merge_pushed(topics, session, record);
+    session_snapshot_merge_pushed(topics, session, record);
     rest = record->emitted;
-    while (next_new_subscription(&known, &rest, &subscription)) {
+    while (schema_group_next(&subscription_schema, &rest, &subscription, &error)) {
         if (subscription.replay == TOPIC_REPLAY_ALWAYS)
             subscription.replay = TOPIC_REPLAY_IF_NEW;
         (void)emit_subscriptions_restore(failover->emitter, session, &subscription, 0);
     }
-    hashmap_clear(&known);
 }
 
 void session_snapshot_merge_edits(struct failover *failover, const struct session_record *record)
@@ -293,5 +258,5 @@ void session_snapshot_merge_edits(struct failover *failover, const struct sessio
     if (session != NULL && session->is_replica_listed && session->epoch >= record->epoch &&
         session_import_merge(failover->env.sessions, session, record) &&
         session->phase == SESSION_PHASE_OPEN)
-        merge_pushed(failover->env.topics, session, record);
+        session_snapshot_merge_pushed(failover->env.topics, session, record);
 }

@@ -43,12 +43,14 @@ bool session_snapshot_matches(struct failover *failover, const struct session_re
                               struct stranded_command *command);
 
 /* Subscribes an open session to the record's selectors that it lacks. One beyond a limit is
- * skipped, and its client subscribes again. `applied` is the record from which the session has
- * opened, or NULL if that is this one. Its subscriptions are not restored a second time, because
- * the client or a controller may have ended them since. */
+ * skipped, and its client subscribes again. */
 void session_snapshot_subscribe(struct failover *failover, struct session *session,
-                                const struct session_record *record,
-                                const struct session_record *applied);
+                                const struct session_record *record);
+
+/* Takes over only what controllers have subscribed and unsubscribed. That is all that a late record
+ * may change, because the client repeats its own subscriptions here, and may have ended one. */
+void session_snapshot_merge_pushed(struct topics *topics, struct session *session,
+                                   const struct session_record *record);
 
 /* Takes over what controllers have changed on a replica of a local session, or on its former host,
  * while this node was unreachable. */

@@ -295,7 +295,7 @@ Test(failover, a_late_record_revives_no_subscription_that_the_client_has_ended)
     const struct session *session = sessions_find(mesh->sessions, client.session);
     cr_expect_not(is_subscribed_at_new_node("own"));
     cr_expect_eq(emit_subscriptions_measure(mesh->services->failover.emitter, session), 0);
-    cr_expect(is_subscribed_at_new_node("late"));
+    cr_expect_not(is_subscribed_at_new_node("late"), "the client may have ended it here already");
 }
 
 Test(failover, a_late_record_renews_the_subscription_of_a_disconnected_session)

@@ -214,3 +214,25 @@ Test(failover_interrupted, keeps_what_the_former_host_has_confirmed_while_the_ne
         cluster_end();
     }
 }
+
+Test(failover_interrupted, brings_back_no_subscription_that_the_client_has_ended_since)
+{
+    const struct subscription news = {.selector = span_text("news")};
+    returners_cluster(3, 1);
+    client = returners_open(0, "fx");
+    uint32_t former = client.connection;
+    returners_hello(&client, 1);
+    cr_assert_eq(returners_answer(&client), ERROR_OK);
+    cluster_hold(0, 1, CHANNEL_FORWARD);
+    cluster_say(former, KIND_SUBSCRIBE, 7, &subscription_schema, &news, (struct span){0});
+    cr_assert(returners_stay(&client));
+    cluster_say(client.connection, KIND_SUBSCRIBE, 8, &subscription_schema, &news,
+                (struct span){0});
+    cluster_say(client.connection, KIND_UNSUBSCRIBE, 9, &subscription_schema, &news,
+                (struct span){0});
+    cluster_release_all();
+    cluster_wait_ms(100);
+    const struct mesh *mesh = cluster_nodes[1].mesh;
+    cr_assert_not(topics_is_subscribed(mesh->topics, sessions_find(mesh->sessions, client.session),
+                                       news.selector));
+}
