@@ -86,7 +86,8 @@ enum brief_step brief_drain_visit(struct mesh *mesh, const struct session *sessi
     if (session->leaving.state == SESSION_STAYS)
         return visit_staying(mesh, session);
     if (session->leaving.state == SESSION_MOVE_SENT &&
-        emitter_has_unacknowledged(mesh->services->emitter, session))
+        (session->leaving.awaits_pong ||
+         emitter_has_unacknowledged(mesh->services->emitter, session)))
         brief->progress_ns = now_ns;
     if (session->leaving.state == SESSION_MOVE_SENT)
         brief->awaited +=
@@ -98,6 +99,16 @@ enum brief_step brief_drain_visit(struct mesh *mesh, const struct session *sessi
     else
         brief->awaited++;
     return BRIEF_ADVANCE_MOVE;
+}
+
+void brief_drain_probe(struct mesh *mesh, struct session *session)
+{
+    session->leaving.awaits_pong = session->terms == NULL && session->can_move &&
+                                   session->reconnect_ms > 0 &&
+                                   session->quota.used[QUOTA_SUBSCRIPTIONS] > 0;
+    if (session->leaving.awaits_pong)
+        sessions_send(mesh->sessions, session,
+                      &(struct outgoing){.kind = KIND_PING, .correlation = BRIEF_DRAIN_PING});
 }
 
 uint64_t brief_drain_wait_ns(const struct mesh *mesh, const struct session *session,

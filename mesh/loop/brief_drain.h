@@ -7,7 +7,8 @@
  *
  * A client is busy if it has a call in flight, or has just made or answered a request. An unnamed
  * one with messages in its inbox is awaited too, because a slow subscriber reads MOVE late, and its
- * inbox would end with this node.
+ * inbox would end with this node. So is any unnamed subscriber, until it has answered the PING that
+ * follows its MOVE.
  *
  * Durable sessions, replicas and files stay where they are. If nodes that stop in turn handed them
  * over, the last one would have the only copy, and the others would serve without it if they
@@ -35,6 +36,11 @@ struct session;
 
 /* Resets the counts. Call it before each pass over the sessions. */
 void brief_drain_begin_poll(struct mesh *mesh);
+
+enum { BRIEF_DRAIN_PING = 1 << 30 }; /* its correlation */
+
+/* Sends that PING to a subscriber that has just been sent MOVE. */
+void brief_drain_probe(struct mesh *mesh, struct session *session);
 
 /* Counts a connected session, and returns what to do with it. */
 enum brief_step brief_drain_visit(struct mesh *mesh, const struct session *session);

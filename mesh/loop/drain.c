@@ -370,10 +370,12 @@ static void poll_session(struct mesh *mesh, struct session *session)
 static void poll_session_briefly(struct mesh *mesh, struct session *session)
 {
     enum brief_step step = brief_drain_visit(mesh, session);
-    if (step == BRIEF_BEGIN_MOVE)
+    if (step == BRIEF_BEGIN_MOVE) {
         request_move(mesh, session);
-    else if (step == BRIEF_ADVANCE_MOVE)
+        brief_drain_probe(mesh, session);
+    } else if (step == BRIEF_ADVANCE_MOVE) {
         drain_advance_move(mesh, session);
+    }
 }
 
 /* Advances the moves in the next slice of the current poll. */

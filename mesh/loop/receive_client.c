@@ -160,7 +160,10 @@ static enum error handle_control(struct mesh *mesh, struct session *session,
         return ERROR_OK;
     }
     if (message->kind == KIND_PONG) {
-        pushed_subscriptions_confirm(mesh->topics, session);
+        if (message->correlation == BRIEF_DRAIN_PING)
+            session->leaving.awaits_pong = false;
+        else
+            pushed_subscriptions_confirm(mesh->topics, session);
         hosting_confirm_input(mesh->services->durable, session, message->correlation);
     }
     bool is_accepted = message->kind == KIND_CREDIT && mesh->backlog.current != NULL;

@@ -256,7 +256,8 @@ struct session {
         bool is_drained : 1;          /* MOVED_UNLISTED: see emitter_drain_inbox */
         bool is_direct_announced : 1; /* see moving_handlers_announce_direct */
         bool is_steered : 1;          /* MOVE_SENT: it knows only the nodes that its MOVE listed */
-        bool is_paused : 1; /* UNLISTED: its new calls stay in the backlog, for the next node */
+        bool is_paused : 1;   /* UNLISTED: its new calls stay in the backlog, for the next node */
+        bool awaits_pong : 1; /* MOVE_SENT: it may not have read MOVE yet; see brief_drain.h */
         enum session_leaving state;
         uint8_t cause; /* enum goodbye_cause, from session_lifecycle_disconnect to a resume */
     } leaving;

@@ -86,6 +86,20 @@ Test(brief_drain, a_subscriber_that_is_behind_is_awaited)
     cr_assert_leq(await_end_ms(), 3100);
 }
 
+Test(brief_drain, a_subscriber_on_a_slow_link_is_awaited_until_it_has_read_its_move)
+{
+    struct returner client = returners_open(0, "fx");
+    cluster_say(client.connection, KIND_SUBSCRIBE, 7, &subscription_schema,
+                &(struct subscription){.selector = span_text("n")}, (struct span){0});
+    terminate(0);
+    cluster_wait_ms(3000);
+    cr_assert(is_draining(0));
+    cluster_say(client.connection, KIND_PONG,
+                cluster_find(client.connection, KIND_PING, 0)->correlation, NULL, NULL,
+                (struct span){0});
+    cr_assert_leq(await_end_ms(), 600);
+}
+
 Test(brief_drain, a_worker_moves_and_finishes_its_request)
 {
     struct returner worker = returners_open(0, "fx");
