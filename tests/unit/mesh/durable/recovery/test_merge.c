@@ -455,7 +455,7 @@ Test(merge, releases_a_position_that_the_client_may_hold_from_its_substitute)
     heal();
     devices_emit(emitters_open(1), 2, "1");
     device = devices_resume(1, DURABLE());
-    EXPECT(device, "stub@1 jobs/a=1/2@1");
+    EXPECT(device, "jobs/+-1 stub@1 jobs/a=1/2@1");
 }
 
 /* The substitute expires at the end of the hint window, so no merge tells of its positions. */
