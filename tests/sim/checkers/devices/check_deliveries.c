@@ -200,6 +200,13 @@ static bool is_undisturbed(const struct fleet *fleet, const struct device *devic
            device->lazy_ns < since_ns && fleet->incidents.disturbed_ns < since_ns;
 }
 
+/* A retained message that needs a grant arrives as a value once suspended grants are back. */
+static bool may_follow_suspension(const struct fleet *fleet, const struct entry *entry)
+{
+    return entry->retain && ledger_is_secret(entry) &&
+           fleet->incidents.disturbed_ns >= entry->sent_ns;
+}
+
 /* Level 0 may overtake only such delayed messages, and is ordered while both connections last. */
 static void verify_first(struct fleet *fleet, struct device *device, const struct entry *entry,
                          const struct delivery *delivery)
@@ -210,7 +217,7 @@ static void verify_first(struct fleet *fleet, struct device *device, const struc
         if (is_undisturbed(fleet, device, entry))
             verify_order(fleet, device, entry, newest->any, false);
         raise_to(&newest->queued, entry->number);
-    } else if (device->opened_ns < entry->sent_ns) {
+    } else if (device->opened_ns < entry->sent_ns && !may_follow_suspension(fleet, entry)) {
         verify_order(fleet, device, entry, entry->level == 0 ? newest->any : newest->acked, false);
     }
     raise_to(&newest->any, entry->number);
