@@ -111,7 +111,9 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
         (9, "properties", "groups", False, False, 32768),
         (13, "affinity", "text", False, True, 256),
         (14, "affinity_used", "text", False, False, 256),
-        (15, "headers", "groups", False, False, 65535)],
+        (15, "headers", "groups", False, False, 65535),
+        (16, "parent", "uint", False, False, 18446744073709551615),
+        (17, "may_hand_back", "bool", False, False, 0)],
     "response": [
         (1, "outcome", "uint", True, False, 65535),
         (2, "type", "uint", False, False, 255),
@@ -123,7 +125,11 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
         (10, "headers", "groups", False, False, 65535),
         (12, "silent_nodes", "text", False, False, 4096),
         (13, "stranded_nodes", "text", False, False, 4096),
-        (14, "stranded_sessions", "uint", False, False, 4294967295)],
+        (14, "stranded_sessions", "uint", False, False, 4294967295),
+        (15, "run_us", "uint", False, False, 4294967295),
+        (16, "wait_us", "uint", False, False, 4294967295)],
+    "cancel": [
+        (1, "is_recall", "bool", False, False, 0)],
     "registration": [
         (1, "kind", "uint", True, False, 255),
         (2, "path", "text", True, False, 1024),
@@ -131,7 +137,10 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
         (4, "is_shared", "bool", False, False, 0),
         (5, "type", "uint", False, False, 255),
         (6, "concurrency", "uint", False, False, 65535),
-        (7, "is_sticky", "bool", False, False, 0)],
+        (7, "is_sticky", "bool", False, False, 0),
+        (8, "hands_back", "bool", False, False, 0),
+        (9, "occupied", "uint", False, False, 65535),
+        (10, "is_update", "bool", False, False, 0)],
     "spread": [
         (3, "sent", "uint", False, False, 4294967295),
         (5, "nodes_asked", "uint", False, False, 4294967295),

@@ -266,6 +266,7 @@ SCHEMAS: dict[int, str] = {
     12: "client_move",
     16: "request",
     17: "response",
+    18: "cancel",
     19: "registration",
     20: "registration",
     21: "listen",

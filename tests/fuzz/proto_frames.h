@@ -48,6 +48,7 @@ static const struct schema *const frame_schemas[] = {
     [KIND_MISSING_TOPIC] = &missing_topic_schema,
     [KIND_COMMAND] = &command_schema,
     [KIND_RESULT] = &result_schema,
+    [KIND_CANCEL] = &cancel_schema,
     [KIND_SPREAD] = &spread_schema,
     [KIND_PART] = &part_schema,
     [KIND_LOG_ENTRIES] = &log_entries_schema,

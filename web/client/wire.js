@@ -14,7 +14,7 @@ export const KINDS = {
     MOVE: { number: 12, table: 'client_move' },
     REQUEST: { number: 16, table: 'request' },
     RESPONSE: { number: 17, table: 'response' },
-    CANCEL: { number: 18, table: '' },
+    CANCEL: { number: 18, table: 'cancel' },
     REGISTER: { number: 19, table: 'registration' },
     UNREGISTER: { number: 20, table: 'registration' },
     SPREAD: { number: 26, table: 'spread' },
@@ -172,6 +172,8 @@ export const TABLES = {
         '13 affinity? text 256',
         '14 affinity_used text 256',
         '15 headers groups 65535',
+        '16 parent uint',
+        '17 may_hand_back bool',
     ],
     response: [
         '1 outcome! uint 65535',
@@ -185,6 +187,11 @@ export const TABLES = {
         '12 silent_nodes text 4096',
         '13 stranded_nodes text 4096',
         '14 stranded_sessions uint 4294967295',
+        '15 run_us uint 4294967295',
+        '16 wait_us uint 4294967295',
+    ],
+    cancel: [
+        '1 is_recall bool',
     ],
     registration: [
         '1 kind! uint 255',
@@ -194,6 +201,9 @@ export const TABLES = {
         '5 type uint 255',
         '6 concurrency uint 65535',
         '7 is_sticky bool',
+        '8 hands_back bool',
+        '9 occupied uint 65535',
+        '10 is_update bool',
     ],
     spread: [
         '3 sent uint 4294967295',

@@ -16,7 +16,7 @@ from _mesh import SOURCE, Node, check
 from _websocket import WebSocket
 
 sys.path.insert(0, os.path.join(SOURCE, "tests", "unit", "proto"))
-import frames  # noqa: E402
+import frame_parts  # noqa: E402
 import vectors  # noqa: E402
 
 ASKED, MARK = 64000, 7  # correlations: of a row, and of the PING behind it
@@ -116,7 +116,7 @@ class Session:
 
     def say(self, kind: str, correlation: int, fields: dict[str, Any],
             body: Any = b"") -> None:
-        message = frames.Message("client", kind, correlation, fields, body, 1)
+        message = frame_parts.Message("client", kind, correlation, fields, body, 1)
         self.connection.send(vectors.encode_envelope("client") + vectors.encode_message(message))
 
     def hear(self, *correlations: int) -> tuple[str, dict[int, bytes], bytes]:
@@ -143,7 +143,7 @@ class Session:
         return said
 
     def give_roles(self, session: Session, roles: list[str]) -> None:
-        groups = frames.Groups("role", [{"name": role} for role in roles])
+        groups = frame_parts.Groups("role", [{"name": role} for role in roles])
         self.ask("COMMAND", {"verb": VERBS["CHANGE_ROLES"], "session": session.id,
                              "add_roles": groups})
 
@@ -155,12 +155,12 @@ class Session:
             values["verb"] = VERBS[values["verb"]]
         for name, value in values.items():
             if isinstance(value, list):
-                values[name] = frames.Groups("role", [{"name": role} for role in value])
+                values[name] = frame_parts.Groups("role", [{"name": role} for role in value])
         body: Any = row.body.encode() if isinstance(row.body, str) else b""
         if isinstance(row.body, list):
             is_pack = row.kind in ("REQUESTS", "RESPONSES")
-            body = frames.Values([value.encode() for value in row.body]) if is_pack else \
-                frames.Groups("property", [{"key": key} for key in row.body])
+            body = frame_parts.Values([value.encode() for value in row.body]) if is_pack else \
+                frame_parts.Groups("property", [{"key": key} for key in row.body])
         self.say(row.kind, ASKED, values, body)
         if row.kind == "GOODBYE":
             return "-"

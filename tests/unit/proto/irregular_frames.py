@@ -2,7 +2,7 @@
 
 import struct
 
-from frames import A, DEAD, Groups, client, gossip
+from frame_parts import A, DEAD, Groups, client, gossip
 
 
 def raw(kind, fields, body=b"", correlation=1, flags=0):

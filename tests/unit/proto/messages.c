@@ -122,6 +122,7 @@ const struct schema *const message_schemas[] = {
     &durable_name_schema,
     &condition_row_schema,
     &offer_schema,
+    &cancel_schema,
 };
 const size_t message_schemas_count = sizeof message_schemas / sizeof message_schemas[0];
 

@@ -4,7 +4,7 @@
 A second encoder, independent of the C one: it takes its tables only from docs/reference/protocol/
 and proto/node_wire.tsv. test_vectors.c checks the C code against its output, so the specification
 and the code cannot drift apart.
-Run it after adding to frames.py, and read the difference before committing it.
+Run it after adding to a *_frames.py, and read the difference before committing it.
 """
 
 import json
@@ -12,6 +12,7 @@ import pathlib
 import re
 import struct
 
+import frame_parts
 import frames
 import irregular_frames
 
@@ -35,15 +36,16 @@ SORTS = ("property node_address node_answer session_row member_row handler_row s
          "condition_row part").split()  # as in fuzz_groups.c
 CHANNELS = {"client": 1, "gossip": 2, "forward": 3}
 CONVERSATION = [
-    ("The client opens an anonymous session", frames.HELLO),
-    ("The node returns the session ID, a resume token and two node addresses", frames.WELCOME),
-    ("The client grants credit for 1,000 messages and 1 MiB", frames.GRANT),
-    ("The client sends the string `hi` to the path `hello`", frames.REQUEST),
-    ("The node forwards the handler's response", frames.RESPONSE),
-    ("The client subscribes to all topics below `prices`", frames.SUBSCRIBE),
-    ("The node confirms the subscription", frames.DONE),
-    ("The node sends the current value of `prices/tea`, 4.5", frames.UPDATE),
-    ("The client closes the session", frames.GOODBYE),
+    ("The client opens an anonymous session", frame_parts.HELLO),
+    ("The node returns the session ID, a resume token and two node addresses",
+     frame_parts.WELCOME),
+    ("The client grants credit for 1,000 messages and 1 MiB", frame_parts.GRANT),
+    ("The client sends the string `hi` to the path `hello`", frame_parts.REQUEST),
+    ("The node forwards the handler's response", frame_parts.RESPONSE),
+    ("The client subscribes to all topics below `prices`", frame_parts.SUBSCRIBE),
+    ("The node confirms the subscription", frame_parts.DONE),
+    ("The node sends the current value of `prices/tea`, 4.5", frame_parts.UPDATE),
+    ("The client closes the session", frame_parts.GOODBYE),
 ]
 ROW = re.compile(r"^\| (\d+) \| `(\w+)` \| (\w+) \| (required|must understand)?\s*"
                  r"\| ?([\d^-]*)\s*\|")
@@ -197,25 +199,25 @@ def encode_pack(values):
 
 
 def encode_body(body):
-    if isinstance(body, frames.Values):
+    if isinstance(body, frame_parts.Values):
         return encode_pack(body.values)
-    if isinstance(body, frames.Groups):
+    if isinstance(body, frame_parts.Groups):
         return encode_groups(body)
-    if isinstance(body, frames.TopicEntries):
+    if isinstance(body, frame_parts.TopicEntries):
         return encode_topic_entries(body)
-    return encode_entries(body) if isinstance(body, frames.Entries) else body
+    return encode_entries(body) if isinstance(body, frame_parts.Entries) else body
 
 
 def plain(values):
     """The values with groups replaced by their bytes."""
-    return {name: encode_groups(value) if isinstance(value, frames.Groups) else value
+    return {name: encode_groups(value) if isinstance(value, frame_parts.Groups) else value
             for name, value in values.items()}
 
 
 def encode_envelope(channel, version=1):
     out = b"WEFT" + struct.pack("<BBH", version, CHANNELS[channel], 0)
     if channel != "client":
-        out += struct.pack("<QQQQ", *frames.PEER.values())
+        out += struct.pack("<QQQQ", *frame_parts.PEER.values())
     return out
 
 
@@ -251,7 +253,7 @@ def groups_json(groups):
     out = {"of": groups.of,
            "list": [as_json(groups.of, plain(values)) for values in groups.values]}
     inside = {name: groups_json(value) for values in groups.values
-              for name, value in values.items() if isinstance(value, frames.Groups)}
+              for name, value in values.items() if isinstance(value, frame_parts.Groups)}
     if inside:
         out["groups_in"] = inside
     return out
@@ -272,17 +274,17 @@ def message_json(message):
            "fields": as_json(schema, plain(message.fields)),
            "body_hex": encode_body(message.body).hex()}
     inside = {name: groups_json(value) for name, value in message.fields.items()
-              if isinstance(value, frames.Groups)}
+              if isinstance(value, frame_parts.Groups)}
     if inside:
         out["groups_in"] = inside
-    if isinstance(message.body, frames.Groups):
+    if isinstance(message.body, frame_parts.Groups):
         out["groups"] = groups_json(message.body)
-    if isinstance(message.body, frames.Entries):
+    if isinstance(message.body, frame_parts.Entries):
         out["entries"] = {"writer": long(message.body.writer),
                           "list": with_parts("room_entry", message.body)}
-    if isinstance(message.body, frames.TopicEntries):
+    if isinstance(message.body, frame_parts.TopicEntries):
         out["topic_entries"] = with_parts("topic_parts", message.body)
-    if isinstance(message.body, frames.Values):
+    if isinstance(message.body, frame_parts.Values):
         out["values"] = [value.hex() for value in message.body.values]
     return out
 
@@ -290,7 +292,7 @@ def message_json(message):
 def envelope_json(channel):
     out = {"version": 1}
     if channel != "client":
-        out.update({name: long(value) for name, value in frames.PEER.items()})
+        out.update({name: long(value) for name, value in frame_parts.PEER.items()})
     return out
 
 
@@ -329,7 +331,7 @@ def field_lines(schema, values):
 
 def body_lines(body):
     """The same for a body."""
-    if not isinstance(body, frames.Groups):
+    if not isinstance(body, frame_parts.Groups):
         return [(body, "value")] if body else []
     lines = []
     for values in body.values:
@@ -378,13 +380,13 @@ def corpora(vectors):
             corpus_write(f"{each['channel']}_frame", each["name"], bytes.fromhex(each["hex"]))
     for name, message in frames.VALID:
         for run in [message.body, *message.fields.values()]:
-            if isinstance(run, frames.Groups):
+            if isinstance(run, frame_parts.Groups):
                 sort = bytes([SORTS.index(run.of)])
                 corpus_write("groups", name, sort + encode_groups(run))
-            elif isinstance(run, frames.Entries):
+            elif isinstance(run, frame_parts.Entries):
                 corpus_write("ownership_entries", name,
                              struct.pack("<Q", run.writer) + encode_entries(run))
-            elif isinstance(run, frames.TopicEntries):
+            elif isinstance(run, frame_parts.TopicEntries):
                 corpus_write("topic_entries", name, encode_topic_entries(run))
 
 

@@ -1,0 +1,256 @@
+"""The valid frames of the kinds that only nodes use: gossip, logs and replication."""
+
+import struct
+
+from frame_parts import (A, B, DEAD, DELIVERED, DOCUMENT, Entries, Groups, HEADERS, OTHER, RECORD,
+                         SESSION, SESSION_RECORD, SUSPECT, TOKEN, TopicEntries, VERSIONS, forward,
+                         gossip)
+
+VALID = [
+    ("log_entries", forward(
+        "LOG_ENTRIES", writer=A, stream=1, first=40, last=48, head=48, body=Entries(A, [
+            {"type": 1, "session": OTHER, "state": 1},
+            {"type": 4, "session": OTHER, "handler_kind": 1, "path": "orders"},
+            {"type": 2, "session": SESSION, "state": 2},
+            {"type": 5, "session": OTHER, "handler_kind": 1, "path": "orders"},
+            {"type": 6, "session": SESSION, "state": 1, "claim": 3},
+            {"type": 4, "session": OTHER, "handler_kind": 64, "path": "sessions",
+             "value": "\x04\x03\x02\x01" * 2},
+            {"type": 4, "session": OTHER, "handler_kind": 77, "path": "of a later version",
+             "value": "kept"},
+            {"type": 4, "session": SESSION, "handler_kind": 65, "path": "\x01\x7f",
+             "parts": {"room": "chat/7", "principal": "ada", "type": 1,
+                       "data": b'{"mood":"busy"}', "number": 70000, "state": 1}},
+            {"type": 3, "session": SESSION}]))),
+    ("log_entries_only_the_head", forward("LOG_ENTRIES", 21, writer=A, stream=1, first=49, last=48,
+                                          head=48)),
+    ("log_pull", forward("LOG_PULL", 22, writer=B, stream=1, have=300)),
+    ("log_pull_inside_a_snapshot", forward("LOG_PULL", 23, writer=B, stream=1,
+                                           cursor=b"\x01" + bytes(range(1, 9)) + b"\x01")),
+    ("log_snapshot_last_chunk", forward(
+        "LOG_SNAPSHOT", 23, writer=B, stream=1, head=70000, is_last=True,
+        body=Entries(B, [{"type": 1, "session": SESSION, "state": 2}]))),
+    ("log_heads_to_compare", forward("LOG_HEADS", stream=1, hash=0x0123456789ABCDEF)),
+    ("log_heads_with_what_there_is", forward(
+        "LOG_HEADS", stream=1, hash=0xFEDCBA, body=Groups("log_head", [
+            {"writer": A, "have": 47}, {"writer": B}]))),
+    ("log_entries_of_topics", forward(
+        "LOG_ENTRIES", writer=A, stream=2, first=1, last=4, head=4, body=TopicEntries([
+            {"type": 3, "position": 1},
+            {"type": 1, "position": 2, "term": 7,
+             "instance": hex(A), "n": 1, "path": "prices/eur", "value_type": 5,
+             "policy": 1, "value": struct.pack("<d", 1.5).hex()},
+            {"type": 1, "position": 3, "term": 8,
+             "instance": hex(A), "n": 1, "path": "seats/4", "value_type": 1,
+             "creator": SESSION, "value": b"{}".hex()},
+            {"type": 2, "position": 4, "term": 7,
+             "instance": hex(A), "n": 2, "path": "prices/eur"}]))),
+    ("log_snapshot_of_topics", forward(
+        "LOG_SNAPSHOT", 24, writer=B, stream=2, head=9, is_last=True, body=TopicEntries([
+            {"type": 1, "position": 6, "term": 1 << 40,
+             "instance": hex(B), "n": 300, "path": "a", "value_type": 2,
+             "policy": 3, "value": b"now".hex()},
+            {"type": 77, "position": 9, "term": 1,
+             "instance": "0x5555", "n": 2, "path": "of a later version",
+             "rest": b"kept".hex()}]))),
+    ("log_entries_of_messages", forward(
+        "LOG_ENTRIES", writer=A, stream=2, first=5, last=9, head=9, body=TopicEntries([
+            {"type": 5, "position": 5, "term": 9, "instance": hex(A), "n": 1, "path": "chat/**",
+             "parts": {"last": 1000, "age_ms": 86400000, "authors": True}},
+            {"type": 4, "position": 6, "term": 10, "instance": hex(A), "n": 1, "path": "chat/7",
+             "value_type": 2, "value": b"hi".hex(),
+             "parts": {"type": 2, "number": 300, "at_ms": 1795374867123, "principal": "ann",
+                       "session": SESSION}},
+            {"type": 4, "position": 7, "term": 11, "instance": hex(A), "n": 1, "path": "alarms",
+             "value_type": 3, "parts": {"type": 3, "number": 1}},
+            {"type": 6, "position": 8, "term": 10, "instance": hex(A), "n": 2, "path": "chat/7",
+             "parts": {"number": 300, "is_removed": True}},
+            {"type": 1, "position": 9, "term": 12, "instance": hex(A), "n": 1, "path": "later",
+             "value_type": 2, "creator": SESSION, "parts": {"at_ms": 1795374867123},
+             "value": b"on".hex()}]))),
+    ("log_entries_of_a_piece", forward(
+        "LOG_ENTRIES", writer=A, stream=2, first=10, last=10, head=10, body=TopicEntries([
+            {"type": 7, "position": 10, "term": 12, "instance": hex(A), "n": 2, "path": "answers/7",
+             "parts": {"from": 5}, "value": b" world".hex()}]))),
+    ("log_entries_of_identified_writes", forward(
+        "LOG_ENTRIES", writer=A, stream=2, first=11, last=13, head=13, body=TopicEntries([
+            {"type": 1, "position": 11, "term": 12, "instance": hex(A), "n": 3, "path": "answers/7",
+             "value_type": 2, "parts": {"producer": OTHER, "seq": 1 << 60, "is_keyed": True},
+             "value": b"on".hex()},
+            {"type": 4, "position": 12, "term": 11, "instance": hex(A), "n": 2, "path": "alarms",
+             "value_type": 3, "parts": {"type": 3, "number": 2, "producer": SESSION, "seq": 9,
+                                        "is_retry": True, "settled": 7}},
+            {"type": 8, "position": 13, "term": 1 << 40, "instance": "0x1", "n": 10000000,
+             "path": "alarms", "parts": {"number": 10000002, "is_unknown": True}}]))),
+    ("log_pull_of_topics", forward("LOG_PULL", 24, writer=B, stream=2, have=5, reads=8)),
+    ("log_snapshot_of_receipts", forward(
+        "LOG_SNAPSHOT", 24, writer=B, stream=2, head=9, is_last=True, receipts_bytes=102,
+        horizon_ms=600000, body=Groups("topic_receipt", [
+            {"producer": SESSION, "seq": 9, "settled": 7, "path_hash": 0x0123456789ABCDEF,
+             "position": 7, "term": 11, "instance": B, "n": 2, "number": 2, "age_ms": 1500},
+            {"producer": OTHER, "seq": 1 << 60, "is_keyed": True, "position": 8}]))),
+    ("log_collect", forward("LOG_COLLECT", 25, stream=2, head=1, bytes_max=1 << 30,
+                            entries_max=1 << 20, forgotten=5, reads=7, term=12)),
+    ("log_collected", forward("LOG_COLLECTED", 25, stream=2, bytes_max=1 << 20, entries_max=9,
+                              forgotten=6, term=12, reads=7, horizon_ms=600000, has_crashed=True,
+                              body=Groups("log_head", [
+                                  {"writer": A, "have": 4}, {"writer": 0x5555, "have": 70000}]))),
+    ("log_entries_with_horizon", forward("LOG_ENTRIES", writer=A, stream=2, first=5, last=4, head=4,
+                                         horizon_ms=3)),
+    ("log_notice", forward("LOG_ENTRIES", 2**64 - 1, writer=A, stream=2, first=5, last=4, head=4,
+                           write_rate=1500000, coming_bytes=900000, has_orphans=True)),
+    ("log_pull_suspending", forward("LOG_PULL", 2**64 - 1, writer=B, stream=2, have=2**64 - 1,
+                                    suspends=True, suffixes=1, has_copies=True)),
+    ("log_snapshot_offer", forward("LOG_SNAPSHOT", 25, writer=B, stream=2, head=9, scope=1,
+                                   write_rate=1500000, has_orphans=True)),
+    ("log_view_serving", forward("LOG_VIEW", op=1, min_members=6, era=8, installed=8,
+                                 installed_by=A, installations=6, deaths=2)),
+    ("log_pull_of_all", forward("LOG_PULL", 25, writer=0, stream=2, scope=2, generation=1,
+                                forgotten=6, body=Groups("log_head", [{"writer": A, "have": 4}]))),
+    ("log_snapshot_of_all", forward("LOG_SNAPSHOT", 25, writer=0, stream=2, scope=2, generation=2,
+                                    installed=7)),
+    ("log_gather", forward(
+        "LOG_GATHER", 25, op=3, horizon_ms=600000, forgotten=5, body=Groups("log_head", [
+            {"writer": A, "have": 4, "is_member": True, "holder": B, "begun": 2}]))),
+    ("log_view", forward(
+        "LOG_VIEW", op=5, min_members=2, era=8, known=8, installed=7, installed_by=B, supports=True,
+        view=8, is_candidate=True, previous=7, horizon_ms=600000, sees_more=True, proposer=A,
+        quorum=2, age_ms=20, has_newcomers=True, position=9, body=Groups("log_head", [
+            {"writer": A, "have": 4, "is_member": True, "holder": B},
+            {"writer": 0x5555, "is_file": True, "entries_bytes": 60, "receipts_bytes": 30}]))),
+    ("log_collected_provisional", forward(
+        "LOG_COLLECTED", 25, stream=2, is_provisional=True, wall_ms=1700000000000, deaths=2,
+        awaits_members=True,
+        body=Groups("log_head", [{"writer": 0x5555, "have": 9, "file_term": 12}]))),
+    ("take", forward("TAKE", 26, 1, session=SESSION, token_hash=TOKEN, key_owner=0x77)),
+    ("take_offer", forward("TAKE", session=SESSION, token_hash=TOKEN, offered_ms=45000)),
+    ("take_offered", forward("TAKE", 26, 1, session=SESSION, token_hash=TOKEN, accepts_offer=True)),
+    ("record", forward("RECORD", 26, code=0, body=Groups("session_record", [SESSION_RECORD]))),
+    ("record_of_copy", forward("RECORD", 27, code=0, age_ms=60001, body=Groups(
+        "session_record", [SESSION_RECORD]))),
+    ("record_unknown", forward("RECORD", 26, code=5)),
+    ("emit_forward", forward("EMIT_FORWARD", body=DELIVERED)),
+    ("emit_forward_addressed", forward(
+        "EMIT_FORWARD", link_seq=70001, link_floor=69990, seq=9, age_ms=40, delivery=2,
+        is_addressed=True, body=DELIVERED, targets=Groups("emit_target", [
+            {"session": SESSION, "epoch": 3, "delivery": 2},
+            {"session": SESSION, "epoch": 3, "delivery": 1, "group": 0x5fa9c1d2e3,
+             "is_continued": True, "is_inherited": True, "is_repeat": True}]))),
+    ("emit_ack", forward("EMIT_ACK", after=69990, link_seq=70001, has_gap=True, body=Groups(
+        "emit_exception", [{"link_seq": 69995, "dropped": 2}, {
+            "link_seq": 70001, "session": SESSION, "group": 0x5fa9c1d2e3, "code": 96}]))),
+    ("barrier", forward("BARRIER", 4, head=48)),
+    ("barrier_done_before_retry", forward("BARRIER_DONE", 4, head=300, expects_retry=True)),
+    ("barrier_after_absence", forward("BARRIER", was_absent=True, was_dead=True, topics_known=9)),
+    ("barrier_of_survey", forward("BARRIER", 4, head=48, wants_logs=True, has_dropped=True)),
+    ("barrier_done_with_logs", forward("BARRIER_DONE", 4, head=300, logs=bytes([1] * 17))),
+    ("barrier_done", forward("BARRIER_DONE", 4, head=300, body=Groups(
+        "log_head", [{"writer": A, "have": 4}]))),
+    ("log_entries_of_interest", forward(
+        "LOG_ENTRIES", writer=A, stream=1, first=49, last=50, head=50, body=Entries(A, [
+            {"type": 4, "session": OTHER, "handler_kind": 66, "path": "sensors/+", "value": ""},
+            {"type": 4, "session": OTHER, "handler_kind": 67, "path": "workersjobs/**",
+             "parts": {"session": SESSION, "group_bytes": 7, "delivery": 1, "is_durable": True,
+                       "skip_own": True, "is_busy": True}}]))),
+    ("log_entries_of_name", forward(
+        "LOG_ENTRIES", writer=A, stream=1, first=51, last=51, head=51, body=Entries(A, [
+            {"type": 4, "session": SESSION, "handler_kind": 68, "path": "n0123456789abcdef",
+             "parts": {"number": 1790000000000, "is_served": True, "base_epoch": 2,
+                       "base_version": 900, "is_durable": True, "is_fresh": True,
+                       "is_certified": True, "client": b"ann\0pump", "fresh_number": 3,
+                       "base_host": 7, "is_heir": True, "retry_origins": 128}}]))),
+    ("replicate_state", forward("REPLICATE", stream=77, index=4, probe=2, clock_ms=9, body=Groups(
+        "durable_op", [
+            {"type": 3, "kept_bytes": 4000, "dropped": 500, "dropped_for": 4, "unannounced": 2},
+            {"type": 40, "handle": 14, "number": 9, "served_version": 70, "epoch": 2},
+            {"type": 3, "handle": 15, "is_whole": True, "stage": 16, "kept_stage": 17},
+            {"type": 3, "handle": 12, "age_ms": 40, "version": 900, "is_whole": True,
+             "transfer": 1, "rank": 1, "entries": bytes(42), "ranges": bytes(13), "last": 9,
+             "gaps": bytes(24),
+             "sent": 8, "marks": bytes(16), "retries": bytes(16), "has_intents": True,
+             "intents": bytes(25), "record": Groups("durable_record", [
+                 {"session": SESSION, "epoch": 2, "key": b"n0123456789abcdef", "number": 5,
+                  "is_fresh": True, "is_connected": True, "expiry_s": 3600, "will_delay_s": 5,
+                  "window": 20, "will": Groups("emit", [{"path": "status/pump", "type": 2}]),
+                  "will_value": b"offline", "expires_in_ms": 9000, "will_in_ms": 4000,
+                  "will_limit_ms": 60000,
+                  "grace_ms": 3000, "nodes": bytes(16), "absent_copy": 9, "is_substitute": True,
+                  "absent_ms": 60000, "fresh_number": 3, "first_number": 2,
+                  "must_release": True, "served_number": 9, "served_version": 70,
+                  "may_be_outdated": True, "missing_password": 77, "missing_ms": 86400000,
+                  "cancellations": bytes(16), "keepalive_s": 60,
+                  "placement": 31,
+                  "has_password": True,
+                  "overrides": bytes(8) + b"\2\1\1\6writer",
+                  "held_subscriptions": 50, "held_registrations": 20, "restored_ms": 1790000060000,
+                  "pushed": bytes(8) + b"\0\4\0news",
+                  "properties": Groups("property", [{"key": "$Name", "value": "pump"}]),
+                  "subscriptions": Groups("subscription", [{"selector": "jobs/**"}])}])}]))),
+    ("replicate_others", forward("REPLICATE", stream=77, index=5, body=Groups("durable_op", [
+        {"type": 1, "id": SESSION, "bytes": b"a DELIVER message"},
+        {"type": 6, "bytes": b"a piece", "offset": 65536, "total": 2000000},
+        {"type": 7, "bytes": b"n0123456789abcdef", "number": 5, "is_fresh": True,
+         "until_ms": 86400750}]))),
+    ("replicated", forward("REPLICATED", stream=77, index=5, probe=2, head=51, clock_ms=9,
+                           has_gap=True,
+                           is_broken=True, is_full=True, is_busy=True, is_established=True,
+                           view=91)),
+    ("replicated_refusing", forward("REPLICATED", stream=77, index=5, refusals=2)),
+    ("log_entries_retained", forward(
+        "LOG_ENTRIES", writer=A, stream=2, first=17, last=17, head=17, body=TopicEntries([
+            {"type": 1, "position": 17, "term": 14, "instance": hex(A), "n": 1, "path": "door",
+             "value_type": 2, "parts": {"is_emitted": True, "delivery": 1, "headers": HEADERS,
+                                        "published_ms": 1795374867123}}]))),
+    ("shared_heads", forward("SHARED_HEADS", 1, 1, versions=VERSIONS, is_refused=True)),
+    ("shared_heads_sized", forward("SHARED_HEADS", versions=VERSIONS, largest_bytes=200000)),
+    ("shared_pull", forward("SHARED_PULL", 2, 1, version=0x123fa9c1d2)),
+    ("grants_check", forward("GRANTS_CHECK", 9, members_hash=0x5fa9c1d2e3)),
+    ("grants_suspend", forward("GRANTS_SUSPEND")),
+    ("grants_checked", forward("GRANTS_CHECKED", 9, is_joining=True)),
+    ("shared_document", forward("SHARED_DOCUMENT", 2, body=Groups("shared_document", [DOCUMENT]))),
+    ("copy", forward("COPY", bucket=63, is_first=True, valid_ms=15000, until_ms=90000, body=Groups(
+        "session_record", [SESSION_RECORD, {"session": OTHER, "epoch": 1, "is_closed": True}]))),
+    ("copy_wants_all", forward("COPY", bucket=7, wants_all=True)),
+    ("log_entries_amending", forward(
+        "LOG_ENTRIES", writer=A, stream=2, first=14, last=16, head=16, body=TopicEntries([
+            {"type": 1, "position": 14, "term": 13, "instance": hex(A), "n": 1,
+             "path": "typing/ada", "value_type": 2, "parts": {"ttl_ms": 5000}},
+            {"type": 9, "position": 15, "term": 11, "instance": hex(A), "n": 3, "path": "alarms",
+             "parts": {"number": 3, "amends_term": 11, "amends_instance": A, "amends_n": 2,
+                       "is_uncounted": True, "is_erased": True, "amended_ms": 1795374867123}},
+            {"type": 6, "position": 16, "term": 11, "instance": hex(A), "n": 1, "path": "alarms",
+             "parts": {"number": 1, "removal_term": 10, "removal_instance": B}}]))),
+    ("join", gossip("JOIN", 1, 1, mesh="weft", wire_min=1, wire_max=1, members=1,
+                    member=Groups("member_record", [RECORD]))),
+    ("join_again", gossip("JOIN", 2, 1, mesh="weft", nonce=0x123456789, wire_min=1, wire_max=1,
+                          members=1, member=Groups("member_record", [RECORD]), is_refusal=True)),
+    ("join_redial", gossip("JOIN", 1, 1, mesh="weft", wire_min=1, wire_max=1, members=2,
+                           member=Groups("member_record", [RECORD]),
+                           contacts=struct.pack("<QQ", A, B), is_open_newcomer=True)),
+    ("join_lineage", gossip("JOIN", 1, 1, mesh="weft", wire_min=1, wire_max=1, members=1,
+                            member=Groups("member_record", [RECORD]), lineage=0x18BCFE5680012343)),
+    ("swim_ack_starting", gossip("SWIM_ACK", 502, is_starting=True)),
+    ("swim_ack_lineage", gossip("SWIM_ACK", 503, lineage=0x6553F10012345678)),
+    ("challenge", gossip("CHALLENGE", 1, nonce=0x123456789, known_incarnation=0x100000004,
+                         member=Groups("member_record", [RECORD]), is_open_newcomer=True)),
+    ("challenge_misaddressed", gossip("CHALLENGE", nonce=1, called=0x7777,
+                                      member=Groups("member_record", [RECORD]))),
+    ("swim_ping", gossip("SWIM_PING", 500, 1, view_hash=0xABCD, log_head=45, sessions=18190,
+                         lag_us=912, health=1, forward_up=True,
+                         news=Groups("member_record", [RECORD, SUSPECT, DEAD]))),
+    ("swim_ack", gossip("SWIM_ACK", 500, view_hash=0xABCD, log_head=12, forward_up=True,
+                        now_ms=86400000)),
+    ("swim_ack_stalled", gossip("SWIM_ACK", 501, forward_up=True, forward_stalled=True, safety=9)),
+    ("link_test", forward("LINK_TEST", 25)),
+    ("link_survey", gossip("LINK_SURVEY", 25, op=6, is_ready=True, count=2,
+                           members=A.to_bytes(8, "little"))),
+    ("swim_ack_astray", gossip("SWIM_ACK", 501, forward_up=True, forward_astray=True)),
+    ("swim_ping_request", gossip("SWIM_PING_REQUEST", 500, target=0x3333,
+                                 target_incarnation=0x100000001, budget_ms=300)),
+    ("swim_nack", gossip("SWIM_NACK", 500, target=0x3333, target_incarnation=0x100000001)),
+    ("swim_news", gossip("SWIM_NEWS", news=Groups("member_record", [SUSPECT]))),
+    ("swim_sync_buckets", gossip("SWIM_SYNC", buckets=bytes(range(256)) * 2)),
+    ("swim_sync_table", gossip("SWIM_SYNC", wants_table=True, has_more=True,
+                               bucket_mask=0x8000000000000001,
+                               news=Groups("member_record", [RECORD, DEAD]))),
+]
