@@ -253,15 +253,15 @@ enum error directory_handler_unregistered(struct directory *directory, enum hand
                                                              .path = path});
 }
 
-static const struct handler *registration_of(const struct directory *directory,
-                                             const struct directory_entry *entry)
+const struct handler *directory_find_own(const struct directory *directory,
+                                         const struct directory_entry *entry)
 {
     return handler_index_find(directory->own, entry->handler_kind, entry->path, entry->session);
 }
 
 enum error directory_put(struct directory *directory, const struct directory_entry *entry)
 {
-    const struct handler *before = registration_of(directory, entry);
+    const struct handler *before = directory_find_own(directory, entry);
     struct directory_entry registered = *entry;
     registered.type = OWNERSHIP_HANDLER_REGISTERED;
     bool is_same = before != NULL && span_equal(handler_index_value(before), entry->value);
@@ -272,7 +272,7 @@ void directory_delete(struct directory *directory, const struct directory_entry 
 {
     struct directory_entry removed = *entry;
     removed.type = OWNERSHIP_HANDLER_REMOVED;
-    if (registration_of(directory, entry) != NULL)
+    if (directory_find_own(directory, entry) != NULL)
         (void)record_entry(directory, &removed);
 }
 

@@ -48,9 +48,11 @@ enum error directory_handler_registered(struct directory *directory, enum handle
 enum error directory_handler_unregistered(struct directory *directory, enum handler_kind kind,
                                           struct span path, struct session_id session);
 
-/* Add, replace or remove a registration of this node under a pseudo-session, which need not exist.
- * Only session, handler_kind, path and value of the entry count. ERROR_LIMIT_REACHED changes
- * nothing. */
+/* Find, add, replace or remove a registration of this node. Only a pseudo-session, which need not
+ * exist, may get a new one. Only session, handler_kind, path and value of the entry count.
+ * ERROR_LIMIT_REACHED changes nothing. */
+const struct handler *directory_find_own(const struct directory *directory,
+                                         const struct directory_entry *entry);
 enum error directory_put(struct directory *directory, const struct directory_entry *entry);
 void directory_delete(struct directory *directory, const struct directory_entry *entry);
 

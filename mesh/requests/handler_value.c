@@ -12,6 +12,7 @@
 
 enum {
     SLOTS_DIGITS = 4,
+    SLOTS_BYTES = sizeof SLOTS - 1 + SLOTS_DIGITS + 1,
     IDENTITY_DIGITS = 16,
     IDENTITY_BYTES = sizeof WORKER - 1 + IDENTITY_DIGITS + 1
 };
@@ -35,7 +36,7 @@ struct span handler_value_encode(const struct handler_value *value,
     writer_init(&writer, text, OWNERSHIP_VALUE_BYTES_MAX);
     writer_span(&writer, span_text(value->is_shared ? SHARED : ""));
     writer_span(&writer, span_text(value->is_sticky ? STICKY : ""));
-    if (value->concurrency > 0)
+    if (value->concurrency > 0 && writer.left >= SLOTS_BYTES + value->keys.bytes)
         encode_number(&writer, SLOTS, value->concurrency, SLOTS_DIGITS);
     if (value->identity != 0 && writer.left >= IDENTITY_BYTES + value->keys.bytes)
         encode_number(&writer, WORKER, value->identity, IDENTITY_DIGITS);

@@ -16,8 +16,9 @@ struct handler_value {
     uint16_t concurrency; /* 0: no limit */
 };
 
-/* Encodes a value whose keys leave space for the options. The identity is omitted if it does not
- * fit, and the session ID then stands in for it. */
+/* Encodes a value whose keys leave space for the options that it was registered with. A later
+ * concurrency is omitted if it does not fit. So is the identity, for which the session ID then
+ * stands in. */
 struct span handler_value_encode(const struct handler_value *value,
                                  uint8_t text[OWNERSHIP_VALUE_BYTES_MAX]);
 

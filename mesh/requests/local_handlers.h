@@ -39,6 +39,8 @@ struct local_handler {
     uint8_t *text; /* the path, then the keys */
     uint32_t in_flight;
     uint16_t concurrency; /* as registered; 0: no limit */
+    uint16_t occupied;    /* slots of jobs that began before its client's present connection */
+    bool hands_back;      /* as in struct registration */
     uint32_t reserved;    /* slots of cancelled requests that still run, and of open offers */
     uint64_t refused;     /* requests that its session's queue had no space for */
     uint64_t sampled_ns, sampled_ended, sampled_sum_us; /* for local_handlers_are_slow */

@@ -57,6 +57,8 @@ static enum error add_handler(struct requests *requests, struct session *session
         struct local_handler *added =
             local_handlers_find(requests->local_handlers, session->slot, kind, path);
         added->concurrency = registration->concurrency;
+        added->hands_back = registration->hands_back;
+        added->occupied = registration->occupied;
         local_handlers_set_due(requests->local_handlers, added); /* requests may wait for it */
     }
     session->has_served = session->has_served || error == ERROR_OK;
@@ -70,6 +72,39 @@ static enum error add_handler(struct requests *requests, struct session *session
     if (error != ERROR_OK)
         (void)local_handlers_remove(requests->local_handlers, session->slot, kind, path);
     return error;
+}
+
+void registrations_republish(struct requests *requests, struct local_handler *local_handler)
+{
+    require(local_handler->kind == HANDLER_REQUEST);
+    struct directory_entry entry = {
+        .session = sessions_at(requests->env.sessions, local_handler->session)->id,
+        .handler_kind = HANDLER_REQUEST,
+        .path = local_handlers_path(local_handler),
+    };
+    const struct handler *listed = directory_find_own(requests->env.directory, &entry);
+    if (listed == nullptr)
+        return;
+    struct handler_value value = handler_value_decode(handler_index_value(listed));
+    value.concurrency = local_handler->concurrency;
+    uint8_t text[OWNERSHIP_VALUE_BYTES_MAX];
+    entry.value = handler_value_encode(&value, text);
+    (void)directory_put(requests->env.directory, &entry);
+}
+
+/* Handles REGISTER with is_update. The registration may have been revoked meanwhile. */
+static void update_occupied(struct requests *requests, const struct session *session,
+                            const struct registration *registration)
+{
+    struct span path;
+    if (path_parse(registration->path, &path) != ERROR_OK)
+        return;
+    struct local_handler *local_handler = local_handlers_find(
+        requests->local_handlers, session->slot, (enum handler_kind)registration->kind, path);
+    if (local_handler == nullptr)
+        return;
+    local_handler->occupied = registration->occupied;
+    local_handlers_set_due(requests->local_handlers, local_handler);
 }
 
 static enum error remove_handler(struct requests *requests, const struct session *session,
@@ -192,6 +227,10 @@ void registrations_from_session(struct requests *requests, struct session *sessi
 {
     struct strbuf text;
     bool is_new = message->kind == KIND_REGISTER;
+    if (is_new && registration->is_update) {
+        update_occupied(requests, session, registration);
+        return;
+    }
     enum error error = apply_registration(requests, session, is_new, registration, &text);
     if (error == ERROR_OK)
         confirm_registration(requests, session, message->correlation,

@@ -1,6 +1,11 @@
 /* test_registrations.c - checks which paths sessions may serve. */
 #include <criterion/criterion.h>
 
+#include "mesh/loop/core.h"
+#include "mesh/loop/services.h"
+#include "mesh/requests/handler_value.h"
+#include "mesh/requests/local_handlers.h"
+#include "mesh/requests/registrations.h"
 #include "tests/unit/mesh/cluster.h"
 
 TestSuite(registrations, .init = cluster_begin, .fini = cluster_end);
@@ -120,4 +125,69 @@ Test(registrations, with_a_bad_path_or_kind_are_refused)
     cr_assert_eq(answer_to(client, KIND_REGISTER, HANDLER_REQUEST, "c++/a+b", 4), ERROR_OK);
     cr_assert_eq(answer_to(client, KIND_REGISTER, HANDLER_AUTHENTICATION, "x", 2),
                  ERROR_INVALID_ARGUMENT);
+}
+
+static struct requests *requests_of(uint32_t node)
+{
+    return &cluster_nodes[node].mesh->services->requests;
+}
+
+static struct local_handler *only_record(uint32_t node)
+{
+    struct local_handlers *table = requests_of(node)->local_handlers;
+    return local_handlers_of_number(table,
+                                    local_handlers_number(local_handlers_next(table, nullptr)));
+}
+
+static size_t find_listed(uint32_t node, struct handler_entry *entry)
+{
+    return directory_find_handlers(requests_of(node)->env.directory, HANDLER_REQUEST,
+                                   span_text("a"), entry, 1);
+}
+
+Test(registrations, are_republished_unless_unlisted)
+{
+    cluster_pair();
+    uint32_t handler = cluster_open(1, NULL, NULL);
+    cluster_register(handler, "a");
+    struct handler_entry entry;
+    cr_assert_eq(find_listed(1, &entry), 1);
+    uint64_t identity = handler_value_decode(entry.value).identity;
+    only_record(1)->concurrency = 7;
+    registrations_republish(requests_of(1), only_record(1));
+    cluster_wait_ms(1000);
+    cr_assert_eq(find_listed(0, &entry), 1);
+    cr_assert_eq(handler_value_decode(entry.value).concurrency, 7);
+    cr_assert_eq(handler_value_decode(entry.value).identity, identity);
+
+    cr_assert_eq(directory_handler_unregistered(requests_of(1)->env.directory, HANDLER_REQUEST,
+                                                span_text("a"), entry.session),
+                 ERROR_OK);
+    only_record(1)->concurrency = 8;
+    registrations_republish(requests_of(1), only_record(1));
+    cr_assert_eq(find_listed(1, &entry), 0);
+}
+
+Test(registrations, updates_set_the_occupied_slots_and_have_no_answer)
+{
+    cluster_pair();
+    uint32_t handler = cluster_open(0, NULL, NULL);
+    struct registration registration = {
+        .kind = HANDLER_REQUEST, .path = span_text("a"), .concurrency = 4, .occupied = 3};
+    cluster_say(handler, KIND_REGISTER, 1, &registration_schema, &registration, (struct span){});
+    cluster_wait_ms(300);
+    cr_assert_eq(only_record(0)->occupied, 3);
+    cluster_forget(handler);
+    static const char *const paths[] = {"/a/", "b", "a//"};
+    for (uint16_t i = 0; i < 3; i++) {
+        registration = (struct registration){
+            .kind = HANDLER_REQUEST, .path = span_text(paths[i]), .occupied = i, .is_update = true};
+        cluster_say(handler, KIND_REGISTER, 2, &registration_schema, &registration,
+                    (struct span){});
+    }
+    cluster_wait_ms(300);
+    cr_assert_eq(only_record(0)->occupied, 0);
+    cr_assert_eq(only_record(0)->concurrency, 4);
+    cr_assert_eq(local_handlers_count(requests_of(0)->local_handlers), 1);
+    cr_assert_eq(cluster_letters(handler, KIND_DONE) + cluster_letters(handler, KIND_ERROR), 0);
 }
