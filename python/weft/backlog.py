@@ -175,12 +175,13 @@ class Backlog:
                                       channel.is_unconflated)
         self.is_active = True
 
-    def cancel(self, work: tuple[Channel, int]) -> bool:
-        """Drops a request if it waits, and returns whether it did."""
+    def cancel(self, work: tuple[Channel, int]) -> float | None:
+        """Drops a request if it waits, and returns when it was read, or else None."""
         waiting = self._waiting.pop(work, None)
-        if waiting is not None:
-            self._window.release(waiting.size)
-        return waiting is not None
+        if waiting is None:
+            return None
+        self._window.release(waiting.size)
+        return waiting.read_at
 
     def lag(self) -> float:
         """Returns how long the oldest message has waited."""

@@ -18,6 +18,7 @@ from .wire import Message
 
 # These have no place in the order of callbacks, so they overtake the backlog.
 _URGENT = frozenset({Kind.CANCEL, Kind.WELCOME, Kind.REFUSED, Kind.PONG, Kind.MOVE, Kind.RENEW})
+BATCH_S = 0.0002  # shorter jobs share a frame, which would cost more than they do
 
 
 class Channel:
@@ -102,6 +103,12 @@ class Channel:
         backlog = self._backlog
         if backlog.eager_replies or backlog.clock() - self._flushed_at > SLICE_S:
             backlog.eager_replies = max(backlog.eager_replies - 1, 0)
+            self.flush()
+
+    def flush_before_job(self) -> None:
+        """Sends what waits before a job with a slot starts, which may block. The node sends more
+        work only when it has the previous response."""
+        if self.is_flushing and self._backlog.clock() - self._flushed_at > BATCH_S:
             self.flush()
 
     def flush(self) -> None:
@@ -224,6 +231,10 @@ class Channel:
                 call[0].set_result(message)
         elif message.correlation in self.streams:
             self.streams[message.correlation](message)
+
+    def has_call(self, number: int) -> bool:
+        """Returns whether a call still waits for its answer."""
+        return number in self.calls or number in self.streams
 
     def end_call(self, number: int, code: Code, text: str, flags: int = 0) -> None:
         """Ends a call without the node."""

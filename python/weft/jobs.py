@@ -15,6 +15,7 @@ from types import CoroutineType
 from typing import Any
 
 from .channel import Channel
+from .nested import Parent
 from .session import SWEEP_S, Session
 from .slots import Slots
 
@@ -37,12 +38,23 @@ class Job:
     task: asyncio.Task[None] | None = None
     is_queued: bool = False  # it waits for a slot, or for its turn
     cancelled_at: float = math.inf
+    # Of a request:
+    parent: Parent | None = None
+    read_at: float | None = None  # only if its response reports its times
+    started_at: float | None = None  # only with slots
+    may_hand_back: bool = False
+    is_resumed: bool = False  # it is older than the present connection
+    is_uncounted: bool = False  # by the present node: see occupancy.py
+
+    def is_waiting(self) -> bool:
+        """Returns whether it needs a slot, and its handler has not been called."""
+        return self.slots is not None and self.started_at is None
 
 
 class Jobs(dict[Work, Job]):
-    """The jobs whose node still waits for a result. Calls give_up(work) to answer without one."""
+    """The jobs whose node still waits for a result. Calls give_up(job) to answer without one."""
 
-    def __init__(self, session: Session, give_up: Callable[[Work], None]) -> None:
+    def __init__(self, session: Session, give_up: Callable[[Job], None]) -> None:
         super().__init__()
         self.answers_all = False
         self._session, self._backlog, self._give_up = session, session.backlog, give_up
@@ -65,10 +77,10 @@ class Jobs(dict[Work, Job]):
                 self._is_sweeping = True
                 session.call_later(SWEEP_S, self._sweep)
 
-    def skip(self, work: Work, deadline: float = math.inf) -> None:
+    def skip(self, work: Work, deadline: float = math.inf, read_at: float | None = None) -> None:
         """Drops work that has expired or was cancelled before it had a job."""
         if self.answers_all:
-            job = Job(work, deadline, None)
+            job = Job(work, deadline, None, read_at=read_at)
             self._unanswered.add(job)
             self._settle(job)
 
@@ -86,6 +98,9 @@ class Jobs(dict[Work, Job]):
                 if job.slots is None or not await self._take_slot(job, job.slots):
                     await self._backlog.its_turn(job.work[0])
                 is_live = self._is_live(job) and not self._session.is_leaving
+            if is_live and job.slots is not None:
+                job.work[0].flush_before_job()
+                job.started_at = self._backlog.clock()
             return is_live
         finally:
             job.is_queued = False
@@ -112,6 +127,8 @@ class Jobs(dict[Work, Job]):
         if self.get(job.work) is job:
             del self[job.work]
         self._holding.discard(job)
+        if job.is_uncounted and job.slots is not None:
+            job.slots.report()
         if job in self._unanswered:
             self._settle(job)
         if job.slots is not None:
@@ -135,7 +152,7 @@ class Jobs(dict[Work, Job]):
         elif job in self._unanswered:
             self._unanswered.remove(job)
             if not self._session.is_leaving:  # the node may retry the work of a closed session
-                self._give_up(job.work)
+                self._give_up(job)
 
     def cancel(self, work: Work) -> None:
         """Cancels a job, if there is one."""
@@ -143,6 +160,43 @@ class Jobs(dict[Work, Job]):
         if job is not None and job.task is not None:
             job.cancelled_at = self._backlog.clock()
             self._session.cancel(job.task)
+            if job.parent is not None:  # second, so that the handler sees its own cancellation
+                job.parent.cancel()
+            if job.is_resumed and job.slots is not None:
+                job.is_uncounted = True
+                self._session.loop.call_soon(job.slots.report)  # a new node needs REGISTER first
+
+    def withdraw(self, work: Work) -> bool:
+        """Ends a job that has not started, and returns whether it did. The caller must answer."""
+        job = self.get(work)
+        if job is None or not job.is_waiting():
+            return False
+        self._unanswered.discard(job)
+        self.cancel(work)
+        return True
+
+    def mark_uncounted(self, slots: Slots) -> None:
+        """Notes that the node counts none of the present jobs of a handler."""
+        for job in self._holding:
+            job.is_uncounted |= job.slots is slots
+
+    def count_uncounted(self, slots: Slots) -> int:
+        """Returns how many jobs that the node does not count have a slot or wait for one."""
+        return sum(job.is_uncounted and job.slots is slots and
+                   (job.started_at is not None or self.get(job.work) is job)
+                   for job in self._holding)
+
+    def note_connection(self) -> None:
+        """Notes a new connection. The node has forgotten the jobs that had ended there, and the
+        CANCEL of some of them is still to come."""
+        changed = set()
+        for job in self._holding:
+            job.is_resumed = True
+            if job.slots is not None and self.get(job.work) is not job:
+                job.is_uncounted = True
+                changed.add(job.slots)
+        for slots in changed:
+            slots.report()
 
     def cancel_all(self, channel: Channel) -> None:
         """Cancels the jobs of a node that is gone. The channel's next node reuses their numbers."""

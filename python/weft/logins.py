@@ -133,7 +133,7 @@ class Logins(Requests):
     """Authentication and missing-topic handlers."""
 
     def _init_logins(self) -> None:
-        self._deciding = Jobs(self._session, lambda work: self._decide(work, _UNAVAILABLE))
+        self._deciding = Jobs(self._session, lambda job: self._decide(job.work, _UNAVAILABLE))
         self._session.receivers[Kind.AUTHENTICATE] = self._authenticate
         self._session.receivers[Kind.MISSING_TOPIC] = self._missing
         self._session.left.append(self._deciding.cancel_all)

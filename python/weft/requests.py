@@ -5,10 +5,12 @@ from __future__ import annotations
 import asyncio
 import inspect
 import math
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable, Iterator, Mapping
+from contextlib import AbstractContextManager, nullcontext
 from contextvars import Context, copy_context
 from dataclasses import dataclass, field
 from functools import lru_cache, partial
+from types import EllipsisType
 from typing import Any
 from weakref import WeakValueDictionary
 
@@ -20,7 +22,9 @@ from .emit_fields import Header, Headers, headers_decode, request_headers_encode
 from .errors import Error, Reject, code_of, error_of
 from .feed import Feed
 from .jobs import Job, Jobs, Work
+from .nested import PARENT, Parent, abandon
 from .numbers import Code, Kind, Type
+from .occupancy import Occupancy
 from .paths import normal_path
 from .records import NOBODY, NodeAnswer, Previous, answers_of, nodes_of
 from .session import Session, check_target, fields_of
@@ -34,7 +38,9 @@ TEXT_BYTES = 1024  # of what a handler says to a refused caller
 WAIT_PAUSE_S = 0.05  # between two attempts to find a handler
 _SHUTTING_DOWN = "the client is shutting down, and registers no handlers"
 _PLAIN = {str, bytes, int, float, bool, dict, list, type(None)}  # isawaitable() is slow for these
-_NOT_SERVED = {Code.NO_HANDLER, Code.UNHANDLED, Code.OFFLINE}
+_NOT_SERVED = {Code.NO_HANDLER, Code.UNHANDLED, Code.OFFLINE, Code.CLUSTER_ROUTING}
+_MICROSECONDS_MAX = 2 ** 32 - 1
+_RUN_TAG, _WAIT_TAG = 15, 16  # the last fields of a response
 
 
 @dataclass(slots=True)
@@ -51,6 +57,7 @@ class Request:
     affinity: str = ""  # the caller's key, which is no identity; at a sticky path, its session ID
     headers: tuple[Header, ...] = ()
     _response_headers: Any = field(default=None, repr=False, compare=False)
+    _as_parent: Parent | None = field(default=None, repr=False, compare=False)
 
     @property
     def response_headers(self) -> Any:
@@ -110,6 +117,7 @@ class Parts:
 
 
 RequestHandler = Callable[[Request], Any]
+ParentOption = Request | EllipsisType | None  # `...`: the request that the current handler serves
 
 
 @dataclass(frozen=True, slots=True)
@@ -122,8 +130,8 @@ class Handler:
 
 
 def _request_fields(path: str, kind: int, timeout: float, is_idempotent: bool,
-                    to: SessionId | None, affinity: str | None = None, headers: Headers = ()
-                    ) -> bytes:
+                    to: SessionId | None, affinity: str | None = None, headers: Headers = (),
+                    parent: int = 0) -> bytes:
     """Encodes the fields of a request to a path or session. Raises Error."""
     if to is not None:
         check_target(to)
@@ -134,7 +142,23 @@ def _request_fields(path: str, kind: int, timeout: float, is_idempotent: bool,
                     "be combined with `to`")
     return fields_of({"path": normal_path(path), "type": kind, "timeout_ms": int(timeout * 1000),
                       "is_idempotent": is_idempotent, "to": to, "affinity": affinity,
-                      "headers": request_headers_encode(headers)}, "request")
+                      "headers": request_headers_encode(headers), "parent": parent}, "request")
+
+
+def _parent_of(option: ParentOption) -> Parent | None:
+    """Returns the unanswered request from which a new one inherits, if any."""
+    if option is ...:
+        parent = PARENT.get()
+    elif option is None or isinstance(option, Request):
+        parent = option._as_parent if option else None
+    else:
+        raise Error(Code.INVALID_ARGUMENT, f"parent is {option!r:.60}, and must be a handler's "
+                    "request, or None")
+    return parent if parent is not None and parent.is_open else None
+
+
+def _adopted(parent: Parent | None, channel: Channel, number: int) -> AbstractContextManager[None]:
+    return nullcontext() if parent is None else parent.adopt(channel, number)
 
 
 # Without a key or headers, a program sends the same fields again and again.
@@ -142,6 +166,7 @@ _plain_request_fields = lru_cache(maxsize=1024)(_request_fields)
 
 _OK_FIELDS = {kind.value: wire.encode("response", {"outcome": Code.OK, "type": kind})
               for kind in Type}
+_HANDED_BACK = wire.encode("response", {"outcome": Code.MOVED})
 
 
 class Requests:
@@ -164,78 +189,109 @@ class Requests:
         backlog = self._session.backlog
         self._session.left += self._at_work.cancel_all, backlog.drop_work
         self._session.leaving.append(backlog.drop_work)
-        self._session.connected.append(backlog.resume)
+        self._session.connected += backlog.resume, self._at_work.note_connection
 
     # ---- asking ----
 
     async def request(self, path: str, value: Value = b"", *, to: SessionId | None = None,
                       timeout: Duration = 0, is_idempotent: bool = False, wait: Duration = 0,
-                      affinity: str | None = None, headers: Headers = ()) -> Any:
+                      affinity: str | None = None, headers: Headers = (),
+                      parent: ParentOption = ...) -> Any:
         """Sends a request and returns the response's value. Raises Error, whose may_have_run shows
         whether the request may have been executed. Cancelling the call cancels the request.
         to: send it to this session instead of the path's handlers
         timeout: in seconds, at most 300; 0 means the client's timeout
         is_idempotent: it is safe to execute twice, so it is retried if a node is lost
-        wait: seconds to wait for a handler to register, before `timeout` starts
+        wait: seconds to wait for a handler to register or reconnect, before `timeout` starts
         affinity: a key of at most 256 bytes. Requests with the same key and path reach the same
             handler while the path's handlers stay the same. Not with `to`
         headers: a dict or (name, value) pairs of strings, at most 32 KiB. Names that begin with `:`
-            or `weft-` are reserved"""
-        answer = await self._send(path, value, to, timeout, is_idempotent, wait, affinity, headers)
+            or `weft-` are reserved
+        parent: the unanswered request whose deadline and cancellation apply to this one too. By
+            default it is the one that the calling handler serves. Pass None for background work"""
+        answer = await self._send(path, value, to, timeout, is_idempotent, wait, affinity, headers,
+                                  parent)
         return value_decode(_success_of(answer).get("type", 0), answer.body)
 
     async def call(self, path: str, value: Value = b"", *, to: SessionId | None = None,
                    timeout: Duration = 0, is_idempotent: bool = False, wait: Duration = 0,
-                   affinity: str | None = None, headers: Headers = ()) -> Response:
+                   affinity: str | None = None, headers: Headers = (),
+                   parent: ParentOption = ...) -> Response:
         """Like request(), but returns the response's value together with its headers."""
-        answer = await self._send(path, value, to, timeout, is_idempotent, wait, affinity, headers)
+        answer = await self._send(path, value, to, timeout, is_idempotent, wait, affinity, headers,
+                                  parent)
         fields = _success_of(answer)
         return Response(value_decode(fields.get("type", 0), answer.body), _headers_of(fields))
 
     def _send(self, path: str, value: Value, to: SessionId | None, timeout: Duration,
-              is_idempotent: bool, wait: Duration, affinity: str | None, headers: Headers
-              ) -> Awaitable[Message]:
+              is_idempotent: bool, wait: Duration, affinity: str | None, headers: Headers,
+              option: ParentOption) -> Awaitable[Message]:
         """Encodes a request, and returns the coroutine that sends it and returns its answer."""
         timeout = seconds(timeout) or self._session.options.timeout
         kind, body = value_encode(value)
+        parent = _parent_of(option)
+        if wait or parent is not None:
+            if isinstance(headers, Iterator):
+                headers = tuple(headers)  # each attempt encodes them
+            encode = partial(_request_fields, path, kind, is_idempotent=is_idempotent, to=to,
+                             affinity=affinity, headers=headers)
+            return self._send_until_served(encode, body, timeout, seconds(wait), parent)
         if affinity is None and not headers:
             fields = _plain_request_fields(path, kind, timeout, is_idempotent, to)
         else:
             fields = _request_fields(path, kind, timeout, is_idempotent, to, affinity, headers)
-        if wait:
-            return self._send_until_served(fields, body, timeout, wait)
         return self._session.call(Kind.REQUEST, fields, body, timeout)
 
-    async def _send_until_served(self, fields: bytes, body: bytes, timeout: float,
-                                 wait: Duration) -> Message:
+    async def _send_until_served(self, encode: Callable[..., bytes], body: bytes, timeout: float,
+                                 wait: float, parent: Parent | None) -> Message:
         session = self._session
-        until = session.loop.time() + seconds(wait)
+        until = session.loop.time() + wait
         while True:
-            answer = await session.call(Kind.REQUEST, fields, body, timeout)
-            if answer.kind != Kind.RESPONSE:
-                return answer
-            outcome = wire.decode_known("response", answer.fields)["outcome"]
-            if outcome not in _NOT_SERVED or session.loop.time() >= until:
+            if parent is not None and parent.is_open:
+                answer = await self._send_child(encode, body, timeout, parent)
+                is_late = parent.is_open and parent.left() <= WAIT_PAUSE_S
+            else:
+                answer = await session.call(Kind.REQUEST, encode(timeout), body, timeout)
+                is_late = False
+            if (answer.kind != Kind.RESPONSE or is_late or session.loop.time() >= until or
+                    wire.decode_known("response", answer.fields)["outcome"] not in _NOT_SERVED):
                 return answer
             await asyncio.sleep(WAIT_PAUSE_S)
 
+    async def _send_child(self, encode: Callable[..., bytes], body: bytes, timeout: float,
+                          parent: Parent) -> Message:
+        channel = self._session.here
+        timeout, correlation = parent.inherit(channel, timeout)
+        number, answer = self._session.send(Kind.REQUEST, encode(timeout, parent=correlation), body,
+                                            timeout)
+        try:
+            with parent.adopt(channel, number):
+                return await answer
+        finally:
+            if channel.calls.pop(number, None) is not None:  # its task was cancelled
+                abandon(channel, number)
+
     async def request_matching(self, matching: str = "", path: str = "", value: Value = b"", *,
                                filter: str = "", part: Callable[[Part], Any] | None = None,
-                               timeout: Duration = 0, headers: Headers = ()) -> Parts:
+                               timeout: Duration = 0, headers: Headers = (),
+                               parent: ParentOption = ...) -> Parts:
         """Sends a request to every session that matches a filter, including this one. Check the
         result's `code`, which shows whether it was denied, or responses are missing.
         matching, or filter: the session filter
         part: receives each response as it arrives, instead of the result. If it is async, it
             applies backpressure to the responders
-        headers: as in request()"""
+        headers, parent: as in request()"""
         session = self._session
         timeout = seconds(timeout) or session.options.timeout
         kind, body = value_encode(value)
         matching = filter or matching
         if not matching:  # on the wire that is a request to the path's handler
             raise Error(Code.INVALID_FILTER, "the filter is empty; `all` matches every session")
+        outer, correlation = _parent_of(parent), 0
+        if outer is not None:
+            timeout, correlation = outer.inherit(session.here, timeout)
         fields = fields_of({"path": normal_path(path), "type": kind, "filter": matching,
-                            "timeout_ms": int(timeout * 1000),
+                            "timeout_ms": int(timeout * 1000), "parent": correlation,
                             "headers": request_headers_encode(headers)}, "request")
         session.check(len(fields) + len(body))
         parts: list[Part] = []
@@ -253,12 +309,11 @@ class Requests:
         channel.say(Kind.REQUEST, fields, body, number, wire.WANTS_ANSWER)
         try:
             async with asyncio.timeout(timeout + 1):
-                with session.window.awaiting(feed.is_empty):
+                with session.window.awaiting(feed.is_empty), _adopted(outer, channel, number):
                     message = await ended
                 await feed.done()
         except BaseException as why:
-            channel.outbox.end(number)
-            channel.say(Kind.CANCEL, number=number)
+            abandon(channel, number)
             if isinstance(why, TimeoutError):
                 raise Error(Code.TIMEOUT) from None
             raise
@@ -295,7 +350,7 @@ class Requests:
             return await self._serve(TO_SESSION, path, handler, concurrency, **fields)
         self._at_work.answers_all |= concurrency > 0
         return await self._serve(TO_PATH, path, handler, concurrency, concurrency=concurrency,
-                                 is_sticky=is_sticky, **fields)
+                                 hands_back=concurrency > 0, is_sticky=is_sticky, **fields)
 
     async def _serve(self, kind: int, path: str, handler: Callable[..., Any], limit: int = 0, /,
                      **fields: Any) -> Stop:
@@ -309,11 +364,14 @@ class Requests:
         slots = None
         if limit:
             slots = self._slots.setdefault((kind, path), Slots())
+            slots.stopped_at = None
             slots.resize(limit)
             handler = partial(call_when_awaited, handler)
-        encoded = fields_of({"kind": kind, "path": path, **fields}, "registration")
-        return await self._register(kind, Handler(handler, copy_context(), slots),
-                                    Standing(Kind.REGISTER, encoded, path))
+        fields = {"kind": kind, "path": path, **fields}
+        standing = Standing(Kind.REGISTER, fields_of(fields, "registration"), path)
+        if slots is not None and kind == TO_PATH:
+            Occupancy(self._session, self._at_work, slots, standing, fields)
+        return await self._register(kind, Handler(handler, copy_context(), slots), standing)
 
     async def _register(self, kind: int, handler: Any, standing: Standing) -> Stop:
         """Registers something, in the place of what the node has withdrawn."""
@@ -350,6 +408,9 @@ class Requests:
         if session.former is not None:  # during a move, the old node routes to the handler too
             former = session.send(Kind.UNREGISTER, entry[1].fields, b"", session.options.timeout,
                                   True, session.former)[1]
+        if isinstance(entry[0], Handler) and entry[0].slots is not None:
+            entry[0].slots.stopped_at = session.backlog.clock()
+            session.loop.call_soon(self._hand_back_waiting, entry[0].slots)  # behind UNREGISTER
         try:
             await session.standings.end(entry[1])
             if former is not None:
@@ -360,7 +421,8 @@ class Requests:
 
     async def unhandle(self, path: str, *, is_direct: bool = False, direct: bool = False) -> None:
         """Unregisters the handler of exactly this path. It serves until the node confirms, and
-        requests in progress still complete. Without a connection, it stops at once."""
+        requests in progress still complete. Those that a node has sent ahead go to other workers.
+        Without a connection, it stops at once."""
         key = TO_SESSION if is_direct or direct else TO_PATH, normal_path(path)
         if key not in self._handlers:
             raise Error(Code.INVALID_ARGUMENT, f"this client does not serve {path}")
@@ -371,7 +433,7 @@ class Requests:
         nodes' confirmations."""
         session, confirmations = self._session, []
         session.is_shutting_down = True
-        for _, standing in self._handlers.values():
+        for handler, standing in self._handlers.values():
             if not standing.is_handler():
                 continue
             if not standing.first.done():
@@ -380,7 +442,16 @@ class Requests:
             for channel in filter(None, (session.here, session.former)):
                 confirmations.append(session.send(Kind.UNREGISTER, standing.fields, b"", math.inf,
                                                   True, channel)[1])
+            if handler.slots is not None:
+                handler.slots.stopped_at = session.backlog.clock()
+                self._hand_back_waiting(handler.slots)
         return confirmations
+
+    def _hand_back_waiting(self, slots: Slots) -> None:
+        """Returns to the nodes what they have sent ahead to a handler that is unregistered."""
+        for job in [] if self._session.is_leaving else list(self._at_work.values()):
+            if job.slots is slots and job.may_hand_back and self._at_work.withdraw(job.work):
+                _hand_back(job.work)
 
     def _find_handler(self, kind: int, path: str, is_exact: bool = False) -> Handler | None:
         """Returns the handler of the path or of the nearest path above it, or None."""
@@ -410,30 +481,46 @@ class Requests:
             deadline = channel.read_at + request.timeout
             request.timeout -= self._session.backlog.now - channel.read_at
             if request.timeout <= 0:  # the node reports the timeout
-                self._at_work.skip(work, deadline)
+                self._at_work.skip(work, deadline, channel.read_at)
                 return
         handler = self._find_handler(TO_SESSION if request.is_direct else TO_PATH, request.path,
                                      request.is_direct)
-        if handler is None:
+        may_hand_back = "may_hand_back" in fields
+        if may_hand_back and (handler is None or _is_unwanted(handler, channel.read_at)):
+            _hand_back(work)
+        elif handler is None:
             self._respond(work, Code.REJECTED, "the path is not served any more")
-            return
-        handler.context.copy().run(self._start, handler, request, work, deadline, message)
+        else:
+            request._as_parent = parent = Parent(work, deadline, self._session.backlog.clock)
+            handler.context.copy().run(self._start, handler, request, parent, message,
+                                       may_hand_back)
 
-    def _start(self, handler: Handler, request: Request, work: Work, deadline: float,
-               message: Message) -> None:
+    def _start(self, handler: Handler, request: Request, parent: Parent, message: Message,
+               may_hand_back: bool) -> None:
         """Calls a handler. The task of an async one inherits the current context."""
+        work = parent.work
+        PARENT.set(parent)
         try:
             answer = handler.call(request)
             if type(answer) in _PLAIN or not inspect.isawaitable(answer):
+                parent.is_open = False
                 self._answer(work, request, answer)
                 return
         except FAILURES as why:
+            parent.is_open = False
             self._failed(work, request, why)
             return
-        job = Job(work, deadline, len(message.body) + len(message.fields), handler.slots)
-        self._at_work.start(job, self._finish(job, request, answer))
+        job = Job(work, parent.deadline, len(message.body) + len(message.fields), handler.slots,
+                  parent=parent)
+        if handler.slots is not None and not request.is_direct:
+            job.read_at, job.may_hand_back = work[0].read_at, may_hand_back
+            job.is_uncounted = work[0] is not self._session.here
+        self._at_work.start(job, self._finish(job, parent, request, answer))
+        if job.is_uncounted and handler.slots is not None:
+            handler.slots.report()
 
-    async def _finish(self, job: Job, request: Request, answer: Awaitable[Any]) -> None:
+    async def _finish(self, job: Job, parent: Parent, request: Request, answer: Awaitable[Any]
+                      ) -> None:
         """Answers when the handler has finished, unless nobody waits any more."""
         jobs = self._at_work
         try:
@@ -442,23 +529,34 @@ class Requests:
                     request.timeout = max(job.deadline - self._session.backlog.now, 0)
                 value = await answer
                 if jobs.claim_answer(job):
-                    self._answer(job.work, request, value)
+                    self._answer(job.work, request, value, self._times(job))
         except FAILURES as why:
             if is_own_cancellation(why):
                 raise
             if jobs.claim_answer(job):
-                self._failed(job.work, request, why)
+                self._failed(job.work, request, why, self._times(job))
         finally:
+            parent.is_open = False
             jobs.end(job)
 
-    def _answer(self, work: Work, request: Request, value: Any) -> None:
+    def _times(self, job: Job) -> bytes:
+        """Encodes the fields `run_us` and `wait_us` of a job that ends now, if it reports them."""
+        if job.read_at is None:
+            return b""
+        now = self._session.backlog.clock()
+        if job.started_at is None:
+            return _duration_field(_WAIT_TAG, now - job.read_at)
+        return (_duration_field(_RUN_TAG, now - job.started_at, 1) +
+                _duration_field(_WAIT_TAG, job.started_at - job.read_at))
+
+    def _answer(self, work: Work, request: Request, value: Any, times: bytes = b"") -> None:
         kind, body = value_encode(value)
         fields = _OK_FIELDS[kind]
         if request._response_headers:
             fields = wire.encode("response", {"outcome": Code.OK, "type": kind,
                                               "headers": self._response_headers(request, body)})
         self._session.check_size(len(body) + TEXT_BYTES)
-        work[0].reply(Kind.RESPONSE, fields, body, work[1])
+        work[0].reply(Kind.RESPONSE, fields + times, body, work[1])
 
     def _response_headers(self, request: Request, body: bytes = b"") -> bytes:
         """Encodes them. Raises Error if they are invalid, or too large together with the body."""
@@ -466,7 +564,8 @@ class Requests:
         self._session.check_size(len(body) + len(headers) + TEXT_BYTES)
         return headers
 
-    def _failed(self, work: Work, request: Request, why: BaseException) -> None:
+    def _failed(self, work: Work, request: Request, why: BaseException,
+                times: bytes = b"") -> None:
         headers = b""
         try:
             headers = self._response_headers(request)
@@ -474,23 +573,31 @@ class Requests:
             if isinstance(why, Reject):
                 why = invalid
         if isinstance(why, Reject):
-            self._respond(work, Code.REJECTED, str(why), headers)
+            self._respond(work, Code.REJECTED, str(why), headers, times)
             return
         LOG.error("the handler of %s failed", request.path, exc_info=why)
-        self._respond(work, Code.HANDLER_ERROR, f"{type(why).__name__}: {why}", headers)
+        self._respond(work, Code.HANDLER_ERROR, f"{type(why).__name__}: {why}", headers, times)
 
-    def _give_up(self, work: Work) -> None:
-        self._respond(work, Code.HANDLER_ERROR, "the request has expired or was cancelled")
+    def _give_up(self, job: Job) -> None:
+        self._respond(job.work, Code.HANDLER_ERROR, "the request has expired or was cancelled",
+                      times=self._times(job))
 
-    def _respond(self, work: Work, code: Code, text: str, headers: bytes = b"") -> None:
+    def _respond(self, work: Work, code: Code, text: str, headers: bytes = b"",
+                 times: bytes = b"") -> None:
         text = text.replace("\0", " ").encode(errors="replace")[:TEXT_BYTES].decode(errors="ignore")
         fields = wire.encode("response", {"outcome": code, "message": text, "headers": headers})
-        work[0].reply(Kind.RESPONSE, fields, b"", work[1])
+        work[0].reply(Kind.RESPONSE, fields + times, b"", work[1])
 
     def _cancelled(self, channel: Channel, message: Message) -> None:
         work = channel, message.correlation
-        if self._session.backlog.cancel(work):
-            self._at_work.skip(work)
+        is_recall = wire.decode_known("cancel", message.fields).get("is_recall")
+        read_at = self._session.backlog.cancel(work)
+        if is_recall:
+            if read_at is not None or self._at_work.withdraw(work):
+                _hand_back(work)
+            return
+        if read_at is not None:
+            self._at_work.skip(work, read_at=read_at)
         self._at_work.cancel(work)
 
     def _unregistered(self, _: Channel, message: Message) -> None:
@@ -501,6 +608,25 @@ class Requests:
             self._session.standings.recover(found[1])
         elif found is not None and found[1].is_answered:
             self._session.standings.withdrawn(found[1])
+
+
+def _duration_field(tag: int, duration: float, least_us: int = 0) -> bytes:
+    """Encodes a field of microseconds. wire.encode() would take a third of a short job's time."""
+    count = min(max(int(duration * 1e6), least_us), _MICROSECONDS_MAX)
+    size = 1 if count < 1 << 8 else 2 if count < 1 << 16 else 4
+    return bytes((tag, size)) + count.to_bytes(size, "little") if count else b""
+
+
+def _is_unwanted(handler: Handler, read_at: float) -> bool:
+    """Returns whether a request that was sent ahead is better served elsewhere: its handler is
+    unregistered, and it has waited in the backlog since before that, or would have to wait."""
+    slots = handler.slots
+    return slots is not None and slots.stopped_at is not None and (
+        read_at <= slots.stopped_at or slots.is_full())
+
+
+def _hand_back(work: Work) -> None:
+    work[0].reply(Kind.RESPONSE, _HANDED_BACK, b"", work[1])
 
 
 def _headers_of(fields: Mapping[str, Any]) -> tuple[Header, ...]:

@@ -537,6 +537,8 @@ class Session:
         for message in waiting:
             if message[0] in (Kind.SET, Kind.EMIT) and number_of(message) in self.resent:
                 channel.end_call(number_of(message), Code.MOVED, "no node has received it")
+            elif message[0] == Kind.REQUEST and not channel.has_call(number_of(message)):
+                continue  # it was cancelled with the request that its handler served
             elif message[0] != Kind.UNSUBSCRIBE:
                 channel.outbox.put(message)
         alive = {standing.number for standing in self.standings.all} | set(map(number_of, waiting))

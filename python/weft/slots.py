@@ -1,7 +1,7 @@
 """slots.py - a handler's `concurrency`: how many of its calls run at once, and which one is next.
 
-A node enforces the number too, but not for requests that are addressed to the session, and during a
-move two nodes send requests."""
+A node enforces the number too, but it sends requests ahead, it does not count those that are
+addressed to the session, and during a move two nodes send requests."""
 
 from __future__ import annotations
 
@@ -30,6 +30,8 @@ class Slots:
     that ignores its cancellation."""
 
     def __init__(self) -> None:
+        self.report: Callable[[], None] = lambda: None  # see occupancy.py
+        self.stopped_at: float | None = None  # when its handler was unregistered
         self._count = 0
         self._holders: set[object] = set()
         self._waiting: OrderedDict[object, asyncio.Future[None]] = OrderedDict()
@@ -38,6 +40,10 @@ class Slots:
         """Sets the number of slots. Holders beyond it keep theirs."""
         self._count = count
         self._admit()
+
+    def is_full(self) -> bool:
+        """Returns whether a further holder would have to wait."""
+        return len(self._holders) >= self._count
 
     async def acquire(self, holder: object) -> None:
         """Waits for a slot. release() must follow, even if this is cancelled."""

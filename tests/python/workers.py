@@ -443,7 +443,7 @@ class Concurrency(WorkerTest):
         await self.client.handle_logins("shop", print, concurrency=65535)
         self.assertEqual([wire.decode("registration", each.fields)
                           for each in await self.taken(self.node, Kind.REGISTER)], [
-            {"kind": 1, "path": "job", "concurrency": 3, "is_sticky": True},
+            {"kind": 1, "path": "job", "concurrency": 3, "is_sticky": True, "hands_back": True},
             {"kind": 4, "path": "job"}, {"kind": 2, "path": "shop", "concurrency": 65535}])
 
     async def test_invalid_options_are_refused(self):
