@@ -3,51 +3,18 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { block } from './_clock.mjs';
-import { FakeMesh, SESSION, sleep, text, until } from './_fake_node.mjs';
+import { SESSION, sleep, until } from './_fake_node.mjs';
+import { cancel, outcomes, request, requests, start } from './_workers.mjs';
 
 const OK = 0, REJECTED = 1, HANDLER_ERROR = 2, DENY = 2, RETRY_LATER = 1;
-const URLS = ['ws://127.0.0.1:1/weft', 'ws://127.0.0.1:2/weft'];
-const request = (correlation, fields) => ({ kind: 'REQUEST', correlation, body: text(correlation),
-    fields: { path: 'a', type: 2, timeout_ms: 300000, ...fields } });
-const requests = (...numbers) => numbers.map(number => request(number));
-const cancel = correlation => ({ kind: 'CANCEL', correlation });
-const outcomes = async mesh =>
-    (await mesh.all('RESPONSE')).map(({ correlation, fields }) => [correlation, fields.outcome]);
-
-/** A handler whose calls end when the test finishes them. */
-class Worker {
-    started = [];
-    #ends = new Map();
-    answer = value => new Promise(resolve => {
-        this.started.push(Number(value));
-        this.#ends.set(Number(value), resolve);
-    });
-
-    finish(number, result) {
-        this.#ends.get(number)(result);
-        return sleep(1);
-    }
-}
-
-async function start(context, options, { window, answer } = {}) {
-    const mesh = new FakeMesh(), worker = new Worker(), { send } = mesh.WebSocket.prototype;
-    mesh.WebSocket.prototype.send = function (frame) {
-        send.call(this, frame);
-        if (mesh.messages.at(-1).kind === 'PING') mesh.sayTo(this, { kind: 'PONG' });
-    };
-    const client = await mesh.connect({ inOrder: true, window }, URLS);
-    context.after(() => client.close());
-    const [stop, { fields }] = await Promise.all(
-        [client.handle('a', answer ?? worker.answer, options), mesh.done('REGISTER')]);
-    return { mesh, client, worker, stop, fields };
-}
 
 /** Returns the credit that the client has granted last. */
 const credit = async mesh => (await mesh.all('GRANT')).at(-1)?.fields.messages_limit;
 
 test('the options reach the node, and bad ones are refused', async context => {
     const { mesh, client, fields } = await start(context, { concurrency: 65535, sticky: true });
-    assert.deepEqual(fields, { kind: 1, path: 'a', concurrency: 65535, is_sticky: true });
+    assert.deepEqual(fields,
+        { kind: 1, path: 'a', concurrency: 65535, is_sticky: true, hands_back: true });
     const code = 'INVALID_ARGUMENT';
     for (const concurrency of [-1, 1.5, 65536, NaN, Infinity, true, 'many'])
         for (const method of ['handle', 'handleLogins'])

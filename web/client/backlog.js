@@ -11,6 +11,9 @@
 // (B3) Whatever waits counts against the window, and starts without any further input.
 
 const SLICE_MS = 2;
+// A handler with `concurrency` counts as blocking after this long, because its node sends more work
+// only when it has the previous response.
+const LIMITED_MS = 0.25;
 // Node.js may run the first turn before it polls the socket again.
 const TURNS_MIN = 2;
 
@@ -18,7 +21,7 @@ const TURNS_MIN = 2;
  * @typedef {object} Entry
  * @property {(now: number) => void} start never throws
  * @property {boolean} isJob it calls a handler
- * @property {{ blocks?: boolean }} [handler] blocks: its last call took a whole slice
+ * @property {{ blocks?: boolean, concurrency?: number }} [handler] blocks: its last call took long
  */
 
 /** Calls a function after pending I/O. Avoids timers, which hidden pages throttle.
@@ -93,7 +96,8 @@ export class Backlog {
         const end = performance.now();
         // Browsers round the clock, and 0 would mean that nothing has run.
         this.#busyMs += Math.max(end - now, Number.MIN_VALUE);
-        if (entry.handler) entry.handler.blocks = end - now >= SLICE_MS;
+        const { handler } = entry;
+        if (handler) handler.blocks = end - now >= (handler.concurrency ? LIMITED_MS : SLICE_MS);
         return end;
     }
 

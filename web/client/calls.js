@@ -111,6 +111,12 @@ export class Calls {
         }
     }
 
+    /** Sends a message that has no answer. If a node refuses it, the ERROR finds no call.
+     *  @param {import('./codec.js').Kind} kind @param {import('./codec.js').Fields} fields */
+    post(kind, fields) {
+        this.#say({ kind, fields, correlation: ++this.#last });
+    }
+
     /** Ends a call at once if its signal is aborted.
      *  @param {AbortSignal} signal @param {number} number @param {Promise<Answer>} ended */
     async #heed(signal, number, ended) {

@@ -1,6 +1,6 @@
 // client.js - what a program calls. Passes each message of the node to its subject.
 import { ID_ZERO, readPack, WANTS_ANSWER } from './codec.js';
-import { Calls } from './calls.js';
+import { Calls, checkSignal } from './calls.js';
 import { bindContext } from './context.js';
 import { Control } from './control.js';
 import { isDevelopment, probeEmitted } from './debug.js';
@@ -14,6 +14,7 @@ import { Inbox } from './inbox.js';
 import { Jobs } from './jobs.js';
 import { Logins } from './logins.js';
 import { Merging } from './merging.js';
+import { parentOf } from './nested.js';
 import { CALL_OPTIONS, warnOptions } from './options.js';
 import { followPage } from './page.js';
 import { Retries } from './retries.js';
@@ -38,10 +39,10 @@ const STATES = /** @type {Record<string, string | undefined>} */ (
 const SUBSCRIBE_OPTIONS = ['last', 'late', 'amendments', 'emitted', 'delivery', 'group', 'skipOwn',
     'replay', 'manualAck', 'maxAttempts', 'deadLetter', 'conflate', ...CALL_OPTIONS];
 const REQUEST_OPTIONS = ['wait', 'idempotent', 'isIdempotent', 'to', 'affinity', 'headers',
-    'onPart', ...CALL_OPTIONS];
+    'onPart', 'parent', ...CALL_OPTIONS];
 const HANDLE_OPTIONS = ['direct', 'isDirect', 'shared', 'isShared', 'sticky', 'isSticky',
     'concurrency', 'properties', 'keys', ...CALL_OPTIONS];
-const UNSERVED = new Set(['NO_HANDLER', 'UNHANDLED', 'OFFLINE']);
+const UNSERVED = new Set(['NO_HANDLER', 'UNHANDLED', 'OFFLINE', 'CLUSTER_ROUTING']);
 // Nothing was there to end, or it went with its node.
 const ENDED = new Set(['NO_HANDLER', 'NO_SUCH_TOPIC', 'OUTCOME_UNKNOWN', 'SESSION_CLOSED']);
 
@@ -53,6 +54,7 @@ const ENDED = new Set(['NO_HANDLER', 'NO_SUCH_TOPIC', 'OUTCOME_UNKNOWN', 'SESSIO
  * @typedef {import('./calls.js').Answer} WireAnswer
  * @typedef {import('./codec.js').Incoming} Incoming
  * @typedef {import('./connection.js').Connection} Connection
+ * @typedef {import('./nested.js').Parent} Parent
  * @typedef {object} Wire
  * @property {(kind: Kind, fields: Fields, body?: Uint8Array, options?: CallOptions) =>
  *     Promise<WireAnswer>} call
@@ -65,6 +67,8 @@ const ENDED = new Set(['NO_HANDLER', 'NO_SUCH_TOPIC', 'OUTCOME_UNKNOWN', 'SESSIO
  * @property {(options?: CallOptions, former?: Connection) => Promise<unknown>} roundTrip resolves
  *     when the node has processed all that was sent, and the client all that the node had queued
  * @property {(connection: Connection, message: import('./codec.js').Outgoing) => void} reply
+ * @property {(kind: Kind, fields: Fields) => void} post sends a message that has no answer
+ * @property {(connection: Connection) => boolean} isFormer
  * @property {(then: ((first: any, second: any) => unknown) | undefined, first: any,
  *     second?: any) => void} tell
  *     calls a program's function, and counts it until its promise is settled
@@ -98,6 +102,22 @@ function checkAffinity(affinity, { to, filter }) {
     if (to || filter)
         throw mistake("affinity chooses among a path's handlers; omit it in a request to a session "
             + 'or a filter');
+}
+
+/** Sends a request with options whose signal includes the cancellation of its parent, if any.
+ *  @param {Parent | undefined} parent @param {import('./weft.js').RequestOptions} options
+ *  @param {(options: import('./weft.js').RequestOptions) => Promise<WireAnswer>} send */
+function asChild(parent, options, send) {
+    if (!parent) return send(options);
+    checkSignal(options.signal);
+    return parent.adopt(options.signal, signal => send({ ...options, signal }));
+}
+
+/** @param {Incoming} message a CANCEL @param {Connection} connection */
+function cancelJob({ correlation, fields }, connection) {
+    const job = connection.requests.get(correlation);
+    if (fields.is_recall) job?.recall();
+    else job?.cancel();
 }
 
 /** @typedef {import('./weft.js').Client} ClientApi */
@@ -192,6 +212,10 @@ export class Client {
             reply: (connection, message) => {
                 if (this.state !== 'closed') this.#session.say(message, connection);
             },
+            post: (kind, fields) => {
+                if (this.state !== 'closed') this.#calls.post(kind, fields);
+            },
+            isFormer: connection => connection !== this.#session.here,
             tell: (then, first, second) => {
                 try {
                     this.#session.hold(then?.(first, second));
@@ -273,18 +297,29 @@ export class Client {
     /** @param {(response: WireAnswer) => any} read @param {string} path @param {any} value
      *  @param {import('./weft.js').RequestOptions} [options] */
     async #request(read, path, value, options = {}) {
-        const { to, signal, wait } = options;
+        const { to } = options, parent = parentOf(options.parent);
         // The wire cannot carry an empty target, so the path's handler would get the request.
         if (to === '' || to === ID_ZERO)
             throw mistake(`to is "${to}", and must be a session id; omit it to reach a handler`);
+        if (!parent && !options.wait) return read(await this.#ask(path, value, options, { to }));
+        return read(await asChild(parent, options,
+            own => this.#askUntilServed(path, value, own, parent)));
+    }
+
+    /** @param {string} path @param {any} value @param {import('./weft.js').RequestOptions} options
+     *  @param {Parent} [parent] */
+    async #askUntilServed(path, value, options, parent) {
+        const { to, signal, wait } = options;
         const end = wait ? Date.now() + milliseconds(wait, 'wait') : 0;
         for (let ms = RETRY_MS; ; ms = Math.min(ms * 2, RETRY_MAX_MS)) {
             try {
-                return read(await this.#ask(path, value, options, { to }));
+                return await this.#ask(path, value, options, { to }, parent);
             } catch (cause) {
                 const error = /** @type {WeftError} */ (cause);
-                if (Date.now() >= end || !UNSERVED.has(error.code)) throw error;
-                await pause(Math.min(ms, end - Date.now()), signal);
+                const pauseMs = Math.min(ms, end - Date.now());
+                if (pauseMs <= 0 || !UNSERVED.has(error.code) || error.mayHaveRun
+                    || (parent && parent.leftMs <= pauseMs)) throw error;
+                await pause(pauseMs, signal);
             }
         }
     }
@@ -311,7 +346,9 @@ export class Client {
             if (onPart) this.#wire.tell(onPart, one);
             else parts.push(one);
         };
-        const { fields } = await this.#ask(path, value, options, { filter }, part).catch(error => {
+        const parent = parentOf(options.parent);
+        const { fields } = await asChild(parent, options,
+            own => this.#ask(path, value, own, { filter }, parent, part)).catch(error => {
             throw Object.assign(error, { parts });
         });
         return {
@@ -320,17 +357,19 @@ export class Client {
     }
 
     /** @param {string} path @param {any} value @param {import('./weft.js').RequestOptions} options
-     *  @param {Fields} to @param {(message: Incoming) => void} [part] */
-    #ask(path, value, options, to, part) {
+     *  @param {Fields} to @param {Parent} [parent] @param {(message: Incoming) => void} [part] */
+    #ask(path, value, options, to, parent, part) {
         if (typeof path !== 'string') throw mistake('the path must be a string');
         warnOptions('request()', options, REQUEST_OPTIONS);
         const { signal, affinity, headers, idempotent = options.isIdempotent ?? false } = options;
         checkAffinity(affinity, to);
-        const timeout = milliseconds(options.timeout ?? REQUEST_MS, 'timeout');
+        let timeout = milliseconds(options.timeout ?? REQUEST_MS, 'timeout');
+        if (parent) timeout = parent.limit(timeout || REQUEST_MS);
         const wire = toWire(value);
         const fields = {
             path, type: wire.type, timeout_ms: Math.ceil(timeout), is_idempotent: idempotent,
             affinity, headers: headers && writeRequestHeaders(headers), ...to,
+            parent: parent?.correlationAt(this.#session.here),
         };
         return this.#calls.call('REQUEST', fields, wire.body,
             { timeout, signal, part, isRepeatable: idempotent });
@@ -569,7 +608,7 @@ export class Client {
     #opened(opened) {
         const { isSameNode, isRecovered, isResumed, isMoved } = opened;
         const { rooms, rosters } = this.#rooms;
-        this.#jobs.hasUnsent = false;
+        this.#jobs.opened(isSameNode);
         if (!isSameNode) {
             rooms.renew();
             this.#handlers.renew();
@@ -623,7 +662,7 @@ export class Client {
         case 'MISSING_TOPIC':
             return this.#logins.missing(message);
         case 'CANCEL':
-            return connection.requests.get(message.correlation)?.cancel();
+            return cancelJob(message, connection);
         case 'UNREGISTER':
             if (!isFormer && !this.#rooms.rooms.unregistered(message))
                 this.#handlers.unregistered(message);

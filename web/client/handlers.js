@@ -4,6 +4,7 @@ import { bindContext } from './context.js';
 import { mistake, WeftError } from './errors.js';
 import { headerPairs, readRequestHeaders, writeRequestHeaders } from './headers.js';
 import { hint } from './hints.js';
+import { AS_PARENT, Parent } from './nested.js';
 import { keysOf, readProperties } from './properties.js';
 import { readConcurrency } from './slots.js';
 import { restore, sleep, stand } from './standing.js';
@@ -11,7 +12,7 @@ import { trimmed } from './updates.js';
 import { fromWire, toWire, typeName } from './values.js';
 
 const PATH_HANDLER = 1, DIRECT_HANDLER = 4;
-const OK = 0, REJECTED = 1, HANDLER_ERROR = 2, MESSAGE_CHARACTERS = 300;
+const OK = 0, REJECTED = 1, HANDLER_ERROR = 2, MOVED = 96, MESSAGE_CHARACTERS = 300;
 // Pauses before a withdrawn handler is registered again. Jitter adds up to a quarter.
 const RETRY_MS = 1000, RETRY_MAX_MS = 4000;
 
@@ -21,7 +22,9 @@ const RETRY_MS = 1000, RETRY_MAX_MS = 4000;
  * @typedef {import('./connection.js').Connection} Connection
  * @typedef {{ fields: import('./codec.js').Fields, answer: (...words: any[]) => any,
  *             key: string, concurrency: number, isReady: boolean, blocks?: boolean,
+ *             isConfirmed?: boolean, occupied?: number,
  *             withdrawal?: { state: 'absent' | 'pending' | 'restored' } }} Handler
+ *     isConfirmed: by the present node. occupied: as it was sent last, once it has not been 0.
  *     withdrawal: the node has ended it, and the library registers it again. It is pending while
  *     the node may have accepted that.
  */
@@ -47,15 +50,21 @@ class Request {
     /** @type {import('./weft.js').Header[] | undefined} */ #responseHeaders;
     #isCancelled = false;
     #fields;
+    #asParent;
 
-    /** @param {import('./codec.js').Fields} fields */
-    constructor(fields) {
+    /** @param {import('./codec.js').Fields} fields @param {Parent} asParent */
+    constructor(fields, asParent) {
         this.path = fields.path;
         this.type = typeName(fields.type);
         this.sender = fields.sender ?? '';
         this.properties = readProperties(fields.properties);
         this.affinity = fields.affinity_used ?? '';
         this.#fields = fields;
+        this.#asParent = asParent;
+    }
+
+    get [AS_PARENT]() {
+        return this.#asParent;
     }
 
     get headers() {
@@ -98,12 +107,22 @@ class Request {
 
     cancel() {
         this.#isCancelled = true;
+        this.#asParent.cancel();
         this.#abort?.();
     }
 }
 
+/** Returns a handler whose own requests are the children of the one that it serves.
+ *  @param {Answer} answer @returns {(value: any, request: any) => unknown} */
+const asParent = answer => (value, request) => {
+    request[AS_PARENT].enter();
+    return answer(value, request);
+};
+
 /** Calls the handler of a request, and responds. It is a Task of Jobs. */
 class RequestTask {
+    /** @type {import('./jobs.js').Job | undefined} */ job;
+
     /** @param {Handlers} handlers @param {import('./client.js').Wire} wire
      *  @param {Connection} connection @param {number | bigint} correlation
      *  @param {import('./codec.js').Fields} fields @param {Uint8Array} body */
@@ -114,7 +133,9 @@ class RequestTask {
         this.correlation = correlation;
         this.fields = fields;
         this.body = body;
-        this.request = new Request(fields);
+        this.parent = new Parent(connection, correlation);
+        this.request = new Request(fields, this.parent);
+        this.mayHandBack = !!fields.may_hand_back;
         this.handler = handlers.choose(fields);
     }
 
@@ -124,6 +145,7 @@ class RequestTask {
 
     call() {
         const { handler } = this;
+        this.parent.deadline = this.job?.deadline ?? Infinity;
         if (handler) return handler.answer(fromWire(this.fields.type, this.body), this.request);
         throw new WeftError('REJECTED', 'this client has no handler for the path any more');
     }
@@ -153,8 +175,14 @@ class RequestTask {
         this.#reply({ outcome: HANDLER_ERROR, message: 'the request ended before it was started' });
     }
 
+    handBack() {
+        this.wire.reply(this.connection,
+            { kind: 'RESPONSE', correlation: this.correlation, fields: { outcome: MOVED } });
+    }
+
     /** @param {import('./codec.js').Fields} fields @param {Uint8Array} [body] */
     #reply(fields, body) {
+        if (this.handler?.fields.hands_back) Object.assign(fields, this.job?.times());
         this.wire.reply(this.connection,
             { kind: 'RESPONSE', correlation: this.correlation, fields, body });
     }
@@ -177,6 +205,7 @@ export class Handlers {
     constructor(wire, jobs) {
         this.#wire = wire;
         this.#jobs = jobs;
+        jobs.onUncounted = key => this.#reportOccupied(key);
     }
 
     /** @param {string} path @param {Answer} answer
@@ -187,7 +216,7 @@ export class Handlers {
             kind: isDirect ? DIRECT_HANDLER : PATH_HANDLER, path,
             is_shared: options.shared ?? options.isShared, keys: keysOf(options),
             is_sticky: options.sticky ?? options.isSticky, concurrency: options.concurrency,
-        }, answer, options);
+        }, typeof answer === 'function' ? asParent(answer) : answer, options);
     }
 
     /** Registers a handler of any kind. @param {import('./codec.js').Fields} wanted
@@ -202,6 +231,7 @@ export class Handlers {
         /** @type {import('./codec.js').Fields} */
         const fields = {
             ...wanted, path: trimmed(wanted.path), concurrency: isDirect ? 0 : concurrency,
+            hands_back: wanted.kind === PATH_HANDLER && concurrency > 0,
         };
         const key = `${fields.kind} ${fields.path}`;
         const replaced = this.#handlers.get(key);
@@ -248,6 +278,7 @@ export class Handlers {
         if (handler.isReady || this.#isShuttingDown) this.#stopping.set(key, handler);
         const end = this.#wire.unregister(handler.fields);
         this.#ends.add(end);
+        if (handler.concurrency > 0) this.#jobs.handBackAll(key, handler);
         try {
             await end;
         } finally {
@@ -266,13 +297,32 @@ export class Handlers {
     /** @param {Handler} handler @param {import('./calls.js').CallOptions} [options] */
     async #register(handler, options) {
         this.#refuseIfShuttingDown();
+        const { key, fields } = handler;
+        if (fields.hands_back) this.#jobs.markUncounted(key);
+        const occupied = fields.hands_back ? this.#jobs.countUncounted(key) : 0;
+        // A node may get an older REGISTER first and ignore this one, so an update follows.
+        if (occupied > 0 || handler.occupied !== undefined) handler.occupied = NaN;
+        handler.isConfirmed = false;
         try {
-            await this.#wire.stand('REGISTER', handler.fields, options);
+            await this.#wire.stand('REGISTER', { ...fields, occupied }, options);
         } catch (error) {
             // After a conflict it is there: the answer to the first REGISTER was lost.
             if (/** @type {WeftError} */ (error).code !== 'HANDLER_CONFLICT') throw error;
         }
-        handler.isReady = true;
+        handler.isReady = handler.isConfirmed = true;
+        this.#reportOccupied(key);
+    }
+
+    /** Sends the number of jobs that the node does not count, if that has changed. Nodes up to
+     *  0.8.0 take this for a registration, so it is sent only for a handler that they have.
+     *  @param {string} key */
+    #reportOccupied(key) {
+        const handler = this.#handlers.get(key);
+        if (!handler?.fields.hands_back || !handler.isConfirmed || isAbsent(handler)) return;
+        const occupied = this.#jobs.countUncounted(key);
+        if (occupied === (handler.occupied ?? 0)) return;
+        handler.occupied = occupied;
+        this.#wire.post('REGISTER', { ...handler.fields, occupied, is_update: true });
     }
 
     /** The node is another one: it knows no handler. */

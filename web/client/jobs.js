@@ -6,7 +6,11 @@
 // window, because its handler may never finish, and CANCEL may be stuck behind a full window.
 //
 // A job whose handler has the option `concurrency` also waits for a slot (slots.js). It keeps that
-// until the handler returns, but for at most SLOT_GRACE_MS after it was cancelled.
+// until the handler returns, but for at most SLOT_GRACE_MS after it was cancelled. Until it
+// starts, it can be handed back to its node, which cancels it here.
+//
+// A node counts only the jobs that it has sent to the present registration, and forgets the
+// cancelled ones when the session resumes. The others are `isUncounted`, and are reported to it.
 import { reportError } from './session.js';
 import { Slots } from './slots.js';
 
@@ -14,6 +18,10 @@ const SWEEP_MS = 250; // how late a running job may be cancelled; one timer serv
 // A handler that ends so long after the last arrival may have blocked after an `await`.
 const STALL_MS = 100;
 const SLOT_GRACE_MS = 30000; // as REGISTRATION_SLOT_GRACE_MS in proto/request.h
+const OCCUPIED_MAX = 65535;
+
+/** @param {number} ms */
+const microseconds = ms => Math.min(Math.round(ms * 1000), 2 ** 32 - 1);
 
 /**
  * @typedef {import('./connection.js').Connection} Connection
@@ -26,26 +34,35 @@ const SLOT_GRACE_MS = 30000; // as REGISTRATION_SLOT_GRACE_MS in proto/request.h
  * @property {(error: unknown) => void} fail responds for a handler that has thrown
  * @property {() => void} decline responds for a job that will never start
  * @property {() => void} [abort] notifies the handler of a cancellation
+ * @property {() => void} [handBack] responds for a job that the node is to give to another worker
+ * @property {boolean} [mayHandBack] the node has sent it ahead
+ * @property {import('./nested.js').Parent} [parent] for the requests that its handler makes
+ * @property {Job} [job] set by Jobs
  * @property {boolean} [isLogin] it counts against the window only while it waits
  */
 
 export class Job {
     isJob = true;
     hasWaited = false;
+    isResumed = false; // it is older than the present connection
+    isUncounted = false;
+    startedAt = -1; // only with a slot
     /** @type {'waiting' | 'running' | 'done' | 'cancelled'} */ state = 'waiting';
     /** @type {(() => void) | undefined} */ release;
     /** @type {Slots | undefined} */ slots;
 
     /** @param {Jobs} jobs @param {Connection} connection @param {number | bigint | string} key
-     *  @param {number} deadline @param {Task} task */
-    constructor(jobs, connection, key, deadline, task) {
+     *  @param {number} readAt @param {number | undefined} timeoutMs @param {Task} task */
+    constructor(jobs, connection, key, readAt, timeoutMs, task) {
         this.jobs = jobs;
         this.connection = connection;
         this.requests = connection.requests; // replaced when the node is lost
         this.key = key;
-        this.deadline = deadline;
+        this.readAt = readAt;
+        this.deadline = readAt + (timeoutMs || Infinity);
         this.task = task;
-        /** As for Backlog. @type {{ blocks?: boolean } | undefined} */
+        task.job = this;
+        /** As for Backlog. @type {import('./backlog.js').Entry['handler']} */
         this.handler = task.handler;
     }
 
@@ -58,6 +75,20 @@ export class Job {
         this.jobs.cancel(this);
     }
 
+    recall() {
+        this.jobs.handBack(this);
+    }
+
+    /** Returns the fields `run_us` and `wait_us` of a response that is sent now. */
+    times() {
+        const now = performance.now();
+        if (this.startedAt < 0) return { wait_us: microseconds(now - this.readAt) };
+        return {
+            run_us: Math.max(microseconds(now - this.startedAt), 1),
+            wait_us: microseconds(this.startedAt - this.readAt),
+        };
+    }
+
     leaveWindow() {
         const { release } = this;
         this.release = undefined;
@@ -68,6 +99,8 @@ export class Job {
 export class Jobs {
     /** Those that are waiting or running. @type {Set<Job>} */ held = new Set();
     /** Called when a job is no longer held. @type {((job: Job) => void) | undefined} */ onEnd;
+    /** Called with the key of a handler whose number of uncounted jobs may have changed.
+     *  @type {(key: string) => void} */ onUncounted = () => {};
     /** A response may need another connection to reach the node. */ hasUnsent = false;
     /** Whether jobs that never start are answered too, which frees their slots at the node. It
      *  holds for all handlers once one has had `concurrency`, because a request does not show
@@ -77,6 +110,7 @@ export class Jobs {
     /** When each cancelled job that still runs loses its slot. @type {Map<Job, number>} */
     #overdue = new Map();
     /** @type {ReturnType<typeof setTimeout> | undefined} */ #timer;
+    /** When each was unregistered. @type {WeakMap<object, number>} */ #stoppedAt = new WeakMap();
     #arrivedAt = 0;
     #wire;
     #backlog;
@@ -93,7 +127,7 @@ export class Jobs {
     add(connection, key, timeoutMs, task) {
         if (this.#wire.isClosed()) return; // by the handler of an earlier request of the pack
         this.#arrivedAt = connection.link?.readAt ?? performance.now();
-        const job = new Job(this, connection, key, this.#arrivedAt + (timeoutMs || Infinity), task);
+        const job = new Job(this, connection, key, this.#arrivedAt, timeoutMs, task);
         job.release = this.#wire.reserve();
         connection.requests.set(key, job);
         this.held.add(job);
@@ -109,15 +143,72 @@ export class Jobs {
         if (job.deadline <= now) this.cancel(job);
         if (job.state !== 'waiting') return job.leaveWindow();
         if (job.hasWaited) task.handler = task.choose();
+        if (task.mayHandBack && this.#isUnwanted(job)) return this.handBack(job);
         if (!task.handler?.concurrency) return this.run(job, now);
         job.slots = this.#slotsOf(task.handler.key);
-        return job.slots.enter(job, now);
+        job.slots.enter(job, now);
+        return this.#wire.isFormer(job.connection) ? this.#uncount(job) : undefined;
+    }
+
+    /** Returns whether a job that was sent ahead is better served elsewhere: its handler is
+     *  unregistered, and it has waited since before that, or would have to wait.
+     *  @param {Job} job */
+    #isUnwanted(job) {
+        const { handler } = job.task;
+        if (!handler) return true;
+        const stoppedAt = this.#stoppedAt.get(handler);
+        return stoppedAt !== undefined
+            && (job.readAt < stoppedAt || !!this.#slots.get(handler.key)?.isFull(job));
+    }
+
+    /** Returns a job to its node, unless it has started. @param {Job} job */
+    handBack(job) {
+        if (job.state !== 'waiting' || !this.#end(job, 'cancelled')) return;
+        job.task.handBack?.();
+        this.#freeSlot(job);
+        queueMicrotask(() => job.leaveWindow());
+    }
+
+    /** Returns what was sent ahead to a handler that is unregistered. @param {string} key
+     *  @param {import('./handlers.js').Handler} handler */
+    handBackAll(key, handler) {
+        this.#stoppedAt.set(handler, performance.now());
+        for (const job of this.#slots.get(key)?.jobs ?? [])
+            if (job.task.mayHandBack) this.handBack(job);
+    }
+
+    /** Notes that the node counts none of the present jobs of a handler. @param {string} key */
+    markUncounted(key) {
+        for (const job of this.#slots.get(key)?.jobs ?? []) job.isUncounted = true;
+    }
+
+    /** Counts the uncounted jobs that have a slot or wait for one. @param {string} key */
+    countUncounted(key) {
+        const jobs = this.#slots.get(key)?.jobs ?? [];
+        return Math.min(jobs.filter(job => job.isUncounted).length, OCCUPIED_MAX);
+    }
+
+    /** Notes a new connection. The node has forgotten the jobs that had ended there, and the CANCEL
+     *  of some of them is still to come. @param {boolean} isSameNode */
+    opened(isSameNode) {
+        this.hasUnsent = false;
+        for (const job of this.held) job.isResumed = true;
+        for (const slots of this.#slots.values())
+            for (const job of slots.jobs)
+                if (!isSameNode || job.state === 'cancelled') this.#uncount(job);
+    }
+
+    /** @param {Job} job */
+    #uncount(job) {
+        job.isUncounted = true;
+        job.slots?.report();
     }
 
     /** Calls the handler. @param {Job} job @param {number} now */
     run(job, now) {
         if (job.task.isLogin) job.leaveWindow();
         job.state = 'running';
+        if (job.slots) job.startedAt = performance.now();
         void this.#complete(job, job.deadline - now);
     }
 
@@ -127,8 +218,9 @@ export class Jobs {
         if (!this.#end(job, 'cancelled')) return;
         if (wasWaiting) {
             if (this.answersAll && job.requests === job.connection.requests) job.task.decline();
-            job.slots?.leave(job);
+            this.#freeSlot(job);
         } else if (job.slots) {
+            if (job.isResumed) this.#uncount(job);
             this.#overdue.set(job, Math.min(performance.now(), job.deadline) + SLOT_GRACE_MS);
         }
         job.task.abort?.();
@@ -148,13 +240,14 @@ export class Jobs {
     #slotsOf(key) {
         let slots = this.#slots.get(key);
         if (!slots) this.#slots.set(key, slots = new Slots(this.#backlog,
-            () => void this.#slots.delete(key)));
+            () => void this.#slots.delete(key), () => this.onUncounted(key)));
         return slots;
     }
 
     /** @param {Job} job */
     #freeSlot(job) {
         this.#overdue.delete(job);
+        if (job.isUncounted) job.slots?.report();
         job.slots?.leave(job);
     }
 
@@ -168,6 +261,7 @@ export class Jobs {
             outcome = error;
             hasFailed = true;
         }
+        if (task.parent) task.parent.isOpen = false;
         if (performance.now() - this.#arrivedAt > STALL_MS) this.#backlog.endSlice();
         try {
             if (job.requests !== job.connection.requests) return; // cancelled with its node

@@ -1,7 +1,7 @@
 // slots.js - enforces the option `concurrency` of one handler.
 //
-// A node enforces it too, but not for direct requests, and not for the jobs that came from the
-// session's previous node. So the excess waits here, in the order of arrival.
+// A node enforces it too, but it sends requests ahead, and does not count direct ones. So the
+// excess waits here, in the order of arrival.
 //
 // Jobs that have a slot or wait for one leave the window, because they would otherwise block the
 // client's other paths.
@@ -25,24 +25,48 @@ export function readConcurrency(given) {
 /** It is an Entry of the backlog while a waiting job can start. */
 export class Slots {
     isJob = true;
-    /** @type {{ blocks?: boolean } | undefined} */ handler;
+    /** @type {import('./backlog.js').Entry['handler']} */ handler;
     /** @type {Set<Job>} */ #running = new Set();
     /** @type {Set<Job>} */ #waiting = new Set();
     #waitingBytes = 0;
     #isScheduled = false;
+    #isReporting = false;
     #backlog;
     #onIdle;
+    #onReport;
 
     /** @param {import('./backlog.js').Backlog} backlog
-     *  @param {() => void} onIdle called when it is no longer needed */
-    constructor(backlog, onIdle) {
+     *  @param {() => void} onIdle called when it is no longer needed
+     *  @param {() => void} onReport called once for all calls of report() in a turn */
+    constructor(backlog, onIdle, onReport) {
         this.#backlog = backlog;
         this.#onIdle = onIdle;
+        this.#onReport = onReport;
+    }
+
+    /** The jobs that have a slot or wait for one. */
+    get jobs() {
+        return [...this.#running, ...this.#waiting];
+    }
+
+    /** Returns whether a new job would have to wait. @param {Job} job */
+    isFull(job) {
+        return this.#waiting.size > 0 || !this.#hasRoom(job);
+    }
+
+    /** Notes that the number of jobs that the node does not count may have changed. */
+    report() {
+        if (this.#isReporting) return;
+        this.#isReporting = true;
+        queueMicrotask(() => {
+            this.#isReporting = false;
+            this.#onReport();
+        });
     }
 
     /** Runs a job now, or when it is its turn. @param {Job} job @param {number} now */
     enter(job, now) {
-        if (this.#waiting.size === 0 && this.#hasRoom(job)) return this.#run(job, now);
+        if (!this.isFull(job)) return this.#run(job, now);
         job.handler = undefined; // or the backlog would conclude that the handler does not block
         this.#waiting.add(job);
         this.#waitingBytes += JOB_BYTES + job.task.body.length;

@@ -9,8 +9,8 @@ export type RequestHeaders = Readonly<Record<string, string>> | Iterable<Readonl
 export interface RequestOptions extends CallOptions {
     /** Default: 10 s; at most 5 minutes. */
     timeout?: Duration;
-    /** How long to retry while the path has no handler. `timeout` applies to each attempt. Default:
-     *  0. */
+    /** How long to retry while the path has no handler, or its client is disconnected. `timeout`
+     *  applies to each attempt. Default: 0. */
     wait?: Duration;
     /** The request is safe to execute twice, so it is retried elsewhere if a node is lost. */
     idempotent?: boolean;
@@ -21,6 +21,10 @@ export interface RequestOptions extends CallOptions {
      *  the same. At most 256 bytes; not with `to`. */
     affinity?: string;
     headers?: RequestHeaders;
+    /** The unanswered request whose deadline and cancellation apply to this one too. In Node.js the
+     *  default is the request that the calling handler serves; in a browser, pass it. Pass null for
+     *  background work. */
+    parent?: IncomingRequest | null;
 }
 export interface CallResult<T = any> {
     value: T;
