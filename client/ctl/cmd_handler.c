@@ -296,7 +296,9 @@ int cmd_handler_run_missing(struct ctl *ctl)
 
 /* reply: responds with a fixed value, the request's value, or a shell command's output. At most
  * --jobs commands run at once and --queue requests wait. Further requests are rejected at once, so
- * that their callers need not wait. --concurrency applies before these, in the library. */
+ * that their callers need not wait. --concurrency applies before these, in the library. --jobs
+ * alone implies it, because nodes would otherwise send requests here while other workers are
+ * idle. */
 
 const struct argp_option cmd_handler_reply_options[] = {
     {"direct", FLAG_DIRECT, NULL, 0,
@@ -312,10 +314,12 @@ const struct argp_option cmd_handler_reply_options[] = {
     {"echo", FLAG_ECHO, NULL, 0, "respond with the request's value", 0},
     {"command", FLAG_COMMAND, "CMD", 0,
      "respond with the output of the shell command CMD; the request is its input", 0},
-    {"jobs", FLAG_JOBS, "N", 0, "with --command: run at most N at a time (default and maximum: 64)",
+    {"jobs", FLAG_JOBS, "N", 0,
+     "with --command: run at most N at a time (default and maximum: 64); implies --concurrency N "
+     "unless --queue is given",
      0},
     {"queue", FLAG_QUEUE, "N", 0,
-     "with --command: queue up to N more requests (default 0: they are rejected)", 0},
+     "with --command: queue up to N more requests, and reject further ones", 0},
     {"type", FLAG_TYPE, "TYPE", 0,
      "type of the response: string (default), json, int64, double, binary", 0},
     {0},
@@ -789,6 +793,9 @@ static int read_answer(struct reply *reply)
     if (reply->command == NULL &&
         (ctl_flag(ctl, FLAG_JOBS) != NULL || ctl_flag(ctl, FLAG_QUEUE) != NULL))
         return output_error_usage("--jobs and --queue require --command");
+    if (ctl_flag(ctl, FLAG_JOBS) != nullptr && ctl_flag(ctl, FLAG_QUEUE) == nullptr &&
+        ctl_flag(ctl, FLAG_CONCURRENCY) == nullptr)
+        reply->options.concurrency = (uint32_t)reply->jobs;
     if (!has_value)
         return EXIT_COMPLETE;
     const char *text = ctl->words[1];

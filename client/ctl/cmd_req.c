@@ -114,7 +114,8 @@ static const struct weft_response *send_request(const struct ctl *ctl, const str
         const struct weft_response *response = weft_request_with_wait(
             ctl->client, ctl->words[0], value_of(request), &request->options);
         uint64_t now_ms = ctl_now_ms();
-        bool may_come = response->outcome == WEFT_NO_HANDLER || response->outcome == WEFT_OFFLINE;
+        bool may_come = response->outcome == WEFT_NO_HANDLER || response->outcome == WEFT_OFFLINE ||
+                        response->outcome == WEFT_CLUSTER_ROUTING;
         if (!may_come || now_ms + RETRY_PAUSE_MS > end_ms)
             return response;
         for (uint64_t next_ms = now_ms + RETRY_PAUSE_MS; now_ms < next_ms; now_ms = ctl_now_ms())

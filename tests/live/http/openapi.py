@@ -115,7 +115,7 @@ def errors_are_as_described(mesh):
     """Those that no other test meets."""
     a = start(mesh, "a", *OPEN)
     mesh.wait_ready(a)
-    mesh.ctl_stream(a, "reply", "busy", "--jobs", "1", "--command", "sleep 20")
+    mesh.ctl_stream(a, "reply", "busy", "--jobs", "1", "--queue", "0", "--command", "sleep 20")
     first = Api(a).connection
     first.request("POST", "/api/request", '{"path": "busy"}')
     wait_until(lambda: in_flight(mesh, a, "busy") == 1, "the handler is at work")
