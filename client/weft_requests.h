@@ -20,9 +20,9 @@ extern "C" {
 
 /* ---- requests to a path that may not be served yet ---- */
 
-/* Like weft_request, but retries for up to wait_ms while the path has no handler; after that the
- * outcome is WEFT_NO_HANDLER. options.timeout_ms applies to each attempt. *request stays the same,
- * for weft_cancel. */
+/* Like weft_request, but retries for up to wait_ms while the path has no handler, or its client is
+ * disconnected; after that the outcome is WEFT_NO_HANDLER or WEFT_CLUSTER_ROUTING.
+ * options.timeout_ms applies to each attempt. *request stays the same, for weft_cancel. */
 WEFT_EXPORT enum weft_error weft_request_when_handled(struct weft_client *client, const char *path,
                                                       const struct weft_value *value,
                                                       const struct weft_request_options *options,
@@ -138,8 +138,21 @@ struct weft_call_options {
     const char *affinity;
     const struct weft_header *headers;
     size_t headers_count;
-    uint64_t reserved[6]; /* must be 0 */
+    uint64_t reserved[6]; /* must be 0, except for what weft_set_parent stores */
 };
+
+/* A request that a handler makes in its callback, before it answers, is a child of the incoming
+ * request. Its timeout and wait_ms end at that request's deadline at the latest, and it is
+ * cancelled with it; through a client of another context it inherits only the deadline. If the
+ * parent has expired or was cancelled, the call returns WEFT_TIMEOUT or WEFT_CANCELLED. Once the
+ * parent has been answered, its children run on.
+ *
+ * This function names the parent in the options instead, for a handler that answers after its
+ * callback. `receiver` is the client that has received it. That must still exist when the options
+ * are used, and have the context of the client that uses them. A parent that has been answered has
+ * no effect. With NULL and 0, the request has no parent, which suits background work. */
+WEFT_EXPORT void weft_set_parent(struct weft_call_options *options, struct weft_client *receiver,
+                                 uint64_t responder);
 
 /* Like weft_request, weft_request_matching and their blocking variants, with all options (NULL: the
  * defaults). A request to a filter cannot have wait_ms, `to` or `affinity`. */

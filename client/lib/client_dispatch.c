@@ -101,6 +101,10 @@ static bool prepare_handler(struct weft_client *client, struct connection *conne
 {
     uint64_t now_ns = reactor_callback_ns(client->context);
     connection_flush_eagerly(connection);
+    if (client->concurrency.has_blocked) {
+        client->concurrency.has_blocked = false;
+        connection_exchange(client, connection, reader_rest(client->unread));
+    }
     if (now_ns < connection->caught_up_ns + REACTOR_STALL_NS)
         return true;
     connection_catch_up(client, connection, reader_rest(client->unread));
@@ -114,17 +118,21 @@ static void dispatch_request(struct weft_client *client, const struct message *m
     struct connection *connection = client_connection(client, client->reading_from);
     if (!prepare_handler(client, connection))
         return;
-    if (read_ahead_is_cancelled(&connection->transport.ahead, message->correlation))
-        concurrency_drop(client, SLOT_INCOMING, message->correlation);
-    else
+    const struct read_ahead_cancel *cancel =
+        read_ahead_find_cancel(&connection->transport.ahead, message->correlation);
+    if (cancel == nullptr)
         handlers_on_request(client, message);
+    else if (cancel->is_recall)
+        concurrency_hand_back_unread(client, message->correlation);
+    else
+        concurrency_drop(client, SLOT_INCOMING, message->correlation);
 }
 
-static void dispatch_cancel(struct weft_client *client, uint64_t correlation)
+static void dispatch_cancel(struct weft_client *client, const struct message *message)
 {
     struct connection *connection = client_connection(client, client->reading_from);
-    read_ahead_on_cancel(&connection->transport.ahead, correlation);
-    handlers_on_cancel(client, correlation);
+    read_ahead_on_cancel(&connection->transport.ahead, message->correlation);
+    handlers_on_cancel(client, message->correlation, read_ahead_is_recall(message->fields));
 }
 
 static void dispatch_login(struct weft_client *client, const struct message *message)
@@ -159,7 +167,7 @@ static void dispatch_numbered(struct weft_client *client, const struct message *
             handlers_on_unregister(client, message);
         break;
     case KIND_CANCEL:
-        dispatch_cancel(client, message->correlation);
+        dispatch_cancel(client, message);
         break;
     case KIND_RESULT:
         query_on_result(client, message);
@@ -547,10 +555,11 @@ static void start_waiting(struct weft_client *client)
 {
     uint64_t now_ns = reactor_now_ns(), until_ns = now_ns + REACTOR_STALL_NS;
     reactor_before_callbacks(client->context, now_ns);
+    client->concurrency.has_blocked = false; /* this poll has sent and read */
     while (start_turn(client, now_ns)) {
         reactor_after_callback(client->context);
         now_ns = reactor_now_ns();
-        if (now_ns >= until_ns) {
+        if (now_ns >= until_ns || client->concurrency.has_blocked) {
             client->is_woken = true;
             reactor_make_ready(client->context, client);
             return;
@@ -581,6 +590,8 @@ void client_dispatch_poll(struct weft_client *client)
         return;
     migration_update_quorum_search(client);
     poll_attempts(client);
+    if (client->concurrency.is_report_due && client->state == CLIENT_OPEN)
+        handlers_report_occupied(client);
     if (client->state == CLIENT_GREETING || client->state == CLIENT_OPEN)
         exchange_frames(client);
     if (client->concurrency.ready.first != NULL && !client->is_destroyed)

@@ -161,6 +161,7 @@ static void end_iteration(struct weft_context *context)
     reactor_arm_clock(context);
     context->recent_ns = context->hold_until_ns = context->delay_ns = 0;
     context->is_progressing = false;
+    reactor_running = context->outer;
     context->polling = NULL;
     free_destroyed(context);
     reactor_set_awake(context, context->ready.first != NULL);
@@ -204,6 +205,8 @@ static int run_iteration(struct weft_context *context, int timeout_ms)
 {
     reactor_claim(context);
     context->is_progressing = true;
+    context->outer = reactor_running;
+    reactor_running = context;
     poll_events(context, timeout_ms);
     int polls = run_tasks(context);
     /* Answers are read before deadlines are tested: the process may have been suspended. */

@@ -11,11 +11,16 @@
 #include "client/lib/core/send_buffer.h"
 #include "proto/authentication.h"
 
+/* Shorter callbacks share a frame of responses, which would cost more than they do. */
+enum { BLOCKED_NS = 100000 };
+
 struct limiter {
     struct weft_client *client;
     enum handler_kind kind;
     const char *path; /* the handler's; NULL once that is removed */
     uint32_t limit, running;
+    uint32_t uncounted;  /* jobs, running or waiting */
+    uint64_t stopped_ns; /* when its handler was unregistered; 0: it was not */
     struct list waiting;
     struct list_node ready_link;
 };
@@ -27,6 +32,10 @@ struct job {
     struct slot *slot;
     enum job_state state;
     uint64_t deadline_ns; /* UINT64_MAX: none */
+    uint64_t read_ns, started_ns;
+    bool may_hand_back;
+    bool is_resumed;   /* it is older than the present connection */
+    bool is_uncounted; /* by the present node */
     /* While it waits: */
     struct list_node link;
     uint8_t *message; /* its fields, then its body */
@@ -35,12 +44,40 @@ struct job {
 
 static const char EXPIRED[] = "the request was cancelled or has expired";
 
-/* Answers in place of the handler: a request with this outcome, a login with a temporary denial. */
+static const struct response HANDED_BACK = {.outcome = ERROR_MOVED};
+
+static uint32_t microseconds(uint64_t from_ns, uint64_t to_ns)
+{
+    uint64_t us = to_ns > from_ns ? (to_ns - from_ns) / 1000 : 0;
+    return us < UINT32_MAX ? (uint32_t)us : UINT32_MAX;
+}
+
+/* Returns when the message being handled was read. */
+static uint64_t read_time_ns(struct weft_client *client)
+{
+    uint64_t read_ns = client_connection(client, client->reading_from)->transport.frame_ns;
+    return read_ns != 0 ? read_ns : reactor_callback_ns(client->context);
+}
+
+void concurrency_set_times(const struct slot *slot, struct response *response)
+{
+    const struct job *job = slot->user;
+    if (job == nullptr || job->limiter->kind != HANDLER_REQUEST)
+        return;
+    uint64_t now_ns = reactor_now_ns();
+    bool has_started = job->state != JOB_WAITING;
+    response->wait_us = microseconds(job->read_ns, has_started ? job->started_ns : now_ns);
+    if (has_started)
+        response->run_us = microseconds(job->started_ns, now_ns);
+    if (has_started && response->run_us == 0)
+        response->run_us = 1;
+}
+
+/* Answers in place of the handler: a request with the response, a login with a temporary denial. */
 static void send_answer(struct weft_client *client, enum slot_kind kind, enum slot_route route,
-                        uint64_t correlation, enum error outcome, const char *text)
+                        uint64_t correlation, const struct response *response)
 {
     static const struct decision later = {.code = DECISION_DENY, .retry = DECISION_RETRY_LATER};
-    const struct response response = {.outcome = (uint16_t)outcome, .message = span_text(text)};
     if (route == SLOT_LOST || client->is_destroyed || !client_accepts_calls(client))
         return;
     struct send_buffer *buffer = &client_connection(client, route)->buffer;
@@ -48,7 +85,7 @@ static void send_answer(struct weft_client *client, enum slot_kind kind, enum sl
         (void)send_buffer_put(buffer, &decision_schema, &later, KIND_DECISION, correlation,
                               (struct span){0});
     else
-        (void)send_buffer_put(buffer, &response_schema, &response, KIND_RESPONSE, correlation,
+        (void)send_buffer_put(buffer, &response_schema, response, KIND_RESPONSE, correlation,
                               (struct span){0});
     reactor_make_ready(client->context, client);
 }
@@ -81,6 +118,18 @@ static void leave_fifo(struct job *job)
     job->limiter->client->concurrency.waiting_bytes -= job->fields_bytes + job->body_bytes;
 }
 
+static void set_uncounted(struct job *job, bool is_uncounted)
+{
+    struct weft_client *client = job->limiter->client;
+    if (job->is_uncounted == is_uncounted)
+        return;
+    job->is_uncounted = is_uncounted;
+    job->limiter->uncounted += is_uncounted ? 1 : UINT32_MAX;
+    client->concurrency.is_report_due = true;
+    if (!client->is_destroyed)
+        reactor_make_ready(client->context, client);
+}
+
 /* Releases the slot of a request or login, and frees its job if it has one. */
 static void release_slot(struct slot *slot)
 {
@@ -89,6 +138,7 @@ static void release_slot(struct slot *slot)
     slot_table_release(&client->slots, slot);
     if (job == NULL)
         return;
+    set_uncounted(job, false);
     if (job->state == JOB_WAITING)
         leave_fifo(job);
     else
@@ -102,8 +152,93 @@ static void release_slot(struct slot *slot)
 
 static void answer_and_release(struct slot *slot, enum error outcome, const char *text)
 {
-    send_answer(slot->client, slot->kind, slot->route, slot->of.correlation, outcome, text);
+    struct response response = {.outcome = (uint16_t)outcome, .message = span_text(text)};
+    concurrency_set_times(slot, &response);
+    send_answer(slot->client, slot->kind, slot->route, slot->of.correlation, &response);
     release_slot(slot);
+}
+
+static void hand_back(struct slot *slot)
+{
+    send_answer(slot->client, slot->kind, slot->route, slot->of.correlation, &HANDED_BACK);
+    release_slot(slot);
+}
+
+void concurrency_recall(struct slot *slot)
+{
+    const struct job *job = slot->user;
+    if (job != nullptr && job->state == JOB_WAITING)
+        hand_back(slot);
+}
+
+void concurrency_hand_back_unread(struct weft_client *client, uint64_t correlation)
+{
+    send_answer(client, SLOT_INCOMING, client->reading_from, correlation, &HANDED_BACK);
+}
+
+void concurrency_stop(struct limiter *limiter)
+{
+    if (limiter == nullptr)
+        return;
+    limiter->stopped_ns = reactor_now_ns();
+    for (struct list_node *node = limiter->waiting.first, *next; node != nullptr; node = next) {
+        const struct job *job = CONTAINER_OF(node, struct job, link);
+        next = node->next;
+        if (job->may_hand_back)
+            hand_back(job->slot);
+    }
+}
+
+/* Returns the next job of a request from the slot *at on, or NULL. */
+static struct job *next_job(const struct weft_client *client, uint32_t *at)
+{
+    for (struct slot *slot; (slot = slot_table_next(&client->slots, at)) != nullptr;) {
+        if (slot->kind == SLOT_INCOMING && slot->user != nullptr)
+            return slot->user;
+    }
+    return nullptr;
+}
+
+/* Returns whether a job is about to be dropped, because its node is lost. */
+static bool is_void(const struct job *job)
+{
+    return job->state == JOB_WAITING && job->slot->route == SLOT_LOST;
+}
+
+void concurrency_on_open(struct weft_client *client, bool is_same_node)
+{
+    uint32_t at = 0;
+    if (!client->concurrency.is_used)
+        return;
+    for (struct job *job; (job = next_job(client, &at)) != nullptr;) {
+        job->is_resumed = true;
+        if (!is_same_node || job->state == JOB_CANCELLED)
+            set_uncounted(job, !is_void(job));
+    }
+}
+
+void concurrency_on_register(struct limiter *limiter)
+{
+    uint32_t at = 0;
+    if (limiter == nullptr || limiter->running + limiter->waiting.count == limiter->uncounted)
+        return;
+    for (struct job *job; (job = next_job(limiter->client, &at)) != nullptr;) {
+        if (job->limiter == limiter)
+            set_uncounted(job, !is_void(job));
+    }
+}
+
+uint16_t concurrency_occupied(const struct limiter *limiter)
+{
+    if (limiter == nullptr || limiter->kind != HANDLER_REQUEST)
+        return 0;
+    return limiter->uncounted < UINT16_MAX ? (uint16_t)limiter->uncounted : UINT16_MAX;
+}
+
+void concurrency_after_callback(struct weft_client *client, uint64_t started_ns)
+{
+    if (reactor_now_ns() - started_ns >= BLOCKED_NS)
+        client->concurrency.has_blocked = true;
 }
 
 struct limiter *concurrency_attach(struct weft_client *client, enum handler_kind kind,
@@ -121,6 +256,7 @@ void concurrency_detach(struct limiter *limiter)
 {
     if (limiter == NULL)
         return;
+    concurrency_stop(limiter);
     for (struct list_node *node = limiter->waiting.first, *next; node != NULL; node = next) {
         next = node->next;
         answer_and_release(CONTAINER_OF(node, struct job, link)->slot, ERROR_REJECTED,
@@ -155,9 +291,15 @@ static bool enter_fifo(struct job *job, const struct message *message)
 }
 
 bool concurrency_admit(struct limiter *limiter, struct slot *slot, const struct message *message,
-                       uint32_t timeout_ms)
+                       uint32_t timeout_ms, bool may_hand_back)
 {
     bool has_place = limiter->running < limiter->limit && limiter->waiting.first == NULL;
+    uint64_t read_ns = read_time_ns(limiter->client);
+    if (may_hand_back && limiter->stopped_ns != 0 &&
+        (!has_place || read_ns < limiter->stopped_ns)) {
+        hand_back(slot);
+        return false;
+    }
     struct job *job = malloc(sizeof *job);
     if (job != NULL)
         *job = (struct job){
@@ -167,6 +309,9 @@ bool concurrency_admit(struct limiter *limiter, struct slot *slot, const struct 
             .deadline_ns = timeout_ms == 0 ? UINT64_MAX
                                            : reactor_callback_ns(limiter->client->context) +
                                                  client_ms_to_ns(timeout_ms),
+            .read_ns = read_ns,
+            .started_ns = reactor_now_ns(),
+            .may_hand_back = may_hand_back,
         };
     if (job == NULL || (!has_place && !enter_fifo(job, message))) {
         free(job);
@@ -176,6 +321,7 @@ bool concurrency_admit(struct limiter *limiter, struct slot *slot, const struct 
     }
     slot->user = job;
     limiter->running += has_place;
+    set_uncounted(job, slot->route == SLOT_FORMER);
     return has_place;
 }
 
@@ -195,6 +341,7 @@ static void begin_turn(struct job *job, uint64_t now_ns, struct turn *turn)
     leave_fifo(job);
     job->message = NULL; /* the callback may end the job, and then still read its message */
     job->state = JOB_RUNNING;
+    job->started_ns = now_ns;
     limiter->running++;
     list_remove(&limiter->client->concurrency.ready, &limiter->ready_link); /* others go first */
     update_limiter(limiter);
@@ -248,6 +395,8 @@ bool concurrency_cancel(struct slot *slot)
         uint64_t now_ns = reactor_now_ns();
         uint64_t ended_ns = now_ns < job->deadline_ns ? now_ns : job->deadline_ns;
         job->state = JOB_CANCELLED;
+        if (job->is_resumed) /* the node may have cancelled it before the session resumed */
+            set_uncounted(job, true);
         slot->timer.fire = on_grace_end;
         reactor_set_timer(client->context, &slot->timer,
                           ended_ns + client_ms_to_ns(REGISTRATION_SLOT_GRACE_MS));
@@ -263,8 +412,14 @@ bool concurrency_is_cancelled(const struct slot *slot)
 
 void concurrency_drop(struct weft_client *client, enum slot_kind kind, uint64_t correlation)
 {
-    if (client->concurrency.is_used)
-        send_answer(client, kind, client->reading_from, correlation, ERROR_HANDLER_ERROR, EXPIRED);
+    if (!client->concurrency.is_used)
+        return;
+    const struct response response = {
+        .outcome = ERROR_HANDLER_ERROR,
+        .message = span_text(EXPIRED),
+        .wait_us = microseconds(read_time_ns(client), reactor_now_ns()),
+    };
+    send_answer(client, kind, client->reading_from, correlation, &response);
 }
 
 void concurrency_clear(struct weft_client *client)

@@ -1,5 +1,5 @@
-/* concurrency.h - enforces a handler's `concurrency`. Its node does so too, but not for direct
- * requests, and a new node does not know what still runs.
+/* concurrency.h - enforces a handler's `concurrency`. Its node does so too, but it sends requests
+ * ahead, and does not count direct ones.
  *
  * Each request or login for such a handler is a job, to which `user` of its slot points:
  *
@@ -7,6 +7,10 @@
  *
  * A job in the last two states counts against the limit. Every job ends with exactly one answer to
  * the node, unless its connection is lost or closed, because that answer frees the node's slot.
+ * A waiting job can also be handed back to its node, which gives it to another worker.
+ *
+ * A node counts only the jobs that it has sent to the present registration, and forgets the
+ * cancelled ones when the session resumes. The others are reported to it as `occupied`.
  * Memory: a slot owns its job. A limiter lives until its handler and its jobs have gone. */
 #ifndef WEFT_CLIENT_LIB_API_CONCURRENCY_H
 #define WEFT_CLIENT_LIB_API_CONCURRENCY_H
@@ -26,7 +30,11 @@ struct concurrency {
     /* The client has had a limiter. It then answers whatever it drops, because a request does not
      * show for which registration the node counts it: that one may have been removed since. */
     bool is_used;
-    struct list ready; /* limiters that can start a waiting job, in turn */
+    /* A job's callback has taken long, so its response must leave, and recalls must be read, before
+     * the next one starts. */
+    bool has_blocked;
+    bool is_report_due; /* `occupied` of a limiter may have changed */
+    struct list ready;  /* limiters that can start a waiting job, in turn */
     size_t waiting_bytes;
 };
 
@@ -49,10 +57,36 @@ void concurrency_detach(struct limiter *limiter);
 
 bool concurrency_has_waiting(const struct limiter *limiter);
 
+/* Hands back the waiting jobs that were sent ahead, because the handler is being unregistered, and
+ * later ones that would have to wait. limiter may be NULL. */
+void concurrency_stop(struct limiter *limiter);
+
+/* Returns how many jobs of a limiter (NULL: none) the present node does not count. */
+uint16_t concurrency_occupied(const struct limiter *limiter);
+
+/* Notes a new connection, before the handlers are registered at a new node. */
+void concurrency_on_open(struct weft_client *client, bool is_same_node);
+
+/* Notes that the node counts none of the present jobs, because the handler is registered again. */
+void concurrency_on_register(struct limiter *limiter);
+
 /* Makes a job of a new slot. Returns true if it is to start now. Otherwise it waits with a copy of
- * the message, or it was refused and the slot is released. timeout_ms 0: no deadline. */
+ * the message, or it was refused or handed back and the slot is released. timeout_ms 0: no
+ * deadline. */
 bool concurrency_admit(struct limiter *limiter, struct slot *slot, const struct message *message,
-                       uint32_t timeout_ms);
+                       uint32_t timeout_ms, bool may_hand_back);
+
+/* Sets has_blocked if the callback of a job that began then has taken long. */
+void concurrency_after_callback(struct weft_client *client, uint64_t started_ns);
+
+/* Sets run_us and wait_us of the response of a job that ends now, if its handler reports them. */
+void concurrency_set_times(const struct slot *slot, struct response *response);
+
+/* Hands back a recalled request, unless it has started. */
+void concurrency_recall(struct slot *slot);
+
+/* Hands back the request being read, which has no slot. */
+void concurrency_hand_back_unread(struct weft_client *client, uint64_t correlation);
 
 /* Takes the next job that can start, and drops expired ones on the way. Returns false if there is
  * none. Otherwise call concurrency_end_turn after the callback. */

@@ -2,15 +2,14 @@
 #include "client/lib/api/handlers.h"
 
 #include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "client/lib/client.h"
 #include "client/lib/core/arguments.h"
 #include "client/lib/core/calls.h"
-#include "client/lib/core/headers.h"
 #include "client/lib/core/last_error.h"
+#include "client/lib/core/nested.h"
 #include "client/lib/core/reactor.h"
 #include "client/lib/core/send_buffer.h"
 #include "proto/path.h"
@@ -184,6 +183,10 @@ static void on_reply(struct slot *slot, const struct client_error *reply)
     }
     handler->is_answered = true;
     handler->answer = (enum weft_error)reply->code;
+    if (handler->occupied != concurrency_occupied(handler->limiter)) {
+        client->concurrency.is_report_due = true;
+        reactor_make_ready(client->context, client);
+    }
     last_error_store_reason(&handler->reason, reply->text);
     if (handler->withdrawal == WITHDRAWAL_SENT && reply->code != ERROR_OK)
         await_permission(client, handler);
@@ -192,12 +195,9 @@ static void on_reply(struct slot *slot, const struct client_error *reply)
                             handler->user);
 }
 
-/* Sends REGISTER or UNREGISTER, whose reply goes to `on_answer`. */
-static bool send_for(struct weft_client *client, enum kind kind, struct handler *handler,
-                     slot_reply_fn *on_answer)
+static struct registration registration_of(const struct handler *handler)
 {
-    handler->is_answered = false;
-    const struct registration registration = {
+    return (struct registration){
         .kind = (uint8_t)handler->kind,
         .path = span_text(handler->path),
         .keys = span_text(handler->keys),
@@ -205,8 +205,47 @@ static bool send_for(struct weft_client *client, enum kind kind, struct handler 
         .type = handler->data.type,
         .concurrency = handler->kind == HANDLER_DIRECT ? 0 : handler->concurrency,
         .is_sticky = handler->is_sticky,
+        .hands_back = handler->kind == HANDLER_REQUEST && handler->concurrency > 0,
+        .occupied = concurrency_occupied(handler->limiter),
     };
+}
+
+/* Nodes up to 0.8.0 take an update for a registration. So it is complete, is sent only for a
+ * handler that they have or are asked for, and has a correlation for which their ERROR finds no
+ * slot. */
+void handlers_report_occupied(struct weft_client *client)
+{
+    enum { NO_SLOT = SEND_BUFFER_UNANSWERED + 1 };
+    client->concurrency.is_report_due = false;
+    for (uint32_t i = 0; i < client->handlers.count; i++) {
+        struct handler *handler = &client->handlers.items[i];
+        bool is_registered = handler->withdrawal == WITHDRAWAL_SENT ||
+                             (handler->is_answered && handler->answer == WEFT_OK);
+        if (handler->occupied == concurrency_occupied(handler->limiter) || !is_registered ||
+            handler->is_stopping)
+            continue;
+        struct registration update = registration_of(handler);
+        update.is_update = true;
+        if (send_buffer_put(&client->connection.buffer, &registration_schema, &update,
+                            KIND_REGISTER, NO_SLOT, (struct span){}))
+            handler->occupied = update.occupied;
+    }
+}
+
+/* Sends REGISTER or UNREGISTER, whose reply goes to `on_answer`. */
+static bool send_for(struct weft_client *client, enum kind kind, struct handler *handler,
+                     slot_reply_fn *on_answer)
+{
     bool is_new = kind == KIND_REGISTER;
+    handler->is_answered = false;
+    if (is_new)
+        concurrency_on_register(handler->limiter);
+    const struct registration registration = registration_of(handler);
+    /* A node that still has a withdrawn handler ignores this message, so an update must follow. */
+    if (handler->withdrawal == WITHDRAWAL_NONE)
+        handler->occupied = registration.occupied;
+    else
+        client->concurrency.is_report_due = true;
     struct span data = span_of(handler->data.bytes, is_new ? handler->data.length : 0);
     enum slot_route route = handler->is_at_former ? SLOT_FORMER : SLOT_CURRENT;
     struct slot *slot = calls_send_untimed_on(client, route, SLOT_REGISTRATION, on_answer, kind,
@@ -527,7 +566,10 @@ static bool begin_stop(struct weft_client *client, struct handler *handler)
     handler->number = ++client->handlers.last_number; /* a reply to REGISTER no longer finds it */
     handler->is_stopping = true;
     handler->is_at_former = client->migration != NULL && client->migration->scout == NULL;
-    return !client_is_in_session(client) || send_registration(client, KIND_UNREGISTER, handler);
+    if (client_is_in_session(client) && !send_registration(client, KIND_UNREGISTER, handler))
+        return false;
+    concurrency_stop(handler->limiter);
+    return true;
 }
 
 void handlers_drain(struct weft_client *client)
@@ -581,21 +623,14 @@ enum weft_error weft_unhandle_direct(struct weft_client *client, const char *pat
     return handlers_remove(client, HANDLER_DIRECT, path);
 }
 
-/* Queues a RESPONSE on the connection that the request came from. */
-static bool send_response(struct weft_client *client, enum slot_route route, uint64_t correlation,
-                          const struct schema *schema, const void *fields, struct span body)
-{
-    reactor_make_ready(client->context, client);
-    return send_buffer_put(&client_connection(client, route)->buffer, schema, fields, KIND_RESPONSE,
-                           correlation, body);
-}
-
 /* Rejects a request before any callback runs. REJECTED guarantees that it was not executed. */
 static void reject_request(struct weft_client *client, uint64_t correlation, const char *reason)
 {
     const struct response response = {.outcome = ERROR_REJECTED, .message = span_text(reason)};
-    (void)send_response(client, client->reading_from, correlation, &response_schema, &response,
-                        (struct span){0});
+    reactor_make_ready(client->context, client);
+    (void)send_buffer_put(&client_connection(client, client->reading_from)->buffer,
+                          &response_schema, &response, KIND_RESPONSE, correlation,
+                          (struct span){0});
 }
 
 void weft_watch_cancelled(struct weft_client *client, weft_cancelled_fn *callback, void *user)
@@ -610,6 +645,8 @@ void handlers_cancel_slot(struct slot *slot)
     uint64_t responder = slot_table_number(slot);
     if (!client_accepts_calls(client) && !concurrency_is_cancelled(slot))
         client->shutdown.has_lost_requests = true;
+    if (slot->kind == SLOT_INCOMING)
+        nested_cancel(slot);
     bool is_held = concurrency_cancel(slot);
     if (client->shutdown.state == SHUTDOWN_DRAINING && !client->is_destroyed)
         reactor_make_ready(client->context, client); /* it may have been the last one */
@@ -665,9 +702,15 @@ start_request(struct weft_client *client, const struct handler *handler, struct 
     };
     calls_value_decode(&incoming.value, request->type, body);
     struct weft_context *context = client->context;
-    context->received = (struct received){request->headers, request->affinity_used};
+    uint64_t started_ns = handler->limiter != nullptr ? reactor_now_ns() : 0;
+    slot->deadline_ns =
+        timeout_ms == 0 ? UINT64_MAX : reactor_callback_ns(context) + client_ms_to_ns(timeout_ms);
+    context->received =
+        (struct received){request->headers, request->affinity_used, client, responder};
     handler->of.request(client, &incoming, handler->user);
     context->received = (struct received){0};
+    if (started_ns != 0)
+        concurrency_after_callback(client, started_ns);
     /* Most are answered in the callback, and need no timer. */
     if (!client->is_destroyed && slot->kind == SLOT_INCOMING &&
         slot_table_number(slot) == responder)
@@ -698,6 +741,10 @@ void handlers_on_request(struct weft_client *client, const struct message *messa
         return;
     }
     const struct handler *handler = handler_cached(&client->handlers, decoded, cache->number);
+    if (handler == nullptr && decoded->may_hand_back) {
+        concurrency_hand_back_unread(client, message->correlation);
+        return;
+    }
     if (handler == NULL) {
         reject_request(client, message->correlation,
                        "the handler was just removed from the path; not executed");
@@ -713,9 +760,10 @@ void handlers_on_request(struct weft_client *client, const struct message *messa
     slot->route = client->reading_from;
     slot->of.correlation = message->correlation;
     slot->user = NULL;
+    slot->is_cancelled = false;
     if (handler->limiter != NULL) {
         set_request_deadline(slot, timeout_ms);
-        if (!concurrency_admit(handler->limiter, slot, message, timeout_ms))
+        if (!concurrency_admit(handler->limiter, slot, message, timeout_ms, decoded->may_hand_back))
             return;
     }
     start_request(client, handler, slot, decoded, message->body, timeout_ms);
@@ -747,119 +795,11 @@ static struct slot *incoming_find(struct weft_client *client, uint64_t correlati
     }
 }
 
-void handlers_on_cancel(struct weft_client *client, uint64_t correlation)
+void handlers_on_cancel(struct weft_client *client, uint64_t correlation, bool is_recall)
 {
     struct slot *slot = incoming_find(client, correlation);
-    if (slot != NULL)
+    if (slot != nullptr && is_recall)
+        concurrency_recall(slot);
+    else if (slot != nullptr)
         handlers_cancel_slot(slot);
-}
-
-/* Answers a request that waits, and frees its slot. */
-static enum weft_error complete_request(struct weft_client *client, uint64_t responder,
-                                        const struct response *response, struct span body)
-{
-    struct slot *slot = handlers_slot(client, responder, SLOT_INCOMING);
-    const struct schema *schema = &response_schema;
-    const void *fields = response;
-    reactor_claim(client->context);
-    if (slot == NULL || client->is_disowned)
-        return WEFT_CANCELLED;
-    const struct response *last = field_cache_last(&client->context->sent_response, schema);
-    bool is_last = last != NULL && response->outcome == last->outcome &&
-                   response->type == last->type &&
-                   (response->message.bytes | response->headers.bytes | last->message.bytes |
-                    last->headers.bytes) == 0;
-    field_cache_encode(&client->context->sent_response, &schema, &fields, is_last);
-    if (message_measure(schema, fields) + body.bytes > client->message_bytes_max)
-        return WEFT_LIMIT_REACHED;
-    if (!send_response(client, slot->route, slot->of.correlation, schema, fields, body))
-        return WEFT_LIMIT_REACHED;
-    return handlers_answered(&client->slots, slot);
-}
-
-/* Fails a request whose response is invalid, with the last error as the reason. Many handlers
- * ignore the result of their call, which would leave their callers waiting. */
-static enum weft_error fail_invalid(struct weft_client *client, uint64_t responder)
-{
-    char errmsg[LAST_ERROR_BYTES + 32];
-    (void)snprintf(errmsg, sizeof errmsg, "the handler's response: %s",
-                   client->context->last_error);
-    struct response response = {.outcome = ERROR_HANDLER_ERROR, .message = span_text(errmsg)};
-    if (!span_is_text(response.message)) /* the reason may quote the invalid bytes */
-        response.message = span_text("the handler's response is invalid");
-    enum weft_error error = complete_request(client, responder, &response, (struct span){0});
-    return error == WEFT_OK ? WEFT_INVALID_ARGUMENT : error;
-}
-
-enum weft_error weft_respond(struct weft_client *client, uint64_t responder,
-                             const struct weft_value *value)
-{
-    /* Constants, because complete_request compares them: reading fresh stores is slow. */
-    static const struct response of_type[] = {
-        [VALUE_JSON] = {.type = VALUE_JSON},     [VALUE_STRING] = {.type = VALUE_STRING},
-        [VALUE_BINARY] = {.type = VALUE_BINARY}, [VALUE_INT64] = {.type = VALUE_INT64},
-        [VALUE_DOUBLE] = {.type = VALUE_DOUBLE},
-    };
-    struct span body;
-    uint8_t scratch[8], type;
-    if (calls_value_check(client, value, scratch, &type, &body) != WEFT_OK)
-        return fail_invalid(client, responder);
-    return complete_request(client, responder, &of_type[type], body);
-}
-
-static const struct weft_response_options response_defaults;
-
-/* Sets the outcome of a response, and its message if it has one. Sets the last error on failure. */
-static enum weft_error set_outcome(const struct weft_client *client, struct response *response,
-                                   const struct weft_response_options *options)
-{
-    if (memcmp(options->reserved, response_defaults.reserved, sizeof options->reserved) != 0)
-        return last_error_set(client, WEFT_INVALID_ARGUMENT,
-                              "the reserved response options are not 0; zero the struct first");
-    if (options->outcome == WEFT_OK)
-        return WEFT_OK;
-    if (options->outcome != WEFT_REJECTED && options->outcome != WEFT_HANDLER_ERROR)
-        return last_error_set(client, WEFT_INVALID_ARGUMENT,
-                              "the outcome must be WEFT_OK, WEFT_REJECTED or WEFT_HANDLER_ERROR");
-    response->outcome = (uint16_t)options->outcome;
-    response->message = span_truncated(span_text(options->message), TEXT_BYTES_MAX);
-    if (!span_is_text(response->message))
-        return last_error_set(client, WEFT_INVALID_ARGUMENT, "the message is not valid UTF-8");
-    return WEFT_OK;
-}
-
-enum weft_error weft_respond_with(struct weft_client *client, uint64_t responder,
-                                  const struct weft_value *value,
-                                  const struct weft_response_options *options)
-{
-    struct response response = {0};
-    struct header_block headers;
-    struct span body = {0};
-    uint8_t scratch[8];
-    options = options == NULL ? &response_defaults : options;
-    if (set_outcome(client, &response, options) != WEFT_OK ||
-        (options->outcome == WEFT_OK &&
-         calls_value_check(client, value, scratch, &response.type, &body) != WEFT_OK))
-        return fail_invalid(client, responder);
-    enum weft_error error =
-        headers_encode(client, &headers, options->headers, options->headers_count);
-    if (error != WEFT_OK)
-        return error == WEFT_INVALID_ARGUMENT ? fail_invalid(client, responder)
-                                              : WEFT_LIMIT_REACHED;
-    response.headers = headers.groups;
-    error = complete_request(client, responder, &response, body);
-    headers_clear(&headers);
-    return error;
-}
-
-enum weft_error weft_reject(struct weft_client *client, uint64_t responder, const char *text)
-{
-    const struct weft_response_options options = {.outcome = WEFT_REJECTED, .message = text};
-    return weft_respond_with(client, responder, NULL, &options);
-}
-
-enum weft_error weft_fail(struct weft_client *client, uint64_t responder, const char *text)
-{
-    const struct weft_response_options options = {.outcome = WEFT_HANDLER_ERROR, .message = text};
-    return weft_respond_with(client, responder, NULL, &options);
 }

@@ -37,6 +37,7 @@ struct handler {
     char *keys;                /* sender properties to include; may be empty */
     bool is_shared, is_sticky; /* see struct weft_serve_options */
     uint16_t concurrency;      /* 0: no limit */
+    uint16_t occupied;         /* as it was sent last */
     struct limiter *limiter;   /* enforces it; otherwise NULL */
     struct room_data data;     /* of kind ROOM */
     uint64_t number;           /* identifies it while the list changes */
@@ -101,6 +102,9 @@ const struct handler *handlers_find(const struct handlers *handlers, enum handle
 /* Registers all handlers at a new node. */
 void handlers_register_all(struct weft_client *client);
 
+/* Sends an update for each registration whose `occupied` has changed. */
+void handlers_report_occupied(struct weft_client *client);
+
 /* Continues to stop handlers at the current node, after the former one has gone. */
 void handlers_on_former_end(struct weft_client *client);
 
@@ -120,7 +124,7 @@ bool handlers_is_answered(const struct weft_client *client, enum handler_kind ki
 
 /* Dispatch a REQUEST to its handler, or a CANCEL to the request that it names. */
 void handlers_on_request(struct weft_client *client, const struct message *message);
-void handlers_on_cancel(struct weft_client *client, uint64_t correlation);
+void handlers_on_cancel(struct weft_client *client, uint64_t correlation, bool is_recall);
 
 /* Passes a request that has waited in a limiter to its handler. */
 void handlers_start_turn(struct weft_client *client, const struct turn *turn);

@@ -85,7 +85,7 @@ void logins_on_authenticate(struct weft_client *client, const struct message *me
     slot->user = NULL;
     if (handler->limiter != NULL) {
         handlers_set_deadline(slot, decoded.timeout_ms);
-        if (!concurrency_admit(handler->limiter, slot, message, decoded.timeout_ms))
+        if (!concurrency_admit(handler->limiter, slot, message, decoded.timeout_ms, false))
             return;
     }
     start_login(client, handler, slot, &decoded, message->body);

@@ -9,6 +9,7 @@
 #include "client/lib/core/arguments.h"
 #include "client/lib/core/headers.h"
 #include "client/lib/core/last_error.h"
+#include "client/lib/core/nested.h"
 #include "client/lib/core/reactor.h"
 #include "client/lib/core/timer_heap.h"
 #include "proto/value.h"
@@ -202,11 +203,12 @@ static void on_reply(struct slot *slot, const struct client_error *reply)
 /* Returns whether a request has none of the fields that calls_request does not compare. */
 static bool is_plain(const struct request *request)
 {
-    return (request->filter.bytes | request->affinity.bytes | request->headers.bytes) == 0;
+    return (request->filter.bytes | request->affinity.bytes | request->headers.bytes |
+            request->parent) == 0;
 }
 
 /* Sends a REQUEST. The caller sets the target, affinity key and headers in `fields`, and slot_kind,
- * on_reply and user in `call`. Returns the errors of weft_request. */
+ * on_reply, user and parent in `call`. Returns the errors of weft_request. */
 static enum weft_error calls_request(struct weft_client *client, const char *path,
                                      const struct weft_value *value,
                                      const struct weft_request_options *options,
@@ -229,6 +231,9 @@ static enum weft_error calls_request(struct weft_client *client, const char *pat
     call->timeout_ms = client->options.request_timeout_ms;
     if (options != NULL && options->timeout_ms > 0)
         call->timeout_ms = options->timeout_ms;
+    if (call->parent != nullptr &&
+        (error = nested_inherit(client, call->parent, &call->timeout_ms, fields)) != WEFT_OK)
+        return error;
     /* Compares the arguments, not `fields`: reading what was just written is slow. */
     bool is_last = last != NULL && normal.data == last->path.data && type == last->type &&
                    call->timeout_ms == last->timeout_ms && is_idempotent == last->is_idempotent &&
@@ -243,9 +248,29 @@ static enum weft_error calls_request(struct weft_client *client, const char *pat
     return calls_send(client, call, slot);
 }
 
-/* Sends a request to a path or to a session. */
-static enum weft_error send_request(struct weft_client *client, struct request *fields,
-                                    const char *path, const struct weft_value *value,
+/* Cancels a child, unless its client is closing, which ends it anyway. */
+static void cancel_if_open(struct weft_client *client, uint64_t request)
+{
+    if (!client->is_destroyed && client_accepts_calls(client))
+        (void)weft_cancel(client, request);
+}
+
+static void cancel_child(struct child_link *child)
+{
+    struct slot *slot = CONTAINER_OF(child, struct slot, child);
+    cancel_if_open(slot->client, slot_table_number(slot));
+}
+
+static void adopt_slot(struct slot *parent, struct slot *slot)
+{
+    nested_adopt(parent, slot->client, &slot->child, cancel_child);
+    slot->is_linked = true;
+}
+
+/* Sends a request to a path or to a session. parent may be NULL. */
+static enum weft_error send_request(struct weft_client *client, struct slot *parent,
+                                    struct request *fields, const char *path,
+                                    const struct weft_value *value,
                                     const struct weft_request_options *options,
                                     weft_response_fn *callback, void *user, uint64_t *request)
 {
@@ -253,6 +278,7 @@ static enum weft_error send_request(struct weft_client *client, struct request *
         .slot_kind = SLOT_REQUEST,
         .on_reply = on_reply,
         .user = user,
+        .parent = parent,
     };
     struct slot *slot = NULL;
     enum weft_error error = calls_request(client, path, value, options, fields, &call, &slot);
@@ -260,6 +286,8 @@ static enum weft_error send_request(struct weft_client *client, struct request *
         return error;
     /* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): last_error_* never return WEFT_OK */
     slot->of.response = callback;
+    if (parent != nullptr)
+        adopt_slot(parent, slot);
     if (request != NULL)
         *request = slot_table_number(slot);
     return WEFT_OK;
@@ -272,7 +300,8 @@ enum weft_error weft_request(struct weft_client *client, const char *path,
 {
     static const struct request nothing; /* a copy is faster than the zeroes that gcc writes */
     struct request fields = nothing;
-    return send_request(client, &fields, path, value, options, callback, user, request);
+    return send_request(client, nested_running_parent(), &fields, path, value, options, callback,
+                        user, request);
 }
 
 enum weft_error weft_request_to(struct weft_client *client, struct weft_session_id session,
@@ -283,7 +312,8 @@ enum weft_error weft_request_to(struct weft_client *client, struct weft_session_
     struct request fields = {.to = {.instance = session.instance, .serial = session.serial}};
     if (session_id_is_none(fields.to))
         return last_error_session(client);
-    return send_request(client, &fields, path, value, options, callback, user, request);
+    return send_request(client, nested_running_parent(), &fields, path, value, options, callback,
+                        user, request);
 }
 
 struct retry {
@@ -294,6 +324,8 @@ struct retry {
     uint64_t attempt; /* that of the attempt in flight; 0: between attempts */
     uint64_t started_ns, until_ns;
     uint32_t pause_ms;
+    struct child_link child;
+    uint64_t deadline_ns; /* of a parent in another context, which has no link; else UINT64_MAX */
     struct weft_value value;
     struct weft_request_options options;
     weft_response_fn *callback;
@@ -455,10 +487,12 @@ struct weft_text weft_part_principal(const struct weft_client *client)
     return client_text(client->part_principal);
 }
 
-static enum weft_error
-send_scatter(struct weft_client *client, const char *filter, struct span headers, const char *path,
-             const struct weft_value *value, const struct weft_request_options *options,
-             const struct weft_matching_calls *calls, void *user, uint64_t *request)
+static enum weft_error send_scatter(struct weft_client *client, struct slot *parent,
+                                    const char *filter, struct span headers, const char *path,
+                                    const struct weft_value *value,
+                                    const struct weft_request_options *options,
+                                    const struct weft_matching_calls *calls, void *user,
+                                    uint64_t *request)
 {
     static const struct weft_matching_calls no_calls;
     struct request fields = {.filter = span_text(filter), .headers = headers};
@@ -466,13 +500,16 @@ send_scatter(struct weft_client *client, const char *filter, struct span headers
         return last_error_filter(client, WEFT_INVALID_ARGUMENT);
     if (fields.filter.bytes > FILTER_BYTES_MAX || !span_is_text(fields.filter))
         return last_error_filter(client, WEFT_INVALID_FILTER);
-    struct call call = {.slot_kind = SLOT_MATCHING, .user = user, .on_reply = on_scatter_reply};
+    struct call call = {
+        .slot_kind = SLOT_MATCHING, .user = user, .on_reply = on_scatter_reply, .parent = parent};
     struct slot *slot;
     enum weft_error error = calls_request(client, path, value, options, &fields, &call, &slot);
     if (error != WEFT_OK)
         return error;
     /* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): last_error_* never return WEFT_OK */
     slot->of.matching = calls == NULL ? &no_calls : calls;
+    if (parent != nullptr)
+        adopt_slot(parent, slot);
     if (request != NULL)
         *request = slot_table_number(slot);
     return WEFT_OK;
@@ -484,8 +521,8 @@ enum weft_error weft_request_matching(struct weft_client *client, const char *fi
                                       const struct weft_matching_calls *calls, void *user,
                                       uint64_t *request)
 {
-    return send_scatter(client, filter, (struct span){0}, path, value, options, calls, user,
-                        request);
+    return send_scatter(client, nested_running_parent(), filter, (struct span){0}, path, value,
+                        options, calls, user, request);
 }
 
 enum {
@@ -502,6 +539,7 @@ static void free_retry(struct retry *retry)
     while (*link != retry)
         link = &(*link)->next;
     *link = retry->next;
+    slot_table_unlink_child(&retry->child);
     timer_heap_remove(&client->context->timers, &retry->timer);
     timer_heap_release(&client->context->timers, 1);
     free(retry);
@@ -534,28 +572,52 @@ static void on_retry_response(struct weft_client *client, const struct weft_resp
     struct retry *retry = user;
     uint64_t now_ns = reactor_now_ns();
     retry->attempt = 0;
-    if (response->outcome != WEFT_NO_HANDLER || now_ns >= retry->until_ns || client->is_closing) {
+    bool is_unserved =
+        response->outcome == WEFT_NO_HANDLER || response->outcome == WEFT_CLUSTER_ROUTING;
+    uint64_t next_ns = now_ns + client_ms_to_ns(retry->pause_ms);
+    const struct slot *parent = retry->child.parent;
+    uint64_t deadline_ns = parent != nullptr ? parent->deadline_ns : retry->deadline_ns;
+    if (!is_unserved || now_ns >= retry->until_ns || next_ns >= deadline_ns || client->is_closing) {
         end_retry(retry, response);
         return;
     }
-    uint64_t next_ns = now_ns + client_ms_to_ns(retry->pause_ms);
     retry->pause_ms = retry->pause_ms < PAUSE_MAX_MS ? 2 * retry->pause_ms : PAUSE_MAX_MS;
     reactor_set_timer(client->context, &retry->timer,
                       next_ns < retry->until_ns ? next_ns : retry->until_ns);
 }
 
-static enum weft_error send_attempt(struct retry *retry)
+static enum weft_error send_attempt(struct retry *retry, struct slot *parent)
 {
     struct request fields = {.affinity = retry->affinity, .headers = retry->headers};
-    return send_request(retry->client, &fields, retry->path, &retry->value, &retry->options,
-                        on_retry_response, retry, &retry->attempt);
+    struct weft_request_options options = retry->options;
+    if (retry->deadline_ns != UINT64_MAX) {
+        uint64_t now_ns = reactor_now_ns();
+        if (now_ns >= retry->deadline_ns)
+            return WEFT_TIMEOUT;
+        uint64_t left_ms = (retry->deadline_ns - now_ns - 1) / 1000000U + 1;
+        if (left_ms <
+            (options.timeout_ms ? options.timeout_ms : retry->client->options.request_timeout_ms))
+            options.timeout_ms = (uint32_t)left_ms;
+    }
+    enum weft_error error = send_request(retry->client, parent, &fields, retry->path, &retry->value,
+                                         &options, on_retry_response, retry, &retry->attempt);
+    if (error == WEFT_OK && parent != nullptr) /* the retry's own link cancels it */
+        slot_table_unlink_child(&slot_table_find_any(&retry->client->slots, retry->attempt)->child);
+    return error;
+}
+
+static void cancel_retry(struct child_link *child)
+{
+    const struct retry *retry = CONTAINER_OF(child, struct retry, child);
+    cancel_if_open(retry->client, retry->request);
 }
 
 static void on_retry_timer(struct timer *timer, uint64_t now_ns)
 {
     struct retry *retry = (struct retry *)timer;
     (void)now_ns;
-    enum weft_error error = retry->until_ns == 0 ? WEFT_CANCELLED : send_attempt(retry);
+    enum weft_error error =
+        retry->until_ns == 0 ? WEFT_CANCELLED : send_attempt(retry, retry->child.parent);
     if (error != WEFT_OK)
         fail_retry(retry, error);
 }
@@ -571,15 +633,16 @@ static struct span append_copy(char **to, struct span from)
 }
 
 /* Like send_request, but retries for up to wait_ms while the path has no handler. */
-static enum weft_error send_retried(struct weft_client *client, struct request *fields,
-                                    const char *path, const struct weft_value *value,
+static enum weft_error send_retried(struct weft_client *client, struct slot *parent,
+                                    struct request *fields, const char *path,
+                                    const struct weft_value *value,
                                     const struct weft_request_options *options, uint32_t wait_ms,
                                     weft_response_fn *callback, void *user, uint64_t *request)
 {
     static const struct weft_value nothing = {.type = WEFT_BINARY};
     value = value == NULL ? &nothing : value;
     if (wait_ms == 0 || path == NULL || !session_id_is_none(fields->to))
-        return send_request(client, fields, path, value, options, callback, user, request);
+        return send_request(client, parent, fields, path, value, options, callback, user, request);
     bool has_data = value->type != WEFT_INT64 && value->type != WEFT_DOUBLE && value->data != NULL;
     size_t bytes = has_data ? value->bytes : 0, path_bytes = strlen(path) + 1;
     struct retry *retry =
@@ -597,6 +660,7 @@ static enum weft_error send_retried(struct weft_client *client, struct request *
         .started_ns = now_ns,
         .until_ns = now_ns + client_ms_to_ns(wait_ms),
         .pause_ms = PAUSE_MS,
+        .deadline_ns = UINT64_MAX,
         .value = *value,
         .options = options == NULL ? defaults : *options,
         .callback = callback,
@@ -609,7 +673,11 @@ static enum weft_error send_retried(struct weft_client *client, struct request *
     retry->path = (const char *)append_copy(&to, span_of(path, path_bytes)).data;
     retry->affinity = append_copy(&to, fields->affinity);
     retry->headers = append_copy(&to, fields->headers);
-    enum weft_error error = send_attempt(retry);
+    if (parent != nullptr)
+        nested_adopt(parent, client, &retry->child, cancel_retry);
+    if (parent != nullptr && retry->child.parent == nullptr)
+        retry->deadline_ns = parent->deadline_ns;
+    enum weft_error error = send_attempt(retry, parent);
     if (error != WEFT_OK) {
         free_retry(retry);
         return error;
@@ -627,7 +695,8 @@ enum weft_error weft_request_when_handled(struct weft_client *client, const char
                                           uint64_t *request)
 {
     struct request fields = {0};
-    return send_retried(client, &fields, path, value, options, wait_ms, callback, user, request);
+    return send_retried(client, nested_running_parent(), &fields, path, value, options, wait_ms,
+                        callback, user, request);
 }
 
 void calls_retry_end_all(struct weft_client *client, enum weft_error outcome)
@@ -654,18 +723,17 @@ void calls_retry_clear(struct weft_client *client)
 
 static const struct weft_call_options call_defaults;
 
-/* Validates the options, and encodes their headers as headers_encode does. */
+/* Validates the options, finds their parent, and encodes their headers as headers_encode does. */
 static enum weft_error prepare_call(const struct weft_client *client,
                                     const struct weft_call_options *options, bool is_scatter,
-                                    struct header_block *headers)
+                                    struct slot **parent, struct header_block *headers)
 {
     struct span affinity = span_text(options->affinity);
     bool has_session = options->to.instance != 0 || options->to.serial != 0;
     headers->groups = (struct span){0};
     headers->memory = NULL;
-    if (memcmp(options->reserved, call_defaults.reserved, sizeof call_defaults.reserved) != 0)
-        return last_error_set(client, WEFT_INVALID_ARGUMENT,
-                              "the reserved call options are not 0; zero the struct first");
+    if (nested_find_parent(client, options, parent) != WEFT_OK)
+        return WEFT_INVALID_ARGUMENT;
     if (is_scatter && (has_session || options->wait_ms > 0))
         return last_error_set(client, WEFT_INVALID_ARGUMENT,
                               "a request to a filter can't have the options `to` and wait_ms");
@@ -686,7 +754,8 @@ enum weft_error weft_request_with(struct weft_client *client, const char *path,
 {
     struct header_block headers;
     options = options == NULL ? &call_defaults : options;
-    enum weft_error error = prepare_call(client, options, false, &headers);
+    struct slot *parent = nullptr;
+    enum weft_error error = prepare_call(client, options, false, &parent, &headers);
     if (error != WEFT_OK)
         return error;
     const struct weft_request_options basic = {options->timeout_ms, options->is_idempotent};
@@ -695,8 +764,8 @@ enum weft_error weft_request_with(struct weft_client *client, const char *path,
         .affinity = span_text(options->affinity),
         .headers = headers.groups,
     };
-    error = send_retried(client, &fields, path, value, &basic, options->wait_ms, callback, user,
-                         request);
+    error = send_retried(client, parent, &fields, path, value, &basic, options->wait_ms, callback,
+                         user, request);
     headers_clear(&headers);
     return error;
 }
@@ -709,11 +778,13 @@ enum weft_error weft_request_matching_with(struct weft_client *client, const cha
 {
     struct header_block headers;
     options = options == NULL ? &call_defaults : options;
-    enum weft_error error = prepare_call(client, options, true, &headers);
+    struct slot *parent = nullptr;
+    enum weft_error error = prepare_call(client, options, true, &parent, &headers);
     if (error != WEFT_OK)
         return error;
     const struct weft_request_options basic = {options->timeout_ms, options->is_idempotent};
-    error = send_scatter(client, filter, headers.groups, path, value, &basic, calls, user, request);
+    error = send_scatter(client, parent, filter, headers.groups, path, value, &basic, calls, user,
+                         request);
     headers_clear(&headers);
     return error;
 }

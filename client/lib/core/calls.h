@@ -22,6 +22,7 @@ struct call {
     uint32_t timeout_ms;     /* within which the node answers */
     slot_reply_fn *on_reply; /* completes the call, also from calls_end */
     void *user;
+    struct slot *parent; /* of a request: nested.h. NULL: none */
 };
 
 /* Queues the message and acquires a slot for its reply. Returns WEFT_INVALID_ARGUMENT if timeout_ms

@@ -70,6 +70,13 @@ void connection_catch_up(struct weft_client *client, struct connection *connecti
     connection->caught_up_ns = now_ns;
     if (now_ns == transport->frame_ns && !transport_may_have_more(transport, was_stalled))
         return;
+    connection_exchange(client, connection, unread);
+}
+
+void connection_exchange(struct weft_client *client, struct connection *connection,
+                         struct span unread)
+{
+    struct transport *transport = &connection->transport;
     if (transport->state == TRANSPORT_FULL)
         transport_check(transport);
     (void)send_buffer_flush(&connection->buffer, transport);

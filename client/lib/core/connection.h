@@ -49,6 +49,10 @@ void connection_grant(struct weft_client *client, struct connection *connection)
 void connection_catch_up(struct weft_client *client, struct connection *connection,
                          struct span unread);
 
+/* Does the same unconditionally. */
+void connection_exchange(struct weft_client *client, struct connection *connection,
+                         struct span unread);
+
 /* Sends the finished responses before a handler starts, if one has blocked recently. Otherwise the
  * response of a fast handler would wait in its batch while the next one blocks. */
 static inline void connection_flush_eagerly(struct connection *connection)

@@ -22,6 +22,8 @@ enum {
     SOCKETS_SPARE = 64,
 };
 
+thread_local struct weft_context *reactor_running;
+
 uint64_t reactor_now_ns(void)
 {
     struct timespec now;

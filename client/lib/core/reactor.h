@@ -27,6 +27,8 @@ struct node_liveness {
 /* What the running callback's request, response or part has beyond its public struct. */
 struct received {
     struct span headers, affinity;
+    struct weft_client *client; /* only of a request */
+    uint64_t responder;
 };
 
 struct weft_context {
@@ -49,6 +51,7 @@ struct weft_context {
     struct list ready;           /* clients with work to do */
     struct list destroyed;       /* destroyed in a callback: freed when progress ends */
     struct weft_client *polling; /* the client being polled */
+    struct weft_context *outer;  /* reactor_running before this progress call */
     uint64_t random;             /* xorshift state */
     /* Fields of the last message in each direction. Consecutive requests mostly differ only in
      * their value, so their fields are encoded and decoded once. Shared, as they take 1.6 KiB. */
@@ -63,6 +66,9 @@ struct weft_context {
     struct tls_ca *cas;                /* loaded for wss:// */
     char last_error[LAST_ERROR_BYTES]; /* see last_error.h */
 };
+
+/* The context whose progress call this thread is in, or the innermost one; else NULL. */
+extern thread_local struct weft_context *reactor_running;
 
 /* Decides the owner if the process has forked. Call it before using the context's descriptors or
  * accepting a call, and again after a callback, which may fork. */

@@ -19,11 +19,33 @@ void slot_table_init(struct slot_table *slots, uint32_t max)
     *slots = (struct slot_table){.max = max};
 }
 
+void slot_table_unlink_child(struct child_link *child)
+{
+    if (child->parent != nullptr)
+        list_remove(&child->parent->children, &child->node);
+    child->parent = nullptr;
+}
+
+/* Separates a slot from its parent or its children, which may belong to other clients. */
+static void unlink_slot(struct slot *slot)
+{
+    slot->is_linked = false;
+    if (slot->kind != SLOT_INCOMING) {
+        slot_table_unlink_child(&slot->child);
+        return;
+    }
+    while (slot->children.first != nullptr)
+        slot_table_unlink_child(CONTAINER_OF(slot->children.first, struct child_link, node));
+}
+
 void slot_table_clear(struct slot_table *slots, struct timer_heap *timers)
 {
     for (uint32_t i = 0; i < slots->chunks_count; i++) {
-        for (uint32_t j = 0; j < SLOTS_CHUNK; j++)
+        for (uint32_t j = 0; j < SLOTS_CHUNK; j++) {
+            if (slots->chunks[i][j].is_linked)
+                unlink_slot(&slots->chunks[i][j]);
             timer_heap_remove(timers, &slots->chunks[i][j].timer);
+        }
         free(slots->chunks[i]);
     }
     timer_heap_release(timers, (size_t)slots->chunks_count * SLOTS_CHUNK);
@@ -172,6 +194,8 @@ struct slot *slot_table_find_any(const struct slot_table *slots, uint64_t number
 void slot_table_release(struct slot_table *slots, struct slot *slot)
 {
     timer_heap_cancel(&slot->timer);
+    if (slot->is_linked)
+        unlink_slot(slot);
     if (slot->kind == SLOT_REQUEST)
         request_remove(slots, slot);
     slot->kind = SLOT_FREE;

@@ -9,6 +9,7 @@
 #include "client/weft.h"
 #include "client/weft_requests.h"
 #include "client/weft_topics.h"
+#include "common/list.h"
 #include "proto/client.h"
 
 struct slot;
@@ -40,18 +41,33 @@ enum slot_route {
 /* Handles DONE (reply->code is ERROR_OK) or ERROR, and releases the slot if that completes it. */
 typedef void slot_reply_fn(struct slot *slot, const struct client_error *reply);
 
+/* Links a request to the incoming one whose handler has made it: nested.h. */
+struct child_link;
+typedef void child_cancel_fn(struct child_link *child);
+
+struct child_link {
+    struct list_node node;
+    struct slot *parent; /* NULL: none */
+    child_cancel_fn *cancel;
+};
+
 struct slot {
     struct timer timer; /* must be first: a timer that fires is cast to its slot */
     struct weft_client *client;
     enum slot_kind kind;
     enum slot_route route;
-    bool is_by_id; /* COMMAND: as in struct call */
+    bool is_by_id;     /* COMMAND: as in struct call */
+    bool is_linked;    /* `children` or `child` is in use */
+    bool is_cancelled; /* INCOMING: it remains only to count against a concurrency */
     uint32_t index;
     uint32_t generation;
     uint64_t number;
     slot_reply_fn *on_reply; /* NULL: no reply is expected */
     struct slot *next;       /* in the list of free slots, or in a bucket of requests */
-    uint64_t started_ns;
+    union {
+        uint64_t started_ns;  /* of a call */
+        uint64_t deadline_ns; /* INCOMING, once it has started; UINT64_MAX: none */
+    };
     union {
         weft_response_fn *response;
         const struct weft_matching_calls *matching; /* the caller's */
@@ -63,6 +79,10 @@ struct slot {
         uint64_t correlation;  /* INCOMING, LOGIN: the node's number for it */
     } of;
     void *user; /* INCOMING, LOGIN: its job (concurrency.h), or NULL */
+    union {
+        struct list children;    /* INCOMING */
+        struct child_link child; /* REQUEST, MATCHING */
+    };
 };
 
 struct slot_table {
@@ -104,6 +124,9 @@ static inline uint64_t slot_table_number(const struct slot *slot)
 {
     return slot->number;
 }
+
+/* Removes a child from its parent, if it has one. */
+void slot_table_unlink_child(struct child_link *child);
 
 /* Frees the slot, cancels its timer and invalidates its number. */
 void slot_table_release(struct slot_table *slots, struct slot *slot);

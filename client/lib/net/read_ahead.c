@@ -9,6 +9,7 @@
 #include "common/array.h"
 #include "proto/envelope.h"
 #include "proto/kind.h"
+#include "proto/request.h"
 
 void read_ahead_push(struct read_ahead *ahead, struct read_ahead_frame *frame)
 {
@@ -39,6 +40,13 @@ uint64_t read_ahead_pop(struct read_ahead *ahead, zmq_msg_t *bytes)
     return read_ns;
 }
 
+bool read_ahead_is_recall(struct span fields)
+{
+    struct cancel cancel;
+    return fields.bytes > 0 && schema_decode(&cancel_schema, fields, &cancel) == ERROR_OK &&
+           cancel.is_recall;
+}
+
 void read_ahead_note_cancels(struct read_ahead *ahead, struct span messages)
 {
     struct reader reader;
@@ -48,14 +56,15 @@ void read_ahead_note_cancels(struct read_ahead *ahead, struct span messages)
     while (message_next(&reader, &message, &error)) {
         if (message.kind == KIND_CANCEL &&
             ARRAY_RESERVE(ahead->cancels, &ahead->cancels_capacity, ahead->cancels_end + 1))
-            ahead->cancels[ahead->cancels_end++] = message.correlation;
+            ahead->cancels[ahead->cancels_end++] = (struct read_ahead_cancel){
+                message.correlation, read_ahead_is_recall(message.fields)};
     }
 }
 
 void read_ahead_on_cancel(struct read_ahead *ahead, uint64_t correlation)
 {
     if (ahead->cancels_begin == ahead->cancels_end ||
-        ahead->cancels[ahead->cancels_begin] != correlation)
+        ahead->cancels[ahead->cancels_begin].correlation != correlation)
         return;
     size_t left = ahead->cancels_end - ++ahead->cancels_begin;
     if (left > ahead->cancels_begin)

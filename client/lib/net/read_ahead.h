@@ -19,11 +19,15 @@ struct read_ahead_frame {
     struct read_ahead_frame *next;
 };
 
+struct read_ahead_cancel {
+    uint64_t correlation;
+    bool is_recall;
+};
+
 struct read_ahead {
     struct read_ahead_frame *first, *last;
     size_t bytes;
-    /* The correlations of the CANCELs that have not been dispatched, in order. */
-    uint64_t *cancels;
+    struct read_ahead_cancel *cancels; /* those that have not been dispatched, in order */
     size_t cancels_begin, cancels_end, cancels_capacity;
 };
 
@@ -36,15 +40,19 @@ uint64_t read_ahead_pop(struct read_ahead *ahead, zmq_msg_t *bytes);
 /* Notes the CANCELs among these messages. Without memory, some are left out. */
 void read_ahead_note_cancels(struct read_ahead *ahead, struct span messages);
 
-/* Returns whether a CANCEL with this correlation is yet to be dispatched. */
-static inline bool read_ahead_is_cancelled(const struct read_ahead *ahead, uint64_t correlation)
+/* Returns the first CANCEL with this correlation that is yet to be dispatched, or NULL. */
+static inline const struct read_ahead_cancel *read_ahead_find_cancel(const struct read_ahead *ahead,
+                                                                     uint64_t correlation)
 {
     for (size_t i = ahead->cancels_begin; i < ahead->cancels_end; i++) {
-        if (ahead->cancels[i] == correlation)
-            return true;
+        if (ahead->cancels[i].correlation == correlation)
+            return &ahead->cancels[i];
     }
-    return false;
+    return nullptr;
 }
+
+/* Returns whether a CANCEL with these fields is a recall. */
+bool read_ahead_is_recall(struct span fields);
 
 /* Forgets a CANCEL that is being dispatched: a reassigned request may return with that number. */
 void read_ahead_on_cancel(struct read_ahead *ahead, uint64_t correlation);

@@ -415,6 +415,7 @@ static void restore_state(struct weft_client *client, const struct client_welcom
                           bool is_same_node, bool has_moved)
 {
     bool has_gap = !has_moved && !(is_same_node && welcome->recovered);
+    concurrency_on_open(client, is_same_node);
     if (!is_same_node) {
         handlers_register_all(client);
         events_resubscribe(client);

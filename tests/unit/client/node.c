@@ -198,6 +198,17 @@ static void receive_register(struct node *node, int session, const struct messag
     struct registration registration;
     if (schema_decode(&registration_schema, message->fields, &registration) != ERROR_OK)
         abort();
+    size_t used = strlen(node->occupied);
+    if (registration.concurrency > 0)
+        (void)snprintf(node->occupied + used, sizeof node->occupied - used, "%s%u;",
+                       registration.is_update ? "u" : "", registration.occupied);
+    if (registration.is_update) { /* as 0.8.0 does */
+        const struct client_error error = {.code = ERROR_HANDLER_CONFLICT};
+        node_say(node, session, &client_error_schema, &error, KIND_ERROR, message->correlation,
+                 nothing());
+        return;
+    }
+    node->hands_back = registration.hands_back;
     node->registrations++;
     node->concurrency = registration.concurrency;
     node->is_sticky = registration.is_sticky;
@@ -242,6 +253,8 @@ static void receive_request(struct node *node, int session, const struct message
     if (schema_decode(&request_schema, message->fields, &request) != ERROR_OK)
         abort();
     node->requests++;
+    node->parent = request.parent;
+    node->timeout_ms = request.timeout_ms;
     node->idempotent += request.is_idempotent;
     if (span_equal(request.path, span_text("silent")))
         return;
@@ -313,6 +326,8 @@ static void receive_response(struct node *node, const struct message *message)
         abort();
     const struct node_pending *pending = &node->pending[message->correlation];
     node->responses++;
+    node->run_us = response.run_us;
+    node->wait_us = response.wait_us;
     note_answer(node, message->correlation, weft_error_name((enum weft_error)response.outcome));
     node_say(node, pending->caller, &response_schema, &response, KIND_RESPONSE,
              pending->correlation, message->body);

@@ -55,7 +55,11 @@ struct node {
     int frames, requests, responses, registrations, pings, pongs, goodbyes, cancels;
     char data[64];        /* the body of the last registration */
     uint16_t concurrency; /* of the last registration */
-    bool is_sticky;
+    bool is_sticky, hands_back;
+    char occupied[64];   /* "COUNT;" of each REGISTER with a concurrency; "uCOUNT;": an update */
+    uint64_t parent;     /* of the last request */
+    uint32_t timeout_ms; /* of the last request */
+    uint32_t run_us, wait_us; /* of the last response */
     char
         answers[256]; /* "NUMBER OUTCOME;" of the first responses; decisions have their own words */
     int listens;      /* LISTEN messages received */

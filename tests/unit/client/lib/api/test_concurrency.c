@@ -323,6 +323,155 @@ Test(concurrency, work_for_a_lost_node_keeps_its_place_and_is_not_answered_elsew
     cr_assert_str_eq(scene.second.answers, "");
 }
 
+static void send_ahead(uint8_t first, uint8_t last)
+{
+    for (uint8_t number = first; number <= last; number++)
+        send_fields(&scene.first, number,
+                    (struct request){.path = span_text("a"), .may_hand_back = true});
+}
+
+static void send_recall(uint8_t number)
+{
+    node_say(&scene.first, 0, &cancel_schema, &(struct cancel){.is_recall = true}, KIND_CANCEL,
+             number, (struct span){});
+}
+
+Test(concurrency, each_response_has_its_times)
+{
+    serve("a", 1);
+    cr_assert(scene.first.hands_back);
+    send_ahead(1, 3);
+    expect("start 1;", "");
+    (void)usleep(20000);
+    send_cancel(3);
+    expect("", "3 HANDLER_ERROR;");
+    cr_assert(scene.first.run_us == 0 && scene.first.wait_us >= 20000);
+    cr_assert_eq(answer(1), WEFT_OK);
+    expect("start 2;", "1 OK;");
+    cr_assert_geq(scene.first.run_us, 20000);
+    send_cancel(2);
+    expect("cancelled 2;", "");
+    cr_assert_eq(answer(2), WEFT_CANCELLED);
+    expect("", "2 OK;");
+    cr_assert(scene.first.run_us > 0 && scene.first.wait_us >= 20000);
+    serve("b", 0);
+    send_requests("b", 4, 4);
+    expect("start 4;", "");
+    cr_assert_eq(answer(4), WEFT_OK);
+    expect("", "4 OK;");
+    cr_assert(scene.first.run_us == 0 && scene.first.wait_us == 0 && !scene.first.hands_back);
+}
+
+Test(concurrency, only_a_request_that_has_not_started_is_recalled)
+{
+    serve("a", 1);
+    send_ahead(1, 3);
+    expect("start 1;", "");
+    send_recall(1);
+    send_recall(2);
+    send_recall(2);
+    expect("", "2 MOVED;");
+    cr_assert(scene.first.run_us == 0 && scene.first.wait_us == 0);
+    cr_assert_eq(answer(1), WEFT_OK);
+    expect("start 3;", "1 OK;");
+}
+
+/* Blocks for less than REACTOR_STALL_NS, and logs whether a response is still unsent. */
+static void block_briefly(struct weft_client *client, const struct weft_incoming *incoming,
+                          void *user)
+{
+    if (send_buffer_has_responses(&client->connection.buffer, false))
+        scene_log("unsent;");
+    hold(client, incoming, user);
+    for (uint64_t end_ns = reactor_now_ns() + 150000; reactor_now_ns() < end_ns;)
+        continue;
+    (void)weft_respond(client, incoming->responder, nullptr);
+}
+
+Test(concurrency, a_blocking_job_responds_and_heeds_a_recall_before_the_next_starts)
+{
+    static const uint8_t numbers[] = {1, 2, 3, 4};
+    const struct request request = {
+        .path = span_text("a"), .type = VALUE_BINARY, .may_hand_back = true};
+    const struct cancel recall = {.is_recall = true};
+    uint8_t frame[256];
+    struct writer writer;
+    serve_with("a", (struct weft_serve_options){.concurrency = 1}, block_briefly);
+    writer_init(&writer, frame, sizeof frame);
+    writer_span(&writer, span_of("WEFT\1\1\0\0", 8));
+    for (size_t i = 0; i < sizeof numbers; i++) {
+        message_encode(&request_schema, &request, KIND_REQUEST, 0, numbers[i], 1, &writer);
+        writer_span(&writer, span_of(&numbers[i], 1));
+    }
+    message_encode(&cancel_schema, &recall, KIND_CANCEL, 0, 4, 0, &writer);
+    node_send_raw(&scene.first, 0, frame, sizeof frame - writer.left);
+    expect("start 1;start 2;start 3;", "1 OK;2 OK;3 OK;4 MOVED;");
+}
+
+Test(concurrency, a_shutdown_hands_back_what_waits)
+{
+    serve("a", 1);
+    send_ahead(1, 2);
+    send_requests("a", 3, 3);
+    expect("start 1;", "");
+    weft_shutdown(scene.client, -1);
+    send_ahead(4, 4);
+    expect("", "2 MOVED;4 MOVED;");
+    cr_assert_eq(answer(1), WEFT_OK);
+    expect("start 3;", "1 OK;");
+}
+
+Test(concurrency, a_removed_handler_hands_back_what_waits)
+{
+    serve("a", 1);
+    send_ahead(1, 2);
+    expect("start 1;", "");
+    cr_assert_eq(weft_unhandle(scene.client, "a"), WEFT_OK);
+    send_ahead(3, 3);
+    expect("", "2 MOVED;3 MOVED;");
+}
+
+Test(concurrency, the_jobs_of_a_lost_node_are_reported_until_they_end)
+{
+    serve("a", 2);
+    send_requests("a", 1, 3);
+    expect("start 1;start 2;", "");
+    scene_fail_over();
+    scene_expect(scene.second.occupied, "2;");
+    cr_assert_eq(answer(1), WEFT_CANCELLED);
+    scene_expect(scene.second.occupied, "u1;");
+    cr_assert_eq(answer(2), WEFT_CANCELLED);
+    scene_expect(scene.second.occupied, "u0;");
+    cr_assert_str_eq(scene.log, "cancelled 1;cancelled 2;", "the errors are ignored");
+}
+
+Test(concurrency, the_jobs_of_a_former_node_are_reported)
+{
+    serve("a", 1);
+    send_requests("a", 1, 1);
+    expect("start 1;", "");
+    scene_move();
+    scene_expect(scene.second.occupied, "1;");
+    send_requests("a", 2, 2);
+    scene_expect(scene.second.occupied, "u2;");
+    cr_assert_eq(answer(1), WEFT_OK);
+    scene_expect(scene.second.occupied, "u1;");
+    scene_end_move();
+}
+
+Test(concurrency, after_a_resumption_only_cancelled_jobs_are_reported)
+{
+    serve("a", 2);
+    send_requests("a", 1, 2);
+    expect("start 1;start 2;", "");
+    send_cancel(1);
+    expect("cancelled 1;", "");
+    concurrency_on_open(scene.client, true);
+    scene_expect(scene.first.occupied, "0;u1;");
+    cr_assert(answer(2) == WEFT_OK && answer(1) == WEFT_CANCELLED);
+    scene_expect(scene.first.occupied, "u0;");
+}
+
 static void destroy_at_second(struct weft_client *client, const struct weft_incoming *incoming,
                               void *user)
 {
