@@ -65,6 +65,7 @@ static const struct notice_form forms[] = {
 #define NOTICES_QUEUE_CONGESTED .texts = {"principal", "address", "why"}, .is_rate_limited = true
 #define NOTICES_HANDLER_UNRESPONSIVE .texts = {"node", "path", "why"}, .is_rate_limited = true
 #define NOTICES_HANDLER_FAILING NOTICES_HANDLER_UNRESPONSIVE
+#define NOTICES_HANDLER_SILENT NOTICES_HANDLER_UNRESPONSIVE
 #define NOTICES_HANDLERS_OVERLOADED .texts = {"path", "why"}, .is_rate_limited = true
 #define NOTICES_HANDLER_MOVE_TIMEOUT .texts = {"kind", "path"}, .is_rate_limited = true
 #define NOTICES_HANDLER_RECOVERED .texts = {"node", "path"}, .is_rate_limited = true
@@ -195,6 +196,7 @@ static bool has_session(enum mesh_notice_code code)
     case NOTICE_QUEUE_CONGESTED:
     case NOTICE_HANDLER_UNRESPONSIVE:
     case NOTICE_HANDLER_FAILING:
+    case NOTICE_HANDLER_SILENT:
     case NOTICE_HANDLER_RECOVERED:
     case NOTICE_INBOX_FULL:
     case NOTICE_INBOX_NEARLY_FULL:

@@ -261,13 +261,17 @@ static inline const char *mesh_denial_text(uint64_t denial)
     X(HANDLER_FAILING, info, "handler-failing", "node path why session principal name address",    \
       "A handler fails far more often than the others of its path, so this node prefers those. "   \
       "At most 20 lines per minute.", "")                                                          \
+    /* texts: node, path, why; values: id */                                                       \
+    X(HANDLER_SILENT, info, "handler-silent", "node path why session principal name address",      \
+      "A worker on this node answers not even a ping, so all nodes prefer other workers, also "    \
+      "for its affinity keys. At most 20 lines per minute.", "")                                   \
     /* texts: path, why */                                                                         \
     X(HANDLERS_OVERLOADED, info, "handlers-overloaded", "path why",                                \
       "This node refuses requests because all handlers of the path are busy. At most one line "    \
       "per path and minute, and 20 in all.", "")                                                   \
     /* texts: node, path; values: id */                                                            \
     X(HANDLER_RECOVERED, info, "handler-recovered", "node path session principal name address",    \
-      "An unresponsive or failing handler works again. At most 20 lines per minute.", "")          \
+      "An unresponsive, failing or silent handler works again. At most 20 lines per minute.", "")  \
     /* texts: principal, address, why; values: id */                                               \
     X(OVER_LIMIT, info, "over-limit", "principal address why session name",                        \
       "A session exceeded its rate limit. Logged once per session. At most 20 lines per "          \

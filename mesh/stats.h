@@ -50,6 +50,7 @@ enum path_value {
     PATH_UNLIMITED, /* workers without a concurrency */
     PATH_CONCURRENCY,
     PATH_BUSY,
+    PATH_SILENT, /* workers that count in none of the above but PATH_WORKERS */
     PATH_WAITING,
     PATH_GAUGES,
     /* Counters: */

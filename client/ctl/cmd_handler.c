@@ -37,8 +37,8 @@ static const char *kind_name(enum weft_handler_kind kind)
     return kind >= WEFT_HANDLER_REQUEST && kind <= WEFT_HANDLER_DIRECT ? names[kind] : "unknown";
 }
 
-/* Makes the entry that both subcommands show for a handler. */
-static cJSON *entry_of(const struct weft_handler_row *row)
+/* Makes the entry that both subcommands show for a handler. `at` begins with its row. */
+static cJSON *entry_of(const struct weft_handler_row *row, struct weft_rows at)
 {
     char id[WEFT_SESSION_ID_BYTES];
     cJSON *entry = cJSON_CreateObject();
@@ -46,7 +46,8 @@ static cJSON *entry_of(const struct weft_handler_row *row)
     values_add_text(entry, "path", row->path);
     values_add_text(entry, "node", row->node);
     cJSON_AddStringToObject(entry, "session", weft_session_id_format(row->session, id));
-    cJSON_AddStringToObject(entry, "state", cmd_session_state_name(row->state));
+    cJSON_AddStringToObject(entry, "state",
+                            cmd_load_is_silent(at) ? "silent" : cmd_session_state_name(row->state));
     return entry;
 }
 
@@ -63,18 +64,18 @@ int cmd_handler_ls(struct ctl *ctl)
     cJSON *handlers = cJSON_AddArrayToObject(document, "handlers");
     struct weft_rows rows = result->rows;
     struct weft_handler_row row;
-    while (weft_next_handler(&rows, &row)) {
-        cJSON_AddItemToArray(handlers, entry_of(&row));
-    }
+    for (struct weft_rows at = rows; weft_next_handler(&rows, &row); at = rows)
+        cJSON_AddItemToArray(handlers, entry_of(&row, at));
     cJSON_AddBoolToObject(document, "synced", result->is_complete);
     cJSON_AddNumberToObject(document, "total", result->total);
     ctl_note_missing(UINT64_MAX, result->total, (uint64_t)cJSON_GetArraySize(handlers), "handlers");
     return output_finish(&ctl->output, document, &view);
 }
 
-static void stats_add(cJSON *handlers, const struct weft_handler_row *row, uint16_t concurrency)
+static void stats_add(cJSON *handlers, const struct weft_handler_row *row, struct weft_rows at)
 {
-    cJSON *entry = entry_of(row);
+    cJSON *entry = entry_of(row, at);
+    uint16_t concurrency = cmd_load_concurrency(at);
     if (concurrency > 0)
         cJSON_AddNumberToObject(entry, "concurrency", concurrency);
     cJSON_AddNumberToObject(entry, "in_flight", row->in_flight);
@@ -126,7 +127,7 @@ int cmd_handler_stats(struct ctl *ctl)
         (void)coverage_add_node(nodes, &answer);
         for (struct weft_rows at = answer.rows; weft_next_handler(&answer.rows, &row);
              at = answer.rows)
-            stats_add(handlers, &row, cmd_load_concurrency(at));
+            stats_add(handlers, &row, at);
     }
     coverage_add(document, result, nodes);
     ctl_note_missing(UINT64_MAX, total, (uint64_t)cJSON_GetArraySize(handlers), "handlers");

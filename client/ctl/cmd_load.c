@@ -13,17 +13,23 @@
 const char cmd_load_help[] =
     "  weftctl handler load -w\n"
     "  weftctl handler load -o json | jq '.paths[] | select(.waiting > 0) | .path'\n\n"
-    "WORKERS are connected handlers, and FAILING those avoided for their errors. BUSY requests "
-    "occupy "
-    "their CONCURRENCY, which is absent if a worker has no limit. WAITING requests are queued at "
+    "WORKERS are connected handlers, FAILING those avoided for their errors, and SILENT those that "
+    "answer not even a ping. BUSY requests occupy the other workers' "
+    "CONCURRENCY, which is absent if a worker has no limit. WAITING requests are queued at "
     "their callers' nodes. REFUSED counts OVERLOADED outcomes, until the path has had no queue for "
     "10 minutes. Add workers if requests keep waiting or REFUSED grows. REQUESTS are those that "
     "the present workers have received.\n";
 
 struct path_load {
-    uint64_t workers, unlimited, failing, concurrency, busy;
+    uint64_t workers, unlimited, failing, silent, concurrency, busy;
     uint64_t waiting, queued, refused, requests, errors;
 };
+
+bool cmd_load_is_silent(struct weft_rows rows)
+{
+    struct handler_row row;
+    return query_next_row(&handler_row_schema, &rows, &row) && row.is_silent;
+}
 
 uint16_t cmd_load_concurrency(struct weft_rows rows)
 {
@@ -80,6 +86,9 @@ static struct path_load sum_rows(const struct handler_row *rows, size_t count)
         if (row->subject != HANDLER_ROW_REGISTRATION || row->state != SESSION_ACTIVE)
             continue;
         load.workers++;
+        load.silent += row->is_silent;
+        if (row->is_silent)
+            continue;
         load.unlimited += row->concurrency == 0;
         load.concurrency += row->concurrency;
         load.busy += (uint64_t)row->in_flight + row->reserved;
@@ -96,6 +105,7 @@ static void add_path(cJSON *paths, const struct handler_row *rows, size_t count)
                     (struct weft_text){(const char *)rows->path.data, rows->path.bytes});
     cJSON_AddNumberToObject(entry, "workers", (double)load.workers);
     cJSON_AddNumberToObject(entry, "failing", (double)load.failing);
+    cJSON_AddNumberToObject(entry, "silent", (double)load.silent);
     cJSON_AddNumberToObject(entry, "busy", (double)load.busy);
     if (load.unlimited > 0)
         cJSON_AddNullToObject(entry, "concurrency");
@@ -159,8 +169,10 @@ int cmd_load_run(struct ctl *ctl)
         {"refused", "REFUSED", NULL, OUTPUT_NUMBER, false},
         {"requests", "REQUESTS", NULL, OUTPUT_NUMBER, false},
         {"errors", "ERRORS", NULL, OUTPUT_NUMBER, true},
+        {"silent", "SILENT", NULL, OUTPUT_NUMBER, false},
     };
-    static const struct output_view view = {.list = "paths", OUTPUT_COLUMNS(columns)};
+    static const struct output_view view = {
+        .list = "paths", OUTPUT_COLUMNS(columns), .optional_count = 1};
     struct command command = {.verb = COMMAND_HANDLER_STATS, .with_details = true};
     int code = ctl_connect(ctl);
     if (code != EXIT_COMPLETE)

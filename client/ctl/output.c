@@ -137,6 +137,7 @@ static const char *color_of(const char *word)
                   {"disconnected", "yellow"},
                   {"alive,no-link", "yellow"},
                   {"dead", "red"},
+                  {"silent", "red"},
                   {"no", "red"},
                   {"left", "darkgray"}};
     for (size_t i = 0; i < sizeof colors / sizeof colors[0]; i++)

@@ -67,6 +67,7 @@ static void add_handler(struct bytebuf *out, const struct handler_row *row, stru
     json_write_number(out, "meanUs", row->mean_us);
     json_write_number(out, "p99Us", row->p99_us);
     json_write_text(out, "lastError", row->last_error);
+    json_write_bool(out, "isSilent", row->is_silent);
     json_write_close(out, "}");
 }
 

@@ -329,6 +329,8 @@ static const struct metrics_path_family {
     const char *name, *help;
 } metrics_path_families[] = {
     {PATH_WORKERS, "handler_workers", "Connected handlers of the path on this node."},
+    {PATH_SILENT, "handler_workers_silent",
+     "Those of them that answer not even a ping. Their concurrency and requests are not counted."},
     {PATH_CONCURRENCY, "handler_concurrency",
      "Requests that the path's workers on this node serve at once; +Inf if one has no limit."},
     {PATH_BUSY, "handler_requests_active",

@@ -12,6 +12,7 @@
 #include "mesh/filter/filter.h"
 #include "mesh/node/disk_sync.h"
 #include "mesh/queue/fanout.h"
+#include "mesh/requests/handler_value.h"
 #include "mesh/requests/local_handlers.h"
 #include "mesh/requests/request_queues.h"
 #include "mesh/requests/requests.h"
@@ -444,6 +445,8 @@ static void add_handler_rows(const struct commands *commands, struct rows *rows,
             .node = node == NULL ? span_text("?") : peers_name(node),
             .session = entry.session,
             .state = (uint8_t)entry.state,
+            .is_silent = kind == HANDLER_REQUEST && entry.state == SESSION_ACTIVE &&
+                         handler_value_is_silent(entry.value),
         };
         if (!rows_add(rows, &row))
             break;
@@ -518,6 +521,7 @@ static void add_registration_rows(const struct commands *commands, bool only_wor
             .concurrency = local_handler->concurrency,
             .reserved = local_handler->reserved,
             .refused = local_handler->refused,
+            .is_silent = local_handler->is_silent && sessions_is_attached(session),
         };
         offer_stats_row(stats, &row);
     }

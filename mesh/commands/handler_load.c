@@ -223,8 +223,11 @@ static void sample_worker(struct handler_load *load, const struct requests *requ
                    [PATH_BUSY_US] = worker->sum_us,
                    [PATH_REFUSED] = worker->refused},
     };
-    if (sessions_state(sessions_at(requests->env.sessions, worker->session)) == SESSION_ACTIVE) {
-        reading.values[PATH_WORKERS] = 1;
+    bool is_connected =
+        sessions_state(sessions_at(requests->env.sessions, worker->session)) == SESSION_ACTIVE;
+    reading.values[PATH_WORKERS] = is_connected;
+    reading.values[PATH_SILENT] = is_connected && worker->is_silent;
+    if (is_connected && !worker->is_silent) {
         reading.values[PATH_UNLIMITED] = worker->concurrency == 0;
         reading.values[PATH_CONCURRENCY] = worker->concurrency;
         reading.values[PATH_BUSY] = (uint64_t)worker->in_flight + worker->reserved;

@@ -162,7 +162,7 @@ static enum error handle_control(struct mesh *mesh, struct session *session,
     if (message->kind == KIND_PONG) {
         if (message->correlation == BRIEF_DRAIN_PING)
             session->leaving.awaits_pong = false;
-        else
+        else if (message->correlation != HANDLER_SILENCE_PING) /* which overtakes */
             pushed_subscriptions_confirm(mesh->topics, session);
         hosting_confirm_input(mesh->services->durable, session, message->correlation);
     }

@@ -110,7 +110,7 @@ struct services *services_new(struct context *context, struct sessions *sessions
                  event_subscriptions_init(&services->events) &&
                  event_sender_init(&services->events) && room_watchers_init(&services->presence) &&
                  scatter_init(requests) && scatter_local_init(requests) &&
-                 grant_confirm_init(&services->grants);
+                 grant_confirm_init(&services->grants) && handler_silence_init(requests);
     requests->route_cache = memory_new(&context->memory, MEMORY_TABLES, sizeof(struct route_cache));
     commands->dedup = command_dedup_new(context);
     auth->logins = pending_logins_new(context, sessions);
@@ -171,6 +171,7 @@ void services_destroy(struct services **services)
     moving_handlers_clear(&self->requests.moving);
     handler_health_clear(&self->requests.health);
     handler_failures_clear(&self->requests.failures);
+    handler_silence_clear(&self->requests);
     room_members_destroy(&self->presence.members);
     failover_destroy(&self->failover.arrivals);
     session_replicator_destroy(&self->failover.replicator);

@@ -179,6 +179,8 @@ enum error dispatch_to_session(struct requests *requests, struct inflight *infli
     struct cached_route *route = begin_route(requests, inflight, payload);
     if (local_handler->kind == HANDLER_DIRECT)
         route->request.to = session->id;
+    else
+        handler_silence_watch(&requests->silence, session->slot);
     route->request.properties = properties_for(requests, inflight, payload, local_handler);
     route->queue = &session->outbound;
     route->end_type = INFLIGHT_AT_SESSION;

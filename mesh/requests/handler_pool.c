@@ -14,6 +14,13 @@ static bool is_gone(const struct choice_search *search, const struct handler_ent
     return false;
 }
 
+static enum rank rank_connected(const struct handler_entry *entry,
+                                const struct choice_search *search, enum rank by_location)
+{
+    return handler_value_is_silent(entry->value) && search->kind == HANDLER_REQUEST ? RANK_SILENT
+                                                                                    : by_location;
+}
+
 enum rank handler_pool_locate(const struct requests *requests, const struct handler_entry *entry,
                               const struct choice_search *search)
 {
@@ -26,7 +33,8 @@ enum rank handler_pool_locate(const struct requests *requests, const struct hand
     if (entry->instance == requests->env.context->instance) {
         if (sessions_find(requests->env.sessions, entry->session) == NULL)
             return RANK_MOVED;
-        return entry->state == SESSION_ACTIVE ? RANK_HERE : disconnected;
+        return entry->state == SESSION_ACTIVE ? rank_connected(entry, search, RANK_HERE)
+                                              : disconnected;
     }
     if (search->scope == CHOICE_LOCAL || is_gone(search, entry))
         return RANK_MOVED;
@@ -38,7 +46,7 @@ enum rank handler_pool_locate(const struct requests *requests, const struct hand
         return disconnected;
     if (!link->forward_up)
         return RANK_LINK_DOWN;
-    return node->is_in_zone ? RANK_ZONE : RANK_MESH;
+    return rank_connected(entry, search, node->is_in_zone ? RANK_ZONE : RANK_MESH);
 }
 
 struct local_handler *handler_pool_local(const struct requests *requests,

@@ -41,6 +41,7 @@ enum rank {
     RANK_MESH,
     RANK_BUSY,    /* healthy, so waiting for it is better than using one of the following */
     RANK_AVOIDED, /* unresponsive or failing */
+    RANK_SILENT,  /* frozen, as its own node has published */
     RANK_LINK_DOWN,
     RANK_DISCONNECTED,
     RANK_UNREACHABLE, /* known, but there is no link now */
@@ -64,7 +65,8 @@ struct handler_pool {
 void handler_pool_rank(struct requests *requests, const struct choice_search *search,
                        struct handler_pool *pool);
 
-/* Returns a registration's rank without regard to its health and its slots. */
+/* Returns a registration's rank without regard to its slots, or to what this node
+ * alone knows of its health. */
 enum rank handler_pool_locate(const struct requests *requests, const struct handler_entry *entry,
                               const struct choice_search *search);
 

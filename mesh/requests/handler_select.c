@@ -288,7 +288,7 @@ struct key_search {
     enum rank worst;
 };
 
-/* Health is no reason to move a key, because each node judges it differently. */
+/* Health is no reason to move a key, because each node judges it differently. Silence is. */
 static bool can_own_keys(void *user, const struct handler_entry *entry)
 {
     const struct key_search *keys = user;

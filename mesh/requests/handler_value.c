@@ -20,13 +20,14 @@ enum {
 static_assert(REGISTRATION_POOL_KEYS_BYTES_MAX + sizeof(SHARED STICKY SLOTS) + SLOTS_DIGITS <=
                   OWNERSHIP_VALUE_BYTES_MAX,
               "all but the identity always fits");
+static_assert(SLOTS_BYTES == 12 && sizeof SHARED == 9 && sizeof STICKY == 9,
+              "handler_value_is_silent knows the offsets");
 
 static void encode_number(struct writer *writer, const char *prefix, uint64_t number, int digits)
 {
     writer_span(writer, span_text(prefix));
     for (int shift = 4 * (digits - 1); shift >= 0; shift -= 4)
         writer_u8(writer, (uint8_t) "0123456789abcdef"[number >> shift & 15]);
-    writer_u8(writer, ',');
 }
 
 struct span handler_value_encode(const struct handler_value *value,
@@ -36,10 +37,15 @@ struct span handler_value_encode(const struct handler_value *value,
     writer_init(&writer, text, OWNERSHIP_VALUE_BYTES_MAX);
     writer_span(&writer, span_text(value->is_shared ? SHARED : ""));
     writer_span(&writer, span_text(value->is_sticky ? STICKY : ""));
-    if (value->concurrency > 0 && writer.left >= SLOTS_BYTES + value->keys.bytes)
+    if ((value->concurrency > 0 || value->is_silent) &&
+        writer.left >= SLOTS_BYTES + value->keys.bytes) {
         encode_number(&writer, SLOTS, value->concurrency, SLOTS_DIGITS);
-    if (value->identity != 0 && writer.left >= IDENTITY_BYTES + value->keys.bytes)
+        writer_u8(&writer, value->is_silent ? '!' : ',');
+    }
+    if (value->identity != 0 && writer.left >= IDENTITY_BYTES + value->keys.bytes) {
         encode_number(&writer, WORKER, value->identity, IDENTITY_DIGITS);
+        writer_u8(&writer, ',');
+    }
     writer_span(&writer, value->keys);
     return span_of(text, OWNERSHIP_VALUE_BYTES_MAX - writer.left);
 }
@@ -72,7 +78,9 @@ struct handler_value handler_value_decode_options(struct span text)
 {
     struct handler_value value = {.is_shared = skip_prefix(&text, SHARED)};
     value.is_sticky = skip_prefix(&text, STICKY);
+    const uint8_t *slots = text.data;
     value.concurrency = (uint16_t)decode_number(&text, SLOTS, SLOTS_DIGITS);
+    value.is_silent = text.data != slots && slots[SLOTS_BYTES - 1] == '!';
     value.identity = decode_number(&text, WORKER, IDENTITY_DIGITS);
     value.keys = text;
     return value;

@@ -45,7 +45,8 @@ struct local_handler {
     uint64_t refused;     /* requests that its session's queue had no space for */
     uint64_t sampled_ns, sampled_ended, sampled_sum_us; /* for local_handlers_are_slow */
     bool is_slow;
-    bool is_away; /* its client is disconnected, and the node has stopped waiting for it */
+    bool is_away;   /* its client is disconnected, and the node has stopped waiting for it */
+    bool is_silent; /* see handler_silence.h */
     /* Used by handler_select.c: */
     bool is_behind;
     uint64_t behind_check_ns;

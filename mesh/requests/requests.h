@@ -6,6 +6,7 @@
 #include "mesh/node/log_limiter.h"
 #include "mesh/requests/handler_failures.h"
 #include "mesh/requests/handler_health.h"
+#include "mesh/requests/handler_silence.h"
 #include "mesh/requests/moving_handlers.h"
 #include "mesh/requests/recent_moves.h"
 #include "mesh/requests/request_queues.h"
@@ -43,6 +44,7 @@ struct requests {
     struct missing_topics *missing;
     struct handler_health health;
     struct handler_failures failures;
+    struct handler_silence silence;
     struct request_queues queues;
     struct keyed reservations; /* of handler_slots.h */
     struct moving_handlers moving;

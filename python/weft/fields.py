@@ -494,7 +494,8 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
         (14, "refused", "uint", False, False, 18446744073709551615),
         (15, "subject", "uint", False, False, 255),
         (16, "waiting", "uint", False, False, 4294967295),
-        (17, "queued", "uint", False, False, 18446744073709551615)],
+        (17, "queued", "uint", False, False, 18446744073709551615),
+        (18, "is_silent", "bool", False, False, 0)],
     "status_row": [
         (1, "is_ready", "bool", False, False, 0),
         (2, "members", "uint", False, False, 4294967295),

@@ -111,6 +111,7 @@ class HandlerRow:
     mean_us: int = 0
     p99_us: int = 0
     last_error: str = ""
+    is_silent: bool = False  # connected, but it answers not even a ping
 
 
 @dataclass(frozen=True)

@@ -70,7 +70,7 @@ function handlerRow(row) {
         kind: HANDLER_KINDS[row.kind] ?? String(row.kind), path: row.path, node: row.node ?? '',
         session: row.session, inFlight: row.in_flight ?? 0, requests: row.requests ?? 0,
         errors: row.errors ?? 0, meanUs: row.mean_us ?? 0, p99Us: row.p99_us ?? 0,
-        lastError: row.last_error ?? '',
+        lastError: row.last_error ?? '', isSilent: !!row.is_silent,
     };
 }
 
@@ -80,8 +80,8 @@ function sumLoad(rows) {
     const paths = new Map(), avoided = new Set();
     for (const row of rows) {
         const kind = HANDLER_KINDS[row.kind], key = `${kind} ${row.path}`;
-        const load = paths.get(key) ?? { kind, path: row.path, workers: 0, failing: 0, busy: 0,
-            concurrency: 0, waiting: 0, queued: 0, refused: 0 };
+        const load = paths.get(key) ?? { kind, path: row.path, workers: 0, failing: 0, silent: 0,
+            busy: 0, concurrency: 0, waiting: 0, queued: 0, refused: 0 };
         paths.set(key, load);
         load.waiting += row.waiting ?? 0;
         load.queued += row.queued ?? 0;
@@ -90,6 +90,9 @@ function sumLoad(rows) {
         if (subject === 'avoided' && !avoided.has(`${row.session} ${key}`)) {
             avoided.add(`${row.session} ${key}`);
             load.failing++;
+        } else if (row.is_silent) {
+            load.workers++;
+            load.silent++;
         } else if (subject === 'registration' && SESSION_STATES[row.state] === 'active') {
             load.workers++;
             load.busy += (row.in_flight ?? 0) + (row.reserved ?? 0);

@@ -800,6 +800,8 @@ export interface HandlerRow {
     meanUs: number;
     p99Us: number;
     lastError: string;
+    /** It is connected, but answers not even a ping. */
+    isSilent: boolean;
 }
 export interface HandlerLoad {
     kind: string;
@@ -807,6 +809,8 @@ export interface HandlerLoad {
     workers: number;
     /** Workers that at least one node avoids. */
     failing: number;
+    /** Workers that answer not even a ping. They count in neither of the next two. */
+    silent: number;
     busy: number;
     /** `Infinity` if a worker has no limit. */
     concurrency: number;

@@ -588,6 +588,7 @@ export const TABLES = {
         '15 subject uint 255',
         '16 waiting uint 4294967295',
         '17 queued uint',
+        '18 is_silent bool',
     ],
     status_row: [
         '1 is_ready bool',

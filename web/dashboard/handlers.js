@@ -56,10 +56,12 @@ function loadCells({ load, inFlight, refusalRate }) {
     const { workers = 0, failing = 0, busy = inFlight, concurrency = Infinity, waiting = 0 } =
         load ?? {};
     const isLimited = concurrency > 0 && concurrency < Infinity;
+    const silent = load?.silent ?? 0;
     return [
         el(failing > 0 ? 'td.n.warn' : 'td.n',
             { title: failing > 0 ? `${count(failing)} failing` : undefined },
-            load ? count(workers) : ''),
+            load ? count(workers) : '',
+            silent > 0 && el('span.error', ` (${count(silent)} silent)`)),
         el(isLimited && busy >= concurrency ? 'td.n.warn' : 'td.n',
             isLimited ? `${count(busy)}/${count(concurrency)}` : count(busy)),
         el(waiting > 0 ? 'td.n.warn' : 'td.n.soft', count(waiting)),

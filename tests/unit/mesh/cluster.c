@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "mesh/requests/handler_silence.h"
 #include "proto/pack.h"
 #include "tests/unit/mesh/cluster_files.h"
 
@@ -229,6 +230,21 @@ static void letter_take(struct cluster_client *client, const struct message *mes
     letter->message.body.data = letter->bytes + message->fields.bytes;
 }
 
+static void answer_ping(const struct cluster_client *client, uint64_t correlation)
+{
+    const struct envelope envelope = {.version = WIRE_VERSION_MAX, .channel = CHANNEL_CLIENT};
+    const struct mesh_input input = {.type = MESH_FRAME,
+                                     .channel = CHANNEL_CLIENT,
+                                     .connection = (uint32_t)(client - cluster_clients),
+                                     .transport = cluster_transport};
+    uint8_t frame[ENVELOPE_CLIENT_BYTES + MESSAGE_HEADER_BYTES];
+    struct writer writer;
+    writer_init(&writer, frame, sizeof frame);
+    envelope_encode(&envelope, &writer);
+    message_encode(nullptr, nullptr, KIND_PONG, 0, correlation, 0, &writer);
+    post(client->node, &input, frame, sizeof frame);
+}
+
 static void unacked_take(struct cluster_client *client, struct span frame)
 {
     struct reader reader;
@@ -240,7 +256,10 @@ static void unacked_take(struct cluster_client *client, struct span frame)
     while (message_next(&reader, &message, &error)) {
         bool asks = message.kind == KIND_REQUESTS, is_pack = asks || message.kind == KIND_RESPONSES;
         client->packs += is_pack;
-        if (!is_pack)
+        if (message.kind == KIND_PING && message.correlation == HANDLER_SILENCE_PING &&
+            !client->is_frozen)
+            answer_ping(client, message.correlation);
+        else if (!is_pack)
             letter_take(client, &message);
         while (is_pack && pack_next(&message, asks ? KIND_REQUEST : KIND_RESPONSE, &first))
             letter_take(client, &first);

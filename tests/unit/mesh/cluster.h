@@ -32,7 +32,8 @@ struct unacked_message {
 struct cluster_client {
     uint32_t node;
     bool is_cut;
-    bool discards; /* what it receives is not stored */
+    bool is_frozen; /* it does not answer HANDLER_SILENCE_PING, and receives it like other PINGs */
+    bool discards;  /* what it receives is not stored */
     struct session_id session;
     size_t packs; /* packs that it received; their messages are in `letters` like others */
     size_t unacked_count;

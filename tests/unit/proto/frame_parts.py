@@ -110,7 +110,7 @@ ROWS = {
          "requests": 1 << 33, "errors": 7, "mean_us": 310, "p99_us": 1100,
          "last_error": "REJECTED: busy"},
         {"kind": 1, "path": "jobs", "session": OTHER, "state": 1, "concurrency": 300,
-         "reserved": 1, "refused": 4},
+         "reserved": 1, "refused": 4, "is_silent": True},
         {"kind": 1, "path": "jobs", "session": "0" * 16 + "-" + "0" * 16, "subject": 1,
          "waiting": 12, "queued": 1 << 33}]),
     "sessions": Groups("session_row", [
