@@ -10,6 +10,9 @@
 #include "proto/hash.h"
 
 enum {
+    /* A request is long if it is this old, or has the longer timeout of a long poll. */
+    LONG_AGE_MS = 1000,
+    LONG_TIMEOUT_MS = 30000,
     STEP_MS = 100,
     VISITED_AT_ONCE = 16384,
     /* A node asks so many clients to go to a receiver, and more for each one that arrives. It thus
@@ -201,6 +204,23 @@ static void end_pass(struct default_round *round)
     state->cursor = 0;
 }
 
+/* A client keeps its old connection until its requests there have ended, and cannot move again
+ * meanwhile. If its new node then stopped, it would lose its connection and those requests. */
+static bool awaits_long_request(const struct mesh *mesh, const struct session *session)
+{
+    struct inflight_table *table = mesh->services->requests.table;
+    const struct inflight *at =
+        inflight_first(table, INFLIGHT_CALLER, INFLIGHT_AT_SESSION, session->slot);
+    while (at != nullptr) {
+        uint32_t next = at->ends[INFLIGHT_CALLER].next;
+        if (mesh->context.now_ns - at->begun_ns >= LONG_AGE_MS * MS_NS ||
+            at->deadline.at_ns > at->begun_ns + LONG_TIMEOUT_MS * MS_NS)
+            return true;
+        at = next == INFLIGHT_NONE ? nullptr : inflight_at(table, next);
+    }
+    return false;
+}
+
 /* Continues the pass over the sessions, until it has asked that many. Returns how many it has. */
 static uint64_t ask_clients(struct mesh *mesh, const struct round_plan *plan, uint64_t wanted)
 {
@@ -221,7 +241,8 @@ static uint64_t ask_clients(struct mesh *mesh, const struct round_plan *plan, ui
         if (reason == STAY_NONE && client_moves_is_excluded(&exclusion, session))
             reason = STAY_EXCLUDED;
         if (reason == STAY_NONE &&
-            (client_moves_holds_request(mesh, session) || send_queue_must_wait(&session->outbound)))
+            (client_moves_holds_request(mesh, session) ||
+             send_queue_must_wait(&session->outbound) || awaits_long_request(mesh, session)))
             reason = STAY_BUSY;
         struct round_member *receiver =
             reason != STAY_NONE || is_full[kind] ? NULL : draw_receiver(state, plan, session, kind);

@@ -253,10 +253,14 @@ Test(default_round, an_invited_client_finishes_its_call_at_its_former_node)
     cluster_register(worker, "work");
     uint32_t former = open_guests(0, 1, "eu");
     (void)open_guests(0, 20, "eu");
-    run_s(20);
+    follows = false;
+    for (int seconds = 0; guests[0].moves == 0; seconds++) {
+        cr_assert_lt(seconds, 40);
+        run_s(1);
+    }
     cluster_say(former, KIND_REQUEST, 50, &request_schema, &request, span_text("x"));
-    run_s(20);
-    cr_assert_eq(guests[0].node, 1);
+    returners_move(&guests[0].returner, 1);
+    run_s(10);
     cluster_respond(worker, cluster_find(worker, KIND_REQUEST, 0)->correlation, "done");
     cr_assert_not_null(cluster_find(former, KIND_RESPONSE, 50));
     run_s(1);
@@ -294,4 +298,22 @@ Test(default_round, a_node_refuses_a_hello_for_others_without_counting_it)
     cluster_say(other.connection, KIND_HELLO, 1, &client_hello_schema, &hello, (struct span){0});
     cr_assert_eq(returners_answer(&other), ERROR_MOVED);
     cr_assert(!cluster_clients[working].is_cut && cluster_count(0, COUNTER_sessions_refused) == 0);
+}
+
+/* It could not move again until that request has ended, so a stop of the new node would end it. */
+Test(default_round, a_client_that_awaits_a_long_request_stays)
+{
+    const struct request poll = {.path = span_text("w"), .type = VALUE_STRING, .timeout_ms = 80000};
+    cluster_nodes[0].config.requests_in_flight_max = 256;
+    devices_start(2);
+    uint32_t worker = cluster_open(0, NULL, NULL);
+    cluster_register(worker, "w");
+    (void)open_guests(0, 40, "eu");
+    for (uint32_t i = 0; i < guests_count; i += 2)
+        cluster_say(guests[i].returner.connection, KIND_REQUEST, 900, &request_schema, &poll,
+                    span_text("x"));
+    run_s(55);
+    cr_assert_geq(count_moves(), 15);
+    for (uint32_t i = 0; i < guests_count; i += 2)
+        cr_assert_eq(guests[i].moves, 0);
 }
