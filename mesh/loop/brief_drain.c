@@ -20,8 +20,6 @@ enum {
     IDLE_FOLLOW_MS = 500,
     /* Callers wait this long for the handlers of a client that was closed. */
     RETURN_MS = 1000,
-    /* The end of the drain is reserved for requests to finish, so no new ones may begin here. */
-    FINISH_MS = 1500,
     /* Until all nodes know that a handler has been registered or removed. */
     SPREAD_MS = 100,
 };
@@ -37,11 +35,6 @@ static bool is_busy(const struct mesh *mesh, const struct session *session)
 {
     return (uint32_t)mesh->context.wall_ms - session->stats.requested_ms < BUSY_MS ||
            has_calls(mesh, session);
-}
-
-static bool is_finishing(const struct mesh *mesh)
-{
-    return mesh->context.now_ns + FINISH_MS * MS_NS >= mesh->drain.ends_ns;
 }
 
 void brief_drain_begin_poll(struct mesh *mesh)
@@ -116,7 +109,7 @@ uint64_t brief_drain_wait_ns(const struct mesh *mesh, const struct session *sess
 {
     if (session->leaving.state == SESSION_MOVED && !session->has_served)
         return is_busy(mesh, session) ? usual_ns : IDLE_FOLLOW_MS * MS_NS;
-    return is_finishing(mesh) && usual_ns > SPREAD_MS * MS_NS ? SPREAD_MS * MS_NS : usual_ns;
+    return drain_is_finishing(mesh) && usual_ns > SPREAD_MS * MS_NS ? SPREAD_MS * MS_NS : usual_ns;
 }
 
 bool brief_drain_end_poll(struct mesh *mesh)
@@ -126,6 +119,6 @@ bool brief_drain_end_poll(struct mesh *mesh)
                            mesh->context.now_ns - brief->closed_ns < RETURN_MS * MS_NS;
     bool is_done =
         brief->awaited == 0 && !awaits_handlers && session_import_count(mesh->sessions) == 0;
-    brief->is_durable_turn = brief->is_durable_turn || is_done || is_finishing(mesh);
+    brief->is_durable_turn = brief->is_durable_turn || is_done || drain_is_finishing(mesh);
     return (is_done && brief->deferred == 0) || !drain_targets_exist(mesh);
 }

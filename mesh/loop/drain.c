@@ -45,6 +45,9 @@
 /* A client that has not reached the nodes in its MOVE by then receives the addresses of all. */
 #define WIDEN_NS (300 * MS_NS)
 
+/* The end of a drain is reserved for requests to finish, so no new ones may begin here. */
+#define FINISH_NS (1500 * MS_NS)
+
 enum {
     /* The limit of one slice. Visiting a session costs a cache miss. */
     VISITED_AT_ONCE = 16384,
@@ -66,6 +69,11 @@ static void schedule_drain(struct mesh *mesh, uint64_t wait_ns)
 static bool is_brief(const struct mesh *mesh)
 {
     return mesh->drain.stage == DRAIN_ON && mesh->context.config->drain_limit_ms == MESH_DRAIN_AUTO;
+}
+
+bool drain_is_finishing(const struct mesh *mesh)
+{
+    return mesh->context.now_ns + FINISH_NS >= mesh->drain.ends_ns;
 }
 
 /* Continues exactly as after MESH_STOP, which first processes the backlog. */
@@ -393,6 +401,10 @@ static void poll_moves(struct mesh *mesh)
             session_offers_disconnected(&mesh->services->failover, &drain->offers, session);
             continue;
         }
+        if (drain_is_finishing(mesh))
+            shutdown_refuse_waiting(mesh, session, false);
+        if (session->phase != SESSION_PHASE_OPEN)
+            continue; /* its queue had no space for the outcomes */
         if (is_brief(mesh))
             poll_session_briefly(mesh, session);
         else

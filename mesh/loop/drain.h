@@ -51,4 +51,7 @@ void drain_advance_move(struct mesh *mesh, struct session *session);
 /* Handles the timer of the drain. */
 void drain_due(struct deadline *due);
 
+/* Returns whether a drain has only enough time left for the requests that have begun. */
+bool drain_is_finishing(const struct mesh *mesh);
+
 #endif

@@ -9,6 +9,7 @@
 #include "mesh/loop/drain_progress.h"
 #include "mesh/loop/event_pump.h"
 #include "mesh/loop/services.h"
+#include "mesh/requests/inflight.h"
 #include "mesh/sessions/sessions.h"
 #include "mesh/write_timeouts.h"
 
@@ -28,6 +29,22 @@ void shutdown_refuse_clients(struct mesh *mesh, bool is_stopping)
         durable_refuse_logins(mesh->services->durable);
 }
 
+void shutdown_refuse_waiting(struct mesh *mesh, const struct session *session, bool is_closing)
+{
+    struct requests *requests = &mesh->services->requests;
+    struct inflight *at =
+        inflight_first(requests->table, INFLIGHT_CALLER, INFLIGHT_AT_SESSION, session->slot);
+    while (at != nullptr) {
+        uint32_t next = at->ends[INFLIGHT_CALLER].next;
+        enum inflight_end_type place = at->ends[INFLIGHT_HANDLER].end_type;
+        if (place == INFLIGHT_AT_QUEUE || (place == INFLIGHT_AT_MOVE && is_closing))
+            requests_end_unserved(
+                requests, at, ERROR_CLUSTER_ROUTING,
+                span_text("the node stopped while the request waited for a worker; try again"));
+        at = next == INFLIGHT_NONE ? nullptr : inflight_at(requests->table, next);
+    }
+}
+
 /* Visits that many sessions, and closes them unless their input is still to be processed. */
 static void close_sessions(struct mesh *mesh, uint32_t visits, bool has_backlog)
 {
@@ -35,12 +52,14 @@ static void close_sessions(struct mesh *mesh, uint32_t visits, bool has_backlog)
     for (; visits > 0 && (session = sessions_rotate_unparked(mesh->sessions)) != NULL; visits--) {
         if (session->terms != NULL && !sessions_is_attached(session))
             continue; /* its replicas adopt it */
-        if (!has_backlog || !sessions_is_attached(session) ||
-            !backlog_has(&mesh->backlog, CHANNEL_CLIENT, session->connection))
-            sessions_close(mesh->sessions, session,
-                           sessions_drain_has_moved(session) ? CLOSE_REASON_MOVED
-                                                             : CLOSE_REASON_NODE_STOPPING,
-                           (struct span){0});
+        if (has_backlog && sessions_is_attached(session) &&
+            backlog_has(&mesh->backlog, CHANNEL_CLIENT, session->connection))
+            continue;
+        shutdown_refuse_waiting(mesh, session, true);
+        sessions_close(mesh->sessions, session,
+                       sessions_drain_has_moved(session) ? CLOSE_REASON_MOVED
+                                                         : CLOSE_REASON_NODE_STOPPING,
+                       (struct span){0});
     }
     event_pump_dispatch(mesh);
 }

@@ -25,10 +25,16 @@ struct shutdown {
 };
 
 struct mesh;
+struct session;
 
 /* Refuses logins from now on. is_stopping: also named ones that have begun, and those that have
  * received WELCOME. */
 void shutdown_refuse_clients(struct mesh *mesh, bool is_stopping);
+
+/* Ends the session's requests that wait for a free worker as not executed. If they ended with its
+ * connection, its client would have to assume that they ran. is_closing: also those that wait for a
+ * moving handler. */
+void shutdown_refuse_waiting(struct mesh *mesh, const struct session *session, bool is_closing);
 
 /* Closes the sessions without queued input, and accepts no new ones. */
 void shutdown_prepare(struct mesh *mesh);

@@ -5,6 +5,7 @@
 #include "mesh/loop/core.h"
 #include "proto/emit.h"
 #include "proto/topic.h"
+#include "tests/unit/mesh/requests/workers.h"
 #include "tests/unit/mesh/returners.h"
 
 static uint32_t caller; /* at node 2 */
@@ -180,4 +181,32 @@ Test(brief_drain, an_explicit_limit_of_zero_moves_nobody)
     terminate(0);
     cr_assert_eq(mesh_stage(cluster_nodes[0].mesh), MESH_STOPPING);
     cr_assert_eq(cluster_letters(client.connection, KIND_MOVE), 0);
+}
+
+Test(brief_drain, requests_that_still_wait_near_the_end_fail_as_not_executed)
+{
+    uint32_t worker = workers_open(1, "jobs", 1), client = cluster_open(0, NULL, NULL);
+    for (uint64_t number = 1; number <= 3; number++)
+        workers_ask(client, number, (struct request){.timeout_ms = 30000});
+    terminate(0);
+    cluster_wait_ms(3000);
+    cr_assert_eq(workers_answer(worker, ERROR_OK), 1);
+    cluster_wait_ms(1000);
+    cr_assert_eq(cluster_outcome(client, 3), ERROR_CLUSTER_ROUTING);
+    cr_assert_eq(workers_answer(worker, ERROR_OK), 2);
+    cr_assert_eq(cluster_outcome(client, 2), ERROR_OK);
+    cr_assert_leq(await_end_ms(), 100);
+    cr_assert_eq(workers_held(worker), 0);
+}
+
+Test(brief_drain, so_do_those_that_wait_at_a_stop_without_a_drain)
+{
+    uint32_t client = cluster_open(0, NULL, NULL);
+    (void)workers_open(1, "jobs", 1);
+    for (uint64_t number = 1; number <= 2; number++)
+        workers_ask(client, number, (struct request){});
+    cluster_tell(cluster_connect(0), MESH_STOP);
+    cluster_wait_ms(100);
+    cr_assert_null(cluster_find(client, KIND_RESPONSE, 1));
+    cr_assert_eq(cluster_outcome(client, 2), ERROR_CLUSTER_ROUTING);
 }
