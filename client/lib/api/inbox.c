@@ -26,9 +26,12 @@
 #include "client/lib/core/reactor.h"
 #include "proto/hash.h"
 
-enum { SEEN_MAX = 128 * 1024 };   /* per table; the older one is dropped when the newer is full */
-enum { FINISHED_MAX = 4096 };     /* four windows; some messages are never sent again */
-enum { PROCESSED = 1, DECLINED }; /* the values of inbox.received */
+enum { SEEN_MAX = 128 * 1024 }; /* per table; the older one is dropped when the newer is full */
+enum { FINISHED_MAX = 4096 };   /* four windows; some messages are never sent again */
+
+/* A value of inbox.received is a message's fingerprint with one of these. The two sides of a
+ * partition may have given a position to different messages. */
+enum { PROCESSED = 1, DECLINED, OUTCOME_MASK };
 
 /* How long the new node of a migration may still send what the former one has delivered. */
 #define SEEN_NS (UINT64_C(30) * 1000000000)
@@ -45,6 +48,20 @@ struct inbox_held {
 static struct span position_key(const uint64_t *position)
 {
     return span_of(position, sizeof *position);
+}
+
+static uint32_t fingerprint_of(const struct emit_delivery *fields)
+{
+    constexpr uint64_t golden_ratio = UINT64_C(0x9e3779b97f4a7c15);
+    uint64_t mixed = (fields->origin * golden_ratio + fields->seq) * golden_ratio;
+    return (uint32_t)(mixed >> 32) & ~(uint32_t)OUTCOME_MASK;
+}
+
+/* Returns what has become of a level 2 message that is sent again; 0: it is new. */
+static uint32_t find_outcome(const struct inbox *inbox, const struct emit_delivery *fields)
+{
+    uint32_t value = path_map_get(&inbox->received, position_key(&fields->position));
+    return (value & ~(uint32_t)OUTCOME_MASK) == fingerprint_of(fields) ? value & OUTCOME_MASK : 0;
 }
 
 /* Identifies a delivery across connections. */
@@ -137,7 +154,7 @@ static void acknowledge(struct weft_client *client, const struct emit_delivery *
         return;
     if (is_received && route == SLOT_CURRENT)
         (void)path_map_put(&inbox->received, position_key(&fields->position),
-                           is_declined ? DECLINED : PROCESSED);
+                           fingerprint_of(fields) | (is_declined ? DECLINED : PROCESSED));
     if (route == SLOT_CURRENT && is_job(fields) && fields->position > inbox->last_job)
         inbox->last_job = fields->position;
     if (run->position != 0 && fields->position == run->position + run->more + 1 &&
@@ -423,11 +440,12 @@ static void drop_seen(struct weft_client *client)
     }
 }
 
-static bool is_held(const struct inbox *inbox, uint64_t position)
+static bool is_held(const struct inbox *inbox, const struct emit_delivery *fields)
 {
     const struct inbox_held *held = inbox->first;
     while (held != NULL &&
-           (held->fields.position != position || held->generation != inbox->generation))
+           (held->fields.position != fields->position || held->generation != inbox->generation ||
+            held->fields.origin != fields->origin || held->fields.seq != fields->seq))
         held = held->next;
     return held != NULL;
 }
@@ -464,7 +482,7 @@ void inbox_on_deliver(struct weft_client *client, const struct message *message)
         !flush_values(client, fields.path) || match_deferred(client, &fields, message->body, route))
         return;
     bool is_current = route == SLOT_CURRENT, is_repeat = is_current && fields.is_redelivery;
-    uint32_t known = is_repeat ? path_map_get(&inbox->received, position_key(&fields.position)) : 0;
+    uint32_t known = is_repeat ? find_outcome(inbox, &fields) : 0;
     if (fields.is_stub && is_current) {
         size_t count = inbox->received.count;
         path_map_remove(&inbox->received, position_key(&fields.position));
@@ -474,7 +492,7 @@ void inbox_on_deliver(struct weft_client *client, const struct message *message)
         acknowledge(client, &fields, route, !fields.is_stub && known == DECLINED);
         return;
     }
-    if (is_left_to_successor(client, &fields) || (is_repeat && is_held(inbox, fields.position)) ||
+    if (is_left_to_successor(client, &fields) || (is_repeat && is_held(inbox, &fields)) ||
         (is_current && has_former(client) && is_sent_by_both(&fields) &&
          hold_for_former(client, &fields, message->body)))
         return;
@@ -532,7 +550,8 @@ static void send_single_ack(struct weft_client *client, const struct emit_delive
     const struct emit_ack ack = {.position = fields->position,
                                  .is_received = fields->delivery == EMIT_EXACTLY_ONCE};
     if (ack.is_received && route == SLOT_CURRENT)
-        (void)path_map_put(&client->inbox.received, position_key(&ack.position), PROCESSED);
+        (void)path_map_put(&client->inbox.received, position_key(&ack.position),
+                           fingerprint_of(fields) | PROCESSED);
     if (route == SLOT_CURRENT && !client_is_in_session(client))
         return;
     (void)send_buffer_put(&client_connection(client, route)->buffer, &emit_ack_schema, &ack,
@@ -564,7 +583,7 @@ void inbox_finish(struct weft_client *client, const struct inbox_held *copy, boo
     path_map_remove(&inbox->deferred, key_span(&key));
     path_map_remove(&inbox->offered, key_span(&key));
     if (client->closing.is_begun || client->state == CLIENT_CLOSED ||
-        (is_current && is_held(inbox, fields->position)))
+        (is_current && is_held(inbox, fields)))
         return;
     if (is_being_delivered(inbox, &key)) { /* the next subscription can still defer it */
         acknowledge(client, fields, inbox->delivery->route, false);

@@ -201,6 +201,22 @@ Test(inbox, level_two_is_delivered_once_across_a_failover)
     cr_assert_eq(scene.client->inbox.received.count, 0);
 }
 
+Test(inbox, a_redelivery_of_another_message_at_a_held_position_is_delivered)
+{
+    name_session();
+    subscribe("s", "a", NULL);
+    DELIVER(first, "a", "1", .delivery = 2, .position = 1, .origin = 7, .seq = 1);
+    scene_expect(scene.first.emit.log, "RECEIVED 1;");
+    scene_fail_over();
+    scene_expect(scene.second.emit.log, "HELLO n expiry=60;SUBSCRIBE a delivery=1;");
+    for (int i = 0; i < 2; i++) {
+        DELIVER(second, "a", "2", .delivery = 2, .position = 1, .origin = 8, .seq = 1,
+                .is_redelivery = true);
+        scene_expect(scene.second.emit.log, "RECEIVED 1;");
+    }
+    scene_expect(scene.log, "s a 1;s a 2 again;");
+}
+
 Test(inbox, a_new_inbox_reuses_positions)
 {
     subscribe("s", "a", NULL);
