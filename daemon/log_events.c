@@ -112,6 +112,8 @@ static const struct notice_form forms[] = {
 #define NOTICES_REPLICA_SILENT .texts = {"name"}, .is_rate_limited = true
 #define NOTICES_MESSAGES_ABANDONED                                                                 \
     .texts = {"principal"}, .values = {NULL, NULL, "messages"}, .is_rate_limited = true
+#define NOTICES_MQTT_MISSED                                                                        \
+    .texts = {"principal", "path"}, .values = {NULL, NULL, "messages"}, .is_rate_limited = true
 #define NOTICES_MESSAGES_DENIED .texts = {"principal", "path"}, .is_rate_limited = true
 #define NOTICES_MESSAGES_WITHHELD NOTICES_MESSAGES_DENIED
 #define NOTICES_RECIPIENT_DENIED .texts = {"principal", "path", "why"}, .is_rate_limited = true
@@ -202,6 +204,7 @@ static bool has_session(enum mesh_notice_code code)
     case NOTICE_INBOX_NEARLY_FULL:
     case NOTICE_LIMIT_REACHED:
     case NOTICE_RETAIN_FAILED:
+    case NOTICE_MQTT_MISSED:
     case NOTICE_MESSAGES_ABANDONED:
     case NOTICE_MESSAGES_DENIED:
     case NOTICE_MESSAGES_WITHHELD:

@@ -391,6 +391,7 @@ X(links_failed, "Live members to which this node's link has failed.")           
     X(mqtt_requests, "Requests that were sent to MQTT clients (mqtt.requests).") \
 X(mqtt_calls, "Requests that MQTT clients sent to handlers (mqtt.calls).") \
 X(mqtt_messages_withheld, "Deliveries skipped because their topic is in mqtt.requests.") \
+X(mqtt_messages_missed, "Messages that MQTT clients have missed, as `weft-missed` reports them.") \
 X(mqtt_messages_oversized, "Messages skipped because of a client's Maximum Packet Size.")      \
     X(longest_turn_cpu_us, "Most CPU time that one event loop iteration took, in microseconds.")   \
     X(longest_turn_us, "Longest event loop iteration since the start, in microseconds.")

@@ -521,6 +521,11 @@ static inline const char *mesh_denial_text(uint64_t denial)
     /* texts: name */                                                                              \
     X(REPLICA_SILENT, info, "replica-silent", "name",                                              \
       "This member was silent for 2 s, so sessions commit without their replicas there.", "")      \
+    /* texts: principal, path; values: session, messages */ \
+    X(MQTT_MISSED, warn, "mqtt-missed", "principal path messages session name address", \
+      "An MQTT client has missed messages, or may have. Only MQTT 5 can report that to it. At " \
+      "most once per connection.", \
+      "look for a full inbox or queue, or a partition, and have the client fetch its state again") \
     /* texts: principal; values: session, messages */                                              \
     X(MESSAGES_ABANDONED, warn, "messages-abandoned", "principal messages session name address",   \
       "A group member's session ended with unacknowledged level 2 messages. No other member gets " \

@@ -118,6 +118,7 @@ void mqtt_shared_report(struct mqtt_shared *shared, struct core_input *core)
         [MQTT_COUNT_REJECTED] = COUNTER_mqtt_messages_rejected,
         [MQTT_COUNT_OVERSIZED] = COUNTER_mqtt_messages_oversized,
         [MQTT_COUNT_WITHHELD] = COUNTER_mqtt_messages_withheld,
+        [MQTT_COUNT_MISSED] = COUNTER_mqtt_messages_missed,
         [MQTT_COUNT_REQUESTS] = COUNTER_mqtt_requests,
         [MQTT_COUNT_CALLS] = COUNTER_mqtt_calls,
         [MQTT_COUNT_BYTES_RECEIVED] = COUNTER_mqtt_bytes_received,

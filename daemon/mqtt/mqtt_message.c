@@ -282,7 +282,8 @@ static bool property_of_header(const struct emit_header *header, struct mqtt_top
         property->id = reserved_headers[i].id;
         property->number = !span_equal(header->value, span_text("0"));
     }
-    if (property->id == MQTT_USER_PROPERTY && !is_clean_text(name))
+    if (property->id == MQTT_USER_PROPERTY &&
+        (!is_clean_text(name) || span_equal(name, span_text(MQTT_MESSAGE_MISSED))))
         return false;
     if (property->id != MQTT_CORRELATION_DATA && !is_clean_text(header->value))
         return false;

@@ -20,6 +20,9 @@
 #define MQTT_MESSAGE_ERROR "weft-error"
 #define MQTT_MESSAGE_ERROR_TEXT "weft-message"
 
+/* The user property with the number of messages that a client has missed. It is never forwarded. */
+#define MQTT_MESSAGE_MISSED "weft-missed"
+
 enum { MQTT_MESSAGE_NUMBER_BYTES = 32 };
 
 /* Which payloads are binary (mqtt.payloads). The others are JSON or a string if they are one. */

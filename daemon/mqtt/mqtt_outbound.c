@@ -5,9 +5,12 @@
 #include "daemon/mqtt/mqtt_topic.h"
 #include "proto/selector.h"
 
+#include <inttypes.h>
+#include <stdio.h>
+
 static_assert((int)EMIT_POSITIONS_SPAN <= (int)MQTT_PACKET_IDS, "identifiers must be unique");
 
-enum { NUMBER_PROPERTY_BYTES = 5 };
+enum { NUMBER_PROPERTY_BYTES = 5, MISSED_PROPERTY_BYTES = 32 };
 
 static uint16_t id_of_position(uint64_t position)
 {
@@ -72,14 +75,44 @@ static void apply_alias(struct mqtt_session *session, struct mqtt_publish *publi
         *publish = aliased;
 }
 
+static void add_missed(struct mqtt_session *session, uint64_t count)
+{
+    if (session->version == MQTT_V5)
+        session->missed =
+            count < UINT32_MAX - session->missed ? session->missed + (uint32_t)count : UINT32_MAX;
+}
+
+/* Reports the messages that the client has missed. The report waits for a later message if it does
+ * not fit into this one, or if the client may discard this one as a repeat. */
+static void apply_missed(struct mqtt_session *session, struct mqtt_publish *publish,
+                         struct writer *properties)
+{
+    char number[MQTT_MESSAGE_NUMBER_BYTES];
+    struct mqtt_publish reporting = *publish;
+    struct writer writer = *properties;
+    if (publish->qos == 2 && publish->is_duplicate)
+        return;
+    snprintf(number, sizeof(number), "%" PRIu32, session->missed);
+    mqtt_packet_put_property(&writer,
+                             &(struct mqtt_property){.id = MQTT_USER_PROPERTY,
+                                                     .name = span_text(MQTT_MESSAGE_MISSED),
+                                                     .value = span_text(number)});
+    reporting.properties.encoded.bytes += properties->left - writer.left;
+    if (mqtt_packet_measure_publish(&reporting, MQTT_V5) > session->packet_bytes_max)
+        return;
+    *publish = reporting;
+    *properties = writer;
+    session->missed = 0;
+}
+
 /* Adds RETAIN and the properties, which point into the scratch buffer. False: out of memory. */
 static __attribute__((noinline)) bool apply_options(struct mqtt_session *session,
                                                     const struct emit_delivery *delivery,
-                                                    struct span headers,
+                                                    struct span headers, bool is_message,
                                                     struct mqtt_publish *publish)
 {
     struct bytebuf *scratch = &session->context->scratch;
-    size_t bytes_max = 2 * (delivery->headers.bytes + headers.bytes) +
+    size_t bytes_max = 2 * (delivery->headers.bytes + headers.bytes) + MISSED_PROPERTY_BYTES +
                        ((size_t)session->filters.count + 3) * NUMBER_PROPERTY_BYTES;
     struct writer properties = mqtt_output_begin(scratch, bytes_max);
     apply_tags(session, delivery, publish, &properties);
@@ -88,15 +121,18 @@ static __attribute__((noinline)) bool apply_options(struct mqtt_session *session
     if (headers.bytes > 0)
         mqtt_message_put_user_properties(headers, &properties);
     publish->properties.encoded = span_of(scratch->data, bytes_max - properties.left);
+    if (!properties.is_bad && session->missed > 0 && is_message)
+        apply_missed(session, publish, &properties);
     if (!properties.is_bad && session->aliases_out.max > 0)
         apply_alias(session, publish, &properties);
     return !properties.is_bad;
 }
 
 /* Returns false if the client cannot receive the message.
- *   headers  of a request or a response; with them, the caller tries again, so nothing is lost */
+ *   headers     of a request or a response; with them, the caller tries again, so nothing is lost
+ *   is_message  it is neither of these */
 static bool write_publish(struct mqtt_session *session, const struct emit_delivery *delivery,
-                          struct span headers, struct span value)
+                          struct span headers, bool is_message, struct span value)
 {
     struct mqtt_context *context = session->context;
     char number[MQTT_MESSAGE_NUMBER_BYTES];
@@ -112,7 +148,7 @@ static bool write_publish(struct mqtt_session *session, const struct emit_delive
         return false;
     bool has_options = !mqtt_outbound_is_plain(session) || delivery->headers.bytes > 0 ||
                        delivery->ttl_ms > 0 || delivery->tag != 0 || headers.bytes > 0;
-    if (has_options && !apply_options(session, delivery, headers, &publish)) {
+    if (has_options && !apply_options(session, delivery, headers, is_message, &publish)) {
         context->to_client.has_failed = true;
         return true;
     }
@@ -121,6 +157,7 @@ static bool write_publish(struct mqtt_session *session, const struct emit_delive
         if (headers.bytes > 0)
             return false;
         context->counters[MQTT_COUNT_OVERSIZED]++;
+        add_missed(session, is_message);
         mqtt_output_trace(session, TRACE_DROPPED, delivery->path, "too_large",
                           "the message exceeds the client's Maximum Packet Size");
         return false;
@@ -135,8 +172,8 @@ static bool write_publish(struct mqtt_session *session, const struct emit_delive
 bool mqtt_outbound_write(struct mqtt_session *session, const struct emit_delivery *delivery,
                          struct span headers, struct span value)
 {
-    return (headers.bytes > 0 && write_publish(session, delivery, headers, value)) ||
-           write_publish(session, delivery, (struct span){0}, value);
+    return (headers.bytes > 0 && write_publish(session, delivery, headers, false, value)) ||
+           write_publish(session, delivery, (struct span){0}, false, value);
 }
 
 static __attribute__((noinline)) void report_withheld(struct mqtt_session *session,
@@ -161,7 +198,7 @@ __attribute__((flatten)) void mqtt_outbound_publish(struct mqtt_session *session
     if (delivery->path.bytes > 0 && context->may_be_request[delivery->path.data[0]] &&
         selector_list_matches(context->request_selectors, delivery->path))
         report_withheld(session, delivery->path);
-    else if (write_publish(session, delivery, (struct span){0}, value))
+    else if (write_publish(session, delivery, (struct span){0}, true, value))
         return;
     if (delivery->position != 0)
         mqtt_output_settle(session, delivery->position); /* [MQTT-3.1.2-25] */
@@ -193,6 +230,16 @@ void mqtt_outbound_on_update(struct mqtt_session *session, const struct message 
                                            .is_retained = update.number == 0,
                                            .is_replay = update.is_snapshot && update.number == 0};
     mqtt_outbound_publish(session, &delivery, message->body);
+}
+
+void mqtt_outbound_on_missed(struct mqtt_session *session, const struct message *message)
+{
+    struct topic_missed missed;
+    if (schema_decode(&topic_missed_schema, message->fields, &missed) != ERROR_OK)
+        return;
+    uint64_t count = missed.count > 0 ? missed.count : 1;
+    session->context->counters[MQTT_COUNT_MISSED] += count;
+    add_missed(session, count);
 }
 
 /* ---- acknowledgments ---- */

@@ -12,6 +12,9 @@ bool mqtt_outbound_on_deliver(struct mqtt_session *session, const struct message
 
 void mqtt_outbound_on_update(struct mqtt_session *session, const struct message *message);
 
+/* Handles a MISSED, which the next message reports to a client of version 5. */
+void mqtt_outbound_on_missed(struct mqtt_session *session, const struct message *message);
+
 /* Handles PUBACK, PUBREC or PUBCOMP. */
 void mqtt_outbound_on_ack(struct mqtt_session *session, enum mqtt_type type, struct mqtt_ack ack);
 
@@ -22,7 +25,7 @@ void mqtt_outbound_publish(struct mqtt_session *session, const struct emit_deliv
 /* Returns whether the session has no options that change a PUBLISH. */
 static inline bool mqtt_outbound_is_plain(const struct mqtt_session *session)
 {
-    return session->filters.count == 0 && session->aliases_out.max == 0;
+    return session->filters.count == 0 && session->aliases_out.max == 0 && session->missed == 0;
 }
 
 /* Writes a PUBLISH on any topic. Returns false if the client cannot receive it.

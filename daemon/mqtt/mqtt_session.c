@@ -441,6 +441,9 @@ static bool handle_message(struct mqtt_session *session, const struct message *m
     case KIND_UPDATE:
         mqtt_outbound_on_update(session, message);
         return true;
+    case KIND_MISSED:
+        mqtt_outbound_on_missed(session, message);
+        return false;
     case KIND_EMITTED:
     case KIND_DONE:
     case KIND_ERROR:

@@ -44,6 +44,7 @@ enum mqtt_counter {
     MQTT_COUNT_REJECTED,       /* publishes that failed */
     MQTT_COUNT_OVERSIZED,      /* deliveries above the client's Maximum Packet Size */
     MQTT_COUNT_WITHHELD,       /* deliveries on the topics of mqtt.requests */
+    MQTT_COUNT_MISSED,         /* messages that the core has reported with MISSED */
     MQTT_COUNT_REQUESTS,       /* to devices */
     MQTT_COUNT_CALLS,          /* from devices */
     MQTT_COUNT_BYTES_RECEIVED, /* the driver counts these three */
@@ -121,6 +122,7 @@ struct mqtt_session {
     uint16_t keepalive_s;
     uint32_t packet_bytes_max; /* that the client accepts */
     uint32_t pending_filters;  /* of `requests` */
+    uint32_t missed;           /* version 5: lost messages that no PUBLISH has reported yet */
     uint64_t received_seq;     /* numbered messages from the core */
     uint64_t top_position;     /* the highest that was delivered */
     /* Bytes of messages for the core: all, up to the latest barrier, and as far as processed. */

@@ -154,7 +154,8 @@ struct recipient {
     struct follower follower; /* of its only subscription, in batches */
 
     /* Used by losses.c: */
-    struct list losses; /* not reported yet */
+    struct list losses;     /* not reported yet */
+    bool has_logged_losses; /* of this connection */
     struct {
         uint64_t count, position; /* of inbox.drops, and the first entry sent behind their report */
     } reported;

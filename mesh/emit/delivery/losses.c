@@ -4,6 +4,8 @@
 
 #include "mesh/queue/outbox.h"
 #include "mesh/service_base/lost_nodes.h"
+#include "mesh/sessions/client_events.h"
+#include "mesh/sessions/session_terms.h"
 #include "proto/hash.h"
 
 enum {
@@ -60,6 +62,25 @@ static void await_confirmation(struct recipient *recipient)
     recipient->reported.position = recipient->inbox.cursor;
 }
 
+static uint8_t mqtt_version_of(const struct recipient *recipient)
+{
+    const struct session_terms *terms = recipient->session->terms;
+    return terms == nullptr ? 0 : terms->mqtt_version;
+}
+
+/* MQTT 3.1.1 cannot report a loss, and most programs will not look for it in MQTT 5. */
+static void log_mqtt_loss(struct emitter *emitter, struct recipient *recipient,
+                          const struct topic_missed *missed)
+{
+    const struct session *session = recipient->session;
+    if (recipient->has_logged_losses || mqtt_version_of(recipient) == 0)
+        return;
+    recipient->has_logged_losses = true;
+    client_events_log(emitter->env.sessions, session, NOTICE_MQTT_MISSED,
+                      (uint64_t[4]){session->id.instance, session->id.serial, missed->count},
+                      (struct span[3]){session_table_principal(session), missed->path});
+}
+
 /* It may go a little beyond half of the queue, which live messages would otherwise keep filled. */
 void losses_send(struct emitter *emitter, struct recipient *recipient)
 {
@@ -77,6 +98,7 @@ void losses_send(struct emitter *emitter, struct recipient *recipient)
         const struct outgoing message = {
             .kind = KIND_MISSED, .schema = &topic_missed_schema, .fields = &missed};
         sessions_send(emitter->env.sessions, recipient->session, &message);
+        log_mqtt_loss(emitter, recipient, &missed);
         free_loss(emitter, recipient, loss);
     }
     if (recipient->reported.count == 0)
@@ -88,6 +110,7 @@ void losses_clear(struct emitter *emitter, struct recipient *recipient)
     while (recipient->losses.first != nullptr)
         free_loss(emitter, recipient, EMIT_ITEM(recipient->losses.first, loss, link));
     recipient->reported.count = 0;
+    recipient->has_logged_losses = false;
 }
 
 /* ---- the summary ---- */
@@ -196,14 +219,16 @@ bool losses_merge(struct emitter *emitter, struct recipient *recipient, struct i
     return true;
 }
 
-/* If nothing follows the report, the acknowledgement of the last message has to do instead. */
+/* If nothing follows the report, the acknowledgement of the last message has to do instead. An
+ * MQTT 5 client receives the report only with a later message. */
 void losses_confirm(struct emitter *emitter, struct recipient *recipient)
 {
     struct inbox_drops *drops = &recipient->inbox.drops;
-    bool is_empty = recipient->inbox.count == 0, is_all_sent = recipient->losses.first == nullptr;
-    if (recipient->acknowledged < recipient->reported.position && !is_empty)
+    bool is_last = recipient->inbox.count == 0 && mqtt_version_of(recipient) < 5;
+    bool is_all_sent = recipient->losses.first == nullptr;
+    if (recipient->acknowledged < recipient->reported.position && !is_last)
         return;
-    if (recipient->reported.count >= drops->count || (is_empty && is_all_sent))
+    if (recipient->reported.count >= drops->count || (is_last && is_all_sent))
         clear_summary(drops);
     else
         drops->count -= recipient->reported.count;

@@ -250,8 +250,9 @@ static bool decode_properties(struct reader *body, struct delivery *delivery)
             uint32_t slot = take_varint(&reader);
             delivery->group = slot >= SLOT_GROUP ? (uint8_t)slot : delivery->group;
         } else if (property == USER_PROPERTY) {
-            (void)take_string(&reader);
-            delivery->header = take_string(&reader);
+            struct span name = take_string(&reader), value = take_string(&reader);
+            if (!span_equal(name, span_text("weft-missed")))
+                delivery->header = value;
         } else if (property == MESSAGE_EXPIRY) {
             (void)reader_span(&reader, 4);
         } else {

@@ -67,6 +67,62 @@ Test(mqtt_outbound, what_the_client_cannot_receive_is_settled)
     cr_assert_eq(peers_context.counters[MQTT_COUNT_OVERSIZED], 1);
 }
 
+static void miss(uint64_t count)
+{
+    peers_answer(KIND_MISSED, 0, &topic_missed_schema,
+                 &(struct topic_missed){.path = span_text("a"), .count = count}, "");
+}
+
+Test(mqtt_outbound, the_next_message_reports_what_was_missed)
+{
+    struct emit_delivery again = queued("a", 1, 2);
+    again.is_redelivery = true;
+    peers_open(PEERS_V5);
+    peers_deliver_shared(queued("a", 0, 0), "", 7);
+    peers_expect("30 \"a\" 00");
+    miss(10);
+    miss(2);
+    peers_deliver(again, "");
+    peers_expect("3c \"a\" 0001 00");
+    peers_deliver_shared(queued("a", 0, 0), "", 7);
+    peers_expect("30 \"a\" 12 26 \"weft-missed\" \"12\"");
+    peers_deliver_shared(queued("a", 0, 0), "", 7);
+    peers_expect("30 \"a\" 00");
+    cr_assert_eq(peers_context.counters[MQTT_COUNT_MISSED], 12);
+}
+
+Test(mqtt_outbound, that_report_waits_for_a_message_with_space_for_it)
+{
+    peers_open("10 \"MQTT\" 05 02 003c 05 27 00000017 \"id\"");
+    peers_deliver(queued("a", 0, 0), "'more than the client takes'");
+    peers_deliver(queued("a", 0, 0), "'x'");
+    peers_expect("30 \"a\" 00 'x'");
+    peers_deliver(queued("a", 0, 0), "");
+    peers_expect("30 \"a\" 11 26 \"weft-missed\" \"1\"");
+}
+
+Test(mqtt_outbound, a_publisher_cannot_forge_that_report)
+{
+    uint8_t headers[64];
+    struct writer writer;
+    struct emit_delivery forged = queued("a", 0, 0);
+    writer_init(&writer, headers, sizeof(headers));
+    mqtt_message_add_header(&writer, "weft-missed", span_text("5"));
+    forged.headers = span_of(headers, sizeof(headers) - writer.left);
+    peers_open(PEERS_V5);
+    peers_deliver(forged, "");
+    peers_expect("30 \"a\" 00");
+}
+
+Test(mqtt_outbound, before_version_5_a_loss_is_only_counted)
+{
+    peers_open(PEERS_V311);
+    miss(3);
+    peers_deliver(queued("a", 0, 0), "");
+    peers_expect("30 \"a\"");
+    cr_assert_eq(peers_context.counters[MQTT_COUNT_MISSED], 3);
+}
+
 Test(mqtt_outbound, the_first_topics_get_the_aliases)
 {
     peers_open("10 \"MQTT\" 05 02 003c 03 22 0001 \"id\"");

@@ -386,3 +386,47 @@ Test(missed, is_reported_to_durable_sessions_after_a_partition_beyond_the_hint_w
     cr_assert_eq(cluster_letters(subscriber, KIND_DELIVER), 0);
     cr_assert_gt(cluster_letters(subscriber, KIND_MISSED), 0);
 }
+
+static uint32_t log_in_with_mqtt_5(void)
+{
+    const struct client_hello hello = {.version_min = 1,
+                                       .version_max = 1,
+                                       .name = span_text("pump"),
+                                       .mqtt_version = 5,
+                                       .expiry_s = DEVICES_HOUR_S};
+    uint32_t client = cluster_connect(0);
+    cluster_transport = MESH_TRANSPORT_MQTT;
+    cluster_say(client, KIND_HELLO, 1, &client_hello_schema, &hello, (struct span){0});
+    cluster_transport = MESH_TRANSPORT_ZMQ;
+    (void)devices_answer(client);
+    cluster_wait_ms(100);
+    return client;
+}
+
+/* Acknowledges a position, and returns how many MISSED the next login gets. */
+static size_t acknowledge_and_return(uint32_t *client, uint64_t position)
+{
+    emitters_ack(*client, (struct emit_ack){.position = position});
+    cluster_wait_ms(100);
+    cluster_disconnect(*client);
+    *client = log_in_with_mqtt_5();
+    return cluster_letters(*client, KIND_MISSED);
+}
+
+Test(missed, an_mqtt_5_client_is_owed_the_report_until_a_message_has_carried_it)
+{
+    devices_begin();
+    cluster_nodes[0].config.inbox_messages = 1;
+    devices_start(1);
+    uint32_t client = log_in_with_mqtt_5(), publisher = emitters_open(0);
+    cluster_forget(client);
+    SUBSCRIBE(client, "jobs/+", .delivery = 1);
+    devices_emit(publisher, 1, "kept");
+    EMIT(publisher, "jobs/a", "dropped", .delivery = 1);
+    cluster_wait_ms(100);
+    cr_assert(cluster_heard(0, NOTICE_MQTT_MISSED));
+    cr_assert_eq(acknowledge_and_return(&client, 1), 1);
+    cluster_forget(publisher);
+    devices_emit(publisher, 1, "carrier");
+    cr_assert_eq(acknowledge_and_return(&client, 2), 0);
+}
