@@ -104,6 +104,9 @@ FIELDS(durable_record) = {
     FIELD(durable_record, 44, missing_password, UINT, OPTIONAL, UINT64_MAX),
     FIELD(durable_record, 45, missing_ms, UINT, OPTIONAL, UINT32_MAX),
     FIELD(durable_record, 46, keepalive_s, UINT, OPTIONAL, UINT16_MAX),
+    FIELD(durable_record, 47, releases_until, UINT, OPTIONAL, UINT64_MAX),
+    FIELD(durable_record, 48, foreign_from, UINT, OPTIONAL, UINT64_MAX),
+    FIELD(durable_record, 49, foreign_end, UINT, OPTIONAL, UINT64_MAX),
 };
 SCHEMA(durable_record);
 

@@ -197,6 +197,9 @@ struct durable_record {
     /* If its user is missing: that user's last `credential` (struct session_record), and the time
      * until the session ends. */
     uint64_t missing_password, missing_ms;
+    /* Level 2 positions that its client may hold from another copy: any below `releases_until`,
+     * and those from `foreign_from` up to `foreign_end`, which the inbox has passed. */
+    uint64_t releases_until, foreign_from, foreign_end;
 };
 
 /* Follows the fields of a subscription in its group of a record. Clients never receive it. */

@@ -96,6 +96,12 @@ enum recipient_hangup { HANGUP_NONE, HANGUP_GOODBYE, HANGUP_LOST, HANGUP_ABANDON
 
 enum { RECIPIENT_WINDOW_DEFAULT = 1024 };
 
+/* Positions that the client may hold from another copy of its session; see releases.h. */
+struct foreign_positions {
+    uint64_t from, end; /* 0: none */
+    uint64_t cursor;    /* this connection has been sent the stubs below it */
+};
+
 /* All state of one local session. */
 struct recipient {
     struct session *session;
@@ -152,6 +158,8 @@ struct recipient {
     struct list_node waiting, shrinking;
     bool is_unlisted;         /* it is offline, and its subscriptions are in no `listed` */
     struct follower follower; /* of its only subscription, in batches */
+
+    struct foreign_positions foreign;
 
     /* Used by losses.c: */
     struct list losses;     /* not reported yet */

@@ -230,6 +230,10 @@ static void open_new(struct durable *durable, struct named_login *login,
         /* If the client misses this WELCOME, its next one must not report the session as present.
          * It would rely on the old session's subscriptions, and never receive anything again. */
         named->host.is_substitute = !named->host.name.is_fresh && has_unreachable;
+        /* An absent node may have a session with this name, or open one. */
+        if (session->is_durable && !durable->quorum.is_majority &&
+            (has_unreachable || lost_nodes_any_may_return(&durable->env, 0)))
+            releases_skip_positions(durable->emitter, recipient);
         /* The old session, or its adopter, learns only from this name that it has been replaced. If
          * this session ended first, the old one would continue and could emit its will. */
         if (is_held(login, holders) || may_be_adopted(durable, login, &holders->lost))

@@ -240,6 +240,21 @@ static void restore_history(struct hosted_part *host, const struct durable_recor
     host->first_number = record->first_number;
 }
 
+/* The host of an adopted session may only be cut off, and go on numbering its deliveries. With a
+ * majority, it can no longer send them. */
+static void restore_releases(struct durable *durable, struct named *named,
+                             const struct durable_record *record)
+{
+    struct recipient *recipient = named_recipient(durable, named);
+    recipient->releases_until = record->releases_until;
+    releases_add_foreign(recipient, record->foreign_from, record->foreign_end);
+    if (named->host.adopted_from == 0 || named->host.absent_copy == 0 ||
+        !named->session->is_durable || durable->quorum.is_majority || !releases_are_used(recipient))
+        return;
+    releases_skip_positions(durable->emitter, recipient);
+    named_changed(durable, named, RECIPIENT_CHANGED_INBOX | RECIPIENT_CHANGED_LAZILY);
+}
+
 /* Returns whether a will from the file would report a connected client as offline. A cluster that
  * kept running has already emitted it, or has seen the client return. With a majority, the ballot
  * has shown instead that no node has continued the session. */
@@ -334,6 +349,7 @@ static bool adopt(struct durable *durable, struct named *named, bool is_handover
     durable->hooks.opened(durable->hooks.owner, session);
     recipient_drop_expired(durable->emitter, recipient, known_sent + 1);
     recovery_audit_end_adoption(durable, named, digest);
+    restore_releases(durable, named, &record);
     continue_offline(durable, named, is_member, is_handover);
     if (!session_capacity_has_room(durable->env.sessions))
         member_status_review_in(durable, 0); /* the excess is pushed on */

@@ -170,19 +170,16 @@ static bool may_be_divided(const struct durable *durable)
            census_view(durable) == CENSUS_INCOMPLETE || lost_nodes_given_up_ms(&durable->env) != 0;
 }
 
-/* The other copy may never merge, so only one round of all packet identifiers ends the risk. */
-static void release_positions(struct recipient *recipient)
-{
-    recipient->releases_until = recipient->inbox.next + EMIT_POSITIONS_SPAN;
-}
-
+/* The other copy may never merge, so only one cycle of all packet identifiers ends the risk. With a
+ * majority, the client can be ahead only by what the first connections release. */
 void merge_note_resumption(struct durable *durable, struct named *named)
 {
     struct recipient *recipient = named_recipient(durable, named);
     bool must_release = named_must_release(durable, named);
-    recipient->releases_until = 0;
+    if (durable->quorum.is_majority)
+        recipient->releases_until = 0;
     if (must_release || may_be_divided(durable))
-        release_positions(recipient);
+        releases_begin_cycle(recipient);
     named->host.must_release = false;
 }
 
@@ -228,9 +225,8 @@ static void release_keys(struct durable *durable, struct recipient *recipient, s
 static bool inherit_positions(struct emitter *emitter, struct recipient *recipient,
                               const struct inbox *from)
 {
-    enum { SKIPPED_MAX = 16384 }; /* an inbox must not span all 65,535 packet identifiers */
     struct inbox *inbox = &recipient->inbox;
-    const uint64_t end = inbox->first + SKIPPED_MAX;
+    const uint64_t end = inbox->first + RELEASES_AHEAD_MAX;
     bool is_taken = false;
     for (uint64_t at = from->first; at < from->next && at <= from->sent && at < end; at++) {
         const struct inbox_entry *entry = inbox_at(from, at);
@@ -246,6 +242,31 @@ static bool inherit_positions(struct emitter *emitter, struct recipient *recipie
                          &(struct inbox_entry){.level = EMIT_EXACTLY_ONCE, .was_sent = true});
     }
     return is_taken;
+}
+
+/* Has stubs sent for the other copy's unfinished level 2 positions that this one has passed, or
+ * skipped. Returns whether that copy has such positions, or others that are too far ahead. */
+static bool note_foreign_positions(struct recipient *recipient, const struct inbox *from,
+                                   const struct durable_record *record)
+{
+    const struct inbox *inbox = &recipient->inbox;
+    bool is_any = record->foreign_end != 0;
+    releases_add_foreign(recipient, record->foreign_from, record->foreign_end);
+    for (uint64_t at = from->first; at < from->next && at <= from->sent; at++) {
+        const struct inbox_entry *entry = inbox_at(from, at), *own = inbox_at(inbox, at);
+        if (entry == NULL || entry->level != EMIT_EXACTLY_ONCE ||
+            (own != NULL && own->level == EMIT_EXACTLY_ONCE))
+            continue;
+        const struct emit_message *message = entry->message;
+        /* Most are from before the copies parted, and the client has finished them here. */
+        if (message != NULL && !entry->is_replay && at < inbox->next &&
+            !marks_lack_of(&inbox->marks, &from->marks, message->origin, message->seq,
+                           entry->group))
+            continue;
+        releases_add_foreign(recipient, at, at + 1);
+        is_any = true;
+    }
+    return is_any;
 }
 
 /* Returns whether an entry of the other inbox is, or was, another message than this one. */
@@ -539,6 +560,35 @@ static void merge_marks(struct emitter *emitter, struct recipient *recipient,
         marks_add_retry(marks, context, replica->id.serial, 1);
 }
 
+/* Makes sure that the client gives up the level 2 positions that it holds from the other copy.
+ *   sent  the other inbox's last position that was really sent */
+static void merge_positions(struct durable *durable, struct named *into,
+                            const struct named *replica, const struct durable_record *record,
+                            uint64_t sent)
+{
+    struct emitter *emitter = durable->emitter;
+    struct recipient *recipient = named_recipient(durable, into);
+    const struct inbox *from = &replica->replica.inbox;
+    bool must_release = inherit_positions(emitter, recipient, from) ||
+                        !session_id_equal(into->id, replica->id) || record->must_release;
+    /* With a majority, only one side has sent messages. */
+    if (!durable->quorum.is_majority) {
+        must_release |= note_foreign_positions(recipient, from, record);
+        must_release |= record->releases_until != 0 && recipient->releases_until == 0;
+    }
+    /* A crash alone must repeat nothing. */
+    if (!durable->quorum.is_majority && durable->node.reunion_ns != 0 &&
+        durable_now_ns(durable) - durable->node.reunion_ns < PEER_LOST_MS * MS_NS)
+        must_release |= move_contested(emitter, recipient, from, sent);
+    if (!must_release)
+        return;
+    releases_begin_cycle(recipient);
+    into->host.must_release = true;
+    named_changed(durable, into, RECIPIENT_CHANGED_RECORD);
+    if (recipient->foreign.end != 0)
+        recipient_wake(emitter, recipient);
+}
+
 void merge_replica(struct durable *durable, struct named *into, struct named *replica)
 {
     struct emitter *emitter = durable->emitter;
@@ -553,17 +603,7 @@ void merge_replica(struct durable *durable, struct named *into, struct named *re
     }
     struct merge_audit audit;
     recovery_audit_begin_merge(&audit, durable, into, from);
-    bool must_release = !session_id_equal(into->id, replica->id) ||
-                        inherit_positions(emitter, recipient, from) || record.must_release;
-    /* A crash alone must repeat nothing. With a majority, only one side has sent messages. */
-    if (!durable->quorum.is_majority && durable->node.reunion_ns != 0 &&
-        durable_now_ns(durable) - durable->node.reunion_ns < PEER_LOST_MS * MS_NS)
-        must_release |= move_contested(emitter, recipient, from, sent);
-    if (must_release) {
-        release_positions(recipient);
-        into->host.must_release = true;
-        named_changed(durable, into, RECIPIENT_CHANGED_RECORD);
-    }
+    merge_positions(durable, into, replica, &record, sent);
     if (session_id_equal(into->id, replica->id))
         settle_passed_on(emitter, recipient, from);
     struct hashmap jobs;

@@ -63,6 +63,7 @@ static struct durable_record describe(const struct durable *durable, const struc
     const struct hosted_part *host = &named->host;
     const struct session_terms *terms = named->session->terms;
     const struct session_holdings holdings = restoration_holdings(named->session);
+    const struct recipient *recipient = named_recipient(durable, named);
     bool has_revision = !host->name.is_served && durable->env.context->config->min_members > 1;
     return (struct durable_record){
         .session = named->id,
@@ -92,7 +93,11 @@ static struct durable_record describe(const struct durable *durable, const struc
         .absent_ms = lost_nodes_left_ms(&durable->env, host->absent_copy),
         .is_substitute = host->is_substitute,
         .must_release = named_must_release(durable, named),
-        .may_be_outdated = named_recipient(durable, named)->may_be_outdated,
+        .releases_until =
+            recipient->inbox.first < recipient->releases_until ? recipient->releases_until : 0,
+        .foreign_from = recipient->foreign.from,
+        .foreign_end = recipient->foreign.end,
+        .may_be_outdated = recipient->may_be_outdated,
         .overrides = sessions_extras(named->session)->overrides,
         .pushed = sessions_extras(named->session)->pushed,
         .held_subscriptions = holdings.subscriptions,
@@ -117,7 +122,7 @@ static size_t measure_record(const struct durable *durable, const struct named *
         DURABLE_NODES_MAX * sizeof(uint64_t);
     return 2 * nested + sessions_extras(session)->overrides.bytes +
            sessions_extras(session)->pushed.bytes + session->terms->will.bytes +
-           session->terms->will_value.bytes + 424;
+           session->terms->will_value.bytes + 472;
 }
 
 static struct span write_record(const struct durable *durable, const struct named *named,

@@ -9,6 +9,7 @@
 #include "mesh/emit/delivery/losses.h"       /* the drops that a client has yet to learn of */
 #include "mesh/emit/delivery/marks.h"        /* duplicate detection, which moves with an inbox */
 #include "mesh/emit/delivery/recipient.h"    /* appending, settling, reassigning and waking */
+#include "mesh/emit/delivery/releases.h"     /* level 2 positions of other copies */
 #include "mesh/emit/routing/groups.h"        /* whether a group has another member */
 
 #endif

@@ -11,12 +11,13 @@
  * (R4) Copies of a session number their entries independently. A client that comes from another
  *      copy may still hold a level 2 position, and would discard a different message at it as a
  *      repeat. A stub therefore releases each position below releases_until before its first
- *      use. */
+ *      use. releases.h has the other precautions. */
 #include "mesh/emit/delivery/recipient.h"
 
 #include "mesh/emit/delivery/denials.h"
 #include "mesh/emit/delivery/holdback.h"
 #include "mesh/emit/delivery/losses.h"
+#include "mesh/emit/delivery/releases.h"
 #include "mesh/emit/publish/window.h"
 #include "mesh/emit/recovery/routing_pause.h"
 #include "mesh/emit/routing/group_load.h"
@@ -560,6 +561,8 @@ static enum recipient_wait serve_recipient(struct emitter *emitter, struct recip
                                     ? RECIPIENT_READY
                                     : send_stubs(emitter, recipient, inbox->first, inbox->cursor);
     enum recipient_wait others = send_waiting(emitter, recipient);
+    if (recipient->foreign.end != 0 && !releases_send_foreign(emitter, recipient))
+        return RECIPIENT_CONGESTED;
     if (recipient->losses.first != NULL || stubs == RECIPIENT_CONGESTED ||
         others == RECIPIENT_CONGESTED)
         return RECIPIENT_CONGESTED;
@@ -655,6 +658,8 @@ void recipient_acknowledge(struct emitter *emitter, struct recipient *recipient,
     }
     if (recipient->reported.count > 0)
         losses_confirm(emitter, recipient);
+    if (recipient->foreign.end != 0)
+        releases_acknowledge(emitter, recipient, ack);
     outbox_charge(emitter->env.context->outbox, from < to ? (uint32_t)(to - from) / 8 : 0);
     if (!had_stubs && recipient_can_send(emitter, recipient)) /* spares a scan of those in flight */
         (void)send_stubs(emitter, recipient, from, to);
@@ -798,6 +803,7 @@ void recipient_restart(struct emitter *emitter, struct recipient *recipient)
     losses_clear(emitter, recipient);
     holdback_clear(emitter, recipient);
     recipient->acknowledged = recipient->withheld.from = 0;
+    recipient->foreign.cursor = recipient->foreign.from;
     recipient->slow_start = (struct slow_start){0};
     inbox_rewind(&recipient->inbox);
     recipient_wake(emitter, recipient);

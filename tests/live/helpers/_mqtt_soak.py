@@ -145,13 +145,13 @@ class Clients:
         self.wait(lambda: all(peer.is_connected for peer in self.peers.values() if peer.is_wanted),
                   "all clients that are not offline are connected")
 
-    def start(self, qos_max: int = 2) -> None:
+    def start(self) -> None:
         filters = [(peer, "will/#") for peer in self.watchers]
         filters += [(peer, "$share/workers/jobs") for peer in self.members]
         for index, peer in enumerate(self.subscribers):
             filters.append((peer, f"feed/{index // 4 % FEEDS}/+"))
         for index, peer in enumerate(self.publishers[:-1]):
-            peer.topic, peer.qos = f"feed/{index % FEEDS}/{peer.name}", 1 + index // 4 % qos_max
+            peer.topic, peer.qos = f"feed/{index % FEEDS}/{peer.name}", 1 + index // 4 % 2
             self.readers[peer.topic] = [reader.name for reader, text in filters
                                         if text == f"feed/{index % FEEDS}/+"]
         self.publishers[-1].topic, self.publishers[-1].qos = "jobs", 1
@@ -295,8 +295,7 @@ def summarize(findings: list[Finding]) -> str:
     return ", ".join(f"{kind}: {count}" for kind, count in sorted(counts.items())) or "no findings"
 
 
-def soak(mesh: Mesh, count: int, seconds: float, faults: list[str], mqttjs: str,
-         qos_max: int = 2) -> None:
+def soak(mesh: Mesh, count: int, seconds: float, faults: list[str], mqttjs: str) -> None:
     """Runs for at least so many seconds, and until each of the faults has happened."""
     chance = random.Random()
     nodes = mqtt_cluster(mesh, count, "stop.delay=3s", "drain.limit=5s",
@@ -305,7 +304,7 @@ def soak(mesh: Mesh, count: int, seconds: float, faults: list[str], mqttjs: str,
     clients, done = Clients(mqttjs, chance), collections.Counter[str]()
     history, plan = clients.history, list[str]()
     try:
-        clients.start(qos_max)
+        clients.start()
         while clients.now() < seconds or set(faults) - set(done):
             clients.renew_devices()
             nodes.wait_replicated()

@@ -29,9 +29,7 @@ def five_nodes(mesh: Mesh) -> None:
 
 
 def two_nodes_in_partitions(mesh: Mesh) -> None:
-    # Both sides serve here, so the manual promises delivery only for QoS 1 (`packet-identifier` in
-    # known-limitations.md). The soak keeps QoS 2, and fails when it meets that defect.
-    soak(mesh, 2, SECONDS / 4, ["split"], str(MQTTJS), qos_max=sized(1, 2))
+    soak(mesh, 2, SECONDS / 4, ["split"], str(MQTTJS))
 
 
 def five_nodes_in_partitions(mesh: Mesh) -> None:

@@ -179,6 +179,7 @@ VALID = [
                   "must_release": True, "served_number": 9, "served_version": 70,
                   "may_be_outdated": True, "missing_password": 77, "missing_ms": 86400000,
                   "cancellations": bytes(16), "keepalive_s": 60,
+                  "releases_until": 70000, "foreign_from": 3, "foreign_end": 5,
                   "placement": 31,
                   "has_password": True,
                   "overrides": bytes(8) + b"\2\1\1\6writer",

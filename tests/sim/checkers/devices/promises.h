@@ -70,7 +70,7 @@
     X(NONE, "")                                                                                    \
     X(CLOCK, "clock-skew")             /* an error below a minute misorders two logins */          \
     X(NAMESAKE, "reused-node-name")    /* a copy expires after its host's name was taken */        \
-    X(IDENTIFIER, "packet-identifier") /* the client holds a redelivery's from another copy */
+    X(IDENTIFIER, "packet-identifier") /* after several failures, two copies share one */
 
 enum promise {
 #define PROMISE_ENUM(name, text) PROMISE_##name,

@@ -306,10 +306,11 @@ static bool admit(struct fleet *fleet, struct device *device, const struct deliv
             (struct unreleased){delivery->position, number};
         return true;
     }
-    /* A node releases a position before its first use, but a redelivery must not be released. */
+    /* A node releases a position before its first use, but a redelivery must not be released. The
+     * sides of a partition use different positions, unless a lost node has returned from a file. */
     struct scope scope = scope_of_session(fleet, device, device->session_ns);
     fleet_verify(fleet, PROMISE_ONCE, known->number == number,
-                 delivery->is_redelivery && !fleet->world->is_safe
+                 delivery->is_redelivery && !fleet->world->is_safe && scope_is_damaged(fleet, scope)
                      ? scope_split_waiver(fleet, scope)
                      : WAIVER_NONE,
                  "d%u receives m%u at position %" PRIu64 ", where m%u awaits its release",

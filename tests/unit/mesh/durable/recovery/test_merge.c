@@ -1,7 +1,9 @@
 /* test_merge.c - a client uses its session on both sides of a partition, and the copies merge. */
 #include <stdio.h>
 
+#include "mesh/durable/named.h"
 #include "mesh/emit/subscriptions/cancellations.h"
+#include "mesh/loop/core.h"
 #include "proto/durable.h"
 #include "tests/unit/mesh/durable/devices.h"
 
@@ -196,6 +198,26 @@ Test(merge, keeps_the_subscriptions_of_a_fresh_session_that_has_moved)
     EXPECT_PROBE("b");
 }
 
+/* Splits the cluster, and takes back the positions that the adopted copy has skipped. The copies
+ * are then in step, as they can be by chance. test_merge_positions.c tests the skip. */
+static void split_in_step(void)
+{
+    split();
+    for (uint32_t node = 1; node < 3; node++) {
+        struct durable *durable = cluster_nodes[node].mesh->services->durable;
+        struct named *named;
+        for (uint32_t slot = 0; (named = slots_next(&durable->table.named, &slot)) != nullptr;) {
+            if (named->session == nullptr)
+                continue;
+            struct inbox *inbox = named_inbox(durable, named);
+            cr_assert_eq(inbox->count, 0);
+            inbox->first = inbox->cursor = inbox->next = 1;
+            named_rewrite(durable, named);
+        }
+    }
+    cluster_wait_ms(1000);
+}
+
 /* Both copies continue with the same position, which is an MQTT client's packet identifier. The
  * client still holds it from the first copy, and would discard another message that has it. */
 Test(merge, releases_a_position_that_the_client_may_hold_from_the_other_copy)
@@ -203,7 +225,7 @@ Test(merge, releases_a_position_that_the_client_may_hold_from_the_other_copy)
     devices_start(3);
     device = devices_subscriber(0, 2);
     devices_await_replicas();
-    split();
+    split_in_step();
     cluster_forget(device);
     devices_emit(emitters_open(0), 2, "first");
     EXPECT(device, "jobs/a=first/2@1");
@@ -235,7 +257,7 @@ Test(merge, releases_a_position_that_both_copies_have_used_while_the_client_was_
     devices_start(3);
     device = devices_subscriber(0, 2);
     devices_await_replicas();
-    split();
+    split_in_step();
     devices_emit(emitters_open(0), 2, "first");
     emitters_ack(device, (struct emit_ack){.position = 1, .is_received = true});
     move_to(1, "resumed");
@@ -254,7 +276,7 @@ static void send_at_one_position(bool is_first_received, const char *expected)
     devices_start(3);
     device = devices_subscriber(0, 2);
     devices_await_replicas();
-    split();
+    split_in_step();
     devices_emit(emitters_open(0), 2, "first");
     if (is_first_received)
         emitters_ack(device, (struct emit_ack){.position = 1, .is_received = true});
@@ -283,7 +305,7 @@ Test(merge, releases_a_position_that_a_crashed_copy_may_have_used)
     devices_start(3);
     device = devices_subscriber(0, 2);
     devices_await_replicas();
-    split();
+    split_in_step();
     devices_emit(emitters_open(0), 2, "first");
     cluster_crash(0);
     cluster_heal(0);
@@ -300,7 +322,7 @@ Test(merge, releases_a_position_although_the_client_has_reconnected_and_moved)
     devices_start(3);
     device = devices_subscriber(0, 2);
     devices_await_replicas();
-    split();
+    split_in_step();
     devices_emit(emitters_open(0), 2, "first");
     cluster_crash(0);
     cluster_heal(0);
