@@ -46,7 +46,7 @@ class Channel:
         self._goodbye = b""  # the frame that follows the outbox
         self.is_flushing = False  # flush() is scheduled
         self._backlog = backlog
-        self._flushed_at = 0.0
+        self._flushed_at = self._job_began = 0.0
 
     def _ended(self, why: str) -> None:
         """The connection has ended by itself."""
@@ -105,11 +105,15 @@ class Channel:
             backlog.eager_replies = max(backlog.eager_replies - 1, 0)
             self.flush()
 
-    def flush_before_job(self) -> None:
-        """Sends what waits before a job with a slot starts, which may block. The node sends more
-        work only when it has the previous response."""
-        if self.is_flushing and self._backlog.clock() - self._flushed_at > BATCH_S:
+    def begin_job(self) -> float:
+        """Returns the time at which a job with a slot starts. If the previous one has blocked, its
+        response leaves first, because the node sends more work only when it has that."""
+        now = self._backlog.clock()
+        if self.is_flushing and now - self._job_began > BATCH_S:
             self.flush()
+            now = self._backlog.clock()
+        self._job_began = now
+        return now
 
     def flush(self) -> None:
         """Sends what waits."""

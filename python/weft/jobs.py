@@ -35,11 +35,11 @@ class Job:
     deadline: float  # by the backlog's clock
     size: int | None  # what it holds of the window; None: no place
     slots: Slots | None = None  # of which it needs one
+    parent: Parent | None = None  # of the requests that its handler makes
     task: asyncio.Task[None] | None = None
     is_queued: bool = False  # it waits for a slot, or for its turn
     cancelled_at: float = math.inf
     # Of a request:
-    parent: Parent | None = None
     read_at: float | None = None  # only if its response reports its times
     started_at: float | None = None  # only with slots
     may_hand_back: bool = False
@@ -99,8 +99,7 @@ class Jobs(dict[Work, Job]):
                     await self._backlog.its_turn(job.work[0])
                 is_live = self._is_live(job) and not self._session.is_leaving
             if is_live and job.slots is not None:
-                job.work[0].flush_before_job()
-                job.started_at = self._backlog.clock()
+                job.started_at = job.work[0].begin_job()
             return is_live
         finally:
             job.is_queued = False

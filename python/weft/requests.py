@@ -511,7 +511,7 @@ class Requests:
             self._failed(work, request, why)
             return
         job = Job(work, parent.deadline, len(message.body) + len(message.fields), handler.slots,
-                  parent=parent)
+                  parent)
         if handler.slots is not None and not request.is_direct:
             job.read_at, job.may_hand_back = work[0].read_at, may_hand_back
             job.is_uncounted = work[0] is not self._session.here
@@ -612,9 +612,12 @@ class Requests:
 
 def _duration_field(tag: int, duration: float, least_us: int = 0) -> bytes:
     """Encodes a field of microseconds. wire.encode() would take a third of a short job's time."""
-    count = min(max(int(duration * 1e6), least_us), _MICROSECONDS_MAX)
-    size = 1 if count < 1 << 8 else 2 if count < 1 << 16 else 4
-    return bytes((tag, size)) + count.to_bytes(size, "little") if count else b""
+    count = int(duration * 1e6) or least_us
+    if count < 1 << 8:
+        return bytes((tag, 1, count)) if count > 0 else b""
+    if count < 1 << 16:
+        return bytes((tag, 2, count & 0xff, count >> 8))
+    return bytes((tag, 4)) + min(count, _MICROSECONDS_MAX).to_bytes(4, "little")
 
 
 def _is_unwanted(handler: Handler, read_at: float) -> bool:
