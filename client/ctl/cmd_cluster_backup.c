@@ -21,6 +21,7 @@ enum {
     END_MS = 2000,                 /* a silent member abandons the backup by itself */
     RETRY_MS = 250,
     BARRIER_POLL_MS = 10,
+    NAMED_BYTES_MAX = 512, /* of the absent nodes, in a message */
 };
 
 struct backup_run {
@@ -37,6 +38,7 @@ struct backup_run {
     uint8_t versions[SHARED_VERSIONS_BYTES_MAX];
     size_t versions_bytes;
     char names[MEMBERS_MAX][NAME_BYTES_MAX + 1];
+    char absent[2 * EXPECTED_NAMES_BYTES_MAX]; /* those that have not left, as in " b, c," */
     /* While reading: */
     struct backup_page page; /* the last one; its data is no longer valid */
     uint64_t checked_ms, sessions, bytes;
@@ -173,36 +175,67 @@ static bool run_step(struct backup_run *run, enum backup_step step, const char *
     return run->error == WEFT_OK;
 }
 
-/* The members on one side of a partition agree with each other, and still lack the newest data,
- * unless the others are fewer than writes.min_members, like a node that withdraws with a full disk.
- * Even a majority lacks the sessions whose host and replicas are all unreachable. */
-static void check_size(struct backup_run *run)
+/* Removes a name from run->absent, and appends it again if is_absent. */
+static void set_absent(struct backup_run *run, struct weft_text name, bool is_absent)
+{
+    char item[NAME_BYTES_MAX + 3];
+    (void)snprintf(item, sizeof item, " %.*s,", (int)name.bytes, name.data);
+    char *found = strstr(run->absent, item);
+    if (found != nullptr)
+        memmove(found, found + strlen(item), strlen(found + strlen(item)) + 1);
+    size_t used = strlen(run->absent);
+    if (is_absent && used + strlen(item) < sizeof run->absent)
+        memcpy(run->absent + used, item, strlen(item) + 1);
+}
+
+/* Fills in run->absent, and returns the number of lost nodes, including those that have left with
+ * their files. A node that has started since a loss has no such member, but expects it. */
+static uint32_t find_absent(struct backup_run *run, const struct weft_result *status)
 {
     struct weft_member_row row;
+    uint32_t dead = 0, expected = cmd_remove_list_expected(status, run->absent, sizeof run->absent);
+    const struct weft_result *result =
+        weft_members_wait(run->ctl->client, true, run->ctl->timeout_ms);
+    if (result->error != WEFT_OK)
+        fail_node(run, result->node, result->error, result->text);
+    for (struct weft_rows rows = result->rows; weft_next_member(&rows, &row);) {
+        dead += row.state == WEFT_MEMBER_DEAD;
+        if (row.state == WEFT_MEMBER_DEAD || row.state == WEFT_MEMBER_LEFT)
+            set_absent(run, row.name, row.state == WEFT_MEMBER_DEAD);
+    }
+    return MAX(dead, expected);
+}
+
+/* The members on one side of a partition agree with each other, and still lack what the other side
+ * has acknowledged. Any node that has not stopped in order may be such a side. Nodes that have left
+ * matter if they may have all copies of a session. */
+static void check_size(struct backup_run *run)
+{
     struct weft_node_answer answer = {0};
-    uint32_t dead = 0, expected = run->nodes_min > 0 ? (uint32_t)run->nodes_min : run->expect;
+    uint32_t expected = run->nodes_min > 0 ? (uint32_t)run->nodes_min : run->expect;
     uint32_t missing = expected > run->count ? expected - run->count : 0, quorum = 0;
-    const struct weft_result *result = weft_status_wait(run->ctl->client, run->ctl->timeout_ms);
-    if (run->nodes_min == 0 && coverage_next(result, &answer) && answer.error == WEFT_OK)
+    const struct weft_result *status = weft_status_wait(run->ctl->client, run->ctl->timeout_ms);
+    if (status->error != WEFT_OK)
+        fail_node(run, status->node, status->error, status->text);
+    if (run->nodes_min == 0 && coverage_next(status, &answer) && answer.error == WEFT_OK)
         quorum = coverage_status(answer.rows).min_members;
+    uint32_t lost = find_absent(run, status);
+    lost = MAX(lost, missing);
+    if (run->nodes_min == 0 && run->absent[0] != '\0')
+        fail(run, WEFT_CLUSTER_REPARTITION,
+             "%u of %u nodes are unreachable, and may have newer data:%.*s; reconnect or start "
+             "them, run `weftctl node remove NAME` for one that is gone for good, or pass --nodes "
+             "%u to back up the others",
+             lost, lost + run->count, (int)MIN(strlen(run->absent) - 1, NAMED_BYTES_MAX),
+             run->absent, run->count);
     if (missing > 0 && missing >= quorum)
         fail(run, WEFT_CLUSTER_REPARTITION,
              "only %u of %u nodes are alive; --nodes sets the number", run->count, expected);
-    if (run->nodes_min > 0)
-        return;
-    /* A node that has started since a loss has no such member, but expects it. */
-    uint32_t absent = cmd_remove_count_expected(result);
-    result = weft_members_wait(run->ctl->client, true, run->ctl->timeout_ms);
-    if (result->error != WEFT_OK)
-        fail_node(run, result->node, result->error, result->text);
-    for (struct weft_rows rows = result->rows; weft_next_member(&rows, &row);)
-        dead += row.state == WEFT_MEMBER_DEAD;
-    dead = MAX(dead, MAX(absent, missing));
-    if (dead >= run->count || dead > run->copies)
+    if (run->nodes_min == 0 && (lost >= run->count || lost > run->copies))
         fail(run, WEFT_CLUSTER_REPARTITION,
              "%u of %u nodes are unreachable, and may have newer data; if they are gone, pass "
              "--nodes %u",
-             dead, dead + run->count, run->count);
+             lost, lost + run->count, run->count);
 }
 
 /* Begins on all members, and waits up to the timeout for a cluster that is changing. */
@@ -271,6 +304,11 @@ static int report_success(const struct backup_run *run, const char *path)
         {"bytes", "DATA BYTES", NULL, OUTPUT_NUMBER, false},
     };
     static const struct output_view view = {OUTPUT_COLUMNS(columns)};
+    if (run->absent[0] != '\0')
+        (void)fprintf(stderr,
+                      "weftctl: warning: the backup lacks what only these unreachable nodes "
+                      "have:%.*s\n",
+                      (int)MIN(strlen(run->absent) - 1, NAMED_BYTES_MAX), run->absent);
     if (strcmp(path, "-") == 0) {
         fprintf(stderr, "weftctl: backed up %u nodes with %llu sessions\n", run->count,
                 (unsigned long long)run->sessions);

@@ -101,16 +101,18 @@ static struct status_row decode_status(const struct weft_node_answer *answer)
     return row;
 }
 
-uint32_t cmd_remove_count_expected(const struct weft_result *status)
+uint32_t cmd_remove_list_expected(const struct weft_result *status, char *list, size_t list_bytes)
 {
     struct weft_node_answer answer = {0};
     uint32_t most = 0;
+    list[0] = '\0';
     while (coverage_next(status, &answer)) {
         const struct span names = decode_status(&answer).expected;
         uint32_t count = names.bytes > 0;
         for (size_t at = 0; at < names.bytes; at++)
             count += names.data[at] == ',';
         most = count > most ? count : most;
+        add_names(list, list_bytes, names);
     }
     return most;
 }

@@ -7,8 +7,9 @@
 /* Declares a lost node ended. Returns EXIT_NOTHING if no member knows a lost node of that name. */
 int cmd_remove_run(struct ctl *ctl);
 
-/* Returns the highest number of absent nodes that a member expects, in a result of weft_status. */
-uint32_t cmd_remove_count_expected(const struct weft_result *status);
+/* Lists the absent nodes that members expect, as in " b, c,", from a result of weft_status. Returns
+ * the highest number that one member expects. */
+uint32_t cmd_remove_list_expected(const struct weft_result *status, char *list, size_t list_bytes);
 
 enum { CMD_REMOVE_NOTE_BYTES = 1024 };
 

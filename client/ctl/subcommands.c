@@ -363,7 +363,8 @@ static const struct argp_option match_options[] = {
 };
 
 static const struct argp_option backup_options[] = {
-    {"nodes", FLAG_NODES, "N", 0, "fail with fewer than N nodes (default: their `expect`)", 0},
+    {"nodes", FLAG_NODES, "N", 0,
+     "accept N nodes or more, even if others are unreachable (default: all, and `expect`)", 0},
     {0},
 };
 

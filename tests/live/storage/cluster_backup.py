@@ -137,12 +137,30 @@ def a_cluster_that_lost_its_data_does_not_destroy_the_backup(mesh):
 
 def a_majority_that_may_lack_sessions_is_refused(mesh):
     nodes, path = _mqtt.cluster(mesh, 5), f"{mesh.folder}/backup"
-    for code in (0, 1):
-        nodes[-1].kill()
-        nodes = nodes[:-1]
-        mesh.wait_agreed(*nodes)
-        error = mesh.ctl(nodes[0], "-t", "10s", "cluster", "backup", path, code=code)[1]
-    check("2 of 5 nodes are unreachable" in error, error)
+    for node in nodes[3:]:
+        node.kill()
+    mesh.wait_agreed(*nodes[:3])
+    command = "-t", "1s", "cluster", "backup", path
+    wait_until(lambda: "2 of 5 nodes are unreachable" in mesh.ctl(nodes[0], *command, code=1)[1],
+               "it is refused")
+
+
+def one_unreachable_node_is_refused_unless_it_has_stopped(mesh):
+    a, b, c, d = start_cluster(mesh, "abcd", "--expect", "1")
+    path = pathlib.Path(mesh.folder, "backup")
+    command = "-t", "1s", "cluster", "backup", str(path)
+    d.signal(signal.SIGTERM)
+    check(d.wait_exit() == 0, "d leaves")
+    mesh.wait_agreed(a, b, c)
+    mesh.ctl(a, "-t", "30s", "cluster", "backup", str(path))
+    good = path.read_bytes()
+    c.signal(signal.SIGSTOP)
+    mesh.wait_agreed(a, b)
+    wait_until(lambda: "newer data: c; " in mesh.ctl(a, *command, code=1)[1], "it names the node")
+    check(path.read_bytes() == good, "the earlier backup is kept")
+    warning = mesh.ctl(a, "-t", "30s", *command[2:], "--nodes", "2")[1]
+    check("unreachable nodes have: c" in warning, warning)
+    c.kill()
 
 
 def a_joiner_counts_the_nodes_that_were_lost_before_it(mesh):
@@ -229,6 +247,8 @@ run_tests([five_nodes_under_load_restore_onto_three, what_moves_to_a_node_that_w
            a_large_inbox_is_restored_on_one_shard, a_change_of_members_fails_the_backup,
            missing_nodes_leave_the_old_file, a_backup_requires_configure,
            a_cluster_that_lost_its_data_does_not_destroy_the_backup,
-           a_majority_that_may_lack_sessions_is_refused, stale_files_do_not_replace_a_backup,
+           a_majority_that_may_lack_sessions_is_refused,
+           one_unreachable_node_is_refused_unless_it_has_stopped,
+           stale_files_do_not_replace_a_backup,
            a_node_without_most_members_needs_stale, the_last_node_of_a_shrunk_cluster_is_backed_up,
            a_joiner_counts_the_nodes_that_were_lost_before_it])

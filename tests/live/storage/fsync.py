@@ -120,7 +120,7 @@ def a_withdrawn_node_prevents_no_backup(mesh):
     with disk_is(c, "failing"):
         mesh.ctl(a, "-t", "1s", "topic", "set", "price", "4", code=None)
         wait_until(lambda: "state=dead" in a.log(), "the node withdraws")
-        mesh.ctl(a, "-t", "20s", "cluster", "backup", f"{mesh.folder}/backup")
+        mesh.ctl(a, "-t", "20s", "cluster", "backup", f"{mesh.folder}/backup", "--nodes", "2")
         out = mesh.ctl(a, "-t", "1s", "check", "cluster", "--nodes", "3", "--storage", code=2)[0]
         check("no storage problems" not in out, out)
 
