@@ -47,6 +47,17 @@ static bool find_obstacle(const struct result *result, struct span nodes,
     return failure->code != ERROR_OK || !result->is_complete || result->failed > result->ended;
 }
 
+static bool has_early_node(struct span nodes)
+{
+    struct node_answer answer;
+    enum error error;
+    while (schema_group_next(&node_answer_schema, &nodes, &answer, &error)) {
+        if (answer.code == ERROR_OUTCOME_UNKNOWN)
+            return true;
+    }
+    return false;
+}
+
 /* Returns the time of the next attempt, or 0 if too little is left. */
 static uint64_t schedule_attempt(struct api_attempts *attempts, uint64_t now_ns)
 {
@@ -94,8 +105,14 @@ uint64_t api_until_complete_evaluate(struct api_attempts *attempts, struct api_p
             *failure = api_routes_error(ERROR_OUTCOME_UNKNOWN, failure->errmsg);
         return 0;
     }
-    if (!find_obstacle(&result, nodes, failure, &why))
+    attempts->was_early |= has_early_node(nodes);
+    if (!find_obstacle(&result, nodes, failure, &why)) {
+        if (attempts->was_early)
+            *failure = api_routes_error(ERROR_OUTCOME_UNKNOWN,
+                                        span_text("the command is complete, but a node lagged, so "
+                                                  "sessions may have missed the earlier writes"));
         return 0;
+    }
     uint64_t next_ns = schedule_attempt(attempts, now_ns);
     if (next_ns == 0)
         *failure = time_out(attempts, &why, errmsg);

@@ -11,6 +11,7 @@ struct api_attempts {
     uint64_t end_ns;
     uint32_t pause_ms; /* 0 during the first attempt */
     uint32_t applied;  /* a lower bound of the sessions that all attempts have changed */
+    bool was_early;    /* a node has overtaken the caller's writes, which no attempt can repair */
 };
 
 /* Sets the timeout of the next attempt. */

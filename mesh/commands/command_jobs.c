@@ -13,6 +13,7 @@
 #include "mesh/commands/command_commit.h"
 #include "mesh/commands/command_coverage.h"
 #include "mesh/commands/command_hints.h"
+#include "mesh/commands/command_order.h"
 #include "mesh/durable/named_control.h"
 #include "mesh/emit/subscriptions/barrier_requests.h"
 #include "mesh/failover/failover.h"
@@ -288,12 +289,13 @@ static struct command_job *find_pinned(const struct commands *commands,
 }
 
 /* Takes over the sessions that the first round pinned. Returns false if they have expired. */
-static bool take_pinned(struct commands *commands, const struct job_start *start,
+static bool take_pinned(struct commands *commands, struct job_start *start,
                         struct matching *matching)
 {
     struct command_job *job = find_pinned(commands, start);
     if (job == NULL)
         return false;
+    start->origin.is_early = job->origin.is_early; /* only that round has waited */
     *matching = job->matching;
     job->matching = (struct matching){0};
     release_job(commands, job);
@@ -332,7 +334,7 @@ static bool finish_job(struct commands *commands, struct command_job *job,
 
 /* Finds the sessions to change: in the second round the pinned ones that still match, else all that
  * match. On failure, sets the error in `reply`. */
-static bool find_matching(struct commands *commands, const struct job_start *start,
+static bool find_matching(struct commands *commands, struct job_start *start,
                           const struct filter *filter, struct matching *matching,
                           struct command_result *reply)
 {
@@ -504,7 +506,9 @@ enum error command_jobs_from_node(struct commands *commands, const struct node *
     struct strbuf errmsg;
     struct command_result reply;
     struct job_start start = {
-        .origin = {.instance = node->instance, .correlation = message->correlation},
+        .origin = {.instance = node->instance,
+                   .correlation = message->correlation,
+                   .is_early = command_order_is_early(commands, command)},
         .command = command,
         .message = message,
     };

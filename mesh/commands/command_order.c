@@ -54,6 +54,22 @@ static bool has_logs(const struct commands *commands, struct span heads)
     return true;
 }
 
+bool command_order_is_early(const struct commands *commands, const struct command *command)
+{
+    return command->issued_ms == 0 && !has_logs(commands, command->heads);
+}
+
+void command_order_report(struct command_result *reply)
+{
+    if (reply->result.code != ERROR_OK || reply->result.applied == 0)
+        return;
+    reply->result.code = ERROR_OUTCOME_UNKNOWN;
+    reply->result.text =
+        span_text("the command was executed, but its node lags behind the topic "
+                  "writes, so the sessions may not have received the earlier ones");
+    reply->rows = (struct span){};
+}
+
 static struct held_command *held_of(struct list_node *link)
 {
     return LIST_ITEM(link, struct held_command, link);

@@ -254,6 +254,8 @@ void commands_deliver(struct commands *commands, const struct command_origin *or
 {
     const struct node *node = peers_find(commands->env.peers, origin->instance);
     if (origin->instance != commands->env.context->instance) {
+        if (origin->is_early)
+            command_order_report(reply);
         command_dedup_store(commands->dedup, origin->entry, &reply->result, reply->rows);
         commands_reply_to_node(commands, node, origin->correlation, reply);
         return;
@@ -752,7 +754,8 @@ static enum error change_from_node(struct commands *commands, const struct node 
     struct strbuf errmsg;
     struct command_result reply;
     struct command_origin origin = {.instance = node->instance,
-                                    .correlation = message->correlation};
+                                    .correlation = message->correlation,
+                                    .is_early = command_order_is_early(commands, command)};
     struct commit_needs needs = command_commit_begin(commands, command->timeout_ms);
     if (command->id.bytes != COMMAND_ID_BYTES ||
         command_apply_read(&effect, command, message->body, &errmsg) != ERROR_OK)

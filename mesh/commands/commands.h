@@ -25,6 +25,7 @@ struct command_origin {
     uint64_t instance;        /* of the coordinator, which may be this node */
     uint64_t correlation;     /* its number for the command */
     uint32_t entry;           /* for another node: in command_dedup.h */
+    bool is_early;            /* for another node: see command_order_is_early */
     struct session_id closes; /* a local requester that its own command closes after the result */
 };
 

@@ -46,6 +46,7 @@ async def repeat(attempt: Callable[[float], Awaitable[Result[Previous]]], timeou
     """Calls attempt(timeout) until it succeeds. Raises Error otherwise."""
     clock = asyncio.get_running_loop().time
     end, pause, applied, obstacle = clock() + timeout, PAUSE_S, 0, ""
+    early = ""  # a node has overtaken the caller's writes, which no further attempt can repair
     while (left := end - clock()) >= 0.001:
         try:
             result = await attempt(min(left, ATTEMPT_MAX_S))
@@ -61,7 +62,11 @@ async def repeat(attempt: Callable[[float], Awaitable[Result[Previous]]], timeou
                 raise
         else:
             applied = applied + result.applied if is_close else max(applied, result.applied)
+            early = next((f"{node.node}: {node.text}" for node in result.nodes
+                          if node.code == Code.OUTCOME_UNKNOWN), early)
             if not (obstacle := _obstacle(result)):
+                if early:
+                    raise Error(Code.OUTCOME_UNKNOWN, early)
                 return dataclasses.replace(result, applied=applied,
                                            matched=result.matched + applied - result.applied)
         if (spare := end - ATTEMPT_MIN_S - clock()) <= 0:

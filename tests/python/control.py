@@ -50,6 +50,11 @@ class UntilComplete(ClientTest):
             self.assertEqual((error.code, error.may_have_run), (code, len(results) > 1))
         self.assertIn("b: silent", error.text)
 
+    async def test_a_later_attempt_does_not_hide_overtaken_writes(self) -> None:
+        early = {"row": {"code": Code.OUTCOME_UNKNOWN, "text": "lags"}}
+        error = await self.verdict(self.client.close_sessions(ALL), early, COMPLETE)
+        self.assertEqual((error.code, error.text), (Code.OUTCOME_UNKNOWN, "b: lags"))
+
     async def test_what_must_not_repeat_is_refused(self) -> None:
         limited = weft.Matching("all", expect_max=1, until_complete=True)
         for call in (self.client.disconnect_sessions(ALL), self.client.close_sessions(limited),

@@ -4,7 +4,7 @@ import test from 'node:test';
 import { writeGroups } from '../../web/client/codec.js';
 import { FakeMesh } from './_fake_node.mjs';
 
-const ACCESS_DENIED = 33, CLUSTER_ROUTING = 42, LIMIT_REACHED = 48;
+const ACCESS_DENIED = 33, CLUSTER_ROUTING = 42, OUTCOME_UNKNOWN = 44, LIMIT_REACHED = 48;
 const ALL = { filter: 'all' }, REPEATED = { untilComplete: true, timeout: '60s' };
 const COMPLETE = { is_complete: true };
 
@@ -23,6 +23,13 @@ function withClient(name, run) {
         await run(mesh, client.control, client).finally(() => client.close());
     });
 }
+
+withClient('a later attempt does not hide overtaken writes', async (mesh, control) => {
+    const call = assert.rejects(control.setConflated(ALL, true, REPEATED),
+        { code: 'OUTCOME_UNKNOWN', message: /b: lags/ });
+    await reply(mesh, { row: { code: OUTCOME_UNKNOWN, text: 'lags' } }, COMPLETE);
+    await call;
+});
 
 withClient('a command is repeated until no session can have been missed', async (mesh, control) => {
     for (const first of [{}, { code: CLUSTER_ROUTING }, { ...COMPLETE, failed: 1 },

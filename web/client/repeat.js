@@ -3,7 +3,7 @@
 import { TIMEOUT_MS } from './calls.js';
 import { readGroups } from './codec.js';
 import { milliseconds, pause } from './durations.js';
-import { WeftError } from './errors.js';
+import { WeftError, errorName } from './errors.js';
 import { VERBS } from './wire.js';
 
 const PAUSE_MS = 100, PAUSE_MAX_MS = 1000, ATTEMPT_MIN_MS = 200, ATTEMPT_MAX_MS = 10000;
@@ -11,6 +11,9 @@ const GRACE_MS = 500; // the node's result at the deadline has the better explan
 const TRANSIENT = ['OVERLOADED', 'TIMEOUT', 'SESSION_CLOSED', 'CLUSTER_ROUTING', 'OUTCOME_UNKNOWN',
     'NOT_READY', 'LIMIT_REACHED'];
 const STRING_OR_PARENTHESIS = /'(?:\\.|[^'\\])*'?|"(?:\\.|[^"\\])*"?|[()]/g;
+
+/** @param {import('./codec.js').Fields} row */
+const isEarly = row => errorName(row.code) === 'OUTCOME_UNKNOWN';
 
 /** Returns why an attempt may have missed a session, or '' if it has not.
  *  @param {import('./calls.js').Answer} answer */
@@ -40,6 +43,7 @@ function attemptFilter(wire, { verb, filter }) {
 export async function repeat(wire, fields, body, { timeout = TIMEOUT_MS, signal }) {
     const end = performance.now() + milliseconds(timeout, 'timeout');
     let total = 0, obstacle = '';
+    let early; // a node has overtaken the caller's writes, which no further attempt can repair
     for (let wait = PAUSE_MS, left; (left = end - performance.now()) > 0; wait *= 2) {
         const ms = Math.ceil(Math.min(left, ATTEMPT_MAX_MS));
         try {
@@ -49,8 +53,9 @@ export async function repeat(wire, fields, body, { timeout = TIMEOUT_MS, signal 
             const { matched = 0, applied = 0 } = answer.fields;
             total = fields.verb === VERBS.CLOSE ? total + applied : Math.max(total, applied);
             Object.assign(answer.fields, { applied: total, matched: matched + total - applied });
+            early ??= readGroups(answer.body, 'node_answer').find(isEarly);
             obstacle = obstacleOf(answer);
-            if (!obstacle) return answer;
+            if (!obstacle && !early) return answer;
         } catch (cause) {
             const error = /** @type {WeftError} */ (cause);
             if (wire.isClosed() || !TRANSIENT.includes(error.code)) {
@@ -61,6 +66,9 @@ export async function repeat(wire, fields, body, { timeout = TIMEOUT_MS, signal 
                     : new WeftError('OUTCOME_UNKNOWN', error.message, { cause });
             }
             obstacle = error.message;
+        }
+        if (early && !obstacle) {
+            throw new WeftError('OUTCOME_UNKNOWN', `${early.node}: ${early.text}`);
         }
         const spare = end - ATTEMPT_MIN_MS - performance.now();
         if (spare <= 0) break;

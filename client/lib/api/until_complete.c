@@ -28,6 +28,7 @@ struct repetition {
     uint64_t started_ns, until_ns;
     uint32_t pause_ms; /* 0 during the first attempt */
     uint32_t applied;  /* a lower bound of the sessions that all attempts have changed */
+    bool was_early;    /* a node has overtaken the caller's writes, which no attempt can repair */
     weft_result_fn *callback;
     void *user;
     struct command command; /* its spans and the body point into `memory` */
@@ -92,6 +93,16 @@ static bool find_obstacle(const struct weft_client *client, const struct weft_re
            result->failed > client->coverage.ended;
 }
 
+static bool has_early_node(const struct weft_result *result)
+{
+    struct weft_node_answer answer;
+    for (struct weft_rows nodes = result->nodes; weft_next_node(&nodes, &answer);) {
+        if (answer.error == WEFT_OUTCOME_UNKNOWN)
+            return true;
+    }
+    return false;
+}
+
 static void time_out(struct repetition *repetition, struct weft_result verdict,
                      const struct weft_node_answer *why)
 {
@@ -133,11 +144,17 @@ static void on_attempt(struct weft_client *client, const struct weft_result *res
         repetition->applied += result->applied;
     else if (result->applied > repetition->applied)
         repetition->applied = result->applied;
+    repetition->was_early |= has_early_node(result);
     if (result->error != WEFT_OK && (is_closed || !is_transient(result->error))) {
         if (repetition->pause_ms > 0 && !weft_may_have_run(result->error))
             verdict.error = WEFT_OUTCOME_UNKNOWN; /* an earlier attempt may have run */
         end_repetition(client, repetition, verdict);
     } else if (!find_obstacle(client, result, &why)) {
+        if (repetition->was_early) {
+            verdict.error = WEFT_OUTCOME_UNKNOWN;
+            verdict.text = client_text(span_text("the command is complete, but a node lagged, so "
+                                                 "sessions may have missed the earlier writes"));
+        }
         end_repetition(client, repetition, verdict);
     } else if (!schedule_attempt(repetition)) {
         time_out(repetition, verdict, &why);

@@ -306,13 +306,15 @@ static void judge_vector(struct check_commands *check, struct world *world, stru
     struct node_answer part;
     struct result sum = {0};
     enum error error = ERROR_OK;
-    bool is_list = issued->verb == COMMAND_LIST_SESSIONS;
+    bool is_list = issued->verb == COMMAND_LIST_SESSIONS, is_early = false;
     while (schema_group_next(&node_answer_schema, &body, &part, &error)) {
         sum.nodes_asked++;
         sum.matched += part.matched;
         sum.applied += part.applied;
         sum.failed += part.failed;
-        if (part.code != ERROR_OK)
+        /* Such a node has executed the command, but without the earlier writes. */
+        is_early |= part.code == ERROR_OUTCOME_UNKNOWN;
+        if (part.code != ERROR_OK && part.code != ERROR_OUTCOME_UNKNOWN)
             continue;
         judge_count(check, world, issued, &part);
         uint32_t node = node_of(world, part.instance);
@@ -329,7 +331,7 @@ static void judge_vector(struct check_commands *check, struct world *world, stru
                            "of %u + %u of %u sessions at %u nodes the total is %u + %u of %u at %u",
                            sum.applied, sum.failed, sum.matched, sum.nodes_asked, result->applied,
                            result->failed, result->matched, result->nodes_asked);
-    if (result->is_complete != (result->nodes_asked == result->nodes_answered))
+    if (result->is_complete != (result->nodes_asked == result->nodes_answered && !is_early))
         fail_unless_forged(check->faults, world, "commands",
                            "%u of %u nodes answered: complete is wrong", result->nodes_answered,
                            result->nodes_asked);

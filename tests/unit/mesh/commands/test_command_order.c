@@ -78,12 +78,42 @@ Test(command_order, later_commands_of_the_caller_stay_behind)
     cr_assert_eq(cluster_letters(user, KIND_UPDATE), 1);
 }
 
-Test(command_order, a_close_succeeds_on_a_node_that_stays_behind)
+Test(command_order, a_close_on_a_node_that_stays_behind_runs_but_is_no_success)
+{
+    for (unsigned i = 0; i < 3; i++) {
+        struct node_answer answers[CLUSTER_NODES];
+        struct result result;
+        write_behind_slow_link();
+        send_command((struct command){.verb = COMMAND_CLOSE,
+                                      .filter = span_text(i == 0 ? "" : "desk is 'fx'"),
+                                      .expect_max = i == 2,
+                                      .timeout_ms = 200},
+                     9);
+        cluster_wait_ms(150);
+        cr_assert_eq(cluster_count(2, COUNTER_commands_applied), 1);
+        cr_assert_eq(cluster_count(2, COUNTER_commands_unordered), 1);
+        cr_assert(cluster_heard(2, NOTICE_FIXED_LIMIT));
+        const struct message *message = cluster_find(caller, KIND_RESULT, 9);
+        cr_assert_eq(schema_decode(&result_schema, message->fields, &result), ERROR_OK);
+        cr_assert_eq(result.code, i == 0 ? ERROR_OUTCOME_UNKNOWN : ERROR_OK, "case %u", i);
+        cr_assert(result.applied == 1 && !result.is_complete, "case %u", i);
+        if (i > 0) {
+            cr_assert_eq(cluster_answers(caller, 9, answers, CLUSTER_NODES), 3);
+            cr_assert_eq(answers[2].code, ERROR_OUTCOME_UNKNOWN);
+        }
+        cluster_end();
+    }
+}
+
+Test(command_order, a_node_that_stays_behind_and_has_no_match_reports_no_error)
 {
     write_behind_slow_link();
-    send_command((struct command){.verb = COMMAND_CLOSE, .timeout_ms = 200}, 9);
+    const struct command close = {
+        .verb = COMMAND_CLOSE, .filter = span_text("desk is 'other'"), .timeout_ms = 200};
+    struct result result;
+    send_command(close, 9);
     cluster_wait_ms(150);
-    expect_success(9);
-    cr_assert_eq(cluster_count(2, COUNTER_commands_unordered), 1);
-    cr_assert(cluster_heard(2, NOTICE_FIXED_LIMIT));
+    const struct message *message = cluster_find(caller, KIND_RESULT, 9);
+    cr_assert_eq(schema_decode(&result_schema, message->fields, &result), ERROR_OK);
+    cr_assert(result.is_complete);
 }

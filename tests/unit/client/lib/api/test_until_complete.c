@@ -74,6 +74,14 @@ static void close_held(uint32_t timeout_ms)
     cr_assert_eq(weft_close_matching(client, &held, "bye", timeout_ms, on_verdict, NULL), WEFT_OK);
 }
 
+Test(until_complete, a_later_attempt_does_not_hide_overtaken_writes)
+{
+    close_held(60000);
+    reply((struct result){.matched = 1, .applied = 1}, ERROR_OUTCOME_UNKNOWN);
+    reply((struct result){.is_complete = true}, ERROR_OK);
+    cr_assert(verdicts == 1 && verdict.error == WEFT_OUTCOME_UNKNOWN && verdict.applied == 1);
+}
+
 Test(until_complete, repeats_until_no_session_can_have_been_missed)
 {
     char filter[] = NODE_HELD_FILTER;
