@@ -7,6 +7,8 @@
  *      that a member whose clock is ahead cannot start it again. */
 #include "mesh/service_base/lost_nodes.h"
 
+#include "mesh/service_base/last_members.h"
+#include "mesh/topics/retained_values.h"
 #include "mesh/topics/topics.h"
 
 /* A node that refuses connections is declared dead well within this time. An older refusal had
@@ -35,6 +37,9 @@ static uint64_t left_ns(const struct service_env *env, const struct lost_node *l
 /* A removal must outlast the tombstones of all members, which did not see the loss at one time. */
 static bool is_obsolete(const struct service_env *env, const struct lost_node *lost)
 {
+    if (lost_node_is_absent(lost) &&
+        side_roster_has(&env->lost_nodes->roster, peers_name(&lost->node)))
+        return false; /* a joiner needs it, however old it is */
     bool has_tombstone = lost->source == LOST_WITNESSED || lost->state == LOST_REMOVED;
     uint64_t tombstone_ns = (env->context->config->gossip.tombstone_h + 1) * HOUR_NS;
     return age_ns(env, lost) >= 2 * window_ns(env) &&
@@ -182,13 +187,83 @@ static const struct node *with_lower_name(const struct node *node, const struct 
     return span_compare(peers_name(other), peers_name(node)) < 0 ? other : node;
 }
 
+/* Returns whether the roster has absent nodes, and its members are not the larger side. */
+static bool is_outvoted(const struct service_env *env)
+{
+    const struct lost_nodes *table = env->lost_nodes;
+    const struct node *first = nullptr;
+    uint32_t members = 0, absent = 0;
+    if (table->roster.count == 0)
+        return false;
+    for (const struct node *node = nullptr; (node = peers_next(env->peers, node)) != nullptr;) {
+        if (!side_roster_has(&table->roster, peers_name(node)))
+            continue;
+        members++;
+        first = first == nullptr ? node : with_lower_name(first, node);
+    }
+    bool breaks_tie = first != nullptr;
+    for (uint32_t i = 0; i < table->count; i++) {
+        const struct lost_node *lost = &table->all[i];
+        if (!lost_node_is_absent(lost) || !side_roster_has(&table->roster, peers_name(&lost->node)))
+            continue;
+        absent++;
+        breaks_tie = breaks_tie && with_lower_name(first, &lost->node) == first;
+    }
+    return absent > 0 && members + breaks_tie <= absent;
+}
+
+static void add_to_roster(const struct service_env *env, const struct node *node)
+{
+    side_roster_add(&env->lost_nodes->roster, &env->context->memory,
+                    side_roster_hash(peers_name(node)));
+}
+
+/* A member that is still starting may have joined after the partition began, and the absent nodes
+ * no longer count one that they saw stop. has_just_opened: this node has seen neither. */
+static void begin_roster(const struct service_env *env, bool has_just_opened)
+{
+    const struct lost_nodes *table = env->lost_nodes;
+    uint64_t divided_ns = 0;
+    for (const struct node *node = nullptr; (node = peers_next(env->peers, node)) != nullptr;) {
+        if (has_just_opened || node->instance == env->context->instance ||
+            retained_values_has_log(env->topics, node->instance, 1))
+            add_to_roster(env, node);
+    }
+    for (uint32_t i = 0; i < table->count; i++) {
+        const struct lost_node *lost = &table->all[i];
+        if (lost_node_is_absent(lost) && lost->source == LOST_WITNESSED &&
+            lost->lost_ns > divided_ns)
+            divided_ns = lost->lost_ns;
+    }
+    for (uint32_t i = 0; i < table->count; i++) {
+        const struct lost_node *lost = &table->all[i];
+        if (lost_node_is_absent(lost) || (lost->has_stopped && lost->lost_ns >= divided_ns))
+            add_to_roster(env, &lost->node);
+    }
+    lost_nodes_review_at(env, env->context->now_ns);
+}
+
+static void update_roster(const struct service_env *env)
+{
+    struct side_roster *roster = &env->lost_nodes->roster;
+    bool has_just_opened = roster->ready_ns == 0;
+    if (env->last_members->state == LAST_MEMBERS_RESTORED) /* this node is starting */
+        return;
+    if (has_just_opened)
+        roster->ready_ns = env->context->now_ns;
+    if (!topics_is_on_smaller_side(env->topics))
+        side_roster_clear(roster, &env->context->memory);
+    else if (roster->count == 0)
+        begin_roster(env, has_just_opened);
+}
+
 void lost_nodes_publish(const struct service_env *env)
 {
     struct lost_nodes *table = env->lost_nodes;
     const struct node *first = peers_next(env->peers, NULL);
     uint64_t absent[LOST_NODES_MAX] MEMORY_UNINITIALIZED;
     uint32_t absent_count = 0;
-    bool is_discounted = false;
+    bool is_discounted = is_outvoted(env);
     table->published = table->changes;
     for (const struct node *node = first; (node = peers_next(env->peers, node)) != NULL;)
         first = with_lower_name(first, node);
@@ -200,6 +275,7 @@ void lost_nodes_publish(const struct service_env *env)
         is_discounted = is_discounted || table->all[i].saw_leave;
     }
     topics_set_absent(env->topics, absent, absent_count, is_discounted ? 0 : first->instance);
+    update_roster(env);
 }
 
 void lost_nodes_gone(const struct service_env *env, uint64_t instance, uint64_t incarnation,

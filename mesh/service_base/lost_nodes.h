@@ -21,6 +21,7 @@
 
 #include "mesh/base/timer_wheel.h"
 #include "mesh/service_base/service_env.h"
+#include "mesh/service_base/side_roster.h"
 
 enum { LOST_NODES_MAX = 1024 }; /* three times the largest supported cluster */
 
@@ -79,13 +80,14 @@ struct lost_node {
 struct lost_nodes {
     struct lost_node *all; /* in no order; a change of the table moves them */
     uint32_t count, capacity;
-    uint64_t changes;       /* counts those of the table and of the members */
-    uint64_t published;     /* `changes` at the last lost_nodes_publish */
-    uint64_t returned_ns;   /* when a lost node last became a member again; 0: never */
-    uint64_t declared_ns;   /* when a member was last declared dead; 0: never */
-    bool is_unreplaced;     /* a member was declared dead, and none has joined since */
-    bool is_shared;         /* the cluster has had named sessions, so absences matter to others */
-    bool has_file_list;     /* the sessions file had a list of nodes */
+    uint64_t changes;     /* counts those of the table and of the members */
+    uint64_t published;   /* `changes` at the last lost_nodes_publish */
+    uint64_t returned_ns; /* when a lost node last became a member again; 0: never */
+    uint64_t declared_ns; /* when a member was last declared dead; 0: never */
+    bool is_unreplaced;   /* a member was declared dead, and none has joined since */
+    bool is_shared;       /* the cluster has had named sessions, so absences matter to others */
+    bool has_file_list;   /* the sessions file had a list of nodes */
+    struct side_roster roster;
     struct deadline review; /* of lost_reports.c; it follows every change */
 };
 
@@ -129,8 +131,8 @@ void lost_nodes_probe_ports(const struct service_env *env);
 void lost_nodes_recall(const struct service_env *env, uint64_t instance, struct span address,
                        bool has_stopped, bool saw_leave);
 
-/* Passes the absent nodes on to topics. Call it before they execute a write, if `changes` has
- * passed `published`. */
+/* Passes the absent nodes on to topics, and begins or ends the roster. Call it before they execute
+ * a write, if `changes` has passed `published`. */
 void lost_nodes_publish(const struct service_env *env);
 
 /* Merges what a member or the file reports, unless this node knows better. */

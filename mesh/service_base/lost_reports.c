@@ -12,7 +12,10 @@
  * expect it. It is also listed while a member lists the node as expected. For example, a node that
  * is declared dead and then leaves is unknown to the membership of a joiner, which has taken the
  * report of its loss in between. The joiner lists it, and the others correct it. Finally, it is
- * listed once the node has stranded sessions, so that the warning outlasts a rolling restart. */
+ * listed once the node has stranded sessions, so that the warning outlasts a rolling restart.
+ *
+ * A roster (side_roster.h) takes one or more further entries with that path. Each has the instance
+ * 0, which makes it invalid as a report, and then the hashes of names (u32 each). */
 #include "mesh/service_base/lost_reports.h"
 
 #include "mesh/topics/topics.h"
@@ -22,6 +25,8 @@
 enum {
     ROW_HEAD_BYTES = 26,
     UNSHARED = 0x80,
+    ROSTER_NAMES =
+        (OWNERSHIP_VALUE_BYTES_MAX - sizeof(uint64_t)) / sizeof(uint32_t), /* per entry */
     /* Only the lowest instances that know of an absence list it, and the higher ones give them time
      * to. Otherwise each half of 300 nodes would replicate 22,500 entries after a partition. */
     LISTERS = 3,
@@ -171,6 +176,7 @@ static bool must_list(const struct service_env *env, const struct lost_node *los
     bool may_run = lost_nodes_is_silent(env, lost) ||
                    (lost_node_is_presumed_running(lost) && lost_nodes_is_expected(env, lost));
     bool is_needed = lost->state == LOST_REMOVED || lost->has_stranded ||
+                     (env->lost_nodes->roster.count > 0 && lost_node_is_absent(lost)) ||
                      (may_run && last_join_ns(env) >= lost->lost_ns) ||
                      (env->lost_nodes->is_shared && (lost_nodes_is_expected(env, lost) ||
                                                      (lost->state == LOST_ENDED && has_absent)));
@@ -208,12 +214,73 @@ static void list_record(const struct service_env *env, struct lost_node *lost)
     (void)directory_put(env->directory, &entry); /* without memory, the next review tries again */
 }
 
-static void withdraw_entries(const struct service_env *env)
+/* Returns whether the entry is a part of a live node's roster, and starts a reader on its names. */
+static bool read_roster(const struct handler *entry, struct reader *names)
+{
+    reader_init(names, handler_index_value(entry));
+    return entry->shard->visibility == SHARD_LIVE && reader_u64(names) == 0 && !names->is_bad;
+}
+
+/* Takes the roster of a member that has been one since before this node was ready. Any other comes
+ * from another side of a partition that has just ended. */
+static void adopt_roster(const struct service_env *env)
+{
+    struct side_roster *roster = &env->lost_nodes->roster;
+    const struct node *source = nullptr;
+    struct reader names;
+    if (roster->count > 0 && roster->ready_ns != 0)
+        return;
+    for (const struct handler *at = first_entry(env); at != nullptr;
+         at = handler_index_next_name(at)) {
+        if (is_own(env, at) || !read_roster(at, &names))
+            continue;
+        const struct node *lister = peers_find(env->peers, at->shard->writer);
+        if (lister == nullptr || (roster->ready_ns != 0 && lister->joined_ns > roster->ready_ns) ||
+            (source != nullptr && lister != source))
+            continue;
+        if (source == nullptr)
+            side_roster_clear(roster, &env->context->memory);
+        source = lister;
+        while (names.left >= sizeof(uint32_t))
+            side_roster_add(roster, &env->context->memory, reader_u32(&names));
+    }
+    /* A serving node in that roster has seen the same losses, and judges them by itself. */
+    if (roster->ready_ns != 0 && side_roster_has(roster, span_text(env->context->config->name)))
+        side_roster_clear(roster, &env->context->memory);
+}
+
+/* Lists the roster unless enough lower instances do. Returns the number of its entries. */
+static uint32_t list_roster(const struct service_env *env)
+{
+    const struct side_roster *roster = &env->lost_nodes->roster;
+    uint32_t listers = 0, parts = 0;
+    struct reader names;
+    for (const struct handler *at = first_entry(env); at != nullptr;
+         at = handler_index_next_name(at))
+        listers += at->shard->writer < env->context->instance &&
+                   at->session.serial == at->shard->writer && read_roster(at, &names);
+    if (listers >= LISTERS || roster->ready_ns == 0)
+        return 0;
+    for (uint32_t at = 0; at < roster->count; parts++) {
+        struct directory_entry entry = entry_of(env, env->context->instance + parts);
+        uint8_t value[OWNERSHIP_VALUE_BYTES_MAX];
+        struct writer writer;
+        writer_init(&writer, value, sizeof value);
+        writer_u64(&writer, 0);
+        for (; at < roster->count && at / ROSTER_NAMES == parts; at++)
+            writer_u32(&writer, roster->names[at]);
+        entry.value = span_of(value, sizeof value - writer.left);
+        (void)directory_put(env->directory, &entry);
+    }
+    return parts;
+}
+
+static void withdraw_entries(const struct service_env *env, uint32_t roster_parts)
 {
     const struct handler *next;
     for (const struct handler *at = first_entry(env); at != NULL; at = next) {
         next = handler_index_next_name(at);
-        if (!is_own(env, at))
+        if (!is_own(env, at) || at->session.serial - env->context->instance < roster_parts)
             continue;
         const struct lost_node *lost = lost_nodes_find(env, at->session.serial);
         const struct directory_entry entry = entry_of(env, at->session.serial);
@@ -228,6 +295,7 @@ void lost_reports_review(const struct service_env *env)
     struct lost_report report;
     uint64_t expected = 0;
     bool has_entries = false, is_shared;
+    adopt_roster(env);
     for (const struct handler *at = first_entry(env); at != NULL;
          at = handler_index_next_name(at)) {
         has_entries = has_entries || at->shard->visibility != SHARD_LOST;
@@ -237,6 +305,8 @@ void lost_reports_review(const struct service_env *env)
         lost_nodes_merge(env, &report, LOST_LEARNED);
     }
     lost_nodes_probe_ports(env);
+    if (table->roster.count > 0) /* it ends when a member in it has begun to serve */
+        lost_nodes_publish(env);
     lost_nodes_expire(env);
     timer_wheel_cancel(env->context->deadlines, &table->review);
     bool has_absent = lost_nodes_any_may_return(env, 0);
@@ -250,7 +320,7 @@ void lost_reports_review(const struct service_env *env)
         else
             lost->list_ns = 0;
     }
-    withdraw_entries(env);
+    withdraw_entries(env, list_roster(env));
     env->context->counters[COUNTER_nodes_absent] = expected;
     if (has_entries || table->count > 0)
         lost_nodes_review_at(
@@ -274,6 +344,7 @@ void lost_reports_init(struct service_env *env)
 void lost_reports_clear(const struct service_env *env)
 {
     timer_wheel_cancel(env->context->deadlines, &env->lost_nodes->review);
+    side_roster_clear(&env->lost_nodes->roster, &env->context->memory);
     lost_nodes_clear(env);
 }
 

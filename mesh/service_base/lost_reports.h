@@ -4,7 +4,8 @@
  * nodes, those that start first expect the others.
  *
  * Until the cluster has had a named session, nothing is stored. Only removals are reported then,
- * and silent nodes once a member has joined after their loss.
+ * and silent nodes once a member has joined after their loss. The smaller side of a partition
+ * always reports its absent nodes, and its roster (side_roster.h).
  * Memory: a directory entry for each report. */
 #ifndef WEFT_MESH_SERVICE_BASE_LOST_REPORTS_H
 #define WEFT_MESH_SERVICE_BASE_LOST_REPORTS_H

@@ -4,6 +4,7 @@
  *
  * The nodes that count are the serving members and the *absent* ones, which are lost but may still
  * be running. A *side* is larger if it has more than half of them, or half and the lowest name.
+ * Nodes that join the smaller side do not change that; see mesh/service_base/side_roster.h.
  *
  *     sequencer                                   member
  *     SIDE_QUERY  position, absent nodes  ------>  is silent while it sees one of those alive
