@@ -130,6 +130,15 @@ static void report_drop(struct emitter *emitter, const struct recipient *recipie
     client_events_log(emitter->env.sessions, session, NOTICE_INBOX_FULL, values, texts);
 }
 
+void inbox_limits_count_drop(struct emitter *emitter, const struct recipient *recipient,
+                             struct span path)
+{
+    report_drop(emitter, recipient, LIMIT_NODE, 1);
+    client_events_dropped(
+        emitter->env.sessions, recipient->session,
+        (struct drop){.reason = DROP_INBOX_FULL, .path = path, .limit = limit_names[LIMIT_NODE]});
+}
+
 static bool may_read(const struct emitter *emitter, const struct recipient *recipient,
                      const struct emit_message *message)
 {

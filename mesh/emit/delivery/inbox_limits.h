@@ -62,6 +62,10 @@ bool inbox_limits_admit(struct emitter *emitter, struct recipient *recipient,
 bool inbox_limits_admit_from(struct emitter *emitter, struct recipient *recipient,
                              const struct emit_message *message, const struct inbox *copy);
 
+/* Counts, logs and traces a message that memory.inboxes had no space for outside an inbox. */
+void inbox_limits_count_drop(struct emitter *emitter, const struct recipient *recipient,
+                             struct span path);
+
 /* Returns whether the node's inboxes have reached three quarters of memory.inboxes. */
 bool inbox_limits_is_tight(const struct emitter *emitter);
 

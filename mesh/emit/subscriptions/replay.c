@@ -26,13 +26,12 @@ enum {
     JOINT_MIN = 32,    /* fewer subscriptions are always replayed in the order of subscribing */
     BURST_GAP_MS = 50, /* between SUBSCRIBEs of a client that awaits each reply */
     BLOCKED_MS = 5,
-    MISSED_MAX = 256, /* paths per session; the list is searched linearly */
 };
 
 struct missed_value {
     struct list_node link;
     struct emit_message *message; /* nullptr: the value was set, and is read when it is sent */
-    uint64_t hash;
+    uint32_t slot;                /* in replay.slots */
     uint16_t bytes;
     uint8_t path[];
 };
@@ -41,9 +40,12 @@ struct replay {
     struct recipient *recipient;
     struct list *list; /* of emitter->replays that `link` is in; NULL: none */
     struct list_node link;
-    struct list due;         /* subscriptions; the first is being sent, unless .. */
-    struct list joint;       /* .. these are */
-    struct list missed;      /* struct missed_value, oldest first */
+    struct list due;             /* subscriptions; the first is being sent, unless .. */
+    struct list joint;           /* .. these are */
+    struct list missed;          /* struct missed_value, oldest first */
+    struct missed_value **slots; /* the same, in no order */
+    uint32_t slots_capacity;
+    struct hashmap slot_of;  /* by path */
     uint32_t joint_serial;   /* from this replay_serial on, they lack the cursor's topic; 0: none */
     uint64_t scans, skipped; /* single scans, and the topics that they visited in vain */
     uint32_t expected;       /* subscriptions that await their reply */
@@ -79,37 +81,53 @@ bool replay_reserve(struct emitter *emitter, struct recipient *recipient)
         return false;
     replay->recipient = recipient;
     hashmap_init_trusted(&replay->passed, memory, MEMORY_TABLES, emitter->index.trie.nodes.salt);
+    hashmap_init_trusted(&replay->slot_of, memory, MEMORY_TABLES, emitter->index.trie.nodes.salt);
     recipient->replay = replay;
     move_replay(replay, &emitter->replays.ready); /* which frees it if it stays unused */
     return true;
 }
 
-static void free_missed(struct emitter *emitter, struct replay *replay, struct missed_value *missed)
+static struct hashmap_key key_of_missed(const struct replay *replay,
+                                        const struct missed_value *missed)
+{
+    return hashmap_key_of_bytes(&replay->slot_of, span_of(missed->path, missed->bytes));
+}
+
+static void release_missed(struct emitter *emitter, struct replay *replay,
+                           struct missed_value *missed)
 {
     list_remove(&replay->missed, &missed->link);
     emit_message_release(&emitter->store.pool, missed->message);
     emit_message_pool_release(&emitter->store.pool, missed);
 }
 
+static void free_missed(struct emitter *emitter, struct replay *replay, struct missed_value *missed)
+{
+    struct missed_value *last = replay->slots[replay->missed.count - 1];
+    replay->slots[missed->slot] = last;
+    *hashmap_slot(&replay->slot_of, key_of_missed(replay, last)) = last->slot = missed->slot;
+    hashmap_remove(&replay->slot_of, key_of_missed(replay, missed));
+    release_missed(emitter, replay, missed);
+}
+
 static void clear_missed(struct emitter *emitter, struct replay *replay)
 {
     while (replay->missed.first != nullptr)
-        free_missed(emitter, replay, EMIT_ITEM(replay->missed.first, missed_value, link));
+        release_missed(emitter, replay, EMIT_ITEM(replay->missed.first, missed_value, link));
+    hashmap_clear(&replay->slot_of);
+    memory_free(&emitter->env.context->memory, MEMORY_TABLES, (void *)replay->slots,
+                replay->slots_capacity * sizeof(struct missed_value *));
+    replay->slots = nullptr;
+    replay->slots_capacity = 0;
 }
 
 static void forget_missed(struct emitter *emitter, struct replay *replay, struct span path)
 {
     if (replay == nullptr || replay->missed.count == 0)
         return;
-    uint64_t hash = hash_fnv1a(HASH_FNV1A_SEED, path);
-    outbox_charge(emitter->env.context->outbox, replay->missed.count / 32);
-    for (struct list_node *at = replay->missed.last; at != nullptr; at = at->previous) {
-        struct missed_value *missed = CONTAINER_OF(at, struct missed_value, link);
-        if (missed->hash == hash && span_equal(span_of(missed->path, missed->bytes), path)) {
-            free_missed(emitter, replay, missed);
-            return;
-        }
-    }
+    uint32_t slot = hashmap_get(&replay->slot_of, hashmap_key_of_bytes(&replay->slot_of, path));
+    if (slot != HASHMAP_NONE)
+        free_missed(emitter, replay, replay->slots[slot]);
 }
 
 void replay_clear(struct emitter *emitter, struct recipient *recipient)
@@ -541,29 +559,78 @@ static void replay_again(struct emitter *emitter, struct recipient *recipient, s
     }
 }
 
+/* Returns false without memory. */
+static bool add_missed(struct emitter *emitter, struct replay *replay, struct span path,
+                       struct emit_message *message)
+{
+    uint32_t slot = (uint32_t)replay->missed.count;
+    if (!memory_grow(&emitter->env.context->memory, MEMORY_TABLES, (void *)&replay->slots,
+                     sizeof(struct missed_value *), slot, &replay->slots_capacity, 4) ||
+        !hashmap_put(&replay->slot_of, hashmap_key_of_bytes(&replay->slot_of, path), slot))
+        return false;
+    struct missed_value *missed =
+        emit_message_pool_take(&emitter->store.pool, sizeof *missed + path.bytes);
+    missed->message = message == nullptr ? nullptr : emit_message_hold(message);
+    missed->slot = slot;
+    missed->bytes = (uint16_t)path.bytes;
+    memcpy(missed->path, path.data, path.bytes);
+    list_append(&replay->missed, &missed->link);
+    replay->slots[slot] = missed;
+    return true;
+}
+
+/* MQTT has no notice of a loss, but a client that is disconnected knows that it has missed what was
+ * sent at level 0. A durable session stays. */
+static void report_lost_value(struct emitter *emitter, struct recipient *recipient,
+                              struct span path)
+{
+    inbox_limits_count_drop(emitter, recipient, path);
+    if (recipient->session->transport == MESH_TRANSPORT_MQTT) {
+        sessions_close(emitter->env.sessions, recipient->session, CLOSE_REASON_QUEUE_LIMIT_REACHED,
+                       span_text("the node had no memory for a change of a retained message while "
+                                 "grants were suspended; raise memory.inboxes"));
+        return;
+    }
+    /* It may turn out not to be readable, so its path is not disclosed. */
+    for (struct list_node *at = recipient->subscriptions.first; at != nullptr; at = at->next) {
+        const struct emit_subscription *own =
+            CONTAINER_OF(at, struct emit_subscription, of_recipient);
+        const struct span selector = emit_selector_text(own->selector);
+        if (own->group_bytes == 0 && selector_matches(selector, path))
+            recipient_report_missed(emitter, recipient, selector, !selector_is_path(selector));
+    }
+}
+
+static bool is_clearing(const struct emit_message *message)
+{
+    struct emit_delivery fields = {};
+    if (message != nullptr)
+        (void)emit_message_decode(message, &fields);
+    return fields.clears;
+}
+
 void replay_note_missed(struct emitter *emitter, struct recipient *recipient, struct span path,
                         struct emit_message *message)
 {
     const struct context *context = emitter->env.context;
     if (!replay_reserve(emitter, recipient)) {
-        recipient_note_loss(emitter, recipient, path);
+        report_lost_value(emitter, recipient, path);
         return;
     }
     struct replay *replay = recipient->replay;
     forget_missed(emitter, replay, path);
-    if (replay->missed.count == MISSED_MAX ||
-        context->memory.used[MEMORY_INBOXES] > context->config->inbox_memory_max / 2) {
-        hashmap_remove(&replay->passed, hashmap_key_of_bytes(&replay->passed, path));
-        replay_again(emitter, recipient, path);
+    /* A replay can stand in for a value, but not for a clearing, which therefore gets more. */
+    bool clears = is_clearing(message);
+    uint64_t bytes_max = context->config->inbox_memory_max / (clears ? 1 : 2);
+    if (context->memory.used[MEMORY_INBOXES] <= bytes_max &&
+        add_missed(emitter, replay, path, message))
+        return;
+    if (clears) {
+        report_lost_value(emitter, recipient, path);
         return;
     }
-    struct missed_value *missed =
-        emit_message_pool_take(&emitter->store.pool, sizeof *missed + path.bytes);
-    missed->message = message == nullptr ? nullptr : emit_message_hold(message);
-    missed->hash = hash_fnv1a(HASH_FNV1A_SEED, path);
-    missed->bytes = (uint16_t)path.bytes;
-    memcpy(missed->path, path.data, path.bytes);
-    list_append(&replay->missed, &missed->link);
+    hashmap_remove(&replay->passed, hashmap_key_of_bytes(&replay->passed, path));
+    replay_again(emitter, recipient, path);
 }
 
 /* Returns a reference to the message of a missed value; nullptr: the topic has no value now. */
@@ -579,12 +646,13 @@ static struct emit_message *hold_missed(struct emitter *emitter, const struct mi
 
 /* Sends the readable ones as live messages. They wait for the inbox, which may have older messages
  * of their paths. Returns false if the next one has to wait. */
-static bool send_missed(struct emitter *emitter, struct replay *replay)
+static bool send_missed(struct emitter *emitter, struct replay *replay, uint32_t *budget)
 {
     struct recipient *recipient = replay->recipient;
     uint64_t now_ns = emit_now_ns(emitter);
     struct missed_value *missed;
-    while ((missed = EMIT_ITEM(replay->missed.first, missed_value, link)) != nullptr) {
+    for (; *budget > 0 && (missed = EMIT_ITEM(replay->missed.first, missed_value, link)) != nullptr;
+         --*budget) {
         if (holdback_is_needed(recipient) ||
             send_queue_share_left(&recipient->session->outbound, QUEUE_FOR_DEFERRABLE) == 0)
             return false;
@@ -626,12 +694,12 @@ static void serve_replay(struct emitter *emitter, struct replay *replay)
     uint32_t *round = &emitter->replays.budget;
     uint32_t budget = *round < SLICE_BUDGET ? *round : SLICE_BUDGET;
     *round -= budget;
-    bool has_space = send_missed(emitter, replay);
+    bool has_space = send_missed(emitter, replay, &budget);
     has_space &= send_slice(emitter, replay, &budget);
     *round += budget;
     recipient_update(emitter);
 
-    if (has_space && has_due(replay)) {
+    if (has_space && (has_due(replay) || replay->missed.count > 0)) {
         move_replay(replay, &emitter->replays.ready);
     } else if (!has_space || recipient->inbox.replays_waiting > 0) {
         move_replay(replay, &emitter->replays.blocked);

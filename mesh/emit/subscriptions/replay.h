@@ -55,8 +55,9 @@ void replay_retry(struct emitter *emitter, const struct recipient *recipient,
                   const struct selector_node *matches, struct emit_message *message);
 
 /* Records a value that a connected session may not read only because grants are suspended. If it
- * may read the path afterwards, it gets the latest one at level 0. Beyond 256 paths, or half of
- * memory.inboxes, a subscription that matches the path is replayed instead.
+ * may read the path afterwards, it gets the latest one at level 0. Beyond half of memory.inboxes, a
+ * subscription that matches the path is replayed instead. The clearing of a retained message is
+ * kept until memory.inboxes is full, and then reported as a loss, which disconnects an MQTT client.
  *   message  a retained one, which may not be stored yet; nullptr: the topic's value */
 void replay_note_missed(struct emitter *emitter, struct recipient *recipient, struct span path,
                         struct emit_message *message);

@@ -68,16 +68,63 @@ Test(suspended_values, only_the_latest_of_each_changed_path_arrives)
                 "ch/4=+retained");
 }
 
-Test(suspended_values, too_many_cause_a_replay)
+Test(suspended_values, their_number_is_not_limited)
 {
     char path[32];
     suspend(true);
-    for (int i = 0; i < 256; i++) {
-        (void)snprintf(path, sizeof path, "ch/other-%d", i);
+    for (int i = 0; i < 3000; i++) {
+        (void)snprintf(path, sizeof path, "ch/other-%d", i % 1500);
         EMIT(backend, path, "secret", .retain = true);
     }
     cluster_wait_ms(100);
     (void)pubsub_set(backend, "ch/2", "set");
+    EMIT(backend, "ch/4", "", .retain = true, .clears = true);
     suspend(false);
-    EXPECT(ada, "ch/1=same+replay ch/2=set+replay ch/4=old+replay+retained");
+    EXPECT(ada, "ch/2=set ch/4=+retained");
+}
+
+/* Sets memory.inboxes so that it is that many percent full. */
+static void fill_inboxes(uint64_t percent)
+{
+    static char large[8192];
+    memset(large, 'x', sizeof large - 1);
+    EMIT(backend, "ch/other", large, .retain = true);
+    cluster_wait_ms(100);
+    cluster_nodes[2].config.inbox_memory_max =
+        cluster_nodes[2].mesh->context.memory.used[MEMORY_INBOXES] * 100 / percent;
+}
+
+Test(suspended_values, with_little_memory_values_are_replayed_and_clearings_are_kept)
+{
+    suspend(true);
+    fill_inboxes(60);
+    (void)pubsub_set(backend, "ch/2", "set");
+    EMIT(backend, "ch/4", "", .retain = true, .clears = true);
+    suspend(false);
+    EXPECT(ada, "ch/4=+retained ch/1=same+replay ch/2=set+replay");
+}
+
+Test(suspended_values, without_memory_a_lost_clearing_is_reported)
+{
+    suspend(true);
+    fill_inboxes(110);
+    EMIT(backend, "ch/4", "", .retain = true, .clears = true);
+    suspend(false);
+    cr_assert_eq(cluster_letters(ada, KIND_MISSED), 1);
+    cr_assert_eq(cluster_count(2, COUNTER_emit_dropped_inbox), 1);
+    cr_assert(cluster_heard(2, NOTICE_INBOX_FULL));
+}
+
+Test(suspended_values, without_memory_an_mqtt_client_is_disconnected)
+{
+    cluster_transport = MESH_TRANSPORT_MQTT;
+    uint32_t device = grantees_login(2, "ada").connection;
+    SUBSCRIBE(device, "ch/+", .delivery = 1);
+    cluster_transport = MESH_TRANSPORT_ZMQ;
+    suspend(true);
+    fill_inboxes(110);
+    EMIT(backend, "ch/4", "", .retain = true, .clears = true);
+    cluster_wait_ms(100);
+    cr_assert_eq(cluster_letters(device, KIND_GOODBYE), 1);
+    cr_assert_eq(cluster_letters(ada, KIND_GOODBYE), 0);
 }
