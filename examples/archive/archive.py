@@ -29,7 +29,7 @@ BATCH_MAX = 448  # half of a session's window, so that the next batch arrives du
 QUEUE_MAX, QUEUE_BYTES_MAX = 50_000, 64 * 1024 * 1024
 RETRY_S, REPORT_S, STOP_S = 1, 10, 5
 PROBE_S = 5  # with --monitor, an idle archive checks its database this often
-QUIET_S = 1  # a node that sends nothing for this long, between two replies, has no backlog
+POLL_S = 1  # between two looks for the end of a backlog
 MARKER = "archive-marker-"  # the prefix of the groups that find the end of a backlog
 
 # The problems that can repeat quickly, by their event names.
@@ -57,7 +57,6 @@ class Archive:
         self._queued_bytes = 0
         self._has_work, self._has_committed = asyncio.Event(), asyncio.Event()
         self._committed = 0
-        self.received = 0  # messages above level 0
         self._is_stopping = False
         self._totals: Counter[str] = Counter()
         self._quiet_until: dict[str, float] = {}
@@ -104,7 +103,6 @@ class Archive:
             now = datetime.now(timezone.utc).isoformat(" ", "milliseconds")
             self._queue.append(Message(update, now, payload_of(update)))
             self._queued_bytes += size_of(self._queue[-1])
-            self.received += update.delivery > 0
             self._has_work.set()
 
     async def flush(self) -> None:
@@ -192,9 +190,7 @@ def read_password(path: str | None) -> bytes:
 async def claim_former(client: weft.Client, archive: Archive) -> dict[weft.Subscription, Stop]:
     """Passes the messages of an earlier run's other subscriptions to the archive, and returns the
     functions that end those subscriptions. Ends at once the ones that it may not read."""
-    # The library can list the subscriptions without a callback only by ending them.
-    former = [key for key, entry in client._inbox._entries.items()
-              if not entry.consumers and not key.group.startswith(MARKER)]
+    former = [key for key in await client.stale_subscriptions() if not key.group.startswith(MARKER)]
     stops = {}
     for key in former:
         try:
@@ -210,34 +206,43 @@ async def claim_former(client: weft.Client, archive: Archive) -> dict[weft.Subsc
     return stops
 
 
+async def is_inbox_empty(client: weft.Client) -> bool | None:
+    """Returns whether the node has no unacknowledged message, or None without the permission."""
+    try:
+        return (await client.get_session(client.session)).inbox_messages == 0
+    except weft.Closed:
+        raise
+    except weft.Error as error:
+        return None if error.code == weft.Code.ACCESS_DENIED else False
+
+
 async def store_backlog(client: weft.Client, archive: Archive, selectors: set[str]) -> None:
     """Returns when all that the session's inbox holds now is committed.
 
-    Nodes do not announce the end of a backlog. It is reached when the node has nothing to send or,
-    because an inbox is in order, when a new group receives a message. That group copies each new
-    message into the inbox, so it is joined only once the archive keeps up."""
+    That is so when the node reports an empty inbox or, because an inbox is in order, when a new
+    group receives a message. That group copies each new message into the inbox, so it is joined
+    only once the archive keeps up. Silence proves nothing, since a node can hold messages back."""
     has_marker, marker = asyncio.Event(), f"{MARKER}{secrets.token_hex(8)}"
     stops: dict[str, Stop] = {}
+    may_ask = True
 
     def note(update: weft.Update) -> None:
         if update.delivery:
             has_marker.set()
 
-    while True:
+    is_last = False
+    while not is_last:
         # A whole round follows the marker, whose callback may overtake that of earlier messages.
-        received, is_last = archive.received, has_marker.is_set()
+        is_last = has_marker.is_set()
         await archive.flush()
-        try:
-            await client.drop_stale_subscriptions()  # drops nothing: a round trip behind the ACKs
-            await asyncio.sleep(QUIET_S)
-            await client.drop_stale_subscriptions()
-        except weft.Closed:
-            raise
-        except weft.Error:  # the silence may be an outage
-            await asyncio.sleep(RETRY_S)
-            continue
-        if is_last or archive.received == received:
-            break
+        await asyncio.sleep(POLL_S)
+        if may_ask and (is_empty := await is_inbox_empty(client)) is not False:
+            if is_empty:
+                break
+            may_ask = False
+            text = ("without the permission view_session, the former subscriptions stay until a "
+                    "new message of level 1 or 2 arrives")
+            LOG.warning("%s", text, extra=event("backlog-unknown", detail=text))
         for selector in selectors - stops.keys() if archive.waiting() < BATCH_MAX else ():
             with suppress(weft.Error):  # the next round tries again
                 stops[selector] = await client.subscribe(selector, note, emitted=True, delivery=1,

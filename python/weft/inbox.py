@@ -367,15 +367,19 @@ class Inbox:
             await self._confirm(entry.key, self._unsubscribe(entry))
         return bool(entries)
 
-    async def drop_stale(self, timeout: float) -> list[Subscription]:
-        """Ends the subscriptions that have no consumer, and returns them."""
+    async def list_stale(self, timeout: float) -> list[Subscription]:
+        """Returns the subscriptions that have no consumer."""
         if not self._session.is_durable:
             return []
         answer = await self._session.call(Kind.ACK, b"", b"", timeout)  # follows SUBSCRIPTIONS
         if answer.kind != Kind.DONE:
             raise error_of(answer)
-        ends = {entry.key: self._unsubscribe(entry) for entry in list(self._entries.values())
-                if not entry.consumers}
+        return [key for key, entry in self._entries.items() if not entry.consumers]
+
+    async def drop_stale(self, timeout: float) -> list[Subscription]:
+        """Ends those subscriptions, and returns them."""
+        ends = {key: self._unsubscribe(self._entries[key])
+                for key in await self.list_stale(timeout)}
         for key, end in ends.items():
             await self._confirm(key, end)
         return list(ends)

@@ -452,6 +452,11 @@ class Topics:
         if not await self._inbox.unsubscribe(selector) and not sharing:
             raise Error(Code.INVALID_ARGUMENT, f"there is no subscription to {selector}")
 
+    async def stale_subscriptions(self, *, timeout: Duration = 0) -> list[Subscription]:
+        """Returns the subscriptions of a durable session that have no callback. Subscribe to one
+        to receive the messages that wait for it."""
+        return await self._inbox.list_stale(seconds(timeout) or self._session.options.timeout)
+
     async def drop_stale_subscriptions(self, *, timeout: Duration = 0) -> list[Subscription]:
         """Ends the subscriptions of a durable session that have no callback, discards their
         messages, and returns them. Until then their messages are held, and can block all others.

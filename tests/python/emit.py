@@ -483,6 +483,7 @@ class Durable(EmitTest):
         self.assertEqual(await self.acks(a), [])
         await self.subscribe("jobs/**", group="w", delivery=1)
         self.assertEqual((self.values(), await self.acks(a)), (["j1", "j3"], ["1", "3"]))
+        self.assertEqual(await self.client.stale_subscriptions(), [weft.Subscription("old/+")])
         self.assertEqual(await self.client.drop_stale_subscriptions(), [weft.Subscription("old/+")])
         self.assertEqual(await self.fields(a, Kind.UNSUBSCRIBE, "subscription"),
                          [{"selector": "old/+", "emitted": True}])

@@ -34,6 +34,13 @@ RELEASED_TABLES = """
     CREATE VIEW latest AS SELECT max(id) FROM messages;
     CREATE TABLE seen (id);
     CREATE TRIGGER see AFTER INSERT ON messages BEGIN INSERT INTO seen VALUES (NEW.id); END;"""
+# The node seems to answer calls, but to deliver nothing for several of the archive's rounds.
+LATE_DELIVERIES = """
+import asyncio, weft.inbox
+archive.POLL_S = 0.1
+def deliver(*words, deliver=weft.inbox.Inbox._deliver):
+    asyncio.get_running_loop().call_later(0.7, deliver, *words)
+weft.inbox.Inbox._deliver = deliver"""
 # SQLite's limit before 3.32.
 OLD_SQLITE = """
 import sqlite3
@@ -368,7 +375,7 @@ def the_backlog_of_former_selectors_and_groups_is_stored(mesh: Mesh) -> None:
     stop(store.start_copy("n", node, words=["sensors/**", "doors/+"]))
     emit(node, range(1100))  # more than a window, so that the other selector's messages wait
     emit(node, range(1100, 1120), "doors/1")
-    copy = store.start_copy("n", node, program=program_after("archive.QUIET_S = 0.1"))
+    copy = store.start_copy("n", node, program=program_after("archive.POLL_S = 0.1"))
     copy.wait_log("left doors/. in the group archive")
     check(store.count("*") == 1120, "the removed selector's backlog is stored first, and once")
     stop(copy)
@@ -389,6 +396,28 @@ def the_backlog_of_former_selectors_and_groups_is_stored(mesh: Mesh) -> None:
     stop(copy)
 
 
+def silence_is_not_the_end_of_a_backlog(mesh: Mesh) -> None:
+    store = Store(mesh)
+    for name, view in (("a", ["view_session"]), ("b", [])):
+        rights = json.dumps({"*": ["read_topic", "update_topic", "modify_topic", *view]})
+        mesh.wait_ready(node := mesh.start(name, "--set", f"permissions={rights}"))
+        stop(store.start_copy("n", node, words=["doors/+"]))
+        stored = store.count("*")
+        emit(node, range(20), "doors/1")
+        copy = store.start_copy("n", node, program=program_after(LATE_DELIVERIES))
+        if not view:
+            copy.wait_log("without the permission view_session")
+            wait_until(lambda: store.count("*") == stored + 20, "it stays until a marker arrives")
+
+        def has_left() -> bool:
+            emit(node, [] if view else [0])
+            return "left doors/" in copy.log()
+
+        wait_until(has_left, "it leaves the former subscription")
+        check(store.count("CASE path WHEN 'doors/1' THEN 1 END") == stored + 20, "all is stored")
+        stop(copy)
+
+
 def unsafe_options_are_refused(mesh: Mesh) -> None:
     for words in (["--database", "postgresql://u:sesame@127.0.0.1:1/d"], ["--expiry", "0"],
                   ["--database", ":memory:"], ["--database", "a.db\r"], ["sensors/#"]):
@@ -400,6 +429,7 @@ def unsafe_options_are_refused(mesh: Mesh) -> None:
 if __name__ == "__main__":
     run_tests([sqlite_keeps_any_content, postgres_keeps_any_content, unsafe_options_are_refused,
                the_backlog_of_former_selectors_and_groups_is_stored,
+               silence_is_not_the_end_of_a_backlog,
                it_waits_for_an_authentication_handler, a_write_that_hangs_is_logged,
                sqlite_ids_never_repeat, released_sqlite_tables_stay_and_their_ids_never_repeat,
                sqlite_with_999_variables_takes_full_batches, postgres_with_row_level_security,
