@@ -153,7 +153,9 @@
     X(handlers_failing, "Times that this node found a handler failing far more than others.")      \
     X(requests_queued, "Requests that waited on this node because all their handlers were busy.")  \
     X(requests_shed, "Requests refused with OVERLOADED because all their handlers were busy.")     \
-    X(requests_handed_back, "Requests returned to their caller's node by a busy handler here.")    \
+    X(requests_prefetched, "Requests sent to a busy handler here, to hide the round trip.") \
+    X(handlers_limited, "Times that this node gave a concurrency to an overloaded handler.") \
+    X(requests_handed_back, "Requests that a busy handler here has returned unstarted.")    \
     X(responses_late, "Responses that arrived when their request was no longer in flight.")        \
     X(requests_withdrawn,                                                                          \
       "Requests withdrawn from their handler, or expired on arrival from a peer.")                 \

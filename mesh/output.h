@@ -269,6 +269,10 @@ static inline const char *mesh_denial_text(uint64_t denial)
     X(HANDLERS_OVERLOADED, info, "handlers-overloaded", "path why",                                \
       "This node refuses requests because all handlers of the path are busy. At most one line "    \
       "per path and minute, and 20 in all.", "")                                                   \
+    /* texts: path, why; values: concurrency */                                                    \
+    X(HANDLER_LIMITED, info, "handler-limited", "path why concurrency",                            \
+      "A handler without a concurrency is overloaded, so this node limits it until the load "      \
+      "falls. At most 20 lines per minute.", "")                                                   \
     /* texts: node, path; values: id */                                                            \
     X(HANDLER_RECOVERED, info, "handler-recovered", "node path session principal name address",    \
       "An unresponsive, failing or silent handler works again. At most 20 lines per minute.", "")  \

@@ -18,6 +18,7 @@
 #include "mesh/filter/filter.h"
 #include "mesh/presence/room_members.h"
 #include "mesh/presence/room_watchers.h"
+#include "mesh/requests/adaptive_limit.h"
 #include "mesh/requests/handler_slots.h"
 #include "mesh/requests/inflight.h"
 #include "mesh/requests/local_handlers.h"
@@ -52,6 +53,7 @@ static void track_handlers(struct services *services)
     services->commands.auth = &services->auth;
     handler_health_init(&requests->health, &requests->env);
     handler_failures_init(&requests->failures, &requests->env);
+    requests->on_limit_review = adaptive_limit_review;
     handler_slots_init(requests);
     request_queues_init(requests, request_scheduler_poll);
 }

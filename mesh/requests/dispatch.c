@@ -1,13 +1,14 @@
 /* dispatch.c - encodes and queues requests.
  *
  * (R2) a request is handed over at most once: only dispatch_to_session queues it to a handler, and
- *      it is rerouted only after it was removed from that queue, or the handler's node replied
- *      "moved"; an idempotent one also after a loss */
+ *      it is rerouted only after it was removed from that queue, or the handler or its node
+ *      replied "moved"; an idempotent one also after a loss */
 #include "mesh/requests/dispatch.h"
 
 #include "mesh/node/peer_clock.h"
 #include "mesh/queue/send_queue.h"
 #include "mesh/requests/handler_slots.h"
+#include "mesh/requests/wait_chain.h"
 #include "mesh/sessions/large_messages.h"
 #include "proto/pack.h"
 
@@ -121,6 +122,7 @@ enum error dispatch_by_route(struct requests *requests, struct inflight *infligh
         return ERROR_OK;
     }
     inflight->local_handler = local_handlers_number(route->local_handler);
+    inflight->sequence = (uint32_t)route->local_handler->requests;
     local_handlers_began(route->local_handler, inflight->count);
     requests->env.context->counters[COUNTER_requests_handed_over] += inflight->count;
     return ERROR_OK;
@@ -182,6 +184,8 @@ enum error dispatch_to_session(struct requests *requests, struct inflight *infli
     else
         handler_silence_watch(&requests->silence, session->slot);
     route->request.properties = properties_for(requests, inflight, payload, local_handler);
+    inflight->is_prefetched = route->request.may_hand_back =
+        local_handler->hands_back && prefetch_begin(requests, local_handler, inflight, payload);
     route->queue = &session->outbound;
     route->end_type = INFLIGHT_AT_SESSION;
     route->slot = session->slot;
@@ -195,7 +199,7 @@ enum error dispatch_to_session(struct requests *requests, struct inflight *infli
 
 enum error dispatch_to_node(struct requests *requests, struct inflight *inflight,
                             const struct payload *payload, const struct node *node,
-                            struct session_id handler, uint16_t offer)
+                            struct session_id handler, struct slot_claim claim)
 {
     struct link *link = peers_link(requests->env.peers, node);
     if (link == NULL)
@@ -213,7 +217,10 @@ enum error dispatch_to_node(struct requests *requests, struct inflight *inflight
     route->slot = node->slot;
     route->handler = handler;
     route->takes_packs = true;
-    route->request.offer = offer;
+    route->request.offer = claim.offer;
+    route->request.callers = claim.callers;
+    route->request.lineage = inflight->chain.lineage;
+    route->request.blocked = inflight->chain.blocked;
     dispatch_fit_headers(&route->request);
     route_cache_encode(route);
     return dispatch_by_route(requests, inflight, route, payload->body);
@@ -273,8 +280,10 @@ void dispatch_withdrawn(struct requests *requests, struct inflight *inflight)
 {
     struct local_handler *local_handler =
         local_handlers_of_number(requests->local_handlers, inflight->local_handler);
-    if (local_handler != NULL)
+    if (local_handler != NULL) {
+        wait_chain_release(local_handler, inflight);
         local_handlers_withdrawn(requests->local_handlers, local_handler);
+    }
     inflight->local_handler = LOCAL_HANDLERS_NONE;
     (void)inflight_assign(requests->table, inflight, INFLIGHT_AT_NONE, 0, (struct session_id){0});
 }

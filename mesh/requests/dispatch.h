@@ -50,12 +50,12 @@ static inline enum error dispatch_to_handler(struct requests *requests, struct i
     return dispatch_to_session(requests, inflight, payload, session, local_handler);
 }
 
-/* Queues the request, with payload->properties and the offer that it takes or 0, to the handler's
+/* Queues the request, with payload->properties and its claim to a slot, to the handler's
  * node. Changes nothing on ERROR_LIMIT_REACHED (the queue is full) and ERROR_CLUSTER_ROUTING (there
  * is no link). */
 enum error dispatch_to_node(struct requests *requests, struct inflight *inflight,
                             const struct payload *payload, const struct node *node,
-                            struct session_id handler, uint16_t offer);
+                            struct session_id handler, struct slot_claim claim);
 
 /* Queues the request, or a pack's whole body, on a route that must still be valid
  * (route_cache_matches). Errors as above. */

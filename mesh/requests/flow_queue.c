@@ -28,7 +28,7 @@ uint64_t flow_queue_estimate_ns(const struct flow_queue *queue, const struct flo
     uint64_t ahead = (own + 1) * queue->flows.count;
     if (ahead > queue->waiting)
         ahead = queue->waiting;
-    return ahead * (queue->serving_ns / queue->served);
+    return ahead * ((queue->serving_ns - queue->longest_ns) / queue->served);
 }
 
 /* Returns the waiter that a request follows. One that was handed back may be older than others. */
@@ -36,7 +36,7 @@ static struct list_node *find_predecessor(const struct flow *flow, const struct 
 {
     struct list_node *at = flow->waiters.last;
     for (; at != NULL; at = at->previous) {
-        const struct inflight *other = CONTAINER_OF(at, struct flow_waiter, link)->inflight;
+        const struct inflight *other = flow_queue_request(at);
         if (other->begun_ns < inflight->begun_ns ||
             (other->begun_ns == inflight->begun_ns &&
              other->caller_correlation < inflight->caller_correlation))
@@ -46,27 +46,32 @@ static struct list_node *find_predecessor(const struct flow *flow, const struct 
 }
 
 bool flow_queue_add(struct keyed *flows, struct flow_queue *queue, struct inflight *inflight,
-                    uint64_t now_ns)
+                    bool is_reentrant, uint64_t now_ns)
 {
     struct memory *memory = flows->records.memory;
     struct flow_waiter *waiter = memory_new(memory, MEMORY_TABLES, sizeof *waiter);
-    struct flow *flow = flow_queue_flow(flows, queue, inflight);
+    struct hashmap_key key = key_of(queue, inflight);
+    if (is_reentrant)
+        key.low = UINT64_MAX;
+    struct flow *flow = keyed_find(flows, key);
     if (waiter != NULL && flow == NULL)
-        flow = keyed_add(flows, key_of(queue, inflight), sizeof *flow);
+        flow = keyed_add(flows, key, sizeof *flow);
     if (waiter == NULL || flow == NULL) {
         memory_free(memory, MEMORY_TABLES, waiter, sizeof *waiter);
         return false;
     }
     if (flow->waiters.count == 0)
-        list_append(&queue->flows, &flow->turn);
+        (is_reentrant ? list_prepend : list_append)(&queue->flows, &flow->turn);
     if (queue->waiting++ == 0) {
         if (now_ns - queue->updated_ns >= FORGET_NS)
-            queue->serving_ns = queue->served = 0;
+            queue->serving_ns = queue->longest_ns = queue->served = 0;
         queue->updated_ns = now_ns;
     }
     *waiter = (struct flow_waiter){.flow = flow, .inflight = inflight};
     list_insert_after(&flow->waiters, find_predecessor(flow, inflight), &waiter->link);
     flow->queue = queue;
+    flow->is_reentrant = is_reentrant;
+    flow->nested += inflight->parent != 0;
     flow->bytes += payload_bytes(inflight_copied(inflight));
     inflight->waiter = waiter;
     return true;
@@ -75,21 +80,25 @@ bool flow_queue_add(struct keyed *flows, struct flow_queue *queue, struct inflig
 struct inflight *flow_queue_first(const struct flow_queue *queue)
 {
     const struct flow *flow = LIST_ITEM(queue->flows.first, struct flow, turn);
-    return flow == NULL ? NULL
-                        : CONTAINER_OF(flow->waiters.first, struct flow_waiter, link)->inflight;
+    return flow == NULL ? NULL : flow_queue_request(flow->waiters.first);
 }
 
-void flow_queue_end_turn(struct flow_queue *queue, uint64_t now_ns)
+void flow_queue_end_turn(struct flow *flow, uint64_t now_ns)
 {
-    struct list_node *turn = queue->flows.first;
-    list_remove(&queue->flows, turn);
-    list_append(&queue->flows, turn);
+    struct flow_queue *queue = flow->queue;
+    uint64_t took_ns = now_ns - queue->updated_ns;
+    if (!flow->is_reentrant) {
+        list_remove(&queue->flows, &flow->turn);
+        list_append(&queue->flows, &flow->turn);
+    }
     if (queue->served == SERVED_MAX) {
         queue->served /= 2;
         queue->serving_ns /= 2;
+        queue->longest_ns /= 2;
     }
     queue->served++;
-    queue->serving_ns += now_ns - queue->updated_ns;
+    queue->serving_ns += took_ns;
+    queue->longest_ns = took_ns > queue->longest_ns ? took_ns : queue->longest_ns;
     queue->updated_ns = now_ns;
 }
 
@@ -101,6 +110,7 @@ void flow_queue_remove(struct keyed *flows, struct inflight *inflight, uint64_t 
     list_remove(&flow->waiters, &waiter->link);
     memory_free(flows->records.memory, MEMORY_TABLES, waiter, sizeof *waiter);
     inflight->waiter = NULL;
+    flow->nested -= inflight->parent != 0;
     flow->bytes -= payload_bytes(inflight_copied(inflight));
     if (--queue->waiting == 0)
         queue->updated_ns = now_ns;

@@ -1,6 +1,8 @@
 /* flow_queue.h - a queue of waiting requests in which the callers take turns (round robin), so that
  * one caller's flood does not delay the others. Each caller's requests keep their order. The queue
  * measures how fast it is served, and so estimates how long a new request would wait.
+ *
+ * Reentrant requests, for which the pool's own jobs wait, share one flow that is always first.
  * Memory: a record in MEMORY_TABLES for each request and each caller. A zeroed queue is empty. */
 #ifndef WEFT_MESH_REQUESTS_FLOW_QUEUE_H
 #define WEFT_MESH_REQUESTS_FLOW_QUEUE_H
@@ -13,6 +15,7 @@ struct flow_queue {
     uint32_t waiting;
     uint32_t served;     /* recently, */
     uint64_t serving_ns; /* and the time that this took while requests waited */
+    uint64_t longest_ns; /* of one service, which does not count */
     uint64_t updated_ns; /* of the last service, or when the queue ceased or began to be empty */
 };
 
@@ -23,6 +26,8 @@ struct flow {
     struct flow_queue *queue;
     struct list waiters; /* oldest first */
     size_t bytes;        /* of their copies */
+    uint32_t nested;     /* those that have a parent (wait_chain.h) */
+    bool is_reentrant;
 };
 
 struct flow_waiter {
@@ -41,13 +46,19 @@ uint64_t flow_queue_estimate_ns(const struct flow_queue *queue, const struct flo
 /* Adds a local caller's request, which has a copy, and sets inflight->waiter. Returns false, and
  * changes nothing, without memory. */
 bool flow_queue_add(struct keyed *flows, struct flow_queue *queue, struct inflight *inflight,
-                    uint64_t now_ns);
+                    bool is_reentrant, uint64_t now_ns);
+
+/* Returns the request of an entry of flow->waiters. */
+static inline struct inflight *flow_queue_request(struct list_node *waiter)
+{
+    return CONTAINER_OF(waiter, struct flow_waiter, link)->inflight;
+}
 
 /* Returns the request whose turn it is, or NULL. */
 struct inflight *flow_queue_first(const struct flow_queue *queue);
 
-/* Ends the turn of the first request's caller, because that request is about to be served. */
-void flow_queue_end_turn(struct flow_queue *queue, uint64_t now_ns);
+/* Ends the turn of a flow, because one of its requests is about to be served. */
+void flow_queue_end_turn(struct flow *flow, uint64_t now_ns);
 
 void flow_queue_remove(struct keyed *flows, struct inflight *inflight, uint64_t now_ns);
 

@@ -60,7 +60,7 @@ static void hand_back(struct requests *requests, struct inflight *inflight,
  * the next request like this one would be sent too. */
 static bool deliver_forwarded(struct requests *requests, struct inflight *inflight,
                               const struct payload *payload, struct local_handler *local_handler,
-                              uint16_t offer)
+                              struct slot_claim claim)
 {
     struct context *context = requests->env.context;
     uint64_t fallback = handler_select_fallback(requests, local_handler, payload->path);
@@ -73,7 +73,7 @@ static bool deliver_forwarded(struct requests *requests, struct inflight *inflig
     local_handlers_add_forwarder(local_handler, inflight->caller_key, context->now_ns);
     inflight->selection.is_limited = local_handler->concurrency > 0;
     if (local_handler->concurrency > 0 &&
-        !handler_slots_admit(requests, local_handler, inflight, offer))
+        !handler_slots_admit(requests, local_handler, inflight, claim))
         hand_back(requests, inflight, payload, HAND_BACK_BUSY);
     else if (dispatch_to_handler(requests, inflight, payload, local_handler) != ERROR_OK)
         end_handler_full(requests, inflight);
@@ -120,7 +120,8 @@ static bool send_to_chosen(struct requests *requests, struct inflight *inflight,
     if (local_handler == NULL)
         local_handler = find_substitute(requests, inflight, payload, &is_random);
     return local_handler != NULL &&
-           deliver_forwarded(requests, inflight, payload, local_handler, request->offer) &&
+           deliver_forwarded(requests, inflight, payload, local_handler,
+                             (struct slot_claim){request->offer, request->callers}) &&
            !is_random;
 }
 
@@ -137,7 +138,7 @@ void forwarded_reroute(struct requests *requests, struct inflight *inflight,
         hand_back(requests, inflight, payload,
                   local_handler->concurrency > 0 ? HAND_BACK_BUSY : HAND_BACK_NONE);
     else
-        (void)deliver_forwarded(requests, inflight, payload, local_handler, 0);
+        (void)deliver_forwarded(requests, inflight, payload, local_handler, (struct slot_claim){});
 }
 
 static enum error route_cached_from_node(struct requests *requests, const struct node *node,
@@ -191,6 +192,7 @@ enum error forwarded_request(struct requests *requests, struct node *node,
     struct inflight *inflight = begin_forwarded(requests, node, &request, message->correlation);
     if (inflight == NULL)
         return ERROR_OK;
+    inflight->chain = (struct wait_chain){request.lineage, request.blocked};
     if (!session_id_is_none(request.to)) {
         inflight->is_to_session = true;
         inflight->to = request.to;
@@ -199,7 +201,7 @@ enum error forwarded_request(struct requests *requests, struct node *node,
     }
     if (payload.affinity.bytes > 0)
         inflight->selection.affinity = affinity_hash(payload.affinity);
-    if (send_to_chosen(requests, inflight, &payload, &request))
+    if (send_to_chosen(requests, inflight, &payload, &request) && request.lineage == 0)
         route_cache_store(route_cache, INFLIGHT_AT_NODE, node->slot, message);
     return ERROR_OK;
 }

@@ -213,7 +213,9 @@ static void add_silence(struct handler_health *health, struct session_id handler
 {
     struct context *context = health->env->context;
     struct health_record *record = get_record(health, handler);
-    if (record == NULL || sent_ns < record->answered_ns)
+    /* A caller that gives up sooner than the handler has lately needed shows nothing. */
+    if (record == NULL || sent_ns < record->answered_ns ||
+        (is_abandoned && context->now_ns - sent_ns < record->mean_ns))
         return;
     record->silence_ns +=
         context->now_ns - (sent_ns > record->updated_ns ? sent_ns : record->updated_ns);

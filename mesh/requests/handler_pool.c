@@ -162,6 +162,17 @@ static void drop_busy_candidates(const struct requests *requests,
         pool->candidates_count = kept;
 }
 
+static void list_candidates(const struct requests *requests, const struct choice_search *search,
+                            struct handler_pool *pool)
+{
+    bool is_for_all = pool->is_shared && pool->best < RANK_MESH;
+    pool->candidates_count = handler_pool_collect(
+        pool, pool->best, is_for_all ? RANK_MESH : pool->best, pool->candidates);
+    pool->is_busy = pool->best == RANK_BUSY;
+    if (pool->best > RANK_BUSY)
+        drop_busy_candidates(requests, search, pool);
+}
+
 void handler_pool_rank(struct requests *requests, const struct choice_search *search,
                        struct handler_pool *pool)
 {
@@ -178,12 +189,15 @@ void handler_pool_rank(struct requests *requests, const struct choice_search *se
         if (pool->count == 0 || pool->best != RANK_MOVED || search->scope == CHOICE_LOCAL)
             break;
     }
-    if (pool->best >= RANK_UNREACHABLE)
-        return;
-    bool is_for_all = pool->is_shared && pool->best < RANK_MESH;
-    pool->candidates_count = handler_pool_collect(
-        pool, pool->best, is_for_all ? RANK_MESH : pool->best, pool->candidates);
-    pool->is_busy = pool->best == RANK_BUSY;
-    if (pool->best > RANK_BUSY)
-        drop_busy_candidates(requests, search, pool);
+    if (pool->best < RANK_UNREACHABLE)
+        list_candidates(requests, search, pool);
+}
+
+void handler_pool_settle(const struct requests *requests, const struct choice_search *search,
+                         struct handler_pool *pool)
+{
+    pool->best = RANK_MOVED;
+    for (size_t i = 0; i < pool->count; i++)
+        pool->best = pool->ranks[i] < pool->best ? (enum rank)pool->ranks[i] : pool->best;
+    list_candidates(requests, search, pool);
 }

@@ -65,6 +65,10 @@ struct handler_pool {
 void handler_pool_rank(struct requests *requests, const struct choice_search *search,
                        struct handler_pool *pool);
 
+/* Finds the best rank and the candidates again, after `ranks` has changed. */
+void handler_pool_settle(const struct requests *requests, const struct choice_search *search,
+                         struct handler_pool *pool);
+
 /* Returns a registration's rank without regard to its slots, or to what this node
  * alone knows of its health. */
 enum rank handler_pool_locate(const struct requests *requests, const struct handler_entry *entry,

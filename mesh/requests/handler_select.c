@@ -2,6 +2,7 @@
 #include "mesh/requests/handler_select.h"
 
 #include "mesh/requests/affinity.h"
+#include "mesh/requests/handler_fit.h"
 #include "mesh/requests/handler_value.h"
 #include "mesh/session_timeouts.h"
 
@@ -316,16 +317,41 @@ static void choose_by_key(struct requests *requests, const struct choice_search 
     choice->is_busy = !choice->is_moving && handler_pool_is_busy(requests, &owner, search);
 }
 
+/* Chooses again if the choice is too slow for the request, or a spare may be better than
+ * waiting. */
+static __attribute__((noinline)) void choose_by_time(struct requests *requests,
+                                                     const struct choice_search *search,
+                                                     const struct handler_pool *pool,
+                                                     const struct inflight *inflight,
+                                                     struct choice *choice)
+{
+    uint64_t now_ns = requests->env.context->now_ns, end_ns = inflight->deadline.at_ns;
+    const struct handler_entry chosen = {
+        .session = choice->session, .instance = choice->instance, .path = choice->path};
+    if (choice->is_busy ? requests->health.unresponsive == 0
+                        : service_time_fits(handler_fit_service(requests, &chosen),
+                                            end_ns > now_ns ? end_ns - now_ns : 0))
+        return;
+    struct handler_pool ranked = *pool;
+    bool has_spare = handler_fit_rank(requests, search, inflight, &ranked);
+    choose_handler(requests, search, &ranked, choice);
+    choice->has_spare = has_spare;
+    choice->is_random = true;
+}
+
 static enum error choose_for_request(struct requests *requests, const struct choice_search *search,
                                      const struct handler_pool *pool,
                                      const struct inflight *inflight, struct choice *choice)
 {
     if (pool->best >= RANK_UNREACHABLE)
         return outcome_of(requests, pool);
-    if (inflight->selection.affinity != 0 || pool->is_sticky)
+    if (inflight->selection.affinity != 0 || pool->is_sticky) {
         choose_by_key(requests, search, pool, inflight, choice);
-    else
-        choose_handler(requests, search, pool, choice);
+        return ERROR_OK;
+    }
+    choose_handler(requests, search, pool, choice);
+    if (pool->is_limited && pool->count > 1 && pool->best <= RANK_BUSY && !choice->is_trial)
+        choose_by_time(requests, search, pool, inflight, choice);
     return ERROR_OK;
 }
 

@@ -19,11 +19,12 @@ struct choice {
     bool is_local;
     uint16_t concurrency; /* 0: it has none, or is disconnected */
     bool is_busy;         /* it has no free slot, and neither has any other that could serve */
-    bool is_moving;       /* the key's worker is moving, and this one is only the next best */
-    bool is_trial;        /* it is avoided, and the request shows whether it works again */
-    bool is_random;       /* the next request may go elsewhere */
-    bool is_run;          /* not even a pack may exceed load_max */
-    uint32_t load_max;    /* with so many requests in flight there, another may be better */
+    bool has_spare;    /* it is busy, and only a worker that is too slow is free (handler_fit.h) */
+    bool is_moving;    /* the key's worker is moving, and this one is only the next best */
+    bool is_trial;     /* it is avoided, and the request shows whether it works again */
+    bool is_random;    /* the next request may go elsewhere */
+    bool is_run;       /* not even a pack may exceed load_max */
+    uint32_t load_max; /* with so many requests in flight there, another may be better */
 };
 
 /* Selects a handler. Returns ERROR_NO_HANDLER if no other session serves the path, and

@@ -2,8 +2,8 @@
  * in these ticks, so that a pause of this node does not make its workers look silent. */
 #include "mesh/requests/handler_silence.h"
 
+#include "mesh/requests/handler_listing.h"
 #include "mesh/requests/local_handlers.h"
-#include "mesh/requests/registrations.h"
 #include "mesh/sessions/client_events.h"
 #include "mesh/sessions/keepalive.h"
 #include "proto/kind.h"
@@ -90,7 +90,7 @@ static void publish_verdict(struct requests *requests, struct session *session, 
             continue;
         struct local_handler *handler = local_handlers_of_number(table, local_handlers_number(at));
         handler->is_silent = is_silent;
-        registrations_republish(requests, handler);
+        handler_listing_update(requests, handler);
         texts[1] = local_handlers_path(handler);
     }
     if (texts[1].bytes == 0 || !sessions_is_attached(session))

@@ -5,6 +5,7 @@
  * (S2) while nodes wait for a handler that has a free slot, it is due (local_handlers_set_due) */
 #include "mesh/requests/handler_slots.h"
 
+#include "mesh/requests/adaptive_limit.h"
 #include "proto/kind.h"
 
 /* A frozen node keeps a slot idle for so long, once. A later request is admitted like any other. */
@@ -14,9 +15,9 @@
 struct reservation {
     struct keyed_record header;
     struct deadline deadline;
-    uint64_t handler;   /* local_handlers_number */
-    uint32_t node;      /* the slot of the node that has the offer; 0: it is a request */
-    uint64_t handed_ns; /* of the request */
+    uint64_t handler;  /* local_handlers_number */
+    uint32_t node;     /* the slot of the node that has the offer; 0: it is a request */
+    uint64_t begun_ns; /* when the offer or the request was sent */
 };
 
 void handler_slots_init(struct requests *requests)
@@ -47,18 +48,18 @@ static struct hashmap_key key_of_request(uint32_t session, uint64_t number)
 
 static bool is_waiting(const struct local_handler *handler, uint32_t node)
 {
-    return handler->waiting != NULL && (handler->waiting[node / 8] >> node % 8 & 1) != 0;
+    return handler->waiting != NULL && handler->waiting[node] != 0;
 }
 
 /* Adds a node to the turns. Without memory it gets no offer, and asks again. */
-static void add_turn(struct requests *requests, struct local_handler *handler, uint32_t node)
+static void add_turn(struct requests *requests, struct local_handler *handler, uint32_t node,
+                     uint16_t callers)
 {
     local_handlers_set_due(requests->local_handlers, handler);
-    if (is_waiting(handler, node) ||
-        !local_handlers_reserve_turns(requests->local_handlers, handler))
+    if (!local_handlers_reserve_turns(requests->local_handlers, handler))
         return;
-    handler->waiting[node / 8] |= (uint8_t)(1u << node % 8);
-    handler->waiting_count++;
+    handler->waiting_count += handler->waiting[node] == 0;
+    handler->waiting[node] = callers > 0 ? callers : 1;
 }
 
 static void remove_turn(struct requests *requests, struct local_handler *handler, uint32_t node)
@@ -66,7 +67,7 @@ static void remove_turn(struct requests *requests, struct local_handler *handler
     local_handlers_set_due(requests->local_handlers, handler);
     if (!is_waiting(handler, node))
         return;
-    handler->waiting[node / 8] &= (uint8_t) ~(1u << node % 8);
+    handler->waiting[node] = 0;
     handler->waiting_count--;
 }
 
@@ -112,6 +113,7 @@ static struct reservation *reserve_slot(struct requests *requests, struct local_
     if (reservation == NULL)
         return NULL;
     reservation->handler = local_handlers_number(handler);
+    reservation->begun_ns = requests->env.context->now_ns;
     reservation->deadline = deadline_make(expire_slot, requests);
     context_set_timer(requests->env.context, &reservation->deadline, lasts_ns);
     handler->reserved++;
@@ -119,44 +121,93 @@ static struct reservation *reserve_slot(struct requests *requests, struct local_
 }
 
 bool handler_slots_admit(struct requests *requests, struct local_handler *handler,
-                         const struct inflight *inflight, uint16_t offer)
+                         const struct inflight *inflight, struct slot_claim claim)
 {
     uint32_t node = inflight->ends[INFLIGHT_CALLER].slot;
+    uint64_t now_ns = requests->env.context->now_ns, end_ns = inflight->deadline.at_ns;
     struct reservation *reservation =
-        keyed_find(&requests->reservations, key_of_offer(handler, node, offer));
+        keyed_find(&requests->reservations, key_of_offer(handler, node, claim.offer));
+    bool suits = claim.callers > 0 || claim.offer != 0 ||
+                 service_time_fits(local_handlers_service(handler, now_ns),
+                                   end_ns > now_ns ? end_ns - now_ns : 0);
     /* A disconnected handler frees no slots, and its requests wait as any other handler's do. */
-    bool is_granted = reservation != NULL || handler_slots_is_open(handler) ||
+    bool is_granted = reservation != NULL || (suits && handler_slots_is_open(handler)) ||
                       !sessions_is_attached(sessions_at(requests->env.sessions, handler->session));
-    if (reservation != NULL)
+    if (reservation != NULL) {
+        prefetch_offer_taken(handler, now_ns - reservation->begun_ns);
         release_slot(requests, reservation);
+    }
     /* A node that has taken an offer expects the next one, even if this one had expired. */
-    if (!is_granted || offer != 0)
-        add_turn(requests, handler, node);
+    if (!is_granted || claim.offer != 0)
+        add_turn(requests, handler, node, claim.callers);
     return is_granted;
 }
 
-/* Returns the slot of the next waiting node, or 0 for this one, which is part of every round. */
-static uint32_t next_turn(const struct requests *requests, struct local_handler *handler)
+/* Adds a job that has finished to the service time. Failures do not count, because they are often
+ * instant. */
+static void time_job(struct requests *requests, struct local_handler *handler,
+                     const struct response *response, uint64_t took_ns)
 {
-    uint32_t nodes = handler->waiting_count == 0 ? 0 : requests->env.peers->used;
-    do
-        handler->turn = handler->turn + 1 < nodes ? handler->turn + 1 : 0;
-    while (handler->turn != 0 && !is_waiting(handler, handler->turn));
+    uint64_t run_ns = response->run_us * UINT64_C(1000);
+    if (response->outcome == ERROR_OK || response->outcome == ERROR_REJECTED)
+        service_time_add(&handler->tuning->jobs, run_ns != 0 && run_ns < took_ns ? run_ns : took_ns,
+                         requests->env.context->now_ns);
+}
+
+void handler_slots_ended(struct requests *requests, struct local_handler *handler,
+                         const struct inflight *inflight, enum error outcome,
+                         const struct response *response)
+{
+    uint64_t now_ns = requests->env.context->now_ns, took_ns = now_ns - inflight->handed_ns;
+    if (handler->kind != HANDLER_REQUEST || !local_handlers_tune(requests->local_handlers, handler))
+        return;
+    if (handler->has_adaptive_limit) {
+        adaptive_limit_count(requests, handler, inflight, outcome);
+        if (inflight->handed_ns < handler->tuning->limit.changed_ns)
+            return;
+    }
+    if (response != NULL)
+        time_job(requests, handler, response, took_ns);
+    else if ((outcome == ERROR_TIMEOUT || outcome == ERROR_CANCELLED) && !inflight->is_prefetched)
+        service_time_add_stopped(&handler->tuning->jobs, took_ns, now_ns);
+    if (response != NULL && response->run_us != 0 && handler->hands_back)
+        prefetch_answered(requests, handler, inflight, response, took_ns);
+}
+
+/* Returns the slot of the node whose turn it is, or 0 for this one, which is part of every
+ * round. */
+static uint32_t take_turn(const struct requests *requests, struct local_handler *handler)
+{
+    if (handler->waiting_count == 0)
+        return handler->turn = handler->turns_left = 0;
+    if (handler->turns_left == 0 || (handler->turn != 0 && !is_waiting(handler, handler->turn))) {
+        do
+            handler->turn = handler->turn + 1 < requests->env.peers->used ? handler->turn + 1 : 0;
+        while (handler->turn != 0 && !is_waiting(handler, handler->turn));
+        handler->turns_left =
+            handler->turn != 0
+                ? handler->waiting[handler->turn]
+                : request_queues_callers(requests, local_handlers_path(handler),
+                                         sessions_at(requests->env.sessions, handler->session)->id);
+    }
+    handler->turns_left--;
     return handler->turn;
 }
 
 bool handler_slots_offer(struct requests *requests, struct local_handler *handler)
 {
-    uint32_t slot = next_turn(requests, handler);
+    uint32_t slot = take_turn(requests, handler);
     if (slot == 0)
         return false;
     const struct node *node = &requests->env.peers->slots[slot];
     handler->last_offer = (uint16_t)(handler->last_offer % UINT16_MAX + 1);
+    const struct service_time service =
+        local_handlers_service(handler, requests->env.context->now_ns);
     const struct offer offer = {
         .path = local_handlers_path(handler),
         .handler = sessions_at(requests->env.sessions, handler->session)->id,
-        .service_us = handler->service.mean_us,
-        .deviation_us = handler->service.deviation_us,
+        .service_us = service.typical_us,
+        .deviation_us = service.deviation_us,
     };
     const struct outgoing message = {.kind = KIND_OFFER,
                                      .correlation = handler->last_offer,
@@ -189,10 +240,13 @@ enum error handler_slots_from_node(struct requests *requests, const struct node 
         return error;
     struct reservation *reservation = keyed_find(
         &requests->reservations, key_of_offer(handler, node->slot, (uint16_t)message->correlation));
-    if (message->kind == KIND_OFFER_WANTED)
-        add_turn(requests, handler, node->slot);
-    else if (reservation != NULL)
+    if (message->kind == KIND_OFFER_WANTED) {
+        add_turn(requests, handler, node->slot, offer.callers);
+        request_queues_add_chain(requests, offer.path,
+                                 (struct wait_chain){offer.lineage, offer.blocked});
+    } else if (reservation != NULL) {
         withdraw_slot(requests, reservation);
+    }
     return ERROR_OK;
 }
 
@@ -200,26 +254,28 @@ void handler_slots_keep(struct requests *requests, const struct inflight *inflig
 {
     struct local_handler *handler =
         local_handlers_of_number(requests->local_handlers, inflight->local_handler);
-    if (handler == NULL || handler->concurrency == 0 || handler->kind != HANDLER_REQUEST)
+    /* Only a client that has declared its concurrency answers such requests. */
+    if (handler == NULL || handler->concurrency == 0 || handler->kind != HANDLER_REQUEST ||
+        handler->has_adaptive_limit)
         return;
     struct reservation *reservation =
         reserve_slot(requests, handler, key_of_request(handler->session, inflight_number(inflight)),
                      REGISTRATION_SLOT_GRACE_MS * MS_NS);
     if (reservation != NULL)
-        reservation->handed_ns = inflight->handed_ns;
+        reservation->begun_ns = inflight->handed_ns;
 }
 
 void handler_slots_answered_late(struct requests *requests, uint32_t session, uint64_t number,
-                                 enum error outcome)
+                                 const struct response *response)
 {
     struct reservation *reservation =
         keyed_find(&requests->reservations, key_of_request(session, number));
     if (reservation == NULL)
         return;
     struct local_handler *handler = handler_of(requests, reservation);
-    if (handler != NULL)
-        local_handlers_time(handler, outcome,
-                            requests->env.context->now_ns - reservation->handed_ns);
+    if (handler != NULL && handler->tuning != NULL)
+        time_job(requests, handler, response,
+                 requests->env.context->now_ns - reservation->begun_ns);
     release_slot(requests, reservation);
 }
 

@@ -61,6 +61,12 @@ struct selection {
     bool is_limited;     /* the handler has a concurrency */
 };
 
+/* The pools whose jobs wait for a nested request, and those of them that are blocked. Both are sets
+ * of wait_chain.h. */
+struct wait_chain {
+    uint64_t lineage, blocked;
+};
+
 struct inflight {
     uint32_t slot, generation;
     struct inflight_end ends[INFLIGHT_SIDES];
@@ -81,6 +87,7 @@ struct inflight {
     bool is_to_session;
     bool is_idempotent;
     bool skips_disconnected;   /* a handler's node has stopped waiting for its client */
+    bool is_prefetched;        /* its local handler may hand it back (prefetch.h) */
     uint16_t moved_path_bytes; /* of the registered path that the last "moved" was about */
     struct selection selection;
     uint64_t begun_ns; /* when it was received */
@@ -90,7 +97,11 @@ struct inflight {
     };
     uint64_t handed_ns;         /* when it was queued to the handler's end */
     uint64_t local_handler;     /* the registration that serves it (local_handlers.h) */
-    struct inflight_copy *copy; /* of an idempotent or held request; may be NULL */
+    struct inflight_copy *copy; /* of an idempotent, held or prefetched request; may be NULL */
+    uint32_t sequence;          /* how many requests that registration had received before */
+    uint32_t children;          /* the open requests that its job has made */
+    uint64_t parent;            /* the number of the request whose job has made it; 0: none */
+    struct wait_chain chain;
 };
 
 struct inflight_copy;

@@ -59,7 +59,14 @@ static void free_content(struct local_handlers *table, struct local_handler *loc
                 LOCAL_HANDLERS_BUCKETS * sizeof(uint32_t));
     memory_free(memory, MEMORY_PROPERTIES, local_handler->waiting, table->turns_bytes);
     list_remove(&table->due, &local_handler->due);
-    local_handler->text = local_handler->waiting = NULL;
+    if (local_handler->tuning != NULL) {
+        timer_wheel_cancel(table->context->deadlines, &local_handler->tuning->prefetch.stall);
+        timer_wheel_cancel(table->context->deadlines, &local_handler->tuning->limit.review);
+    }
+    memory_free(memory, MEMORY_PROPERTIES, local_handler->tuning, sizeof(struct handler_tuning));
+    local_handler->text = NULL;
+    local_handler->waiting = NULL;
+    local_handler->tuning = NULL;
     local_handler->times = NULL;
 }
 
@@ -319,20 +326,27 @@ void local_handlers_began(struct local_handler *local_handler, uint32_t count)
     local_handler->in_flight += count;
 }
 
-void local_handlers_time(struct local_handler *local_handler, enum error outcome, uint64_t took_ns)
+bool local_handlers_tune(struct local_handlers *table, struct local_handler *local_handler)
 {
-    struct service_time *service = &local_handler->service;
-    uint64_t took_us = took_ns / 1000 + 1;
-    if (outcome != ERROR_OK && outcome != ERROR_REJECTED)
-        return;
-    if (took_us > UINT32_MAX)
-        took_us = UINT32_MAX;
-    if (service->mean_us == 0)
-        *service = (struct service_time){(uint32_t)took_us, (uint32_t)(took_us / 8)};
-    uint64_t off_us =
-        took_us > service->mean_us ? took_us - service->mean_us : service->mean_us - took_us;
-    service->deviation_us = (uint32_t)((UINT64_C(7) * service->deviation_us + off_us) / 8);
-    service->mean_us = (uint32_t)((UINT64_C(7) * service->mean_us + took_us) / 8);
+    if (local_handler->tuning != NULL)
+        return true;
+    local_handler->tuning =
+        memory_new(&table->context->memory, MEMORY_PROPERTIES, sizeof(struct handler_tuning));
+    if (local_handler->tuning != NULL)
+        local_handler->tuning->handler = local_handlers_number(local_handler);
+    return local_handler->tuning != NULL;
+}
+
+struct service_time local_handlers_service(const struct local_handler *local_handler,
+                                           uint64_t now_ns)
+{
+    const struct handler_tuning *tuning = local_handler->tuning;
+    if (tuning == NULL)
+        return (struct service_time){};
+    struct service_time service = service_time_get(&tuning->jobs, now_ns);
+    if (service.typical_us != 0)
+        service.typical_us += tuning->prefetch.round_trip_us;
+    return service;
 }
 
 void local_handlers_set_due(struct local_handlers *table, struct local_handler *local_handler)
@@ -352,7 +366,8 @@ struct local_handler *local_handlers_take_due(struct local_handlers *table)
 
 bool local_handlers_reserve_turns(struct local_handlers *table, struct local_handler *local_handler)
 {
-    table->turns_bytes = table->context->config->gossip.members_max / 8 + 1;
+    table->turns_bytes =
+        table->context->config->gossip.members_max * sizeof(uint16_t) + sizeof(uint16_t);
     if (local_handler->waiting == NULL)
         local_handler->waiting =
             memory_new(&table->context->memory, MEMORY_PROPERTIES, table->turns_bytes);
@@ -406,10 +421,7 @@ void local_handlers_ended(struct local_handlers *table, struct local_handler *lo
         local_handler
             ->times[loglinear_bucket(LOCAL_HANDLERS_BITS, LOCAL_HANDLERS_BUCKETS, took_us)] +=
             count;
-    if (local_handler->concurrency > 0) {
-        local_handlers_time(local_handler, outcome, took_ns);
-        local_handlers_set_due(table, local_handler);
-    }
+    local_handlers_set_due(table, local_handler);
     if (outcome != ERROR_OK)
         record_error(local_handler, count, outcome, errmsg);
 }

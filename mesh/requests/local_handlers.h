@@ -2,13 +2,14 @@
  * wants, and its statistics. HANDLER_DIRECT paths exist only here, because other nodes only need to
  * find the session.
  * Memory: about 280 bytes per registration, plus path and keys, in MEMORY_PROPERTIES; 864 more
- * after its first request. */
+ * after its first request, and 320 for its tuning. */
 #ifndef WEFT_MESH_REQUESTS_LOCAL_HANDLERS_H
 #define WEFT_MESH_REQUESTS_LOCAL_HANDLERS_H
 
 #include "common/loglinear.h"
 #include "mesh/base/hashmap.h"
 #include "mesh/node/context.h"
+#include "mesh/requests/handler_tuning.h"
 #include "proto/request.h"
 
 #define LOCAL_HANDLERS_NONE 0 /* no registration has this number */
@@ -21,13 +22,6 @@ enum {
         LOGLINEAR_BUCKETS(LOCAL_HANDLERS_BITS, 29), /* up to 2^29 us, the longest deadline */
 };
 
-/* How long a handler takes: a moving average and the mean deviation from it, as for TCP's round
- * trip time (RFC 6298). */
-struct service_time {
-    uint32_t mean_us; /* 0: unknown */
-    uint32_t deviation_us;
-};
-
 struct local_handler {
     bool is_used;
     uint32_t slot, generation;
@@ -38,7 +32,7 @@ struct local_handler {
     uint16_t path_bytes, keys_bytes;
     uint8_t *text; /* the path, then the keys */
     uint32_t in_flight;
-    uint16_t concurrency; /* as registered; 0: no limit */
+    uint16_t concurrency; /* as registered, or from adaptive_limit.h; 0: no limit */
     uint16_t occupied;    /* slots of jobs that began before its client's present connection */
     bool hands_back;      /* as in struct registration */
     uint32_t reserved;    /* slots of cancelled requests that still run, and of open offers */
@@ -52,12 +46,16 @@ struct local_handler {
     uint64_t behind_check_ns;
     /* A bit for each node that has forwarded requests to it since forwarders_ns. */
     uint64_t forwarders, forwarders_ns;
+    struct handler_tuning *tuning; /* may be NULL */
+    uint32_t waiting_jobs;         /* those that have nested requests (wait_chain.h) */
+    /* Used by adaptive_limit.c: */
+    bool has_backlog, has_adaptive_limit;
     /* Used by handler_slots.c, if it has a concurrency: */
-    struct service_time service;
     struct list_node due;
-    uint8_t *waiting; /* a bit for each node that waits for an offer, by slot; may be NULL */
+    uint16_t *waiting; /* the callers of each node that waits for offers, by slot; may be NULL */
     uint32_t waiting_count;
-    uint32_t turn; /* the slot of the node that had the last turn */
+    uint32_t turn;       /* the slot of the node whose turn it is, */
+    uint32_t turns_left; /* and how many more requests it may send */
     uint16_t last_offer;
     bool is_own_turn;
     /* Used by missing_topics.c: */
@@ -110,8 +108,12 @@ void local_handlers_ended(struct local_handlers *table, struct local_handler *lo
                           uint32_t count, enum error outcome, struct span errmsg, uint64_t took_ns);
 void local_handlers_withdrawn(struct local_handlers *table, struct local_handler *local_handler);
 
-/* Includes an answer in the service time. Failures do not count, because they are often instant. */
-void local_handlers_time(struct local_handler *local_handler, enum error outcome, uint64_t took_ns);
+/* Allocates `tuning` if it is NULL. Returns false without memory. */
+bool local_handlers_tune(struct local_handlers *table, struct local_handler *local_handler);
+
+/* Returns how long the handler takes to answer a request that it can start at once. */
+struct service_time local_handlers_service(const struct local_handler *local_handler,
+                                           uint64_t now_ns);
 
 /* A request handler with a concurrency is due when one of its slots may have become free. The
  * second function removes and returns the first such handler, or NULL. */

@@ -3,6 +3,7 @@
 
 #include "mesh/base/strbuf.h"
 #include "mesh/requests/affinity.h"
+#include "mesh/requests/handler_listing.h"
 #include "mesh/requests/handler_value.h"
 #include "mesh/requests/local_handlers.h"
 #include "mesh/requests/scatter.h"
@@ -20,18 +21,13 @@ static bool is_replicated(uint8_t kind)
     return kind != HANDLER_DIRECT;
 }
 
-static uint64_t identity_of(const struct session *session)
-{
-    return session->terms != nullptr ? affinity_identity(session) : 0;
-}
-
 /* Returns what the directory keeps of the registration. */
 static struct span value_of(const struct session *session, const struct registration *registration,
                             uint8_t text[OWNERSHIP_VALUE_BYTES_MAX])
 {
     const struct handler_value value = {
         .keys = registration->keys,
-        .identity = identity_of(session),
+        .identity = handler_listing_identity(session),
         .is_shared = registration->is_shared,
         .is_sticky = registration->is_sticky,
         .concurrency = registration->concurrency,
@@ -77,27 +73,6 @@ static enum error add_handler(struct requests *requests, struct session *session
     if (error != ERROR_OK)
         (void)local_handlers_remove(requests->local_handlers, session->slot, kind, path);
     return error;
-}
-
-void registrations_republish(struct requests *requests, struct local_handler *local_handler)
-{
-    require(local_handler->kind == HANDLER_REQUEST);
-    const struct session *session = sessions_at(requests->env.sessions, local_handler->session);
-    struct directory_entry entry = {
-        .session = session->id,
-        .handler_kind = HANDLER_REQUEST,
-        .path = local_handlers_path(local_handler),
-    };
-    const struct handler *listed = directory_find_own(requests->env.directory, &entry);
-    if (listed == nullptr)
-        return;
-    struct handler_value value = handler_value_decode(handler_index_value(listed));
-    value.identity = identity_of(session); /* the last value may have had no space for it */
-    value.concurrency = local_handler->concurrency;
-    value.is_silent = local_handler->is_silent;
-    uint8_t text[OWNERSHIP_VALUE_BYTES_MAX];
-    entry.value = handler_value_encode(&value, text);
-    (void)directory_put(requests->env.directory, &entry);
 }
 
 /* Handles REGISTER with is_update. The registration may have been revoked meanwhile. */

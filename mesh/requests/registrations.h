@@ -9,19 +9,11 @@
  * nodes recognize its program after this node is lost. */
 #define REGISTRATIONS_PRINCIPAL "$Principal="
 
-struct local_handler;
-
 /* Handles REGISTER or UNREGISTER from a local session, and replies DONE or ERROR, except to an
  * update. */
 void registrations_from_session(struct requests *requests, struct session *session,
                                 const struct message *message,
                                 const struct registration *registration);
-
-/* Brings a request handler's value in the directory up to date with its record. One log entry
- * replaces the value, so no node misses the handler. Does nothing if the value is the same, if the
- * handler is unlisted, or without memory. Invalidates pointers into the directory, such as those of
- * a handler_pool. */
-void registrations_republish(struct requests *requests, struct local_handler *local_handler);
 
 /* Sends the DONE of each registration that all nodes know of by now. */
 void registrations_update(struct requests *requests);

@@ -1,12 +1,9 @@
-/* request_queues.c - queues requests by path and lane, with admission control.
- *
- * Under lasting overload, a queue that drops only expired requests starts each request just before
- * its deadline, and finishes none in time. So a request must start while a reserve of time is left
- * that covers nearly all service times. */
+/* request_queues.c - queues requests by path and lane, with admission control. */
 #include "mesh/requests/request_queues.h"
 
 #include "mesh/queue/outbox.h"
 #include "mesh/requests/requests.h"
+#include "mesh/requests/wait_chain.h"
 #include "proto/kind.h"
 
 #define POLL_NS (50 * MS_NS)
@@ -17,6 +14,12 @@
  * which the directory shows a moment later. */
 #define BUSY_NS (1000 * MS_NS)
 #define GONE_NS (50 * MS_NS)
+
+/* A worker's service time counts for so long after it last had a free slot. */
+#define OBSERVED_NS (5000 * MS_NS)
+
+/* A chain lasts for one or two such periods. Nodes repeat theirs whenever a mark ends. */
+#define CHAIN_NS (BUSY_NS + 4 * POLL_NS)
 
 enum { QUEUES_MAX = 4096, LANES_MAX = 1 << 16 };
 
@@ -123,9 +126,14 @@ struct request_lane *request_queues_mark_busy(struct requests *requests, struct 
 bool request_queues_await_offer(struct requests *requests, const struct node *node,
                                 struct span path, struct session_id worker, bool is_limited)
 {
-    const struct outgoing message = {.kind = KIND_OFFER_WANTED,
-                                     .schema = &offer_schema,
-                                     .fields = &(struct offer){.path = path, .handler = worker}};
+    const struct wait_chain chain = request_queues_chain(requests, path);
+    const struct offer wanted = {.path = path,
+                                 .handler = worker,
+                                 .callers = request_queues_callers(requests, path, worker),
+                                 .lineage = chain.lineage,
+                                 .blocked = chain.blocked};
+    const struct outgoing message = {
+        .kind = KIND_OFFER_WANTED, .schema = &offer_schema, .fields = &wanted};
     if (is_limited && !request_queues_is_busy(requests, path, worker))
         (void)peers_send(requests->env.peers, node, &message);
     return request_queues_mark_busy(requests, path, worker, is_limited) != NULL;
@@ -139,20 +147,53 @@ bool request_queues_is_busy(const struct requests *requests, struct span path,
     return lane != NULL && lane->busy_until_ns != 0 && lane->offer == 0;
 }
 
-/* Returns the time that must be left when a request starts. Four deviations cover 98% of
- * exponential service times, and an eighth of the timeout allows for a poor estimate. A request may
- * wait for half of its timeout if an average job fits into the rest. It may always wait for an
- * eighth, because its caller may know that it is much shorter than the recent jobs. */
-static uint64_t reserve_ns(const struct request_queue *queue, const struct inflight *inflight)
+uint16_t request_queues_callers(const struct requests *requests, struct span path,
+                                struct session_id worker)
 {
-    uint64_t timeout_ns = inflight->deadline.at_ns - inflight->begun_ns, eighth_ns = timeout_ns / 8;
-    uint64_t mean_ns = queue->service.mean_us * UINT64_C(1000);
-    uint64_t needed_ns = mean_ns + queue->service.deviation_us * UINT64_C(4000);
-    if (needed_ns > timeout_ns / 2)
-        needed_ns = mean_ns > timeout_ns / 2 ? mean_ns : timeout_ns / 2;
-    if (needed_ns > timeout_ns - eighth_ns)
-        return timeout_ns - eighth_ns;
-    return needed_ns > eighth_ns ? needed_ns : eighth_ns;
+    const struct request_lane *own = request_queues_find(requests, path, worker);
+    const struct request_lane *shared = request_queues_find(requests, path, (struct session_id){0});
+    size_t callers = (own == NULL ? 0 : own->requests.flows.count) +
+                     (shared == NULL ? 0 : shared->requests.flows.count);
+    return callers == 0 ? 1 : callers < UINT16_MAX ? (uint16_t)callers : UINT16_MAX;
+}
+
+static struct wait_chain chain_of(const struct request_queue *queue, uint64_t now_ns)
+{
+    if (queue == NULL || now_ns - queue->chained_ns >= 2 * CHAIN_NS)
+        return (struct wait_chain){};
+    return (struct wait_chain){queue->chains[0].lineage | queue->chains[1].lineage,
+                               queue->chains[0].blocked | queue->chains[1].blocked};
+}
+
+struct wait_chain request_queues_chain(const struct requests *requests, struct span path)
+{
+    return chain_of(keyed_find(&requests->queues.paths, key_of_path(requests, path)),
+                    requests->env.context->now_ns);
+}
+
+void request_queues_add_chain(struct requests *requests, struct span path, struct wait_chain chain)
+{
+    struct context *context = requests->env.context;
+    struct request_queue *queue = chain.lineage == 0 ? NULL : get_queue(requests, path);
+    if (queue == NULL)
+        return;
+    queue->has_new_chain |= (chain.blocked & ~chain_of(queue, context->now_ns).blocked) != 0;
+    uint64_t age_ns = context->now_ns - queue->chained_ns;
+    if (age_ns >= CHAIN_NS) {
+        queue->chains[1] = age_ns < 2 * CHAIN_NS ? queue->chains[0] : (struct wait_chain){};
+        queue->chains[0] = (struct wait_chain){};
+        queue->chained_ns = context->now_ns;
+    }
+    queue->chains[0].lineage |= chain.lineage;
+    queue->chains[0].blocked |= chain.blocked;
+    queue->used_ns = context->now_ns;
+    if (!timer_wheel_is_set(&requests->queues.poll))
+        context_set_timer(context, &requests->queues.poll, UNUSED_NS);
+}
+
+static uint64_t reserve_ns(const struct inflight *inflight, struct service_time service)
+{
+    return service_time_reserve_ns(service, inflight->deadline.at_ns - inflight->begun_ns);
 }
 
 static struct request_lane *lane_of(const struct inflight *inflight)
@@ -160,34 +201,39 @@ static struct request_lane *lane_of(const struct inflight *inflight)
     return CONTAINER_OF(inflight->waiter->flow->queue, struct request_lane, requests);
 }
 
-bool request_queues_is_late(const struct requests *requests, const struct inflight *inflight)
+bool request_queues_is_late(const struct requests *requests, const struct inflight *inflight,
+                            struct service_time service)
 {
-    return requests->env.context->now_ns + reserve_ns(lane_of(inflight)->queue, inflight) >
-           inflight->deadline.at_ns;
+    return requests->env.context->now_ns + reserve_ns(inflight, service) > inflight->deadline.at_ns;
 }
 
 const char *request_queues_add(struct requests *requests, struct span path,
                                struct session_id worker, struct inflight *inflight,
-                               const struct payload *payload)
+                               const struct payload *payload, bool has_spare)
 {
     static const char no_space[] =
         "all handlers are busy, and too many requests wait for them (memory.queues)";
     struct context *context = requests->env.context;
     struct keyed *flows = &requests->queues.flows;
+    if (wait_chain_has(inflight->chain.blocked, path))
+        return REQUEST_QUEUES_DEADLOCK;
     struct request_lane *lane = request_queues_get(requests, path, worker);
     if (lane == NULL)
         return REQUEST_QUEUES_TOO_MANY;
+    bool is_reentrant = wait_chain_has(inflight->chain.lineage, path);
     const struct flow *flow = flow_queue_flow(flows, &lane->requests, inflight);
-    uint64_t start_ns = context->now_ns + flow_queue_estimate_ns(&lane->requests, flow);
-    if (start_ns + reserve_ns(lane->queue, inflight) > inflight->deadline.at_ns)
+    uint64_t wait_ns = is_reentrant ? 0 : flow_queue_estimate_ns(&lane->requests, flow);
+    if (!has_spare &&
+        context->now_ns + wait_ns + reserve_ns(inflight, lane->service) > inflight->deadline.at_ns)
         return REQUEST_QUEUES_TOO_LATE;
     /* A caller may hold only as much as remains free, which leaves space for the others. */
     if (flow != NULL &&
         flow->bytes + payload_bytes(payload) > inflight_copies_left(requests->table))
         return no_space;
     if ((inflight->copy == NULL && !inflight_copy(requests->table, inflight, payload)) ||
-        !flow_queue_add(flows, &lane->requests, inflight, context->now_ns))
+        !flow_queue_add(flows, &lane->requests, inflight, is_reentrant, context->now_ns))
         return no_space;
+    request_queues_add_chain(requests, path, inflight->chain);
     (void)inflight_assign(requests->table, inflight, INFLIGHT_AT_QUEUE, 0, (struct session_id){0});
     lane->queue->waiting++;
     lane->queue->queued++;
@@ -218,15 +264,23 @@ void request_queues_report_shed(struct requests *requests, struct span path, con
                   (struct span[3]){path, span_text(why)});
 }
 
-void request_queues_observe(struct request_queue *queue, struct service_time service)
+void request_queues_observe(struct request_lane *lane, struct session_id worker,
+                            struct service_time service, uint64_t now_ns)
 {
-    struct service_time *own = &queue->service;
-    if (service.mean_us == 0)
+    if (!session_id_equal(worker, lane->fastest) && now_ns - lane->observed_ns < OBSERVED_NS &&
+        service.typical_us >= lane->service.typical_us)
         return;
-    if (own->mean_us == 0)
-        *own = service;
-    own->mean_us = (uint32_t)((UINT64_C(7) * own->mean_us + service.mean_us) / 8);
-    own->deviation_us = (uint32_t)((UINT64_C(7) * own->deviation_us + service.deviation_us) / 8);
+    lane->service = service;
+    lane->fastest = worker;
+    lane->observed_ns = now_ns;
+}
+
+/* A worker's lane outlasts its requests while it has the worker's service time. */
+static bool is_needed(const struct request_lane *lane, uint64_t now_ns)
+{
+    return lane->busy_until_ns != 0 || lane->requests.waiting > 0 ||
+           (!session_id_is_none(lane->worker) && lane->service.typical_us != 0 &&
+            now_ns - lane->observed_ns < OBSERVED_NS);
 }
 
 void request_queues_expire(struct requests *requests)
@@ -236,14 +290,18 @@ void request_queues_expire(struct requests *requests)
     struct request_lane *lane;
     for (uint32_t cursor = 0; (lane = keyed_next(&queues->lanes, &cursor)) != NULL;) {
         lane->queue->used_ns = context->now_ns;
-        if (lane->busy_until_ns <= context->now_ns)
-            lane->busy_until_ns = 0;
-        if (lane->busy_until_ns != 0 || lane->requests.waiting > 0)
+        /* Without its mark, the worker's node is asked for offers again, with the new chain. */
+        if (lane->busy_until_ns != 0 &&
+            (lane->busy_until_ns <= context->now_ns || lane->queue->has_new_chain))
+            lane->busy_until_ns = lane->selected_ns = 0;
+        if (is_needed(lane, context->now_ns))
             continue;
-        if (--lane->queue->lanes == 0) /* the next workers may be faster */
-            lane->queue->service = (struct service_time){0};
+        lane->queue->lanes--;
         keyed_remove(&queues->lanes, lane);
     }
+    struct request_queue *queue;
+    for (uint32_t cursor = 0; (queue = keyed_next(&queues->paths, &cursor)) != NULL;)
+        queue->has_new_chain = false;
     prune_queues(requests, UNUSED_NS);
     if (keyed_count(&queues->paths) > 0)
         context_set_timer(context, &queues->poll,

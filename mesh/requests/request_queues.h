@@ -7,7 +7,7 @@
  * worker is busy, in which case its node sends an OFFER when a slot is free (handler_slots.h).
  * request_scheduler.h takes requests from the lanes.
  *
- * A request is shed, with OVERLOADED, as soon as it is clear that it cannot finish in time.
+ * A request is shed, with OVERLOADED, if no worker is free and it can no longer finish in time.
  * Memory: each waiting request has a copy (inflight_copy). Records are in MEMORY_TABLES. */
 #ifndef WEFT_MESH_REQUESTS_REQUEST_QUEUES_H
 #define WEFT_MESH_REQUESTS_REQUEST_QUEUES_H
@@ -20,6 +20,7 @@ struct requests;
 
 #define REQUEST_QUEUES_TOO_LATE "all handlers are busy, and the request could not finish in time"
 #define REQUEST_QUEUES_TOO_MANY "all handlers are busy, and requests wait for too many paths"
+#define REQUEST_QUEUES_DEADLOCK "all handlers are busy with jobs that wait for this nested request"
 
 struct request_queue {
     struct keyed_record header;
@@ -27,7 +28,11 @@ struct request_queue {
     uint32_t lanes;
     uint64_t queued, refused; /* totals */
     uint64_t used_ns, logged_ns;
-    struct service_time service; /* of the workers that have become free */
+    /* The chains of the nested requests that have waited for the pool, here or on a node that has
+     * asked this one for offers: since chained_ns, and in the period before. */
+    struct wait_chain chains[2];
+    uint64_t chained_ns;
+    bool has_new_chain; /* the workers' nodes do not know it yet */
     uint16_t path_bytes;
     uint8_t path[];
 };
@@ -39,6 +44,12 @@ struct request_lane {
     struct flow_queue requests;
     uint64_t busy_until_ns; /* the remote worker counts as busy until then, unless it offers */
     uint16_t offer;         /* the one that is being handled; 0: none */
+    uint32_t turn;          /* of the worker's callers, in this lane and in the shared one */
+    /* That of the worker, or of the fastest one that has lately had a free slot. */
+    struct service_time service;
+    struct session_id fastest;
+    uint64_t observed_ns;
+    uint64_t selected_ns; /* when the poll last selected a worker for its first request */
 };
 
 struct request_queues {
@@ -70,22 +81,33 @@ bool request_queues_await_offer(struct requests *requests, const struct node *no
 bool request_queues_is_busy(const struct requests *requests, struct span path,
                             struct session_id worker);
 
-/* Lets a request without a handler wait in that lane. Returns NULL, or else why it must be shed. */
+/* Returns how many of this node's callers have requests that the worker could take. */
+uint16_t request_queues_callers(const struct requests *requests, struct span path,
+                                struct session_id worker);
+
+/* Lets a request without a handler wait in that lane. Returns NULL, or else why it must be shed.
+ * has_spare: a slow worker is free (handler_fit.h), so a long wait is no reason. */
 const char *request_queues_add(struct requests *requests, struct span path,
                                struct session_id worker, struct inflight *inflight,
-                               const struct payload *payload);
+                               const struct payload *payload, bool has_spare);
 
 /* Removes a waiting request from its lane. It keeps its copy. */
 void request_queues_remove(struct requests *requests, struct inflight *inflight);
 
-/* Returns whether a waiting request has too little time left to be started. */
-bool request_queues_is_late(const struct requests *requests, const struct inflight *inflight);
+/* Returns whether a request has too little time left to wait for a worker of that speed. */
+bool request_queues_is_late(const struct requests *requests, const struct inflight *inflight,
+                            struct service_time service);
+
+/* Record that a request with that chain waits for the pool, and return all such chains. */
+void request_queues_add_chain(struct requests *requests, struct span path, struct wait_chain chain);
+struct wait_chain request_queues_chain(const struct requests *requests, struct span path);
 
 /* Counts and logs a request that is shed. `path` is that of its handlers. */
 void request_queues_report_shed(struct requests *requests, struct span path, const char *why);
 
-/* Includes a worker's service time in that of its path. */
-void request_queues_observe(struct request_queue *queue, struct service_time service);
+/* Records the service time of a worker that can take the lane's requests. */
+void request_queues_observe(struct request_lane *lane, struct session_id worker,
+                            struct service_time service, uint64_t now_ns);
 
 /* Removes the lanes and queues that are no longer needed, and sets the next poll. */
 void request_queues_expire(struct requests *requests);

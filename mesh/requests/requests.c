@@ -17,9 +17,11 @@
 #include "mesh/requests/direct_target.h"
 #include "mesh/requests/dispatch.h"
 #include "mesh/requests/handler_select.h"
+#include "mesh/requests/prefetch.h"
 #include "mesh/requests/responses.h"
 #include "mesh/requests/scatter.h"
 #include "mesh/requests/scatter_local.h"
+#include "mesh/requests/wait_chain.h"
 #include "mesh/service_base/peers.h"
 #include "mesh/service_base/session_lookup.h"
 #include "mesh/sessions/quotas.h"
@@ -49,8 +51,12 @@ static enum error forward_to_node(struct requests *requests, struct inflight *in
     struct request_lane *lane = choice->concurrency > 0
                                     ? request_queues_find(requests, choice->path, choice->session)
                                     : NULL;
-    enum error error = dispatch_to_node(requests, inflight, &forwarded, node, choice->session,
-                                        lane == NULL ? 0 : lane->offer);
+    struct slot_claim claim = {};
+    if (lane != NULL && (lane->offer != 0 || lane->service.typical_us != 0))
+        claim = (struct slot_claim){
+            lane->offer, request_queues_callers(requests, choice->path, choice->session)};
+    enum error error =
+        dispatch_to_node(requests, inflight, &forwarded, node, choice->session, claim);
     if (error == ERROR_OK && lane != NULL)
         lane->offer = 0;
     return error;
@@ -217,10 +223,15 @@ static void hold_request(struct requests *requests, struct inflight *inflight,
         hold_for_move(requests, inflight, payload);
         return;
     }
-    const char *why =
-        request_queues_add(requests, choice->path, handler_select_lane(choice), inflight, payload);
-    if (why != NULL)
+    const char *why = request_queues_add(requests, choice->path, handler_select_lane(choice),
+                                         inflight, payload, choice->has_spare);
+    if (why != NULL) {
         requests_shed(requests, inflight, choice->path, why);
+    } else if (choice->is_local) {
+        struct local_handler *handler = handler_select_record(requests, choice);
+        if (prefetch_depth(handler) > 0)
+            local_handlers_set_due(requests->local_handlers, handler);
+    }
 }
 
 bool requests_send(struct requests *requests, struct inflight *inflight,
@@ -263,7 +274,7 @@ bool requests_take_copy(struct requests *requests, struct inflight *inflight,
     *payload = *inflight_copied(inflight);
     bool has_memory = payload_detach(payload, &requests->env.context->scratch);
     if (!inflight->is_idempotent || inflight->is_to_session)
-        inflight_drop_copy(requests->table, inflight); /* a copy permits retries */
+        inflight_drop_copy(requests->table, inflight);
     if (!has_memory)
         requests_end_unserved(requests, inflight, ERROR_OVERLOADED,
                               span_text("this node has no memory for the request; try again"));
@@ -318,7 +329,9 @@ void requests_route(struct requests *requests, struct inflight *inflight,
 
 bool requests_may_retry(const struct inflight *inflight)
 {
-    return inflight->copy != NULL && inflight->retries < INFLIGHT_RETRIES_MAX;
+    return inflight->copy != NULL && inflight->is_idempotent && !inflight->is_to_session &&
+           inflight->ends[INFLIGHT_CALLER].end_type == INFLIGHT_AT_SESSION &&
+           inflight->retries < INFLIGHT_RETRIES_MAX;
 }
 
 static void retry_request(struct requests *requests, struct inflight *inflight)
@@ -569,10 +582,12 @@ static enum error route_from_session(struct requests *requests, struct session *
     retain_for_retry(requests, inflight, &payload);
     if (payload.affinity.bytes > 0)
         inflight->selection.affinity = affinity_hash(payload.affinity);
+    if (request.parent != 0)
+        wait_chain_link(requests, inflight, request.parent);
     if (inflight->is_to_session) {
         inflight->to = request.to;
         requests_direct_route(requests, inflight, &payload);
-    } else if (route_arrival(requests, inflight, &payload)) {
+    } else if (route_arrival(requests, inflight, &payload) && inflight->parent == 0) {
         route_cache_store(route_cache, INFLIGHT_AT_SESSION, session->slot, message);
     }
     return ERROR_OK;
@@ -657,7 +672,8 @@ static void forward_direct(struct requests *requests, struct inflight *inflight,
         sessions_at(requests->env.sessions, inflight->ends[INFLIGHT_CALLER].slot);
     struct payload forwarded = *payload;
     forwarded.properties = dispatch_properties(requests, caller, span_text("*F,*U"));
-    enum error error = dispatch_to_node(requests, inflight, &forwarded, node, inflight->to, 0);
+    enum error error =
+        dispatch_to_node(requests, inflight, &forwarded, node, inflight->to, (struct slot_claim){});
     if (error == ERROR_CLUSTER_ROUTING)
         end_not_found(requests, inflight, error);
     else if (error != ERROR_OK)

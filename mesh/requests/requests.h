@@ -21,10 +21,16 @@ struct choice;
 struct emitter;
 struct filter;
 
+/* What a forwarded request says about its turn: the fields of the same names in struct request. */
+struct slot_claim {
+    uint16_t offer, callers;
+};
+
 struct requests {
     struct service_env env;
     struct inflight_table *table;
     deadline_fn *on_timeout;         /* of its records: request_recovery_due */
+    deadline_fn *on_limit_review;    /* adaptive_limit_review */
     struct route_cache *route_cache; /* route of the last request */
     struct field_cache response;     /* the last one decoded: the next often has the same fields */
     struct local_handlers *local_handlers;

@@ -5,10 +5,12 @@
  *      here */
 #include "mesh/requests/responses.h"
 
+#include "mesh/requests/adaptive_limit.h"
 #include "mesh/requests/dispatch.h"
 #include "mesh/requests/handler_slots.h"
 #include "mesh/requests/local_handlers.h"
 #include "mesh/requests/scatter_local.h"
+#include "mesh/requests/wait_chain.h"
 #include "mesh/service_base/session_lookup.h"
 #include "proto/path.h"
 
@@ -31,26 +33,37 @@ enum counter responses_counter(enum error outcome)
     return (size_t)outcome < count ? counters[outcome] : COUNTER_requests_other;
 }
 
-/* Records the outcome at the registration that served the request, once. */
+/* Records the outcome at the registration that served the request, once. response: the handler's,
+ * or NULL. */
 static void record_outcome(struct requests *requests, struct inflight *inflight, enum error outcome,
-                           struct span errmsg)
+                           struct span errmsg, const struct response *response)
 {
-    struct local_handler *local_handler =
+    struct local_handler *handler =
         local_handlers_of_number(requests->local_handlers, inflight->local_handler);
-    if (local_handler != NULL)
-        local_handlers_ended(requests->local_handlers, local_handler, inflight->left, outcome,
-                             errmsg, requests->env.context->now_ns - inflight->handed_ns);
     inflight->local_handler = LOCAL_HANDLERS_NONE;
+    if (handler == NULL)
+        return;
+    local_handlers_ended(requests->local_handlers, handler, inflight->left, outcome, errmsg,
+                         requests->env.context->now_ns - inflight->handed_ns);
+    wait_chain_release(handler, inflight);
+    if (handler->concurrency > 0)
+        handler_slots_ended(requests, handler, inflight, outcome, response);
+    else if (handler->in_flight >= ADAPTIVE_LIMIT_BACKLOG_MIN)
+        adaptive_limit_watch(requests, handler, inflight, outcome);
+    else
+        handler->has_backlog = false;
 }
 
 void responses_forget(struct requests *requests, struct inflight *inflight, enum error outcome)
 {
     struct context *context = requests->env.context;
     const struct inflight_end caller = inflight->ends[INFLIGHT_CALLER];
-    record_outcome(requests, inflight, outcome, (struct span){0});
+    record_outcome(requests, inflight, outcome, (struct span){0}, NULL);
     if (caller.end_type == INFLIGHT_AT_SESSION) {
         if (inflight->ends[INFLIGHT_HANDLER].end_type == INFLIGHT_AT_QUEUE)
             request_queues_remove(requests, inflight);
+        if (inflight->parent != 0)
+            wait_chain_unlink(requests, inflight);
         context->counters[responses_counter(outcome)] += inflight->left;
         counters_histogram_add(&context->requests, context->now_ns - inflight->begun_ns,
                                inflight->left);
@@ -62,7 +75,7 @@ void responses_forget(struct requests *requests, struct inflight *inflight, enum
 
 void responses_lost(struct requests *requests, struct inflight *inflight)
 {
-    record_outcome(requests, inflight, ERROR_HANDLER_LOST, (struct span){0});
+    record_outcome(requests, inflight, ERROR_HANDLER_LOST, (struct span){0}, NULL);
     (void)inflight_assign(requests->table, inflight, INFLIGHT_AT_NONE, 0, (struct session_id){0});
 }
 
@@ -107,7 +120,7 @@ void responses_end(struct requests *requests, struct inflight *inflight, enum er
                    struct span text)
 {
     struct response response = {.outcome = (uint16_t)outcome, .message = text};
-    record_outcome(requests, inflight, outcome, text);
+    record_outcome(requests, inflight, outcome, text, NULL);
     for (uint64_t open = inflight->open; open != 0; open &= open - 1)
         send_to_caller(requests, inflight, KIND_RESPONSE, (uint64_t)__builtin_ctzll(open),
                        &response, (struct span){0}, (struct span){0});
@@ -229,7 +242,7 @@ static void relay_response(struct requests *requests, struct inflight *inflight,
         responses_end(requests, inflight, ERROR_TIMEOUT, span_text(RESPONSES_TIMED_OUT));
         return;
     }
-    record_outcome(requests, inflight, outcome, response->message);
+    record_outcome(requests, inflight, outcome, response->message, response);
     if (is_handler_outcome(outcome) && handler_health_applies(inflight))
         handler_health_served(&requests->health, inflight->handler, inflight->handed_ns,
                               inflight->left);
@@ -270,6 +283,31 @@ bool responses_pack(struct requests *requests, enum inflight_end_type end_type, 
     return true;
 }
 
+/* Reroutes a prefetched request that its handler has not started. */
+static enum error handle_unstarted(struct requests *requests, const struct session *session,
+                                   const struct message *message, const struct response *response)
+{
+    struct payload payload;
+    struct inflight *inflight =
+        find_served(requests, INFLIGHT_AT_SESSION, session->slot, message->correlation);
+    if (inflight == NULL) {
+        handler_slots_answered_late(requests, session->slot, message->correlation, response);
+        return ERROR_OK;
+    }
+    if (!inflight->is_prefetched)
+        return ERROR_INVALID_MESSAGE;
+    count(requests->env.context, COUNTER_requests_handed_back);
+    dispatch_withdrawn(requests, inflight);
+    inflight_renumber(inflight);
+    if (!requests_take_copy(requests, inflight, &payload))
+        return ERROR_OK;
+    if (inflight->ends[INFLIGHT_CALLER].end_type == INFLIGHT_AT_SESSION)
+        requests_route(requests, inflight, &payload);
+    else
+        responses_end_moved(requests, inflight, &payload, 0, HAND_BACK_BUSY);
+    return ERROR_OK;
+}
+
 enum error responses_from_session(struct requests *requests, struct session *session,
                                   const struct message *message)
 {
@@ -277,6 +315,8 @@ enum error responses_from_session(struct requests *requests, struct session *ses
     const struct response *response = decode_response(requests, message->fields, &error);
     if (response == NULL)
         return error;
+    if (response->outcome == ERROR_MOVED)
+        return handle_unstarted(requests, session, message, response);
     /* The MQTT front end reports a request that it could not pass to its device. */
     bool is_allowed =
         is_handler_outcome((enum error)response->outcome) ||
@@ -289,8 +329,7 @@ enum error responses_from_session(struct requests *requests, struct session *ses
     if (inflight != NULL)
         relay_response(requests, inflight, message, response);
     else
-        handler_slots_answered_late(requests, session->slot, message->correlation,
-                                    (enum error)response->outcome);
+        handler_slots_answered_late(requests, session->slot, message->correlation, response);
     return ERROR_OK;
 }
 

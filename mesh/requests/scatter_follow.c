@@ -149,7 +149,8 @@ static enum error send_entry(struct requests *requests, struct inflight *infligh
     enum error code;
     const struct node *node = session_lookup_node(env, inflight->to, &code);
     if (node != NULL)
-        return dispatch_to_node(requests, inflight, payload, node, inflight->to, 0);
+        return dispatch_to_node(requests, inflight, payload, node, inflight->to,
+                                (struct slot_claim){});
     if (session == NULL)
         return code;
     struct local_handler *handler;

@@ -36,10 +36,21 @@ const bool rate_limits_is_call[256] = {
     [KIND_LISTEN] = true,  [KIND_SUBSCRIBE] = true,
 };
 
+/* An update of `occupied` has no answer, so a client could not repeat one that was refused, and its
+ * worker would count as busy for good. */
+static bool is_update(const struct message *message)
+{
+    struct registration registration;
+    return schema_decode(&registration_schema, message->fields, &registration) == ERROR_OK &&
+           registration.is_update && registration.kind == HANDLER_REQUEST;
+}
+
 static struct demand demand_of(const struct message *message)
 {
     unsigned kind = message->kind;
     bool is_setup = kind == KIND_REGISTER || kind == KIND_LISTEN || kind == KIND_SUBSCRIBE;
+    if (kind == KIND_REGISTER && is_update(message))
+        return (struct demand){.count = RATE_SETUPS};
     return (struct demand){
         .count = is_setup ? RATE_SETUPS : RATE_CALLS,
         .calls = kind == KIND_REQUESTS ? pack_count(message) : rate_limits_is_call[kind],

@@ -46,8 +46,9 @@ def overload(mesh, factor):
          100 * spike["late_starts"] / max(spike["executions"], 1), "%", at_most=1)
     goal(f"{name}, recovery", calm["recovery_s"], "s", at_most=2)
     spike, calm = unlimited["phases"]
-    print(f"without concurrency, {spike['capacity_share']:.0%} of the capacity succeeds, and "
-          f"{spike['late_starts']} of {spike['executions']} executions start late")
+    print(f"without concurrency, {spike['late_starts']} of {spike['executions']} start late")
+    goal(f"{name}, successes without concurrency", 100 * spike["capacity_share"], "% of it",
+         at_least=85)
     goal(f"{name}, recovery without concurrency", calm["recovery_s"], "s", at_most=4)
 
 

@@ -3,9 +3,9 @@
 
 #include "mesh/loop/core.h"
 #include "mesh/loop/services.h"
+#include "mesh/requests/handler_listing.h"
 #include "mesh/requests/handler_value.h"
 #include "mesh/requests/local_handlers.h"
-#include "mesh/requests/registrations.h"
 #include "tests/unit/mesh/cluster.h"
 
 TestSuite(registrations, .init = cluster_begin, .fini = cluster_end);
@@ -154,7 +154,7 @@ Test(registrations, are_republished_unless_unlisted)
     cr_assert_eq(find_listed(1, &entry), 1);
     uint64_t identity = handler_value_decode(entry.value).identity;
     only_record(1)->concurrency = 7;
-    registrations_republish(requests_of(1), only_record(1));
+    handler_listing_update(requests_of(1), only_record(1));
     cluster_wait_ms(1000);
     cr_assert_eq(find_listed(0, &entry), 1);
     cr_assert_eq(handler_value_decode(entry.value).concurrency, 7);
@@ -164,7 +164,7 @@ Test(registrations, are_republished_unless_unlisted)
                                                 span_text("a"), entry.session),
                  ERROR_OK);
     only_record(1)->concurrency = 8;
-    registrations_republish(requests_of(1), only_record(1));
+    handler_listing_update(requests_of(1), only_record(1));
     cr_assert_eq(find_listed(1, &entry), 0);
 }
 

@@ -137,15 +137,17 @@ Test(request_queues, frees_the_slot_of_a_request_that_is_never_answered)
 Test(request_queues, sheds_a_request_before_its_deadline_if_a_job_no_longer_fits)
 {
     uint32_t worker = workers_open(1, "jobs", 1);
-    for (uint64_t number = 1; number <= 3; number++)
-        workers_ask(callers[0], number, (struct request){.timeout_ms = 1000});
-    cluster_wait_ms(400);
-    cr_assert_eq(workers_answer(worker, ERROR_OK), 1);
-    cluster_wait_ms(300);
-    cr_assert_eq(cluster_outcome(callers[0], 3), ERROR_OVERLOADED);
+    for (uint64_t number = 1; number <= 4; number++)
+        workers_ask(callers[0], number, (struct request){.timeout_ms = 1400});
+    for (uint64_t number = 1; number <= 2; number++) {
+        cluster_wait_ms(400);
+        cr_assert_eq(workers_answer(worker, ERROR_OK), number);
+    }
+    cluster_wait_ms(200);
+    cr_assert_eq(cluster_outcome(callers[0], 4), ERROR_OVERLOADED);
     cr_assert(cluster_heard(0, NOTICE_HANDLERS_OVERLOADED));
     cr_assert_eq(cluster_count(0, COUNTER_requests_shed), 1);
-    cr_assert_eq(workers_answer(worker, ERROR_OK), 2);
+    cr_assert_eq(workers_answer(worker, ERROR_OK), 3);
     cr_assert_eq(workers_held(worker), 0);
 }
 
