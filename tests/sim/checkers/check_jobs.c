@@ -9,7 +9,6 @@
 
 #include "mesh/base/require.h"
 #include "proto/emit.h"
-#include "proto/request.h"
 
 enum { HEADERS_BYTES = 128, KEY_BYTES = 16, VALUE_BYTES = 8 };
 
@@ -125,6 +124,8 @@ void check_jobs_send(struct check_jobs *check, struct world *world, uint32_t cli
                                 .is_idempotent = options.is_idempotent},
                         .key = options.key,
                         .headers = options.headers,
+                        .length_ms = options.length_ms,
+                        .nesting = options.nesting,
                         .sent_ns = world->now_ns};
     job->own = job->parent = find_known_worker(check, world, caller->node, options.path);
     if (options.path == JOB_PATH_POOL)
@@ -133,6 +134,7 @@ void check_jobs_send(struct check_jobs *check, struct world *world, uint32_t cli
                                     .type = VALUE_BINARY,
                                     .timeout_ms = options.timeout_ms,
                                     .is_idempotent = options.is_idempotent,
+                                    .parent = options.parent,
                                     .affinity = encode_key(job, key),
                                     .headers = encode_headers(job, KIND_REQUEST, headers)};
     uint64_t correlation = sim_clients_correlation(MATTER_JOB, check->count);
@@ -162,14 +164,18 @@ uint32_t check_jobs_number(const struct check_jobs *check, const struct message 
 }
 
 void check_jobs_answer(struct check_jobs *check, struct world *world, uint32_t client,
-                       uint64_t correlation, uint32_t number, enum error answer)
+                       uint64_t correlation, uint32_t number, struct response response)
 {
     struct job *job = &check->jobs[number - 1];
     uint8_t value[VALUE_BYTES], headers[HEADERS_BYTES];
-    const struct response response = {.outcome = (uint16_t)answer,
-                                      .type = VALUE_BINARY,
-                                      .headers = encode_headers(job, KIND_RESPONSE, headers)};
-    job->ask.answers |= 1U << answer;
+    enum error answer = (enum error)response.outcome;
+    if (answer == ERROR_MOVED) {
+        job->ask.handed--;
+    } else {
+        response.type = VALUE_BINARY;
+        response.headers = encode_headers(job, KIND_RESPONSE, headers);
+        job->ask.answers |= 1U << answer;
+    }
     world_note(world, "job %u: client %u answers %s", number, client, error_name(answer));
     sim_clients_say(check->clients, world, client, KIND_RESPONSE, correlation, &response_schema,
                     &response, answer == ERROR_OK ? encode_value(number, value) : (struct span){0});

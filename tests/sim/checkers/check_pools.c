@@ -1,92 +1,26 @@
 /* check_pools.c - checks a pool of workers after faults have ended. */
 #include "tests/sim/checkers/check_pools.h"
 
+#include "tests/sim/checkers/check_scheduling.h"
 #include "tests/sim/workloads/movers.h"
 
 static const uint64_t MS = 1000000;
 
-enum {
-    STEP_MS = 10,
-    SERVICE_MS = 40,
-    IDLE_MS = 250,      /* many round trips, which take a few ms in quiet */
-    PATIENT_MS = 60000, /* a timeout that no queue of these probes can exceed */
-    /* Longer than a hung request keeps its slot, and than the interval between the trials of a
-     * worker that is avoided. */
-    RECOVERY_MS = 90000,
-    KNOWN_MS = 1000, /* until all nodes know of a change */
-};
-
-struct probe {
-    struct sim_workers *workers;
-    struct check_jobs *jobs;
-    struct sim_clients *clients;
-    struct world *world;
-    uint32_t slots; /* of the pool */
-};
-
-static bool is_present(const struct probe *probe, uint32_t client)
-{
-    return sim_clients_is_present(probe->clients, probe->world, client);
-}
-
-/* Draws a caller that is present. The first node is never apart. */
-static uint32_t draw_caller(const struct probe *probe)
-{
-    uint32_t client = movers_draw(probe->world, probe->clients->count);
-    while (client > 0 && (sim_workers_find(probe->workers, client) || !is_present(probe, client)))
-        client--;
-    return client;
-}
-
-static void send_jobs(struct probe *probe, uint32_t client, uint32_t count, enum job_path path,
-                      uint32_t key)
-{
-    for (uint32_t i = 0; i < count; i++)
-        check_jobs_send(
-            probe->jobs, probe->world, client,
-            (struct job_options){
-                .path = path, .timeout_ms = PATIENT_MS, .key = key, .headers = probe->jobs->count});
-}
-
-static void set_pool_mode(struct probe *probe, enum worker_mode mode)
+static void set_pool_mode(struct pool_probe *probe, enum worker_mode mode)
 {
     for (uint32_t i = 0; i < WORKERS_OF_POOL; i++)
         sim_workers_set_mode(probe->world, &probe->workers->all[i], mode);
 }
 
-/* Runs the world until a condition holds, or fails it. */
-static void await_that(struct probe *probe, bool (*holds)(struct probe *), const char *claim)
-{
-    for (uint32_t ms = 0; !world_has_failed(probe->world) && !holds(probe); ms += STEP_MS) {
-        if (ms >= RECOVERY_MS)
-            world_fail(probe->world, "pools", "after %u ms, it is not true that %s", ms, claim);
-        world_run_ms(probe->world, STEP_MS);
-    }
-}
-
-static bool is_idle(struct probe *probe)
-{
-    uint32_t tasks = 0;
-    for (uint32_t i = 0; i < WORKERS; i++)
-        tasks += probe->workers->all[i].count;
-    check_jobs_look(probe->jobs, probe->world);
-    return tasks == 0 && probe->jobs->settled == probe->jobs->count;
-}
-
-static void await_idle(struct probe *probe)
-{
-    await_that(probe, is_idle, "all requests have ended");
-}
-
 /* Registers the workers that are not, and gives a concurrency to those that have none. */
-static bool register_workers(struct probe *probe)
+static bool register_workers(struct pool_probe *probe)
 {
     uint32_t registered = 0;
     probe->slots = 0;
     for (struct worker *worker = probe->workers->all; worker < probe->workers->all + WORKERS;
          worker++) {
         const struct sim_client *record = &probe->clients->all[worker->client];
-        if (!is_present(probe, worker->client))
+        if (!pool_probe_is_present(probe, worker->client))
             movers_come(probe->clients, probe->world, worker->client);
         else if (record->held == 0)
             sim_workers_register(probe->workers, probe->world, worker,
@@ -100,18 +34,18 @@ static bool register_workers(struct probe *probe)
     return registered == WORKERS;
 }
 
-static void gather_workers(struct probe *probe)
+static void gather_workers(struct pool_probe *probe)
 {
     movers_come_home(&(struct movers){.clients = probe->clients, .name = "pools"}, probe->world);
-    await_that(probe, register_workers, "all workers are registered");
-    await_idle(probe);
+    pool_probe_await_that(probe, register_workers, "all workers are registered");
+    pool_probe_await_idle(probe);
     world_run_ms(probe->world, KNOWN_MS);
 }
 
 /* Waits for the requests after the first `from`, which must all be answered by workers. */
-static void await_answers(struct probe *probe, uint32_t from)
+static void await_answers(struct pool_probe *probe, uint32_t from)
 {
-    await_idle(probe);
+    pool_probe_await_idle(probe);
     for (uint32_t i = from; i < probe->jobs->count; i++) {
         const struct job *job = &probe->jobs->jobs[i];
         bool may_be_refused = job->ask.timeout_ms < PATIENT_MS;
@@ -122,21 +56,21 @@ static void await_answers(struct probe *probe, uint32_t from)
 }
 
 /* I144, which check_jobs judges. */
-static void use_keys(struct probe *probe)
+static void use_keys(struct pool_probe *probe)
 {
     uint32_t from = probe->jobs->count;
     for (uint32_t client = 0; client < probe->clients->observers; client++) {
-        if (!is_present(probe, client))
+        if (!pool_probe_is_present(probe, client))
             continue;
         for (uint32_t key = 1; key <= JOB_KEYS; key++)
-            send_jobs(probe, client, 1, JOB_PATH_POOL, key);
-        send_jobs(probe, client, 4, JOB_PATH_STICKY, 0);
+            pool_probe_send_jobs(probe, client, 1, JOB_PATH_POOL, key);
+        pool_probe_send_jobs(probe, client, 4, JOB_PATH_STICKY, 0);
     }
     await_answers(probe, from);
 }
 
 /* Sends one request for each slot of the blocked pool. Returns a worker that is not full then. */
-static const struct worker *fill_pool(struct probe *probe, uint32_t client)
+static const struct worker *fill_pool(struct pool_probe *probe, uint32_t client)
 {
     const struct worker *unfilled = NULL;
     uint32_t from = probe->jobs->count;
@@ -144,7 +78,7 @@ static const struct worker *fill_pool(struct probe *probe, uint32_t client)
     for (uint32_t i = 0; i < WORKERS_OF_POOL; i++)
         was_unhealthy[i] = probe->workers->all[i].was_unhealthy;
     set_pool_mode(probe, WORKER_BLOCKED);
-    send_jobs(probe, client, probe->slots, JOB_PATH_POOL, 0);
+    pool_probe_send_jobs(probe, client, probe->slots, JOB_PATH_POOL, 0);
     world_run_ms(probe->world, IDLE_MS);
     for (uint32_t i = 0; i < WORKERS_OF_POOL; i++) {
         struct worker *worker = &probe->workers->all[i];
@@ -158,12 +92,13 @@ static const struct worker *fill_pool(struct probe *probe, uint32_t client)
 }
 
 /* I145. Nodes may still avoid a worker that was unhealthy, or that a fault has made seem so. */
-static void use_all_slots(struct probe *probe, bool had_faults)
+static void use_all_slots(struct pool_probe *probe, bool had_faults)
 {
     struct world *world = probe->world;
     uint64_t end_ns = world->now_ns + RECOVERY_MS * MS;
     for (uint32_t client = 0; client < probe->clients->observers && !world_has_failed(world);) {
-        const struct worker *unfilled = is_present(probe, client) ? fill_pool(probe, client) : NULL;
+        const struct worker *unfilled =
+            pool_probe_is_present(probe, client) ? fill_pool(probe, client) : NULL;
         if (unfilled == NULL)
             client++;
         else if (world->now_ns > end_ns || (!had_faults && !unfilled->was_unhealthy))
@@ -175,12 +110,12 @@ static void use_all_slots(struct probe *probe, bool had_faults)
 }
 
 /* I145. Returns true once all requests have ended. */
-static bool check_waiting_jobs(struct probe *probe)
+static bool check_waiting_jobs(struct pool_probe *probe)
 {
     uint64_t since_ns = probe->world->now_ns - IDLE_MS * MS;
     for (uint32_t i = probe->jobs->settled; i < probe->jobs->count; i++) {
         const struct job *job = &probe->jobs->jobs[i];
-        if (job->ask.is_over || job->ask.handed > 0 || job->sent_ns > since_ns)
+        if (job->ask.is_over || job->is_started || job->sent_ns > since_ns)
             continue;
         for (uint32_t w = 0; w < WORKERS_OF_POOL; w++) {
             const struct worker *worker = &probe->workers->all[w];
@@ -190,45 +125,49 @@ static bool check_waiting_jobs(struct probe *probe)
                            i + 1, worker->client);
         }
     }
-    return is_idle(probe);
+    return pool_probe_is_idle(probe);
 }
 
 /* Sends about twice what the pool can do, of which a part has keys or is in a hurry. */
-static void overload_pool(struct probe *probe)
+static void overload_pool(struct pool_probe *probe)
 {
     enum { BURSTS = 10, HURRY_MS = 300 };
     struct world *world = probe->world;
     uint32_t from = probe->jobs->count;
     for (uint32_t i = 0; i < BURSTS && !world_has_failed(world); i++) {
         uint32_t key = movers_draw(world, 4) == 0 ? 1 + movers_draw(world, JOB_KEYS) : 0;
-        send_jobs(probe, draw_caller(probe), 2 * probe->slots, JOB_PATH_POOL, key);
+        pool_probe_send_jobs(probe, pool_probe_draw_caller(probe), 2 * probe->slots, JOB_PATH_POOL,
+                             key);
         const struct job_options hurried = {.path = JOB_PATH_POOL,
                                             .timeout_ms = 1 + movers_draw(world, HURRY_MS)};
-        check_jobs_send(probe->jobs, world, draw_caller(probe), hurried);
+        check_jobs_send(probe->jobs, world, pool_probe_draw_caller(probe), hurried);
         world_run_ms(world, SERVICE_MS);
         if (movers_draw(world, 2) == 0)
             check_jobs_cancel(probe->jobs, world, probe->jobs->count);
     }
-    await_that(probe, check_waiting_jobs, "the overload has ended");
+    pool_probe_await_that(probe, check_waiting_jobs, "the overload has ended");
     await_answers(probe, from);
 }
 
-static bool has_last_ended(struct probe *probe)
+static bool has_last_ended(struct pool_probe *probe)
 {
     return probe->jobs->jobs[probe->jobs->count - 1].ask.is_over;
 }
 
 /* I146 */
-static void flood_pool(struct probe *probe)
+static void flood_pool(struct pool_probe *probe)
 {
     enum { ROUNDS = 20 };
-    uint32_t from = probe->jobs->count, flooder = draw_caller(probe), other = draw_caller(probe);
+    uint32_t from = probe->jobs->count, flooder = pool_probe_draw_caller(probe),
+             other = pool_probe_draw_caller(probe);
     if (flooder == other)
         return;
-    send_jobs(probe, flooder, ROUNDS * probe->slots, JOB_PATH_POOL, 0);
+    uint32_t keyed = movers_draw(probe->world, 3); /* neither, the flood, or the other request */
+    for (uint32_t i = 0; i < ROUNDS * probe->slots; i++)
+        pool_probe_send_jobs(probe, flooder, 1, JOB_PATH_POOL, keyed == 1 ? 1 + i % JOB_KEYS : 0);
     world_run_ms(probe->world, SERVICE_MS);
-    send_jobs(probe, other, 1, JOB_PATH_POOL, 0);
-    await_that(probe, has_last_ended, "a request beside a flood has ended");
+    pool_probe_send_jobs(probe, other, 1, JOB_PATH_POOL, keyed == 2);
+    pool_probe_await_that(probe, has_last_ended, "a request beside a flood has ended");
     uint32_t served = 0;
     for (uint32_t i = from; i < probe->jobs->count; i++)
         served += probe->jobs->jobs[i].ask.is_over;
@@ -239,11 +178,11 @@ static void flood_pool(struct probe *probe)
 }
 
 /* I147. The failing worker is the one that the caller's node has just chosen. It keeps its keys. */
-static void fail_one_worker(struct probe *probe)
+static void fail_one_worker(struct pool_probe *probe)
 {
     enum { PAUSE_MS = 30, REQUESTS = 100, FAILURES_MAX = 10 };
-    uint32_t caller = draw_caller(probe), failures = 0;
-    send_jobs(probe, caller, 1, JOB_PATH_POOL, 0);
+    uint32_t caller = pool_probe_draw_caller(probe), failures = 0;
+    pool_probe_send_jobs(probe, caller, 1, JOB_PATH_POOL, 0);
     await_answers(probe, probe->jobs->count - 1);
     struct worker *worker =
         sim_workers_find(probe->workers, probe->jobs->jobs[probe->jobs->count - 1].ask.handler);
@@ -251,10 +190,10 @@ static void fail_one_worker(struct probe *probe)
         return;
     sim_workers_set_mode(probe->world, worker, WORKER_FAILING);
     for (uint32_t i = 0; i < 2 * REQUESTS; i++) {
-        send_jobs(probe, caller, 1, JOB_PATH_POOL, 0);
+        pool_probe_send_jobs(probe, caller, 1, JOB_PATH_POOL, 0);
         world_run_ms(probe->world, PAUSE_MS);
     }
-    await_idle(probe);
+    pool_probe_await_idle(probe);
     for (uint32_t i = probe->jobs->count - REQUESTS; i < probe->jobs->count; i++)
         failures += probe->jobs->jobs[i].ask.handler == worker->client;
     if (failures > FAILURES_MAX)
@@ -265,7 +204,7 @@ static void fail_one_worker(struct probe *probe)
 }
 
 /* Drains a worker's node under load. Afterwards, the same sessions must have the same keys. */
-static void drain_node(struct probe *probe)
+static void drain_node(struct pool_probe *probe)
 {
     struct world *world = probe->world;
     const struct sim_client *all = probe->clients->all;
@@ -276,14 +215,14 @@ static void drain_node(struct probe *probe)
         visits += all[client].visit;
     probe->jobs->stable_from = 0;
     probe->jobs->is_calm = false;
-    send_jobs(probe, draw_caller(probe), 4 * probe->slots, JOB_PATH_POOL, 0);
+    pool_probe_send_jobs(probe, pool_probe_draw_caller(probe), 4 * probe->slots, JOB_PATH_POOL, 0);
     world_drain(world, node);
     for (uint32_t ms = 0; world->nodes[node].core != NULL && !world_has_failed(world);
          ms += SERVICE_MS) {
         if (ms > WORLD_DRAIN_MS + KNOWN_MS)
             world_fail(world, "pools", "%s has not finished its drain", world->nodes[node].name);
         uint32_t key = movers_draw(world, JOB_KEYS + 1);
-        send_jobs(probe, draw_caller(probe), 2, JOB_PATH_POOL, key);
+        pool_probe_send_jobs(probe, pool_probe_draw_caller(probe), 2, JOB_PATH_POOL, key);
         world_run_ms(world, SERVICE_MS);
         register_workers(probe);
     }
@@ -302,7 +241,7 @@ static void drain_node(struct probe *probe)
 }
 
 /* I147. The processes of the pool end without a GOODBYE, so their sessions remain for a while. */
-static void end_pool(struct probe *probe)
+static void end_pool(struct pool_probe *probe)
 {
     enum { AWAITED_MS = 2000 };
     uint32_t from = probe->jobs->count;
@@ -311,8 +250,8 @@ static void end_pool(struct probe *probe)
         sim_clients_break(probe->clients, probe->world, probe->workers->all[i].client, LINE_CLOSED);
     world_run_ms(probe->world, AWAITED_MS + IDLE_MS);
     for (uint32_t client = 0; client < probe->clients->observers; client++)
-        if (is_present(probe, client))
-            send_jobs(probe, client, 1, JOB_PATH_POOL, 0);
+        if (pool_probe_is_present(probe, client))
+            pool_probe_send_jobs(probe, client, 1, JOB_PATH_POOL, 0);
     await_answers(probe, from);
     if (probe->jobs->count > from &&
         probe->world->now_ns > probe->jobs->jobs[from].sent_ns + KNOWN_MS * MS)
@@ -323,10 +262,12 @@ void check_pools_probe(struct sim_workers *workers, struct world *world, bool ha
                        bool return_at_once)
 {
     struct check_jobs *jobs = workers->jobs;
-    struct probe probe = {
+    struct pool_probe probe = {
         .workers = workers, .jobs = jobs, .clients = jobs->clients, .world = world};
     workers->service_ms = SERVICE_MS;
     gather_workers(&probe);
+    for (struct worker *worker = workers->all; worker < workers->all + WORKERS; worker++)
+        worker->longest_ms[0] = worker->longest_ms[1] = 0;
     check_jobs_forget_keys(jobs);
     jobs->is_calm = true;
     jobs->stable_from = jobs->count + 1;
@@ -335,6 +276,7 @@ void check_pools_probe(struct sim_workers *workers, struct world *world, bool ha
         use_all_slots(&probe, had_faults);
         overload_pool(&probe);
         flood_pool(&probe);
+        check_scheduling_probe(&probe);
     }
     uint32_t choice = world_has_failed(world) ? UINT32_MAX : movers_draw(world, 3);
     if (choice == 0)

@@ -2,8 +2,9 @@
 #include "tests/sim/workloads/concern.h"
 
 /* With --workers, callers on all nodes send requests to pools of workers, steadily and in bursts,
- * and cancel some. Workers turn slow, fail and hang. They unregister, leave, end without a GOODBYE,
- * and lose their connections, after which they return to any node. */
+ * and cancel some. Some jobs are long, or call a pool. Workers turn slow, fail and hang. They
+ * unregister, leave, end without a GOODBYE, and lose their connections, after which they return to
+ * any node. */
 
 #include <stdlib.h>
 
@@ -27,7 +28,7 @@ struct pools {
     bool is_probing, had_faults;
     bool must_move[WORKERS_VISITORS];
     /* Drawn for each seed. The chances are for each alarm of a visitor. */
-    uint32_t service_ms, pause_ms, mode_percent, churn_percent, unlimited_percent;
+    uint32_t service_ms, pause_ms, mode_percent, churn_percent, unlimited_percent, nesting_percent;
     bool return_at_once;
 };
 
@@ -43,6 +44,10 @@ static struct job_options draw_options(const struct pools *pools, struct world *
     options.key = movers_draw(world, 4) == 0 ? 1 + movers_draw(world, JOB_KEYS) : 0;
     options.headers = movers_draw(world, 3) == 0 ? pools->jobs.count : 0;
     options.is_idempotent = movers_draw(world, 4) == 0;
+    if (movers_draw(world, 100) < pools->nesting_percent)
+        options.nesting = movers_draw(world, JOB_NESTING_BASE * JOB_NESTING_BASE);
+    if (movers_draw(world, 20) == 0)
+        options.length_ms = 10 * pools->service_ms;
     return options;
 }
 
@@ -196,6 +201,7 @@ static void *create(struct world *world, const struct faults *faults, struct sim
     pools->mode_percent = 3 * movers_draw(world, 4);
     pools->churn_percent = 3 * movers_draw(world, 4);
     pools->unlimited_percent = movers_draw(world, 4) == 0 ? 30 : 0;
+    pools->nesting_percent = 15 * movers_draw(world, 3);
     pools->return_at_once = movers_draw(world, 4) > 0;
     for (unsigned fault = 0; fault < FAULTS; fault++)
         pools->had_faults |= faults_is_on(faults, (enum fault)fault);

@@ -1,6 +1,7 @@
 /* sim_workers.h - simulates workers as the client libraries implement them. Each serves one path,
  * runs at most `concurrency` requests at once, and then answers every request that it receives. A
- * worker fails the world if its node sends it more than that number (I141).
+ * worker fails the world if its node sends it more than that number, unless it may hand the request
+ * back (I141). Workers differ in speed, and their jobs can make nested requests.
  * Memory: sim_workers_clear frees it. */
 #ifndef WEFT_TESTS_SIM_WORKLOADS_WORKERS_SIM_WORKERS_H
 #define WEFT_TESTS_SIM_WORKLOADS_WORKERS_SIM_WORKERS_H
@@ -31,10 +32,12 @@ struct task {
     uint64_t correlation;
     uint32_t number;
     uint32_t line, registration; /* as in struct sim_client, when it arrived */
-    uint64_t received_ns;
+    uint64_t received_ns, started_ns;
     uint64_t ended_ns; /* by its deadline or a CANCEL */
     uint64_t done_ns;  /* 0: not started; UINT64_MAX: never */
     bool needs_answer; /* also after it has ended */
+    bool may_hand_back, is_recalled;
+    uint32_t child; /* the number of its nested request; 0: none yet */
 };
 
 struct worker {
@@ -43,6 +46,10 @@ struct worker {
     enum worker_mode mode;
     uint16_t concurrency;        /* of its last registration */
     uint32_t registration;       /* its number */
+    bool hands_back;             /* otherwise its library is that of 0.8.0 */
+    uint32_t slowness;           /* its jobs take so many times as long */
+    uint32_t longest_ms[2];      /* its two longest jobs, the longer first; a checker clears them */
+    uint64_t expired_ns;         /* when a request last ended before its job */
     uint32_t visit, epoch, node; /* of its session, when it was last opened */
     bool was_unhealthy;          /* in this session, so nodes may avoid it */
     uint64_t full_ns;            /* when it last had no free slot */
