@@ -203,6 +203,30 @@ static void fail_one_worker(struct pool_probe *probe)
     sim_workers_set_mode(probe->world, worker, WORKER_HEALTHY);
 }
 
+/* I154. The worker of a key freezes, and later goes on. */
+static void freeze_worker(struct pool_probe *probe)
+{
+    enum { PAUSE_MS = 500, TIMEOUT_MS = 2000, FAILOVER_MS = 10000 };
+    struct check_jobs *jobs = probe->jobs;
+    struct world *world = probe->world;
+    const struct job_options keyed = {.path = JOB_PATH_POOL, .timeout_ms = TIMEOUT_MS, .key = 1};
+    uint32_t client = jobs->owners[0];
+    jobs->stable_from = 0;
+    probe->clients->all[client].is_frozen = true;
+    for (uint32_t ms = 0; ms <= FAILOVER_MS; ms += PAUSE_MS) {
+        check_jobs_send(jobs, world, pool_probe_draw_caller(probe), keyed);
+        world_run_ms(world, PAUSE_MS);
+    }
+    if (!jobs->jobs[jobs->count - 1].is_started)
+        world_fail(world, "pools", "after 10 s, the frozen client %u still has its key", client);
+    probe->clients->all[client].is_frozen = false;
+    sim_clients_say(probe->clients, world, client, KIND_PONG, 0, NULL, NULL, (struct span){0});
+    pool_probe_await_idle(probe);
+    world_run_ms(world, KNOWN_MS);
+    jobs->stable_from = jobs->count + 1;
+    use_keys(probe);
+}
+
 /* Drains a worker's node under load. Afterwards, the same sessions must have the same keys. */
 static void drain_node(struct pool_probe *probe)
 {
@@ -278,13 +302,15 @@ void check_pools_probe(struct sim_workers *workers, struct world *world, bool ha
         flood_pool(&probe);
         check_scheduling_probe(&probe);
     }
-    uint32_t choice = world_has_failed(world) ? UINT32_MAX : movers_draw(world, 3);
+    uint32_t choice = world_has_failed(world) ? UINT32_MAX : movers_draw(world, 4);
     if (choice == 0)
         fail_one_worker(&probe);
     else if (choice == 1)
         drain_node(&probe);
     else if (choice == 2 && return_at_once)
         end_pool(&probe);
+    else if (choice == 3)
+        freeze_worker(&probe);
     jobs->stable_from = 0;
     jobs->is_calm = false;
 }

@@ -1,6 +1,7 @@
-/* check_pools.h - checks a pool of workers after faults have ended (I145 to I147). Every slot can
- * be used from every node, no request waits beside an idle worker, a flood starves no other caller,
- * a failing worker is avoided, and the parent path takes over from workers that have ended.
+/* check_pools.h - checks a pool of workers after faults have ended (I145 to I147, I154). Every slot
+ * can be used from every node, no request waits beside an idle worker, a flood starves no other
+ * caller, a failing worker is avoided, a frozen one loses its keys, and the parent path takes over
+ * from workers that have ended.
  * Memory: none of its own. */
 #ifndef WEFT_TESTS_SIM_CHECKERS_CHECK_POOLS_H
 #define WEFT_TESTS_SIM_CHECKERS_CHECK_POOLS_H

@@ -123,6 +123,7 @@ struct sim_client {
                           by itself */
     bool may_conflate; /* its node may merge what waits for it */
     bool takes_packs;  /* reads and says them */
+    bool is_frozen;    /* it sends no PONG and no GRANT; its workload must be silent too */
 };
 
 struct registration;

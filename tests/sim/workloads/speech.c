@@ -157,6 +157,8 @@ void speech_end(struct sim_clients *clients, struct world *world)
 void speech_say(struct sim_clients *clients, struct world *world, uint32_t client,
                 const struct saying *saying)
 {
+    if (clients->all[client].is_frozen && !kind_is_numbered(saying->kind))
+        return;
     struct speech *speech = clients->speech;
     bool is_joinable = saying->kind == KIND_REQUEST || saying->kind == KIND_RESPONSE;
     if (speech->gathers && speech->client == client && is_joinable) {

@@ -199,6 +199,8 @@ static bool run_task(struct sim_workers *workers, struct world *world, struct wo
 
 static void run_tasks(struct sim_workers *workers, struct world *world, struct worker *worker)
 {
+    if (workers->jobs->clients->all[worker->client].is_frozen)
+        return;
     if (worker->count >= worker->concurrency)
         worker->full_ns = world->now_ns;
     for (uint32_t i = 0; i < worker->count;) {
