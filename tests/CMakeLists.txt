@@ -54,6 +54,7 @@ endif()
 add_custom_target(live_programs)
 add_dependencies(live_programs weftd weft_shared weft_static)
 add_custom_target(quick_programs)
+add_custom_target(soak_programs) # what only the soak runs, so that CI need not build it
 add_dependencies(quick_programs live_programs)
 if(WEFT_PROFILE STREQUAL "tsan") # run.sh takes the tools from the release build
   add_dependencies(live_programs tsan_probe)

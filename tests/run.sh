@@ -252,8 +252,9 @@ soak_build() {
     build release || return # the other profiles use its tools
     while read -r profile numbers <&3; do
         case $profile in
-            release) ;;
+            release) build release soak_programs || continue ;;
             tsan) build_tsan all || continue ;;
+            dev) { build dev && build dev soak_programs; } || continue ;;
             *) build "$profile" || continue ;;
         esac
         WEFT_CTL=$release_ctl run_tests "$profile" soak -I "0,0,0,$numbers" -j2

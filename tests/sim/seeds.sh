@@ -9,7 +9,7 @@ set -u
 
 # shellcheck source=tests/sim/_simulate.sh
 . "$(dirname "${BASH_SOURCE[0]}")/_simulate.sh"
-ci_runs=12 devices=50
+ci_runs=6 devices=50
 
 if [ "${WEFT_PROFILE:-release}" = dev ]; then
     devices=3

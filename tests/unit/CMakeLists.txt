@@ -73,8 +73,20 @@ function(weft_unit room)
     "-O0;-U_FORTIFY_SOURCE;-fno-sanitize=undefined")
   set_source_files_properties(${worlds} PROPERTIES COMPILE_OPTIONS "-O1;-fno-sanitize=undefined")
   target_link_libraries(${name} PRIVATE weft_options weft_posix ${libraries} ${framework})
+  # CI runs each program in one profile, and leaves the other to the soak. That is the one with
+  # sanitizers, except for the two programs that take over three minutes with them.
+  set(ci_profile dev)
+  if(name MATCHES "^unit_mesh_(durable|topics)$")
+    set(ci_profile release)
+  endif()
+  set(suite "")
+  if(WEFT_PROFILE MATCHES "^(dev|release)$" AND NOT WEFT_PROFILE STREQUAL ci_profile)
+    set(suite SUITE soak)
+    set_target_properties(${name} PROPERTIES EXCLUDE_FROM_ALL TRUE)
+    add_dependencies(soak_programs ${name})
+  endif()
   # The limit ends what hangs. It is long: the whole run lets others go before these tests.
-  weft_test(${name} LABEL unit TIMEOUT 600 COMMAND ${name} -j${arg_JOBS} --timeout 60)
+  weft_test(${name} LABEL unit TIMEOUT 600 ${suite} COMMAND ${name} -j${arg_JOBS} --timeout 60)
 endfunction()
 
 weft_unit(proto LINK weft_proto PkgConfig::CJSON)
