@@ -763,6 +763,18 @@ size_t directory_find_handlers(struct directory *directory, enum handler_kind ki
                                  entries, max);
 }
 
+bool directory_find_worker(const struct directory *directory, struct span path,
+                           struct session_id session, struct handler_entry *entry)
+{
+    const struct handler *at = handler_index_first(&directory->index.handlers, session);
+    while (at != nullptr && (at->kind != HANDLER_REQUEST || at->shard->visibility != SHARD_LIVE ||
+                             !span_equal(handler_index_path(at), path)))
+        at = handler_index_next_of_session(at);
+    if (at != nullptr)
+        *entry = directory_search_entry(at);
+    return at != nullptr;
+}
+
 bool directory_session_serves(const struct directory *directory, enum handler_kind kind,
                               struct span path, struct session_id session)
 {

@@ -225,6 +225,10 @@ struct handler_entry {
 size_t directory_find_handlers(struct directory *directory, enum handler_kind kind,
                                struct span path, struct handler_entry *entries, size_t max);
 
+/* Finds a session's request handler of exactly that path on a live node. O(its registrations). */
+bool directory_find_worker(const struct directory *directory, struct span path,
+                           struct session_id session, struct handler_entry *entry);
+
 /* Returns whether a session hosted here has a registration at or above the path. O(depth x the
  * session's registrations). */
 bool directory_session_serves(const struct directory *directory, enum handler_kind kind,

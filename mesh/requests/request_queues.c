@@ -293,7 +293,7 @@ void request_queues_expire(struct requests *requests)
         /* Without its mark, the worker's node is asked for offers again, with the new chain. */
         if (lane->busy_until_ns != 0 &&
             (lane->busy_until_ns <= context->now_ns || lane->queue->has_new_chain))
-            lane->busy_until_ns = lane->selected_ns = 0;
+            lane->busy_until_ns = 0;
         if (is_needed(lane, context->now_ns))
             continue;
         lane->queue->lanes--;

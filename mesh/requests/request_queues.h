@@ -49,7 +49,8 @@ struct request_lane {
     struct service_time service;
     struct session_id fastest;
     uint64_t observed_ns;
-    uint64_t selected_ns; /* when the poll last selected a worker for its first request */
+    /* When the poll last selected for its first request, and directory_handler_changes then. */
+    uint64_t selected_ns, selected_changes;
 };
 
 struct request_queues {

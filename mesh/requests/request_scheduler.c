@@ -7,15 +7,14 @@
 
 #include "mesh/requests/handler_select.h"
 #include "mesh/requests/handler_slots.h"
+#include "mesh/requests/handler_value.h"
 #include "mesh/requests/wait_chain.h"
 #include "proto/kind.h"
 
 enum { SEARCHED_MAX = 32 }; /* flows, and requests in each, for one that suits a worker */
 
-/* A selection by key hashes it against every worker, so the poll's cost would grow with the square
- * of the pool. It therefore selects less often the more lanes there are. */
-constexpr uint64_t SELECTION_NS_PER_LANE = MS_NS;
-constexpr uint64_t SELECTION_NS_MAX = 1000 * MS_NS;
+/* While handlers keep registering, a worker's lane is selected for this seldom, per lane. */
+constexpr uint64_t SELECTION_NS_PER_LANE = 4 * MS_NS;
 
 static void shed_request(struct requests *requests, const struct request_lane *lane,
                          struct inflight *inflight, const char *why)
@@ -244,23 +243,41 @@ static void break_deadlocks(struct requests *requests, const struct request_lane
     }
 }
 
+/* Returns whether a worker's lane can go on waiting without a new selection, which hashes a key
+ * against every worker. Selecting at each poll would cost the square of the pool's size. */
+static bool keeps_worker(struct requests *requests, const struct request_lane *lane)
+{
+    const struct directory *directory = requests->env.directory;
+    const struct choice_search search = {.kind = HANDLER_REQUEST};
+    struct span path = request_queues_path(lane->queue);
+    struct handler_entry worker;
+    if (session_id_is_none(lane->worker) ||
+        (lane->selected_changes != directory_handler_changes(directory) &&
+         requests->env.context->now_ns - lane->selected_ns >=
+             keyed_count(&requests->queues.lanes) * SELECTION_NS_PER_LANE) ||
+        !directory_find_worker(directory, path, lane->worker, &worker) ||
+        handler_pool_locate(requests, &worker, &search) > RANK_MESH)
+        return false;
+    if (worker.instance == requests->env.context->instance)
+        return handler_pool_is_busy(requests, &worker, &search);
+    return lane->busy_until_ns != 0 ||
+           (handler_value_decode(worker.value).concurrency > 0 &&
+            request_queues_await_offer(requests, peers_find(requests->env.peers, worker.instance),
+                                       path, lane->worker, true));
+}
+
 void request_scheduler_poll(struct deadline *due)
 {
     struct requests *requests = due->owner;
-    const struct keyed *lanes = &requests->queues.lanes;
-    uint64_t now_ns = requests->env.context->now_ns;
-    uint64_t pause_ns = keyed_count(lanes) * SELECTION_NS_PER_LANE;
     struct request_lane *lane;
     request_queues_expire(requests);
-    for (uint32_t cursor = 0; (lane = keyed_next(lanes, &cursor)) != nullptr;) {
-        if (lane->requests.waiting == 0)
-            continue;
+    for (uint32_t cursor = 0; (lane = keyed_next(&requests->queues.lanes, &cursor)) != nullptr;) {
         break_deadlocks(requests, lane);
         serve_late(requests, lane);
-        uint64_t since_ns = now_ns - lane->selected_ns;
-        if (!session_id_is_none(lane->worker) && since_ns < pause_ns && since_ns < SELECTION_NS_MAX)
+        if (lane->requests.waiting == 0 || keeps_worker(requests, lane))
             continue;
-        lane->selected_ns = now_ns;
+        lane->selected_ns = requests->env.context->now_ns;
+        lane->selected_changes = directory_handler_changes(requests->env.directory);
         while (lane->requests.waiting > 0 &&
                serve_request(requests, lane, flow_queue_first(&lane->requests)))
             continue;

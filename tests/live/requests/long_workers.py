@@ -8,6 +8,7 @@ import json
 import os
 
 from _mesh import BIN, SEED, check, goal, run_tests, sized
+from _proxy import Delay
 
 WORKERS = 12
 CAPACITY = 240  # requests a second
@@ -71,6 +72,20 @@ def latency_at_80_percent_load_from_one_node(mesh):
     goal("80% load, requests that fail", limited["sent"] - limited["in_time"], at_most=0)
 
 
+def short_jobs_hide_the_round_trip(mesh):
+    node = mesh.start("a")
+    mesh.wait_ready(node)
+    with Delay(node.clients, 0.001, ("127.0.0.1", 0)) as proxy:
+        words = (f"req -s {proxy.address} --pool 2 --service-time 2ms --concurrency -c 1 "
+                 f"-r 1200 -d {sized(4, 10)}s --timeout 2s --json -")
+        run = mesh.run("weftbench", [os.path.join(BIN, "weftbench"), *words.split()])
+        check(run.wait_exit(300) == 0, f"no check of weftbench fails: {run.out()}{run.log()}")
+    report = json.loads(run.out())
+    check(set(report["outcomes"]) <= UNDER_LOAD, f"only {UNDER_LOAD} occur: {report['outcomes']}")
+    goal("jobs of 2 ms at a round trip of 2 ms, successes in time",
+         100 * report["pool"]["phases"][0]["capacity_share"], "% of the capacity", at_least=90)
+
+
 def a_failing_worker_is_avoided(mesh):
     words = f"-r {0.6 * CAPACITY:g} -d {sized(6, 12)}s --failing 1 --timeout 2s"
     for pool in measure_both(mesh, words, UNDER_LOAD | {"HANDLER_ERROR"}):
@@ -88,4 +103,5 @@ def replacing_all_workers_fails_no_request(mesh):
 
 
 run_tests([twice_the_capacity, ten_times_the_capacity, latency_at_80_percent_load_from_one_node,
-           a_failing_worker_is_avoided, replacing_all_workers_fails_no_request])
+           short_jobs_hide_the_round_trip, a_failing_worker_is_avoided,
+           replacing_all_workers_fails_no_request])
