@@ -23,6 +23,7 @@ FIELDS(emit_target) = {
     FIELD(emit_target, 5, is_continued, BOOL, OPTIONAL, 0),
     FIELD(emit_target, 6, is_inherited, BOOL, OPTIONAL, 0),
     FIELD(emit_target, 7, is_repeat, BOOL, OPTIONAL, 0),
+    FIELD(emit_target, 8, is_dropped, BOOL, OPTIONAL, 0),
 };
 SCHEMA_COMPILED(emit_target); /* each addressed delivery */
 

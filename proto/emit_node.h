@@ -27,6 +27,7 @@ struct emit_target {
     bool is_continued; /* the previous target with this seq was the same session */
     bool is_inherited; /* from an earlier session with its name, so it needs no subscription */
     bool is_repeat;    /* the publisher's first attempt chose the same member of the group */
+    bool is_dropped;   /* no member of the group had space, so this one only learns of the loss */
 };
 
 /* KIND_EMIT_ACK: the receiver has the messages above `after`, up to link_seq. Body: groups of

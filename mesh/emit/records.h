@@ -235,6 +235,7 @@ struct window_entry {
     bool is_unstored;       /* that has happened */
     bool is_awaited;        /* the owner's connection expects a reply */
     bool is_after_overflow; /* it was reassigned because an inbox was full */
+    bool is_dropped;        /* it is only sent so that a member learns of its loss */
     bool is_withdrawn;      /* its retained write is not started again */
     bool skips_groups;      /* it is a retry, and an earlier attempt serves them */
     bool is_left_behind;    /* its session has moved, and relies on this node to finish it */

@@ -290,6 +290,10 @@ static enum error deliver_addressed(struct arrival *arrival, struct recipient *r
     if (target->group != 0) {
         const struct emit_subscription *member =
             emit_subscription_of(arrival->emitter, recipient, target->group);
+        if (target->is_dropped && member != NULL)
+            inbox_limits_report_group_drop(arrival->emitter, recipient, hold_message(arrival));
+        if (target->is_dropped)
+            return ERROR_LIMIT_REACHED;
         if (member != NULL && !member->is_suspended)
             return deliver(arrival, recipient, emit_lower_level(target->delivery, member->level),
                            member);

@@ -109,6 +109,17 @@ bool inbox_limits_is_dormant(const struct emitter *emitter, const struct session
     return emit_offline_ms(emitter, session) > inbox_limits_of(emitter, session).dormant_ms;
 }
 
+static void log_drop(struct emitter *emitter, const struct recipient *recipient, struct span name)
+{
+    const struct session *session = recipient->session;
+    bool is_new = session->is_durable && hints_may_log_inbox(emitter, session->id);
+    if (!quotas_may_log(&emitter->env.sessions->quotas, session, name) && !is_new)
+        return;
+    const uint64_t values[4] = {session->id.instance, session->id.serial, recipient->inbox.count};
+    const struct span texts[3] = {session_table_principal(session), name};
+    client_events_log(emitter->env.sessions, session, NOTICE_INBOX_FULL, values, texts);
+}
+
 static void report_drop(struct emitter *emitter, const struct recipient *recipient,
                         enum inbox_limit limit, uint32_t messages)
 {
@@ -120,14 +131,8 @@ static void report_drop(struct emitter *emitter, const struct recipient *recipie
         context->counters[COUNTER_emit_dropped_dormant] += messages;
     if (limit == LIMIT_QUOTA)
         context->counters[COUNTER_quota_refusals] += messages;
-    if (messages == 0)
-        return;
-    bool is_new = session->is_durable && hints_may_log_inbox(emitter, session->id);
-    if (!quotas_may_log(&emitter->env.sessions->quotas, session, name) && !is_new)
-        return;
-    const uint64_t values[4] = {session->id.instance, session->id.serial, recipient->inbox.count};
-    const struct span texts[3] = {session_table_principal(session), name};
-    client_events_log(emitter->env.sessions, session, NOTICE_INBOX_FULL, values, texts);
+    if (messages > 0)
+        log_drop(emitter, recipient, name);
 }
 
 void inbox_limits_count_drop(struct emitter *emitter, const struct recipient *recipient,
@@ -145,17 +150,24 @@ static bool may_read(const struct emitter *emitter, const struct recipient *reci
     return recipient_may_read(emitter, recipient, emit_message_path(message), message->is_event);
 }
 
-/* Reports a dropped message to traces, and to the client now or when it returns. */
-static void report_message(struct emitter *emitter, struct recipient *recipient,
-                           enum inbox_limit limit, const struct emit_message *message)
+/* Reports a dropped message to the client, now or when it returns. */
+static void report_missed(struct emitter *emitter, struct recipient *recipient,
+                          const struct emit_message *message)
 {
-    if (message == NULL)
-        return;
     losses_note_drop(emitter, recipient, emit_message_path(message));
     if (!may_read(emitter, recipient, message))
         denials_report_missed(emitter, recipient, emit_message_path(message));
     else if (!recipient->session->is_durable || sessions_is_attached(recipient->session))
         recipient_report_missed(emitter, recipient, emit_message_path(message), false);
+}
+
+/* Does the same, and traces it. */
+static void report_message(struct emitter *emitter, struct recipient *recipient,
+                           enum inbox_limit limit, const struct emit_message *message)
+{
+    if (message == NULL)
+        return;
+    report_missed(emitter, recipient, message);
     client_events_dropped(emitter->env.sessions, recipient->session,
                           (struct drop){.reason = DROP_INBOX_FULL,
                                         .path = emit_message_path(message),
@@ -576,6 +588,16 @@ bool inbox_limits_has_space(struct emitter *emitter, struct recipient *recipient
             return false;
     }
     return true;
+}
+
+void inbox_limits_report_group_drop(struct emitter *emitter, struct recipient *recipient,
+                                    const struct emit_message *message)
+{
+    const struct mesh_inbox_limits max = inbox_limits_of(emitter, recipient->session);
+    enum inbox_limit limit = make_space(emitter, recipient, max, message->bytes);
+    if (limit != LIMIT_NONE)
+        log_drop(emitter, recipient, span_text(name_limit(recipient->session, limit)));
+    report_missed(emitter, recipient, message);
 }
 
 const char *inbox_limits_reached(const struct emitter *emitter, const struct recipient *recipient)

@@ -52,8 +52,13 @@ uint64_t inbox_limits_expire(struct emitter *emitter, struct recipient *recipien
  * another session. It may evict entries from the largest inboxes of the node. */
 bool inbox_limits_has_space(struct emitter *emitter, struct recipient *recipient, size_t bytes);
 
-/* Does the same for a message that is otherwise lost: applies sessions.inbox_overflow, and counts
- * and logs what is dropped. */
+/* Reports to one member a message that its whole group had no space for. The publisher's node
+ * counts and traces it. */
+void inbox_limits_report_group_drop(struct emitter *emitter, struct recipient *recipient,
+                                    const struct emit_message *message);
+
+/* Like inbox_limits_has_space, for a message that is otherwise lost: applies
+ * sessions.inbox_overflow, and counts and logs what is dropped. */
 bool inbox_limits_admit(struct emitter *emitter, struct recipient *recipient,
                         const struct emit_message *message);
 

@@ -214,10 +214,10 @@ static struct window_choice choose_member(struct emitter *emitter, const struct 
                                           struct interest_group *group)
 {
     /* A member that has just refused another message is tried only if this one would be lost. */
-    bool spares_refusing = entry->is_after_overflow || entry->position != 0;
+    bool spares_refusing = (entry->is_after_overflow && !entry->is_dropped) || entry->position != 0;
     const struct member_query query = {
         .sender = entry->sender,
-        .omits_sender = entry->group != 0,
+        .omits_sender = entry->group != 0 && !entry->is_dropped,
         .rank_min = spares_refusing ? MEMBER_ORPHANED : MEMBER_REFUSING,
     };
     const struct interest *member = group == NULL ? NULL : groups_choose(emitter, group, &query);
@@ -289,10 +289,13 @@ static void address_member(struct emitter *emitter, struct window_entry *entry,
 {
     const struct window_choice *earlier =
         group == NULL ? NULL : window_find_choice(window_key_of(emitter, entry), group->id);
-    const struct window_choice choice =
-        earlier != NULL ? *earlier : choose_member(emitter, entry, group);
+    struct window_choice choice = earlier != NULL ? *earlier : choose_member(emitter, entry, group);
+    if (session_id_is_none(choice.member) && entry->is_after_overflow && entry->position == 0) {
+        entry->is_dropped = true; /* one member must receive `missed` for it */
+        choice = choose_member(emitter, entry, group);
+    }
     if (!session_id_is_none(choice.member)) {
-        if (emitter->observer.on_assigned != NULL)
+        if (emitter->observer.on_assigned != NULL && !entry->is_dropped)
             emitter->observer.on_assigned(emitter->observer.observer, choice.member, choice.group,
                                           emit_message_value(entry->message), entry->group != 0);
         session_routes_add(emitter, entry, choice.member, choice.group, choice.level,

@@ -210,7 +210,7 @@ static void reassign_target(struct emitter *emitter, const struct target *target
         return;
     }
     window_revoke_choice(emitter, entry, target->group);
-    if (entry->hops >= HOPS_MAX) {
+    if (entry->is_dropped || (entry->hops >= HOPS_MAX && target->refusal != ERROR_LIMIT_REACHED)) {
         window_drop_for_group(emitter, entry);
         emit_note_refusal(emitter, NULL, entry->message);
         return;
@@ -219,6 +219,7 @@ static void reassign_target(struct emitter *emitter, const struct target *target
         window_reassign(emitter, entry->message, target->group, entry->level, omitted);
     reassigned->hops = (uint8_t)(entry->hops + 1);
     reassigned->parent = entry;
+    reassigned->is_dropped = entry->hops >= HOPS_MAX;
     reassigned->is_after_overflow =
         entry->is_after_overflow || target->refusal == ERROR_LIMIT_REACHED;
     entry->pending++;

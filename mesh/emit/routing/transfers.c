@@ -107,7 +107,8 @@ struct emit_target transfers_describe(const struct target *target)
                                 .group = target->group,
                                 .is_continued = target->is_continued,
                                 .is_inherited = target->is_inherited,
-                                .is_repeat = target->is_repeat && target->seq != 0};
+                                .is_repeat = target->is_repeat && target->seq != 0,
+                                .is_dropped = target->entry != NULL && target->entry->is_dropped};
 }
 
 static bool send_transfer(struct emitter *emitter, const struct emit_peer *peer, struct link *link,

@@ -135,7 +135,7 @@ VALID = [
         is_addressed=True, body=DELIVERED, targets=Groups("emit_target", [
             {"session": SESSION, "epoch": 3, "delivery": 2},
             {"session": SESSION, "epoch": 3, "delivery": 1, "group": 0x5fa9c1d2e3,
-             "is_continued": True, "is_inherited": True, "is_repeat": True}]))),
+             "is_continued": True, "is_inherited": True, "is_repeat": True, "is_dropped": True}]))),
     ("emit_ack", forward("EMIT_ACK", after=69990, link_seq=70001, has_gap=True, body=Groups(
         "emit_exception", [{"link_seq": 69995, "dropped": 2}, {
             "link_seq": 70001, "session": SESSION, "group": 0x5fa9c1d2e3, "code": 96}]))),

@@ -164,6 +164,19 @@ Test(groups, a_full_member_is_skipped_and_a_full_group_drops)
     EXPECT(second, "jobs/a=1/2@1+group jobs/a=2/2@2+group");
 }
 
+Test(groups, a_member_learns_of_what_its_full_group_has_dropped)
+{
+    for (int i = 0; i < 6; i++)
+        EMIT(publisher, "jobs/a", "", .delivery = (uint8_t)(1 + i % 2));
+    EXPECT(publisher, "ok ok ok ok ok-1 ok-1");
+    cluster_wait_ms(200);
+    EXPECT(first, "jobs/a=/1@1+group jobs/a=/2@2+group jobs/a-2");
+    cr_assert(cluster_heard(1, NOTICE_INBOX_FULL));
+    cr_assert_eq(cluster_count(0, COUNTER_emit_dropped_inbox) +
+                     cluster_count(1, COUNTER_emit_dropped_inbox),
+                 2);
+}
+
 Test(groups, a_message_for_a_member_that_has_just_ended_goes_to_another)
 {
     JOIN(second);
