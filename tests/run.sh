@@ -86,6 +86,7 @@ fail() {
 configure() {
     local profile=$1 log=$logs/configure-$1.log options=(-DWEFT_TESTS=ON)
     [ "$profile" = quick ] || options+=(-DWEFT_WERROR=ON) # a user's compiler may have new warnings
+    [ "$profile" = quick ] || options+=(-DWEFT_UNITS_ONCE=ON)
     [ "$profile" != release ] || options+=(-DWEFT_LTO=ON) # as it is shipped, whatever the cache has
     [ -e "build/$profile/CMakeCache.txt" ] || options+=(-G Ninja -DWEFT_LINES_ONLY=ON)
     "${nicely[@]}" cmake --preset "$profile" "${options[@]}" >"$log" 2>&1 && return

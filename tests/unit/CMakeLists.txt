@@ -34,6 +34,8 @@ add_library(unit_cluster OBJECT ${cluster})
 target_link_libraries(unit_cluster PRIVATE weft_options weft_posix weft_mesh ${framework})
 set_source_files_properties(${cluster} PROPERTIES COMPILE_OPTIONS "-O1;-fno-sanitize=undefined")
 
+option(WEFT_UNITS_ONCE "Leave the unit tests that CI runs in another profile to the soak" OFF)
+
 # weft_unit(room LINK libraries [JOBS number]): JOBS where most of a test's time is waiting.
 function(weft_unit room)
   cmake_parse_arguments(arg "" "JOBS" "LINK" ${ARGN})
@@ -80,7 +82,8 @@ function(weft_unit room)
     set(ci_profile release)
   endif()
   set(suite "")
-  if(WEFT_PROFILE MATCHES "^(dev|release)$" AND NOT WEFT_PROFILE STREQUAL ci_profile)
+  if(WEFT_UNITS_ONCE AND WEFT_PROFILE MATCHES "^(dev|release)$"
+     AND NOT WEFT_PROFILE STREQUAL ci_profile)
     set(suite SUITE soak)
     set_target_properties(${name} PROPERTIES EXCLUDE_FROM_ALL TRUE)
     add_dependencies(soak_programs ${name})
