@@ -166,6 +166,7 @@ void handler_slots_ended(struct requests *requests, struct local_handler *handle
         if (inflight->handed_ns < handler->tuning->limit.changed_ns)
             return;
     }
+    prefetch_ended(handler, inflight, response == NULL ? 0 : response->run_us, now_ns);
     if (response != NULL)
         time_job(requests, handler, response, took_ns);
     else if ((outcome == ERROR_TIMEOUT || outcome == ERROR_CANCELLED) && !inflight->is_prefetched)

@@ -11,6 +11,7 @@ struct prefetch {
     uint32_t round_trip_us; /* to the client; 0: unknown */
     uint32_t offer_us;      /* from an offer to its request */
     uint32_t depth;         /* how many requests may exceed the concurrency */
+    uint64_t paused_ns;     /* nothing is sent ahead before then */
     struct deadline stall;
 };
 

@@ -10,6 +10,10 @@ enum {
 /* Shorter silences are mostly the scheduling of the worker's process. */
 constexpr uint64_t STALL_NS_MIN = 10 * MS_NS;
 
+/* A worker that keeps a request so long after its recall has a handler that blocks. */
+constexpr uint64_t BLOCKED_NS = 200 * MS_NS;
+constexpr uint64_t PAUSE_NS = 600'000 * MS_NS;
+
 static uint32_t smooth(uint32_t mean_us, uint64_t sample_us)
 {
     uint64_t most_us = mean_us == 0 ? INT32_MAX : UINT64_C(2) * mean_us + OUTLIER_US;
@@ -43,14 +47,29 @@ static void recall_requests(struct deadline *due)
     }
 }
 
+static uint64_t stall_ns(const struct handler_tuning *tuning)
+{
+    uint64_t job_us = tuning->jobs.estimate.typical_us;
+    return STALL_NS_MIN + 1000 * (2 * job_us + tuning->prefetch.round_trip_us);
+}
+
 static void expect_answer(struct requests *requests, struct handler_tuning *tuning)
 {
     struct deadline *stall = &tuning->prefetch.stall;
-    uint64_t long_us = UINT64_C(2) * tuning->jobs.estimate.typical_us;
     stall->expire = recall_requests;
     stall->owner = requests;
-    context_set_timer(requests->env.context, stall,
-                      STALL_NS_MIN + 1000 * (long_us + tuning->prefetch.round_trip_us));
+    context_set_timer(requests->env.context, stall, stall_ns(tuning));
+}
+
+void prefetch_ended(struct local_handler *handler, const struct inflight *inflight, uint32_t run_us,
+                    uint64_t now_ns)
+{
+    struct handler_tuning *tuning = handler->tuning;
+    if (!inflight->is_prefetched || inflight->selection.affinity != 0 ||
+        now_ns - inflight->handed_ns < run_us * UINT64_C(1000) + 2 * stall_ns(tuning) + BLOCKED_NS)
+        return;
+    tuning->prefetch.paused_ns = now_ns + PAUSE_NS;
+    tuning->prefetch.depth = 0;
 }
 
 bool prefetch_begin(struct requests *requests, struct local_handler *handler,
@@ -93,7 +112,7 @@ void prefetch_answered(struct requests *requests, struct local_handler *handler,
      * Taking it for a longer round trip would raise the depth, and so the wait, without end. */
     if (!inflight->is_prefetched || round_trip_us < prefetch->round_trip_us)
         prefetch->round_trip_us = smooth(prefetch->round_trip_us, round_trip_us);
-    prefetch->depth = depth_of(handler);
+    prefetch->depth = requests->env.context->now_ns < prefetch->paused_ns ? 0 : depth_of(handler);
     if (handler->in_flight + handler->reserved > handler->concurrency)
         expect_answer(requests, handler->tuning);
     else

@@ -3,7 +3,9 @@
  *
  * Such a request is bound to its worker, which is harmless only while the jobs are as short as
  * expected. If the worker answers nothing for longer, the node recalls what has not started, and
- * sends nothing ahead until the next answer.
+ * sends nothing ahead until the next answer. A handler that blocks its thread cannot answer a
+ * recall, and the node cannot reroute what may have started. So a worker at which a request was
+ * stuck gets nothing ahead for ten minutes.
  * Memory: each such request has a copy (inflight_copy), from which it is rerouted. */
 #ifndef WEFT_MESH_REQUESTS_PREFETCH_H
 #define WEFT_MESH_REQUESTS_PREFETCH_H
@@ -23,6 +25,10 @@ static inline uint32_t prefetch_depth(const struct local_handler *handler)
  * exceeds the concurrency, and can be taken back. */
 bool prefetch_begin(struct requests *requests, struct local_handler *handler,
                     struct inflight *inflight, const struct payload *payload);
+
+/* Examines a request that leaves the handler, after running for that time or 0. */
+void prefetch_ended(struct local_handler *handler, const struct inflight *inflight, uint32_t run_us,
+                    uint64_t now_ns);
 
 /* Adapts the depth to an answer that has the job's times, and took that long. */
 void prefetch_answered(struct requests *requests, struct local_handler *handler,

@@ -296,6 +296,10 @@ static enum error handle_unstarted(struct requests *requests, const struct sessi
     }
     if (!inflight->is_prefetched)
         return ERROR_INVALID_MESSAGE;
+    struct local_handler *handler =
+        local_handlers_of_number(requests->local_handlers, inflight->local_handler);
+    if (handler != NULL)
+        prefetch_ended(handler, inflight, 0, requests->env.context->now_ns);
     count(requests->env.context, COUNTER_requests_handed_back);
     dispatch_withdrawn(requests, inflight);
     inflight_renumber(inflight);

@@ -137,7 +137,7 @@ static void run_worker(struct model_worker *worker)
             end_task(worker, i, ERROR_HANDLER_ERROR);
         else if (task->started_ms != 0 && task->done_ms <= now_ms())
             end_task(worker, i, ERROR_OK);
-        else if (task->started_ms == 0 && task->is_recalled)
+        else if (task->started_ms == 0 && task->is_recalled && (!worker->blocks || i == 0))
             end_task(worker, i, ERROR_MOVED);
         else
             i++;

@@ -23,6 +23,7 @@ struct model_worker {
     uint32_t next_ms; /* the next job takes this long instead; 0: it does not */
     enum model_lengths lengths;
     uint32_t round_trip_ms;
+    bool blocks; /* it hands nothing back while a job runs */
     /* Set by the model: */
     uint32_t client, started, count, most;
     struct model_task *tasks;

@@ -50,6 +50,22 @@ Test(prefetch, recalls_what_waits_behind_a_long_job)
     cr_assert_eq(workers[0]->started + workers[1]->started, 100, "each has run once");
 }
 
+Test(prefetch, spares_a_worker_that_has_blocked_with_a_request)
+{
+    struct model_worker *worker = add_worker(0, 2);
+    struct model_caller *caller = model_add_caller((struct model_caller){});
+    worker->blocks = true;
+    model_send(caller, 50);
+    model_run_ms(20);
+    worker->next_ms = 1000;
+    model_run_ms(1100);
+    cr_assert_gt(worker->most, 1);
+    model_reset();
+    model_send(caller, 50);
+    model_run_ms(400);
+    cr_assert(worker->started >= 50 && worker->most == 1);
+}
+
 Test(prefetch, does_not_retry_a_prefetched_request_whose_worker_is_lost)
 {
     struct model_worker *lost = add_worker(0, 2);
