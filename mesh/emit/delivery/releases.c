@@ -2,6 +2,7 @@
  * keeps its identifiers when it moves to a node of an earlier release. */
 #include "mesh/emit/delivery/releases.h"
 
+#include "mesh/emit/delivery/inbox_limits.h"
 #include "mesh/emit/delivery/recipient.h"
 #include "proto/hash.h"
 
@@ -30,7 +31,8 @@ bool releases_are_used(const struct recipient *recipient)
     return false;
 }
 
-static uint64_t skip_limit(const struct context *context, const struct inbox *inbox)
+static uint64_t skip_limit(const struct context *context, const struct inbox *inbox,
+                           uint32_t messages_max)
 {
     uint64_t budget = context->config->inbox_memory_max / 4;
     uint64_t used = context->memory.used[MEMORY_INBOXES];
@@ -40,14 +42,17 @@ static uint64_t skip_limit(const struct context *context, const struct inbox *in
     if (used >= budget || inbox->next - inbox->first - inbox->count > FREE_SKIP_MAX)
         return 0;
     uint64_t holes = (budget - used) / HOLES_SHARE / sizeof *inbox->ring;
-    return holes < HOLES_MAX ? holes : HOLES_MAX;
+    /* More holes than messages would make a full inbox move its entries to new positions. */
+    uint64_t most = messages_max / 4 < HOLES_MAX ? messages_max / 4 : HOLES_MAX;
+    return holes < most ? holes : most;
 }
 
 void releases_skip_positions(struct emitter *emitter, struct recipient *recipient)
 {
     const struct context *context = emitter->env.context;
     struct inbox *inbox = &recipient->inbox;
-    uint64_t half = skip_limit(context, inbox) / 2;
+    uint64_t half =
+        skip_limit(context, inbox, inbox_limits_of(emitter, recipient->session).messages) / 2;
     if (half == 0)
         return;
     uint64_t hash =
