@@ -62,7 +62,10 @@ def connections_that_break_at_any_byte_lose_and_double_nothing(mesh):
 
 
 def all_at_once_return_all_at_once(mesh):
-    a = mesh.start("a")
+    """The load keeps its pace while its handler reconnects, so the limits have space for all of it.
+    Otherwise a slow machine would make the node refuse requests, as it should."""
+    a = mesh.start("a", "--set", "requests.in_flight=40000",
+                   "--set", "sessions.queue_messages=40000")
     mesh.wait_ready(a)
     with Proxy(a.clients) as proxy:
         load = bench(mesh, [proxy.address], "-c", "200", "-n", "20000", "--warmup", "100ms",
