@@ -352,11 +352,12 @@ static void wake(const struct world *world, struct world_node *n, uint64_t now_n
     look(n, now_ns, n->busy_until_ns <= world->now_ns);
 }
 
-/* Returns an offset that the shared clock does not follow. It follows small steps ahead, and the
- * rounding of a correct wall clock. */
+/* Returns an offset that the shared clock does not follow. It follows small steps ahead, and so
+ * also a correct wall clock after the monotonic one has run slow or stood still. */
 static int64_t unfollowed_ms(int64_t jump_ms)
 {
-    return jump_ms > SHARED_CLOCK_STEP_MS_MAX + 1000 ? jump_ms : -llabs(jump_ms) - 2;
+    enum { LAG_MS_MAX = 600000 }; /* more than a monotonic clock loses in a run */
+    return jump_ms > SHARED_CLOCK_STEP_MS_MAX + 1000 ? jump_ms : -llabs(jump_ms) - LAG_MS_MAX;
 }
 
 void loop_read_clocks(const struct world *world, uint32_t node, struct mesh_input *input)
