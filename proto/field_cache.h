@@ -11,7 +11,7 @@
 
 enum {
     FIELD_CACHE_BYTES_MAX = 256, /* longer fields are not cached; typical paths have about 50 */
-    FIELD_CACHE_STRUCT_BYTES_MAX = 208, /* each user of a schema asserts that its struct fits */
+    FIELD_CACHE_STRUCT_BYTES_MAX = 240, /* each user of a schema asserts that its struct fits */
 };
 
 struct field_cache {

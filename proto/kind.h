@@ -88,7 +88,9 @@
     X(84, BARRIER, "node to node, forward")                                                        \
     X(85, BARRIER_DONE, "node to node, forward")                                                   \
     X(90, REPLICATE, "node to node, forward")                                                      \
-    X(91, REPLICATED, "node to node, forward")
+    X(91, REPLICATED, "node to node, forward")                                                     \
+    X(92, STREAM_DATA, "handler to node, node to node, node to caller")                            \
+    X(93, STREAM_ACK, "caller to node, node to node, node to handler")
 
 enum kind {
 #define KIND_ENUM(number, name, where) KIND_##name = (number),

@@ -259,6 +259,8 @@ static enum error dispatch_message(struct mesh *mesh, struct session *session,
     case KIND_DONE:
     case KIND_EVENT:
     case KIND_RESULT:
+    case KIND_STREAM_DATA:
+    case KIND_STREAM_ACK:
     case KIND_SPREAD:
     case KIND_PART:
     case KIND_AUTHENTICATE:

@@ -113,7 +113,10 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
         (14, "affinity_used", "text", False, False, 256),
         (15, "headers", "groups", False, False, 65535),
         (16, "parent", "uint", False, False, 18446744073709551615),
-        (17, "may_hand_back", "bool", False, False, 0)],
+        (17, "may_hand_back", "bool", False, False, 0),
+        (21, "window", "uint", False, False, 4194304),
+        (22, "gap_ms", "uint", False, False, 300000),
+        (23, "total_ms", "uint", False, False, 4294967295)],
     "response": [
         (1, "outcome", "uint", True, False, 65535),
         (2, "type", "uint", False, False, 255),
@@ -127,9 +130,17 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
         (13, "stranded_nodes", "text", False, False, 4096),
         (14, "stranded_sessions", "uint", False, False, 4294967295),
         (15, "run_us", "uint", False, False, 4294967295),
-        (16, "wait_us", "uint", False, False, 4294967295)],
+        (16, "wait_us", "uint", False, False, 4294967295),
+        (17, "is_stream", "bool", False, False, 0),
+        (18, "offset", "uint", False, False, 18446744073709551615)],
     "cancel": [
         (1, "is_recall", "bool", False, False, 0)],
+    "stream_data": [
+        (1, "type", "uint", True, False, 255),
+        (2, "offset", "uint", False, False, 18446744073709551615),
+        (3, "headers", "groups", False, False, 65535)],
+    "stream_ack": [
+        (1, "consumed", "uint", False, False, 18446744073709551615)],
     "registration": [
         (1, "kind", "uint", True, False, 255),
         (2, "path", "text", True, False, 1024),
@@ -140,7 +151,10 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
         (7, "is_sticky", "bool", False, False, 0),
         (8, "hands_back", "bool", False, False, 0),
         (9, "occupied", "uint", False, False, 65535),
-        (10, "is_update", "bool", False, False, 0)],
+        (10, "is_update", "bool", False, False, 0),
+        (11, "has_share", "bool", False, False, 0),
+        (12, "share", "uint", False, False, 10000),
+        (13, "version", "text", False, False, 64)],
     "spread": [
         (3, "sent", "uint", False, False, 4294967295),
         (5, "nodes_asked", "uint", False, False, 4294967295),

@@ -250,6 +250,8 @@ class Kind(Number):
     ACK = 79
     SUBSCRIPTIONS = 80
     DELTAS_OFF = 81
+    STREAM_DATA = 92
+    STREAM_ACK = 93
 
 
 # kind -> the schema of its fields
@@ -295,6 +297,8 @@ SCHEMAS: dict[int, str] = {
     77: "emit_result",
     78: "emit_delivery",
     79: "emit_ack",
+    92: "stream_data",
+    93: "stream_ack",
 }
 
 

@@ -19,6 +19,7 @@
 #include "proto/log.h"
 #include "proto/missing.h"
 #include "proto/pack.h"
+#include "proto/response_stream.h"
 #include "proto/session_record.h"
 #include "proto/topic_entry.h"
 
@@ -49,6 +50,8 @@ static const struct schema *const frame_schemas[] = {
     [KIND_COMMAND] = &command_schema,
     [KIND_RESULT] = &result_schema,
     [KIND_CANCEL] = &cancel_schema,
+    [KIND_STREAM_DATA] = &stream_data_schema,
+    [KIND_STREAM_ACK] = &stream_ack_schema,
     [KIND_SPREAD] = &spread_schema,
     [KIND_PART] = &part_schema,
     [KIND_LOG_ENTRIES] = &log_entries_schema,

@@ -15,6 +15,8 @@ export const KINDS = {
     REQUEST: { number: 16, table: 'request' },
     RESPONSE: { number: 17, table: 'response' },
     CANCEL: { number: 18, table: 'cancel' },
+    STREAM_DATA: { number: 92, table: 'stream_data' },
+    STREAM_ACK: { number: 93, table: 'stream_ack' },
     REGISTER: { number: 19, table: 'registration' },
     UNREGISTER: { number: 20, table: 'registration' },
     SPREAD: { number: 26, table: 'spread' },
@@ -174,6 +176,9 @@ export const TABLES = {
         '15 headers groups 65535',
         '16 parent uint',
         '17 may_hand_back bool',
+        '21 window uint 4194304',
+        '22 gap_ms uint 300000',
+        '23 total_ms uint 4294967295',
     ],
     response: [
         '1 outcome! uint 65535',
@@ -189,9 +194,19 @@ export const TABLES = {
         '14 stranded_sessions uint 4294967295',
         '15 run_us uint 4294967295',
         '16 wait_us uint 4294967295',
+        '17 is_stream bool',
+        '18 offset uint',
     ],
     cancel: [
         '1 is_recall bool',
+    ],
+    stream_data: [
+        '1 type! uint 255',
+        '2 offset uint',
+        '3 headers groups 65535',
+    ],
+    stream_ack: [
+        '1 consumed uint',
     ],
     registration: [
         '1 kind! uint 255',
@@ -204,6 +219,9 @@ export const TABLES = {
         '8 hands_back bool',
         '9 occupied uint 65535',
         '10 is_update bool',
+        '11 has_share bool',
+        '12 share uint 10000',
+        '13 version text 64',
     ],
     spread: [
         '3 sent uint 4294967295',

@@ -12,6 +12,7 @@
 #include "proto/grant.h"
 #include "proto/log.h"
 #include "proto/missing.h"
+#include "proto/response_stream.h"
 #include "proto/room.h"
 #include "proto/session_record.h"
 #include "proto/topic_entry.h"
@@ -123,6 +124,8 @@ const struct schema *const message_schemas[] = {
     &condition_row_schema,
     &offer_schema,
     &cancel_schema,
+    &stream_data_schema,
+    &stream_ack_schema,
 };
 const size_t message_schemas_count = sizeof message_schemas / sizeof message_schemas[0];
 
