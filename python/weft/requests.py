@@ -40,6 +40,7 @@ _SHUTTING_DOWN = "the client is shutting down, and registers no handlers"
 _PLAIN = {str, bytes, int, float, bool, dict, list, type(None)}  # isawaitable() is slow for these
 _NOT_SERVED = {Code.NO_HANDLER, Code.UNHANDLED, Code.OFFLINE, Code.CLUSTER_ROUTING}
 _MICROSECONDS_MAX = 2 ** 32 - 1
+_SHARE_WHOLE = 10000  # the wire has hundredths of a percent
 _RUN_TAG, _WAIT_TAG = 15, 16  # the last fields of a response
 
 
@@ -326,7 +327,8 @@ class Requests:
 
     async def handle(self, path: str, handler: RequestHandler, *, is_direct: bool = False,
                      direct: bool = False, is_shared: bool = False, keys: str = "",
-                     properties: str = "", concurrency: int = 0, is_sticky: bool = False) -> Stop:
+                     properties: str = "", concurrency: int = 0, is_sticky: bool = False,
+                     share: float | None = None, version: str = "") -> Stop:
         """Registers a cluster-wide handler for the path and its descendants. Returns an async
         function that unregisters it, as unhandle() does.
 
@@ -340,14 +342,20 @@ class Requests:
             fixed properties and *U all others
         concurrency: how many requests it serves at once, up to 65,535; 0 means no limit. Further
             ones wait or go to other workers, or fail with OVERLOADED if they cannot finish in time
-        is_sticky: a request without `affinity` has its caller's session as the key"""
+        is_sticky: a request without `affinity` has its caller's session as the key
+        share: the fraction of the path's requests, or of its keys, that this handler receives, from
+            0 to 1. The handlers without a share divide the rest
+        version: the program's version, at most 64 bytes, which `weftctl handler ls` shows"""
         must_be_callable(handler)
         check_concurrency(concurrency)
         path, fields = normal_path(path), {"keys": keys or properties, "is_shared": is_shared}
         if is_direct or direct:
-            if is_sticky:
-                raise Error(Code.INVALID_ARGUMENT, "is_sticky does not apply to a direct handler")
+            for name, is_given in (("is_sticky", is_sticky), ("share", share is not None),
+                                   ("version", bool(version))):
+                if is_given:
+                    raise Error(Code.INVALID_ARGUMENT, f"{name} does not apply to a direct handler")
             return await self._serve(TO_SESSION, path, handler, concurrency, **fields)
+        fields.update(_share_fields(share), version=version)
         self._at_work.answers_all |= concurrency > 0
         return await self._serve(TO_PATH, path, handler, concurrency, concurrency=concurrency,
                                  hands_back=concurrency > 0, is_sticky=is_sticky, **fields)
@@ -608,6 +616,20 @@ class Requests:
             self._session.standings.recover(found[1])
         elif found is not None and found[1].is_answered:
             self._session.standings.withdrawn(found[1])
+
+
+def _share_fields(share: object) -> dict[str, Any]:
+    """Returns the fields of REGISTER for a handler's share. Raises Error."""
+    if share is None:
+        return {}
+    if isinstance(share, (int, float)) and not isinstance(share, bool):
+        if 0 <= share <= 1:  # a tiny share is not rounded to none at all
+            return {"has_share": True, "share": max(round(share * _SHARE_WHOLE), int(share > 0))}
+        if 1 < share <= 100:
+            raise Error(Code.INVALID_ARGUMENT, f"share is {share:g}, but must be a fraction from 0 "
+                        f"to 1: write {share / 100:g} for {share:g}%")
+    raise Error(Code.INVALID_ARGUMENT, f"share is {share!r:.60}, but must be a fraction from 0 to "
+                "1, such as 0.1 for 10%")
 
 
 def _duration_field(tag: int, duration: float, least_us: int = 0) -> bytes:

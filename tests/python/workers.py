@@ -693,5 +693,34 @@ class KeysAndHeaders(WorkerTest):
             self.assertIn("'weft-x' is reserved", fields["message"])
 
 
+class Shares(WorkerTest):
+    async def registered(self, node):
+        rows = [wire.decode("registration", each.fields)
+                for each in await self.taken(node, Kind.REGISTER)]
+        return [(row.get("has_share"), row.get("share"), row.get("version")) for row in rows]
+
+    async def test_a_share_and_a_version_are_registered_at_every_node(self):
+        await self.client.handle("a", self.gated, share=0.1, version="2.1")
+        await self.client.handle("b", self.gated, share=0, concurrency=2)
+        await self.client.handle("c", self.gated, share=1e-9)
+        await self.client.handle("d", self.gated)
+        expected = [(True, 1000, "2.1"), (True, None, None), (True, 1, None), (None, None, None)]
+        self.assertEqual(await self.registered(self.node), expected)
+        await self.drain()
+        self.assertEqual(await self.registered(self.nodes[1]), expected)
+        self.end_former()
+
+    async def test_invalid_ones_are_refused(self):
+        for options, text in [
+                ({"share": 10}, "write 0.1 for 10%"), ({"share": "10%"}, "such as 0.1"),
+                ({"share": -0.1}, "from 0 to 1"), ({"share": float("nan")}, "from 0 to 1"),
+                ({"share": True}, "from 0 to 1"), ({"version": "v" * 65}, "can have 64"),
+                ({"version": 2}, "must be a text"), ({"share": 0, "direct": True}, "direct"),
+                ({"version": "2", "direct": True}, "direct")]:
+            with self.assertRaisesRegex(weft.Error, f"INVALID_ARGUMENT: .*{text}"):
+                await self.client.handle("job", self.gated, **options)
+        self.assertEqual(self.node.count(Kind.REGISTER), 0)
+
+
 if __name__ == "__main__":
     unittest.main()
