@@ -41,7 +41,7 @@ const SUBSCRIBE_OPTIONS = ['last', 'late', 'amendments', 'emitted', 'delivery', 
 const REQUEST_OPTIONS = ['wait', 'idempotent', 'isIdempotent', 'to', 'affinity', 'headers',
     'onPart', 'parent', ...CALL_OPTIONS];
 const HANDLE_OPTIONS = ['direct', 'isDirect', 'shared', 'isShared', 'sticky', 'isSticky',
-    'concurrency', 'properties', 'keys', ...CALL_OPTIONS];
+    'concurrency', 'share', 'version', 'properties', 'keys', ...CALL_OPTIONS];
 const UNSERVED = new Set(['NO_HANDLER', 'UNHANDLED', 'OFFLINE', 'CLUSTER_ROUTING']);
 // Nothing was there to end, or it went with its node.
 const ENDED = new Set(['NO_HANDLER', 'NO_SUCH_TOPIC', 'OUTCOME_UNKNOWN', 'SESSION_CLOSED']);

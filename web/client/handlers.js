@@ -6,6 +6,7 @@ import { headerPairs, readRequestHeaders, writeRequestHeaders } from './headers.
 import { hint } from './hints.js';
 import { AS_PARENT, Parent } from './nested.js';
 import { keysOf, readProperties } from './properties.js';
+import { readRollout } from './rollout.js';
 import { readConcurrency } from './slots.js';
 import { restore, sleep, stand } from './standing.js';
 import { trimmed } from './updates.js';
@@ -210,12 +211,13 @@ export class Handlers {
 
     /** @param {string} path @param {Answer} answer
      *  @param {import('./weft.js').HandleOptions} [options] */
-    handle(path, answer, options = {}) {
+    async handle(path, answer, options = {}) {
         const isDirect = options.direct ?? options.isDirect;
         return this.add({
             kind: isDirect ? DIRECT_HANDLER : PATH_HANDLER, path,
             is_shared: options.shared ?? options.isShared, keys: keysOf(options),
             is_sticky: options.sticky ?? options.isSticky, concurrency: options.concurrency,
+            ...readRollout(options, !!isDirect),
         }, typeof answer === 'function' ? asParent(answer) : answer, options);
     }
 

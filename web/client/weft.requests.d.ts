@@ -97,4 +97,10 @@ export interface HandleOptions extends KeysOptions, HandleLoginsOptions {
      *  `affinity`. It applies if any handler of the path sets it. Not with `direct`. */
     sticky?: boolean;
     isSticky?: boolean;
+    /** The fraction of its path's requests that this handler gets, from 0 to 1: 0.1 is 10%. The
+     *  handlers without a share get the rest. It serves everything while it is the only one. Not
+     *  with `direct`. */
+    share?: number;
+    /** The program's version, which `weftctl handler ls` shows. At most 64 bytes. */
+    version?: string;
 }
