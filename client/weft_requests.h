@@ -213,8 +213,17 @@ struct weft_serve_options {
      * handler is sticky, that applies to all of the path. */
     bool is_sticky;
     const char *keys;     /* as in weft_handler_options; 480 bytes if sticky or limited */
-    uint64_t reserved[6]; /* must be 0 */
+    uint64_t reserved[6]; /* must be 0, except for what the next two functions store */
 };
+
+/* Gives the handler only this share of its path's requests, or of their affinity keys: a fraction
+ * from 0 to 1 in steps of 0.0001, so 0.1 is 10%. With 0 it is a standby. It serves everything while
+ * the path has no other handler. weft_serve validates it; not with is_direct. */
+WEFT_EXPORT void weft_set_share(struct weft_serve_options *options, double share);
+
+/* Sets the program's version, which `weftctl handler ls` shows: at most 64 bytes of UTF-8. NULL or
+ * "": none. The text must live until weft_serve has validated and copied it; not with is_direct. */
+WEFT_EXPORT void weft_set_version(struct weft_serve_options *options, const char *version);
 
 /* Like weft_handle_with and weft_handle_with_wait, with all options (NULL: none). */
 WEFT_EXPORT enum weft_error weft_serve(struct weft_client *client, const char *path,

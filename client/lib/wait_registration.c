@@ -107,7 +107,7 @@ enum weft_error weft_handle_with_wait(struct weft_client *client, const char *pa
                                       const struct weft_handler_options *options,
                                       weft_request_fn *callback, void *user)
 {
-    const struct weft_serve_options all = handlers_serve_options(options);
+    const struct weft_serve_options all = serve_options_from(options);
     return weft_serve_wait(client, path, &all, callback, user);
 }
 

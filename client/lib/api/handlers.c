@@ -1,7 +1,6 @@
 /* handlers.c - handler registration and incoming requests. */
 #include "client/lib/api/handlers.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -207,6 +206,9 @@ static struct registration registration_of(const struct handler *handler)
         .is_sticky = handler->is_sticky,
         .hands_back = handler->kind == HANDLER_REQUEST && handler->concurrency > 0,
         .occupied = concurrency_occupied(handler->limiter),
+        .has_share = handler->rollout.has_share,
+        .share = handler->rollout.share,
+        .version = span_text(handler->rollout.version),
     };
 }
 
@@ -457,53 +459,19 @@ enum weft_error handlers_update(struct weft_client *client, const char *room, st
     return WEFT_OK;
 }
 
-static const struct weft_serve_options serve_defaults;
-
-struct weft_serve_options handlers_serve_options(const struct weft_handler_options *options)
-{
-    if (options == NULL)
-        return serve_defaults;
-    return (struct weft_serve_options){.is_direct = options->is_direct, .keys = options->keys};
-}
-
-enum weft_error handlers_check_options(const struct weft_client *client,
-                                       const struct weft_serve_options *options)
-{
-    bool is_pooled = options->is_sticky || (options->concurrency > 0 && !options->is_direct);
-    int most = is_pooled            ? REGISTRATION_POOL_KEYS_BYTES_MAX
-               : options->is_shared ? REGISTRATION_SHARED_KEYS_BYTES_MAX
-                                    : REGISTRATION_KEYS_BYTES_MAX;
-    struct span keys = span_text(options->keys);
-    if (memcmp(options->reserved, serve_defaults.reserved, sizeof serve_defaults.reserved) != 0)
-        return last_error_set(client, WEFT_INVALID_ARGUMENT,
-                              "the reserved handler options are not 0; zero the struct first");
-    if (options->concurrency > REGISTRATION_CONCURRENCY_MAX)
-        return last_error_set(client, WEFT_INVALID_ARGUMENT,
-                              "`concurrency` is %" PRIu32 "; the maximum is %d",
-                              options->concurrency, REGISTRATION_CONCURRENCY_MAX);
-    if (keys.bytes > (size_t)most || !span_is_text(keys))
-        return last_error_set(
-            client, WEFT_INVALID_ARGUMENT,
-            "the list of property keys is not valid UTF-8, or has more than %d bytes", most);
-    if (options->is_direct && (options->is_shared || options->is_sticky))
-        return last_error_set(
-            client, WEFT_INVALID_ARGUMENT,
-            "a direct handler can't be %s: its requests are addressed to this session",
-            options->is_shared ? "shared" : "sticky");
-    return WEFT_OK;
-}
-
 enum weft_error weft_serve(struct weft_client *client, const char *path,
                            const struct weft_serve_options *options, weft_request_fn *callback,
                            weft_registered_fn *registered, void *user)
 {
+    static const struct weft_serve_options defaults;
     struct span normal;
-    options = options == NULL ? &serve_defaults : options;
+    struct rollout rollout;
+    options = options == NULL ? &defaults : options;
     if (!arguments_normalize_path(path, &normal))
         return last_error_path(client, path);
     if (callback == NULL)
         return last_error_callback(client);
-    enum weft_error error = handlers_check_options(client, options);
+    enum weft_error error = serve_options_check(client, options, &rollout);
     if (error != WEFT_OK)
         return error;
     const struct handler handler = {
@@ -511,6 +479,7 @@ enum weft_error weft_serve(struct weft_client *client, const char *path,
         .is_shared = options->is_shared,
         .is_sticky = options->is_sticky,
         .concurrency = (uint16_t)options->concurrency,
+        .rollout = rollout,
         .of.request = callback,
         .registered = registered,
         .user = user,
@@ -523,7 +492,7 @@ enum weft_error weft_handle_with(struct weft_client *client, const char *path,
                                  weft_request_fn *callback, weft_registered_fn *registered,
                                  void *user)
 {
-    const struct weft_serve_options all = handlers_serve_options(options);
+    const struct weft_serve_options all = serve_options_from(options);
     return weft_serve(client, path, &all, callback, registered, user);
 }
 
@@ -532,7 +501,7 @@ enum weft_error weft_handle_shared(struct weft_client *client, const char *path,
                                    weft_request_fn *callback, weft_registered_fn *registered,
                                    void *user)
 {
-    struct weft_serve_options all = handlers_serve_options(options);
+    struct weft_serve_options all = serve_options_from(options);
     all.is_shared = true;
     return weft_serve(client, path, &all, callback, registered, user);
 }

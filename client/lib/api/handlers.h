@@ -5,6 +5,7 @@
 #define WEFT_CLIENT_LIB_API_HANDLERS_H
 
 #include "client/lib/api/concurrency.h"
+#include "client/lib/api/serve_options.h"
 #include "client/lib/core/restoration.h"
 #include "client/lib/core/slot_table.h"
 #include "client/lib/core/timer_heap.h"
@@ -56,6 +57,7 @@ struct handler {
     enum weft_error answer;
     char *reason; /* the node's text for a refusal, or NULL */
     struct restoration restoration;
+    struct rollout rollout;
     enum withdrawal withdrawal;
     uint32_t pause_ms; /* the upper bound of the last pause between attempts */
 };
@@ -74,13 +76,6 @@ struct handlers {
 };
 
 void handlers_clear(struct handlers *handlers);
-
-/* Converts the options of weft_handle_with, which may be NULL. */
-struct weft_serve_options handlers_serve_options(const struct weft_handler_options *options);
-
-/* Validates the options that all kinds of handlers have. Sets the last error on failure. */
-enum weft_error handlers_check_options(const struct weft_client *client,
-                                       const struct weft_serve_options *options);
 
 /* Add a handler at a path, or remove one. keys may be NULL. The caller sets the handler's kind,
  * callbacks, data and user. They return the errors of weft_handle and weft_unhandle. After an error

@@ -280,10 +280,12 @@ enum weft_error weft_serve_logins(struct weft_client *client, const char *name,
         return last_error_set(client, WEFT_INVALID_ARGUMENT,
                               "the handler's name is missing, contains '/', or exceeds %d bytes",
                               NAME_BYTES_MAX);
-    if (options->is_direct || options->is_shared || options->is_sticky || options->keys != NULL)
+    struct rollout rollout = {};
+    enum weft_error error = serve_options_check(client, options, &rollout);
+    if (options->is_direct || options->is_shared || options->is_sticky || options->keys != NULL ||
+        serve_options_has_rollout(&rollout))
         return last_error_set(client, WEFT_INVALID_ARGUMENT,
                               "an authentication handler has no option but `concurrency`");
-    enum weft_error error = handlers_check_options(client, options);
     return error != WEFT_OK ? error : handlers_add(client, name, NULL, handler);
 }
 

@@ -210,6 +210,10 @@ static void receive_register(struct node *node, int session, const struct messag
     }
     node->hands_back = registration.hands_back;
     node->registrations++;
+    (void)snprintf(node->rollout, sizeof node->rollout, "%d %.*s",
+                   registration.has_share ? registration.share : -1,
+                   (int)registration.version.bytes,
+                   registration.version.bytes == 0 ? "" : (const char *)registration.version.data);
     node->concurrency = registration.concurrency;
     node->is_sticky = registration.is_sticky;
     (void)snprintf(node->data, sizeof node->data, "%.*s", (int)message->body.bytes,

@@ -56,6 +56,7 @@ struct node {
     char data[64];        /* the body of the last registration */
     uint16_t concurrency; /* of the last registration */
     bool is_sticky, hands_back;
+    char rollout[96];    /* "SHARE VERSION" of the last registration; the share is -1 without one */
     char occupied[64];   /* "COUNT;" of each REGISTER with a concurrency; "uCOUNT;": an update */
     uint64_t parent;     /* of the last request */
     uint32_t timeout_ms; /* of the last request */
