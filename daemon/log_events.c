@@ -67,6 +67,7 @@ static const struct notice_form forms[] = {
 #define NOTICES_HANDLER_FAILING NOTICES_HANDLER_UNRESPONSIVE
 #define NOTICES_HANDLER_SILENT NOTICES_HANDLER_UNRESPONSIVE
 #define NOTICES_HANDLERS_OVERLOADED .texts = {"path", "why"}, .is_rate_limited = true
+#define NOTICES_STREAM_OVERFLOWED NOTICES_HANDLERS_OVERLOADED
 #define NOTICES_HANDLER_LIMITED NOTICES_HANDLERS_OVERLOADED, .values = {"concurrency"}
 #define NOTICES_HANDLER_MOVE_TIMEOUT .texts = {"kind", "path"}, .is_rate_limited = true
 #define NOTICES_HANDLER_RECOVERED .texts = {"node", "path"}, .is_rate_limited = true

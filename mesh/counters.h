@@ -161,6 +161,12 @@
       "Requests withdrawn from their handler, or expired on arrival from a peer.")                 \
     X(requests_retried, "Requests retried on another handler.")                                    \
     X(requests_not_copied, "Requests that cannot be retried because no copy could be kept.")       \
+    X(streams_started, "Streamed responses whose first piece went to a client of this node.")      \
+    X(streams_incomplete, "Those of them that ended with an error other than CANCELLED.")          \
+    X(stream_pieces, "Pieces of streamed responses for clients of this node.")                     \
+    X(stream_pauses, "Times that the window of such a stream was full.")                           \
+    X(stream_messages_held, "Messages with pieces that waited for a congested connection.")        \
+    X(streams_overflowed, "Streams that this node ended because too many pieces were waiting.")    \
     X(parts_sent, "Sessions addressed by requests to a filter.")                                   \
     X(parts_answered, "Responses to requests to a filter.")                                        \
     X(parts_failed, "Sessions addressed by requests to a filter that yielded no response.")        \

@@ -114,6 +114,8 @@ static uint32_t max_replies(const struct message *message)
     switch (message->kind) {
     case KIND_RESPONSE:
     case KIND_RESPONSES:
+    case KIND_STREAM_DATA:
+    case KIND_STREAM_ACK:
     case KIND_CANCEL:
     case KIND_DECISION:
         return 0;

@@ -6,6 +6,7 @@
 #include "mesh/durable/durable_state.h"
 #include "mesh/events/listeners.h"
 #include "mesh/loop/core.h"
+#include "mesh/requests/stream_state.h"
 #include "mesh/sessions/session_extras.h"
 #include "proto/hash.h"
 
@@ -213,7 +214,8 @@ static bool awaits_long_request(const struct mesh *mesh, const struct session *s
         inflight_first(table, INFLIGHT_CALLER, INFLIGHT_AT_SESSION, session->slot);
     while (at != nullptr) {
         uint32_t next = at->ends[INFLIGHT_CALLER].next;
-        if (mesh->context.now_ns - at->begun_ns >= LONG_AGE_MS * MS_NS ||
+        if (stream_state_has_begun(at) ||
+            mesh->context.now_ns - at->begun_ns >= LONG_AGE_MS * MS_NS ||
             at->deadline.at_ns > at->begun_ns + LONG_TIMEOUT_MS * MS_NS)
             return true;
         at = next == INFLIGHT_NONE ? nullptr : inflight_at(table, next);

@@ -40,7 +40,8 @@ bool receive_pump(struct mesh *mesh, const struct message *message)
         return event_pump_run_if_pending(mesh);
     }
     if (message->kind == KIND_REQUEST || message->kind == KIND_RESPONSE ||
-        receive_single_kind(message->kind) != 0)
+        receive_single_kind(message->kind) != 0 || message->kind == KIND_STREAM_DATA ||
+        message->kind == KIND_STREAM_ACK)
         return event_pump_run_if_pending(mesh);
     event_pump_run(mesh);
     return true;

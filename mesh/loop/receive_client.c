@@ -14,6 +14,7 @@
 #include "mesh/presence/room_watchers.h"
 #include "mesh/requests/registrations.h"
 #include "mesh/requests/requests.h"
+#include "mesh/requests/response_streams.h"
 #include "mesh/requests/responses.h"
 #include "mesh/sessions/keepalive.h"
 #include "mesh/sessions/large_messages.h"
@@ -217,6 +218,9 @@ static enum error dispatch_message(struct mesh *mesh, struct session *session,
         return requests_from_session(&mesh->services->requests, session, message);
     case KIND_RESPONSE:
         return responses_from_session(&mesh->services->requests, session, message);
+    case KIND_STREAM_DATA:
+    case KIND_STREAM_ACK:
+        return response_streams_from_session(&mesh->services->requests, session, message);
     case KIND_REGISTER:
     case KIND_UNREGISTER:
     case KIND_LISTEN:
@@ -259,8 +263,6 @@ static enum error dispatch_message(struct mesh *mesh, struct session *session,
     case KIND_DONE:
     case KIND_EVENT:
     case KIND_RESULT:
-    case KIND_STREAM_DATA:
-    case KIND_STREAM_ACK:
     case KIND_SPREAD:
     case KIND_PART:
     case KIND_AUTHENTICATE:
@@ -552,6 +554,10 @@ __attribute__((noinline)) static bool refuse_large(struct mesh *mesh, struct ses
         return false;
     count(&mesh->context, COUNTER_client_messages_in);
     keepalive_acknowledge(mesh->sessions, session, message);
+    if (message->kind == KIND_STREAM_DATA) {
+        response_streams_refuse(&mesh->services->requests, session, message->correlation, why);
+        return true;
+    }
     if (message->kind == KIND_RESPONSE) { /* the error goes to the caller */
         const struct response failure = {.outcome = ERROR_HANDLER_ERROR, .message = span_text(why)};
         struct message failed = {.kind = KIND_RESPONSE, .correlation = message->correlation};

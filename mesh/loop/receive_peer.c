@@ -14,6 +14,7 @@
 #include "mesh/requests/missing_topics.h"
 #include "mesh/requests/request_scheduler.h"
 #include "mesh/requests/requests.h"
+#include "mesh/requests/response_streams.h"
 #include "mesh/requests/responses.h"
 #include "mesh/requests/scatter.h"
 #include "mesh/shared_config/shared_config.h"
@@ -63,6 +64,9 @@ static enum error dispatch_service_message(struct mesh *mesh, uint64_t sender,
         return forwarded_request(&services->requests, node, message);
     case KIND_RESPONSE:
         return responses_from_node(&services->requests, node, message);
+    case KIND_STREAM_DATA:
+    case KIND_STREAM_ACK:
+        return response_streams_from_node(&services->requests, node, message);
     case KIND_EMIT_FORWARD:
     case KIND_EMIT_ACK:
     case KIND_BARRIER:

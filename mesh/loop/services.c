@@ -26,6 +26,7 @@
 #include "mesh/requests/registrations.h"
 #include "mesh/requests/request_recovery.h"
 #include "mesh/requests/request_scheduler.h"
+#include "mesh/requests/response_streams.h"
 #include "mesh/requests/scatter.h"
 #include "mesh/requests/scatter_local.h"
 #include "mesh/service_base/lost_reports.h"
@@ -55,6 +56,7 @@ static void track_handlers(struct services *services)
     handler_failures_init(&requests->failures, &requests->env);
     requests->on_limit_review = adaptive_limit_review;
     handler_slots_init(requests);
+    stream_backlog_init(&requests->backlogs, &requests->env);
     request_queues_init(requests, request_scheduler_poll);
 }
 
@@ -155,6 +157,7 @@ void services_destroy(struct services **services)
     emitter_destroy(&self->emitter);
     request_queues_clear(&self->requests);
     handler_slots_clear(&self->requests);
+    response_streams_clear(&self->requests);
     inflight_destroy(&self->requests.table);
     memory_free(&self->env.context->memory, MEMORY_TABLES, self->requests.route_cache,
                 sizeof(struct route_cache));
@@ -315,6 +318,8 @@ uint32_t services_in_flight(const struct services *services, const struct sessio
     }
     while ((pending = records_next(services->commands.pending, pending)) != NULL)
         count += pending->requester == session->slot;
+    count +=
+        stream_backlog_exists(&services->requests.backlogs, INFLIGHT_AT_SESSION, session->slot);
     count += scatter_table_count_of(&services->requests, session->slot);
     count += auth_requests_count(services->auth.pending, session->slot);
     return count + emitter_in_flight(services->emitter, session) +
@@ -438,6 +443,7 @@ void services_permissions_changed(struct services *services, struct session *ses
 {
     missing_topics_review(&services->requests);
     emitter_permissions_changed(services->emitter, session);
+    response_streams_recheck(&services->requests, session);
     registrations_permissions_changed(&services->requests, session);
     request_recovery_permissions(&services->requests, session);
     listeners_permissions_changed(&services->events, session);

@@ -8,6 +8,7 @@
 #include "mesh/node/peer_clock.h"
 #include "mesh/queue/send_queue.h"
 #include "mesh/requests/handler_slots.h"
+#include "mesh/requests/stream_state.h"
 #include "mesh/requests/wait_chain.h"
 #include "mesh/sessions/large_messages.h"
 #include "proto/pack.h"
@@ -43,6 +44,10 @@ static struct cached_route *begin_route(struct requests *requests, const struct 
         .affinity_used = payload->affinity,
         .headers = payload->headers,
     };
+    if (inflight->stream != nullptr) {
+        route->request.window = inflight->stream->window;
+        route->request.gap_ms = inflight->stream->gap_ms;
+    }
     return route;
 }
 
@@ -183,6 +188,8 @@ enum error dispatch_to_session(struct requests *requests, struct inflight *infli
         route->request.to = session->id;
     else
         handler_silence_watch(&requests->silence, session->slot);
+    if (inflight->stream != nullptr)
+        inflight->stream->registered_bytes = local_handler->path_bytes;
     route->request.properties = properties_for(requests, inflight, payload, local_handler);
     inflight->is_prefetched = route->request.may_hand_back =
         local_handler->hands_back && prefetch_begin(requests, local_handler, inflight, payload);
@@ -262,6 +269,11 @@ void dispatch_cancel(struct requests *requests, struct inflight *inflight, uint6
     }
     if (session != NULL && sessions_is_attached(session))
         handler_slots_keep(requests, inflight);
+    if (session != NULL && stream_state_has_begun(inflight)) { /* it has no deadline of its own */
+        sessions_send(requests->env.sessions, session,
+                      &(struct outgoing){.kind = KIND_CANCEL, .correlation = number});
+        return;
+    }
     for (; which != 0 && (session == NULL || dispatch_has_space(requests, session, 0));
          which &= which - 1)
         send_cancel(queue, number + (uint64_t)__builtin_ctzll(which), session != NULL);

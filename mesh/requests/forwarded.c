@@ -8,6 +8,7 @@
 #include "mesh/requests/handler_slots.h"
 #include "mesh/requests/responses.h"
 #include "mesh/requests/scatter_local.h"
+#include "mesh/requests/stream_state.h"
 #include "proto/path.h"
 
 static void refuse_node(struct requests *requests, const struct node *node, uint64_t correlation,
@@ -192,6 +193,10 @@ enum error forwarded_request(struct requests *requests, struct node *node,
     struct inflight *inflight = begin_forwarded(requests, node, &request, message->correlation);
     if (inflight == NULL)
         return ERROR_OK;
+    if (!stream_state_open(requests->env.context, inflight, &request, payload.path)) {
+        responses_end(requests, inflight, ERROR_OVERLOADED, span_text(STREAM_NO_MEMORY));
+        return ERROR_OK;
+    }
     inflight->chain = (struct wait_chain){request.lineage, request.blocked};
     if (!session_id_is_none(request.to)) {
         inflight->is_to_session = true;
@@ -201,7 +206,8 @@ enum error forwarded_request(struct requests *requests, struct node *node,
     }
     if (payload.affinity.bytes > 0)
         inflight->selection.affinity = affinity_hash(payload.affinity);
-    if (send_to_chosen(requests, inflight, &payload, &request) && request.lineage == 0)
+    if (send_to_chosen(requests, inflight, &payload, &request) && request.lineage == 0 &&
+        request.window == 0)
         route_cache_store(route_cache, INFLIGHT_AT_NODE, node->slot, message);
     return ERROR_OK;
 }

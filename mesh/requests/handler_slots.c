@@ -154,6 +154,18 @@ static void time_job(struct requests *requests, struct local_handler *handler,
                          requests->env.context->now_ns);
 }
 
+void handler_slots_stream_began(struct requests *requests, struct local_handler *handler,
+                                const struct inflight *inflight)
+{
+    uint64_t now_ns = requests->env.context->now_ns;
+    if (handler->kind != HANDLER_REQUEST || handler->concurrency == 0 ||
+        !local_handlers_tune(requests->local_handlers, handler))
+        return;
+    handler->tuning->prefetch.depth = 0; /* what is sent ahead could wait for the whole stream */
+    if (!inflight->is_prefetched)
+        service_time_add(&handler->tuning->jobs, now_ns - inflight->handed_ns, now_ns);
+}
+
 void handler_slots_ended(struct requests *requests, struct local_handler *handler,
                          const struct inflight *inflight, enum error outcome,
                          const struct response *response)
@@ -274,7 +286,7 @@ void handler_slots_answered_late(struct requests *requests, uint32_t session, ui
     if (reservation == NULL)
         return;
     struct local_handler *handler = handler_of(requests, reservation);
-    if (handler != NULL && handler->tuning != NULL)
+    if (handler != NULL && handler->tuning != NULL && !response->is_stream)
         time_job(requests, handler, response,
                  requests->env.context->now_ns - reservation->begun_ns);
     release_slot(requests, reservation);

@@ -73,4 +73,8 @@ void handler_slots_answered_late(struct requests *requests, uint32_t session, ui
 /* Frees the slots of such requests, because the session's client may never have received them. */
 void handler_slots_connection_lost(struct requests *requests, const struct session *session);
 
+/* Measures a stream at its first piece. Only that must fit into a request's timeout. */
+void handler_slots_stream_began(struct requests *requests, struct local_handler *handler,
+                                const struct inflight *inflight);
+
 #endif

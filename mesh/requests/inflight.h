@@ -102,6 +102,7 @@ struct inflight {
     uint32_t children;          /* the open requests that its job has made */
     uint64_t parent;            /* the number of the request whose job has made it; 0: none */
     struct wait_chain chain;
+    struct stream_state *stream; /* NULL unless the caller takes a stream; never in a pack */
 };
 
 struct inflight_copy;

@@ -164,6 +164,7 @@ void request_recovery_session(struct requests *requests, struct session *session
         dispatch_reclaim_session(requests->env.context, &session->outbound, NULL, NULL);
     missing_topics_handler_lost(requests, session);
     cancel_own_requests(requests, session->slot);
+    stream_backlog_drop(&requests->backlogs, INFLIGHT_AT_SESSION, session->slot);
     detach_reclaimed(requests, reclaimed);
     struct inflight *retries =
         fail_sent_requests(requests, INFLIGHT_AT_SESSION, session->slot,
@@ -375,6 +376,7 @@ void request_recovery_link(struct requests *requests, struct node *node, bool is
     if (is_node_lost) {
         scatter_local_node_lost(requests, node->instance);
         fail_node_requests(requests, node);
+        stream_backlog_drop(&requests->backlogs, INFLIGHT_AT_NODE, node->slot);
         peers_gone(requests->env.peers, node->instance);
     }
     retry_all(requests, retries);

@@ -21,6 +21,7 @@
 #include "mesh/requests/responses.h"
 #include "mesh/requests/scatter.h"
 #include "mesh/requests/scatter_local.h"
+#include "mesh/requests/stream_state.h"
 #include "mesh/requests/wait_chain.h"
 #include "mesh/service_base/peers.h"
 #include "mesh/service_base/session_lookup.h"
@@ -449,6 +450,8 @@ static struct refusal validate_request(struct requests *requests, const struct s
     if (!session_id_is_none(request->to) && request->filter.bytes > 0)
         return refusal_of(ERROR_INVALID_ARGUMENT,
                           "a request goes to a session or to a filter, not to both");
+    if (request->window != 0 && request->filter.bytes > 0)
+        return refusal_of(ERROR_INVALID_ARGUMENT, "a request to a filter cannot take a stream");
     if (request->affinity.bytes > 0 && !is_to_path)
         return refusal_of(ERROR_INVALID_ARGUMENT,
                           "only a request to a path's handlers can have an affinity key");
@@ -538,6 +541,30 @@ static __attribute__((noinline)) bool admit_device_call(struct requests *request
     return false;
 }
 
+/* Completes a local caller's new entry, and routes it. Returns true if the route can be cached. */
+static bool route_new(struct requests *requests, struct inflight *inflight,
+                      const struct session *session, const struct request *request,
+                      const struct payload *payload)
+{
+    inflight->is_to_session = !session_id_is_none(request->to);
+    init_inflight(requests, inflight, session, request);
+    if (!stream_state_open(requests->env.context, inflight, request, payload->path)) {
+        responses_end(requests, inflight, ERROR_OVERLOADED, span_text(STREAM_NO_MEMORY));
+        return false;
+    }
+    retain_for_retry(requests, inflight, payload);
+    if (payload->affinity.bytes > 0)
+        inflight->selection.affinity = affinity_hash(payload->affinity);
+    if (request->parent != 0)
+        wait_chain_link(requests, inflight, request->parent);
+    if (!inflight->is_to_session)
+        return route_arrival(requests, inflight, payload) && inflight->parent == 0 &&
+               request->window == 0;
+    inflight->to = request->to;
+    requests_direct_route(requests, inflight, payload);
+    return false;
+}
+
 static enum error route_from_session(struct requests *requests, struct session *session,
                                      const struct message *message, struct refusal *refusal)
 {
@@ -559,6 +586,9 @@ static enum error route_from_session(struct requests *requests, struct session *
                               .affinity = request.affinity};
     if (request.timeout_ms == 0)
         request.timeout_ms = requests->env.context->config->request_timeout_ms;
+    request.gap_ms = request.timeout_ms;
+    if (request.total_ms != 0 && request.total_ms < request.timeout_ms)
+        request.timeout_ms = request.total_ms;
     count(requests->env.context, COUNTER_requests_received);
     request.timeout_ms = peer_clock_left_ms(requests->env.context, request.timeout_ms, 0);
     *refusal =
@@ -575,21 +605,8 @@ static enum error route_from_session(struct requests *requests, struct session *
         return ERROR_OK;
     }
     struct inflight *inflight = begin_inflight(requests, session, number, refusal);
-    if (inflight == NULL)
-        return ERROR_OK;
-    inflight->is_to_session = !session_id_is_none(request.to);
-    init_inflight(requests, inflight, session, &request);
-    retain_for_retry(requests, inflight, &payload);
-    if (payload.affinity.bytes > 0)
-        inflight->selection.affinity = affinity_hash(payload.affinity);
-    if (request.parent != 0)
-        wait_chain_link(requests, inflight, request.parent);
-    if (inflight->is_to_session) {
-        inflight->to = request.to;
-        requests_direct_route(requests, inflight, &payload);
-    } else if (route_arrival(requests, inflight, &payload) && inflight->parent == 0) {
+    if (inflight != NULL && route_new(requests, inflight, session, &request, &payload))
         route_cache_store(route_cache, INFLIGHT_AT_SESSION, session->slot, message);
-    }
     return ERROR_OK;
 }
 

@@ -11,6 +11,7 @@
 #include "mesh/requests/recent_moves.h"
 #include "mesh/requests/request_queues.h"
 #include "mesh/requests/route_cache.h"
+#include "mesh/requests/stream_backlog.h"
 #include "mesh/service_base/lost_names.h"
 #include "mesh/service_base/service_env.h"
 #include "proto/field_cache.h"
@@ -54,6 +55,7 @@ struct requests {
     struct request_queues queues;
     struct keyed reservations; /* of handler_slots.h */
     struct moving_handlers moving;
+    struct stream_backlogs backlogs;
     bool (*is_subscribed)(struct emitter *emitter, const struct session *session, struct span path);
     struct emitter *emitter;
     /* Stands for the registration that MQTT devices lack. Its number is LOCAL_HANDLERS_NONE. */

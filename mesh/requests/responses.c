@@ -10,6 +10,7 @@
 #include "mesh/requests/handler_slots.h"
 #include "mesh/requests/local_handlers.h"
 #include "mesh/requests/scatter_local.h"
+#include "mesh/requests/stream_state.h"
 #include "mesh/requests/wait_chain.h"
 #include "mesh/service_base/session_lookup.h"
 #include "proto/path.h"
@@ -46,6 +47,8 @@ static void record_outcome(struct requests *requests, struct inflight *inflight,
     local_handlers_ended(requests->local_handlers, handler, inflight->left, outcome, errmsg,
                          requests->env.context->now_ns - inflight->handed_ns);
     wait_chain_release(handler, inflight);
+    if (stream_state_has_begun(inflight)) /* its length says nothing about the handler's load */
+        return;
     if (handler->concurrency > 0)
         handler_slots_ended(requests, handler, inflight, outcome, response);
     else if (handler->in_flight >= ADAPTIVE_LIMIT_BACKLOG_MIN)
@@ -68,6 +71,8 @@ void responses_forget(struct requests *requests, struct inflight *inflight, enum
         counters_histogram_add(&context->requests, context->now_ns - inflight->begun_ns,
                                inflight->left);
     }
+    if (inflight->stream != nullptr)
+        stream_state_close(context, inflight);
     inflight_release(requests->table, inflight);
     if (caller.end_type == INFLIGHT_AT_SHARE)
         scatter_local_request_ended(requests, caller.slot);
@@ -79,10 +84,20 @@ void responses_lost(struct requests *requests, struct inflight *inflight)
     (void)inflight_assign(requests->table, inflight, INFLIGHT_AT_NONE, 0, (struct session_id){0});
 }
 
+/* Counts the end of a stream. Returns true if the message waits behind the stream's pieces. */
+static bool end_stream(struct requests *requests, struct inflight *inflight,
+                       const struct response *response, const struct outgoing *message)
+{
+    if (inflight->ends[INFLIGHT_CALLER].end_type == INFLIGHT_AT_SESSION &&
+        response->outcome != ERROR_OK && response->outcome != ERROR_CANCELLED)
+        count(requests->env.context, COUNTER_streams_incomplete);
+    return stream_backlog_hold_end(&requests->backlogs, inflight, message);
+}
+
 /* Queues a response under the caller's number for the request at `index`. kind: RESPONSE, or
  * RESPONSES for it and all later ones. encoded: the received fields; if empty, `response` is
  * encoded. */
-static void send_to_caller(struct requests *requests, const struct inflight *inflight, uint8_t kind,
+static void send_to_caller(struct requests *requests, struct inflight *inflight, uint8_t kind,
                            uint64_t index, const struct response *response, struct span encoded,
                            struct span body)
 {
@@ -99,6 +114,8 @@ static void send_to_caller(struct requests *requests, const struct inflight *inf
         scatter_local_respond(requests, inflight, response, body);
         return;
     }
+    if (stream_state_has_begun(inflight) && end_stream(requests, inflight, response, &message))
+        return;
     if (caller->end_type == INFLIGHT_AT_SESSION) {
         message.consumes_credit = true;
         sessions_send(requests->env.sessions, sessions_at(requests->env.sessions, caller->slot),
@@ -174,9 +191,8 @@ static const struct response *decode_response(struct requests *requests, struct 
     return response;
 }
 
-/* Finds the entry with that open request, if this end serves it; else returns NULL. */
-static struct inflight *find_served(struct requests *requests, enum inflight_end_type end_type,
-                                    uint32_t slot, uint64_t number)
+struct inflight *responses_find_served(struct requests *requests, enum inflight_end_type end_type,
+                                       uint32_t slot, uint64_t number)
 {
     struct inflight *inflight = inflight_of_number(requests->table, number);
     const struct inflight_end *handler =
@@ -189,7 +205,7 @@ static struct inflight *find_served(struct requests *requests, enum inflight_end
 static struct inflight *split_answered(struct requests *requests, enum inflight_end_type end_type,
                                        uint32_t slot, uint64_t number)
 {
-    struct inflight *inflight = find_served(requests, end_type, slot, number);
+    struct inflight *inflight = responses_find_served(requests, end_type, slot, number);
     if (inflight != NULL)
         return inflight_split(requests->table, inflight, number % PACK_MESSAGES_MAX);
     count(requests->env.context, COUNTER_responses_late);
@@ -230,7 +246,21 @@ static bool admit_response(struct requests *requests, const struct inflight *inf
  * Timers count in milliseconds, so that answer can precede the node's own timeout. */
 static bool is_at_deadline(const struct requests *requests, const struct inflight *inflight)
 {
-    return requests->env.context->now_ns + 2 * MS_NS >= inflight->deadline.at_ns;
+    return requests->env.context->now_ns + 2 * MS_NS >= inflight->deadline.at_ns &&
+           !stream_state_has_begun(inflight);
+}
+
+/* Ends the request, and returns true, if the response contradicts the pieces before it. */
+static bool end_if_broken(struct requests *requests, struct inflight *inflight,
+                          const struct response *response)
+{
+    struct span text;
+    if (!response->is_stream && !stream_state_has_begun(inflight))
+        return false;
+    enum error outcome = stream_state_check_end(inflight, response, &text);
+    if (outcome != ERROR_OK)
+        responses_end(requests, inflight, outcome, text);
+    return outcome != ERROR_OK;
 }
 
 static void relay_response(struct requests *requests, struct inflight *inflight,
@@ -243,7 +273,8 @@ static void relay_response(struct requests *requests, struct inflight *inflight,
         return;
     }
     record_outcome(requests, inflight, outcome, response->message, response);
-    if (is_handler_outcome(outcome) && handler_health_applies(inflight))
+    if (is_handler_outcome(outcome) && handler_health_applies(inflight) &&
+        !stream_state_has_begun(inflight))
         handler_health_served(&requests->health, inflight->handler, inflight->handed_ns,
                               inflight->left);
     if (inflight->selection.path_key != 0 && is_handler_outcome(outcome))
@@ -270,10 +301,10 @@ bool responses_pack(struct requests *requests, enum inflight_end_type end_type, 
 {
     enum error error;
     const struct response *response = decode_response(requests, pack->fields, &error);
-    struct inflight *inflight = find_served(requests, end_type, slot, pack->correlation);
-    if (response == NULL || inflight == NULL || !has_valid_headers(response) ||
-        !is_handler_outcome((enum error)response->outcome) || response->type == VALUE_INT64 ||
-        response->type == VALUE_DOUBLE || /* of a fixed size */
+    struct inflight *inflight = responses_find_served(requests, end_type, slot, pack->correlation);
+    if (response == NULL || inflight == NULL || response->is_stream ||
+        !has_valid_headers(response) || !is_handler_outcome((enum error)response->outcome) ||
+        response->type == VALUE_INT64 || response->type == VALUE_DOUBLE || /* of a fixed size */
         (response->outcome == ERROR_OK && !requests_value_is_valid(response->type, pack->body)))
         return false;
     uint32_t count = pack_count(pack);
@@ -289,7 +320,7 @@ static enum error handle_unstarted(struct requests *requests, const struct sessi
 {
     struct payload payload;
     struct inflight *inflight =
-        find_served(requests, INFLIGHT_AT_SESSION, session->slot, message->correlation);
+        responses_find_served(requests, INFLIGHT_AT_SESSION, session->slot, message->correlation);
     if (inflight == NULL) {
         handler_slots_answered_late(requests, session->slot, message->correlation, response);
         return ERROR_OK;
@@ -326,14 +357,15 @@ enum error responses_from_session(struct requests *requests, struct session *ses
         is_handler_outcome((enum error)response->outcome) ||
         (response->outcome == ERROR_UNHANDLED && session->transport == MESH_TRANSPORT_MQTT);
     if (!is_allowed || !has_valid_headers(response) ||
-        (response->outcome == ERROR_OK && !requests_value_is_valid(response->type, message->body)))
+        (response->outcome == ERROR_OK && !response->is_stream &&
+         !requests_value_is_valid(response->type, message->body)))
         return ERROR_INVALID_MESSAGE;
     struct inflight *inflight =
         split_answered(requests, INFLIGHT_AT_SESSION, session->slot, message->correlation);
-    if (inflight != NULL)
-        relay_response(requests, inflight, message, response);
-    else
+    if (inflight == NULL)
         handler_slots_answered_late(requests, session->slot, message->correlation, response);
+    else if (!end_if_broken(requests, inflight, response))
+        relay_response(requests, inflight, message, response);
     return ERROR_OK;
 }
 
@@ -417,7 +449,7 @@ enum error responses_from_node(struct requests *requests, struct node *node,
         return ERROR_INVALID_MESSAGE;
     struct inflight *inflight =
         split_answered(requests, INFLIGHT_AT_NODE, node->slot, message->correlation);
-    if (inflight == NULL)
+    if (inflight == NULL || end_if_broken(requests, inflight, response))
         return ERROR_OK;
     if (is_moved) {
         handle_moved(requests, inflight, node, response, &payload);

@@ -21,6 +21,10 @@ enum error responses_from_node(struct requests *requests, struct node *node,
 bool responses_pack(struct requests *requests, enum inflight_end_type end_type, uint32_t slot,
                     const struct message *pack);
 
+/* Finds the entry with that open request, if this end serves it; else returns NULL. */
+struct inflight *responses_find_served(struct requests *requests, enum inflight_end_type end_type,
+                                       uint32_t slot, uint64_t number);
+
 /* Sends the outcome to the caller, once for each open request, and releases the entry. */
 void responses_end(struct requests *requests, struct inflight *inflight, enum error outcome,
                    struct span text);

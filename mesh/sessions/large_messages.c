@@ -29,7 +29,7 @@ const char *large_messages_check(struct sessions *sessions, const struct session
     size_t bytes = MESSAGE_HEADER_BYTES + message->fields.bytes + message->body.bytes;
     const char *why = NULL;
     if (message->kind != KIND_EMIT && message->kind != KIND_SET && message->kind != KIND_REQUEST &&
-        message->kind != KIND_RESPONSE)
+        message->kind != KIND_RESPONSE && message->kind != KIND_STREAM_DATA)
         why = "only values, messages, requests and responses may exceed 1 MiB";
     else if (bytes > cluster_bytes_max)
         why = "the message exceeds the lowest messages.max_bytes among the cluster's members";
