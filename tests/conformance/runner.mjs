@@ -1,4 +1,5 @@
 // runner.mjs - the conformance test's runner for the JavaScript client.
+import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { connect, typed, WeftError } from '../../web/client/weft.js';
 
@@ -50,6 +51,26 @@ function writeUpdate(value, { path, type, gone, missed, isSnapshot = false, isRe
     };
 }
 
+function writeError(error) {
+    if (!(error instanceof WeftError)) throw error;
+    return { error: error.code, text: error.message, may_have_run: error.mayHaveRun };
+}
+
+/** The stream of a handler whose `answer` has pieces. */
+async function* produce(client, { pieces, end, headers }, request) {
+    client.openStreams++;
+    try {
+        request.responseHeaders = headers;
+        do yield* pieces.map(read);
+        while (end === 'repeat');
+        if (end === 'never' && !request.signal.aborted) await once(request.signal, 'abort');
+        if (end === 'fail') throw new Error('no paper');
+        if (end === 'reject') throw new WeftError('REJECTED', 'out of stock');
+    } finally {
+        client.openStreams--;
+    }
+}
+
 /** What a step does: the function of its name. */
 const steps = {
     async open(client, { client: name, web, other_webs: others, properties, ...step }) {
@@ -64,7 +85,7 @@ const steps = {
             ? { add: item => print({ client: name, callback, ...item }) } : new Heard());
         const opened = {
             weft, updates: sink('update'), events: sink('event'), requests: sink('request'),
-            stops: new Map(), rooms: new Map(),
+            stops: new Map(), rooms: new Map(), openStreams: 0,
         };
         weft.on('state', ({ error }) => {
             opened.error = error;
@@ -81,21 +102,36 @@ const steps = {
         return { reason: client.error.reason, text: client.error.message };
     },
 
-    async handle({ weft, stops, requests }, { path, answer, is_direct: direct }) {
-        stops.set(path, await weft.handle(path, (value, { type }) => {
+    async handle(client, { path, answer, is_direct: direct, share, version, concurrency }) {
+        const { weft, stops, requests } = client;
+        stops.set(path, await weft.handle(path, (value, request) => {
+            const { type } = request;
             requests.add({ path, value: write(value, type) });
+            if (answer.pieces) return produce(client, answer, request);
             if (answer === 'echo') return typed(type, value);
             if (answer === 'never') return new Promise(() => {});
             if (answer.reject) throw new WeftError('REJECTED', answer.reject);
             if (answer.fail) throw new Error(answer.fail);
             return read(answer.value);
-        }, { direct }));
+        }, { direct, share, version, concurrency }));
     },
     unhandle: ({ stops }, { path }) => stops.get(path)(),
     stop_handler: ({ stops }, { path }) => stops.get(path)(),
     async request({ weft }, { path, value, to, timeout_ms: timeout }) {
         return { value: write(await weft.request(path, read(value), { to, timeout })) };
     },
+    async stream({ weft }, { path, value, to, window, idempotent, take, ...step }) {
+        const pieces = [], stream = weft.stream(path, read(value), {
+            to, window, idempotent, timeout: step.timeout_ms, totalTimeout: step.total_timeout_ms,
+        });
+        try {
+            for await (const piece of stream) if (pieces.push(write(piece)) === take) break;
+        } catch (error) {
+            return { ...writeError(error), pieces, incomplete: error.incomplete };
+        }
+        return { pieces, headers: stream.headers };
+    },
+    open_streams: ({ openStreams }) => ({ count: openStreams }),
     async request_matching({ weft }, { filter, path, value }) {
         const { sent, parts } = await weft.requestMatching(filter, path, read(value));
         return {
@@ -208,8 +244,7 @@ async function execute(step) {
     try {
         answer = await steps[step.do](clients.get(step.client), step) ?? {};
     } catch (error) {
-        if (!(error instanceof WeftError)) throw error;
-        answer = { error: error.code, text: error.message, may_have_run: error.mayHaveRun };
+        answer = writeError(error);
     }
     print('id' in step ? { ...answer, client: step.client, id: step.id } : answer);
 }

@@ -66,6 +66,24 @@ export async function workers(weft: Client): Promise<string | undefined> {
     return new Map(headers).get(value);
 }
 
+export async function streams(): Promise<string> {
+    const weft = await connect({
+        aroundRequest(call, next) {
+            call.headers = { ...Object.fromEntries(call.headers), trace: call.path };
+            return next();
+        },
+        aroundHandler: (request, next) => next().finally(() => console.log(request.path)),
+    });
+    await weft.handle('rows', async function* () { yield 'a'; }, { share: 0.1, version: '2' });
+    // @ts-expect-error: a share is a fraction
+    await weft.handle('rows', () => 1, { share: '10%' });
+    // @ts-expect-error: only streams have a window
+    await weft.request('rows', 1, { window: 1 });
+    const rows = weft.stream<string>('rows', 1, { totalTimeout: '1h', window: 1024 });
+    for await (const row of rows) return row + rows.headers.length;
+    return '';
+}
+
 export async function emitted(): Promise<number> {
     const weft = await connect({
         name: 'worker', expiry: '1h', deltas: false,

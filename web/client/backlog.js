@@ -26,7 +26,7 @@ const TURNS_MIN = 2;
 
 /** Calls a function after pending I/O. Avoids timers, which hidden pages throttle.
  *  @param {() => void} then */
-function nextTurn(then) {
+export function nextTurn(then) {
     const { setImmediate, MessageChannel } = /** @type {any} */ (globalThis);
     if (setImmediate || !MessageChannel) return void (setImmediate ?? setTimeout)(then);
     const { port1, port2 } = new MessageChannel();

@@ -21,12 +21,16 @@ const ENDS = new Set(['UNREGISTER', 'UNSUBSCRIBE', 'UNLISTEN']);
  *             connection: Connection, dueAt: number, isRepeatable: boolean, isChange: boolean,
  *             isRequest: boolean, ended?: Promise<Answer>, part?: (message: Incoming) => void,
  *             done?: (answer: Answer) => void, isResent: boolean, isEnd: boolean,
- *             subject?: string, wasCutOff?: boolean }} Call
+ *             subject?: string, wasCutOff?: boolean, stream?: Stream }} Call
  *     wasCutOff: an earlier node may have executed it
+ * @typedef {import('./stream.receiver.js').Sink} Sink
+ * @typedef {{ sink: Sink, gapMs: number, endsAt: number,
+ *             acknowledge?: (consumed: number) => void }} Stream
+ *     acknowledge: present from the first piece on
  * @typedef {import('./weft.js').CallOptions & { isRepeatable?: boolean,
  *             part?: (message: Incoming) => void, begun?: (number: number) => void,
  *             done?: (answer: Answer) => void, isResent?: boolean,
- *             connection?: Connection }} CallOptions
+ *             connection?: Connection, sink?: Sink }} CallOptions
  */
 
 /** What an aborted call is rejected with: it has the name of the signal's reason.
@@ -52,11 +56,15 @@ function subjectOf(kind, fields) {
     return undefined;
 }
 
+/** @param {Call | undefined} call */
+const hasPieces = call => call?.stream?.acknowledge !== undefined;
+
 export class Calls {
     /** @type {Map<number, Call>} */ #calls = new Map();
     /** @type {ReturnType<typeof setInterval> | undefined} */ #timer;
     /** Earlier writes and commands by ID, at the former node. @type {Promise<void> | null} */
     #changes = null;
+    #streams = 0; // calls that have received a piece
     #last = 1; // HELLO's
     #say;
     #here;
@@ -70,8 +78,9 @@ export class Calls {
         this.#isOpen = isOpen;
     }
 
+    /** The calls that wait for the node. A stream that has begun may wait for its program. */
     get size() {
-        return this.#calls.size;
+        return this.#calls.size - this.#streams;
     }
 
     /** Sends a message and returns its answer. begun gets its number. done is called when it is
@@ -81,7 +90,7 @@ export class Calls {
      *  @param {import('./codec.js').Kind} kind @param {import('./codec.js').Fields} fields
      *  @param {Uint8Array} [body] @param {CallOptions} [options] @returns {Promise<Answer>} */
     async call(kind, fields, body, options = {}) {
-        const { isRepeatable = false, isResent = false, part, signal, begun, done } = options;
+        const { isRepeatable = false, isResent = false, part, signal, begun, done, sink } = options;
         const isChange = kind === 'SET' || kind === 'REMOVE' || kind === 'EMIT'
             || (kind === 'COMMAND' && !!fields.session);
         const isRequest = kind === 'REQUEST';
@@ -95,15 +104,17 @@ export class Calls {
         const held = this.#say({ kind, fields, body, correlation: number, flags: WANTS_ANSWER },
             connection);
         begun?.(number);
-        const dueAt = Date.now() + timeout + GRACE_MS;
+        const now = Date.now(), totalMs = sink?.totalMs || Infinity;
+        const dueAt = now + Math.min(timeout, totalMs) + GRACE_MS;
         this.#timer ??= setInterval(() => this.#endLate(), 1000);
         /** @type {Promise<Answer>} */
         const ended = new Promise((resolve, reject) => this.#calls.set(number, {
             resolve, reject, held, connection, dueAt, isRepeatable, isChange, isRequest, part, done,
             isResent, isEnd: ENDS.has(kind), subject: subjectOf(kind, fields),
+            stream: sink && { sink, gapMs: timeout, endsAt: now + totalMs },
         }));
         /** @type {Call} */ (this.#calls.get(number)).ended = ended;
-        const timer = isExact ? after(() => this.#expire(number), timeout) : undefined;
+        const timer = isExact ? after(() => this.#expireUnanswered(number), timeout) : undefined;
         try {
             return await (signal ? this.#heed(signal, number, ended) : ended);
         } finally {
@@ -141,7 +152,7 @@ export class Calls {
             call?.resolve(answer);
         } else if (call) {
             const error = new WeftError(errorName(code), fields.text ?? fields.message,
-                { ...fields, mayHaveRun: call.wasCutOff || undefined });
+                { ...fields, mayHaveRun: call.wasCutOff || hasPieces(call) || undefined });
             const headers = fields.headers && { headers: readRequestHeaders(fields.headers) };
             call.reject(Object.assign(error, headers, readUnreached(fields)));
         }
@@ -153,6 +164,29 @@ export class Calls {
         this.#calls.get(Number(message.correlation))?.part?.(message);
     }
 
+    /** Passes STREAM_DATA to its stream, which is never repeated from then on.
+     *  @param {Incoming} message @param {Connection} connection */
+    piece(message, connection) {
+        const correlation = Number(message.correlation), call = this.#calls.get(correlation);
+        if (!call?.stream || call.connection !== connection) return;
+        const { stream } = call;
+        if (!stream.acknowledge) {
+            this.#streams++;
+            call.isRepeatable = false;
+            stream.acknowledge = consumed => {
+                if (!this.#calls.has(correlation)) return;
+                this.#say({ kind: 'STREAM_ACK', correlation, fields: { consumed } }, connection);
+            };
+        }
+        this.#extend(call, stream, Date.now());
+        stream.sink.receive(message, stream.acknowledge);
+    }
+
+    /** Ends and cancels the streams that have begun. @param {() => WeftError} why */
+    endStreams(why) {
+        for (const [number, call] of this.#calls) if (hasPieces(call)) this.#giveUp(number, why);
+    }
+
     /** The session goes to another node. Returns the messages that it gets: of calls that no node
      *  has begun, or that may be repeated. If the connection is over, all other calls end; else
      *  they are answered over it, and later changes wait for earlier ones.
@@ -161,9 +195,11 @@ export class Calls {
         const kept = [], changes = [], repeated = new Set();
         for (const [number, call] of this.#calls) {
             if (call.connection !== connection) continue;
-            const { wasWritten } = call.held;
+            const wasWritten = call.held.wasWritten || hasPieces(call);
+            // A stream that ran at both nodes would have two handlers that send it pieces.
+            const isRepeatable = call.isRepeatable && (isOver || !call.stream);
             // If a registration is repeated without its end, the new node keeps it.
-            if (call.isRepeatable || repeated.has(call.subject)
+            if (isRepeatable || repeated.has(call.subject)
                 || (isOver && !wasWritten && !call.isResent)) {
                 if (call.subject) repeated.add(call.subject);
                 call.wasCutOff ||= call.isRequest && wasWritten;
@@ -195,7 +231,24 @@ export class Calls {
 
     #endLate() {
         const now = Date.now();
-        for (const [number, call] of this.#calls) if (call.dueAt < now) this.#expire(number);
+        for (const [number, call] of this.#calls) {
+            const { stream } = call;
+            if (stream?.acknowledge && (this.#isOpen() || !stream.sink.isAwaited()))
+                this.#extend(call, stream, now);
+            if (call.dueAt < now) this.#expire(number);
+        }
+    }
+
+    /** The node times the gaps of a stream. This client does so only while it is disconnected, and
+     *  its program waits for a piece. @param {Call} call @param {Stream} stream
+     *  @param {number} now */
+    #extend(call, { gapMs, endsAt }, now) {
+        call.dueAt = Math.min(now + gapMs, endsAt) + GRACE_MS;
+    }
+
+    /** @param {number} number */
+    #expireUnanswered(number) {
+        if (!hasPieces(this.#calls.get(number))) this.#expire(number);
     }
 
     /** @param {number} number */
@@ -225,6 +278,7 @@ export class Calls {
     #take(number) {
         const call = this.#calls.get(number);
         this.#calls.delete(number);
+        if (hasPieces(call)) this.#streams--;
         if (this.#calls.size === 0) {
             clearInterval(this.#timer);
             this.#timer = undefined;

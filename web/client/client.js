@@ -1,22 +1,21 @@
 // client.js - what a program calls. Passes each message of the node to its subject.
-import { ID_ZERO, readPack, WANTS_ANSWER } from './codec.js';
-import { Calls, checkSignal } from './calls.js';
+import { readPack, WANTS_ANSWER } from './codec.js';
+import { Calls } from './calls.js';
 import { bindContext } from './context.js';
 import { Control } from './control.js';
 import { isDevelopment, probeEmitted } from './debug.js';
-import { after, milliseconds, pause } from './durations.js';
+import { after, milliseconds } from './durations.js';
 import { Emitter, reportRefusal } from './emitter.js';
-import { errorName, mistake, readUnreached, WeftError } from './errors.js';
+import { errorName, WeftError } from './errors.js';
 import { Handlers } from './handlers.js';
-import { readRequestHeaders, writeRequestHeaders } from './headers.js';
 import { checkEvent, checkSelector } from './hints.js';
 import { Inbox } from './inbox.js';
 import { Jobs } from './jobs.js';
 import { Logins } from './logins.js';
 import { Merging } from './merging.js';
-import { parentOf } from './nested.js';
 import { CALL_OPTIONS, warnOptions } from './options.js';
 import { followPage } from './page.js';
+import { Requests, responseOf, valueOf } from './requests.js';
 import { Retries } from './retries.js';
 import { Room } from './room.js';
 import { Rooms } from './rooms.js';
@@ -24,25 +23,20 @@ import { Rosters } from './rosters.js';
 import { reportError, Session } from './session.js';
 import { Shutdown } from './shutdown.js';
 import { STANDING_MS } from './standing.js';
+import { lostPieces } from './stream.receiver.js';
 import { Subscriptions } from './subscriptions.js';
 import { Topics } from './topics.js';
 import { iterate, loopOptions, trimmed } from './updates.js';
-import { fromWire, toWire } from './values.js';
 
-const VERSION_MISMATCH = 46, REQUEST_MS = 10000, LOGIN_MS = 32000; // a node tells after 30 s
+const VERSION_MISMATCH = 46, LOGIN_MS = 32000; // a node tells after 30 s
 const SHUTDOWN_MS = 10000;
-// Between two attempts of a request that waits for a handler.
-const RETRY_MS = 20, RETRY_MAX_MS = 500;
 // Events of their own, as other libraries name them.
 const STATES = /** @type {Record<string, string | undefined>} */ (
     { connect: 'open', disconnect: 'disconnected', close: 'closed' });
 const SUBSCRIBE_OPTIONS = ['last', 'late', 'amendments', 'emitted', 'delivery', 'group', 'skipOwn',
     'replay', 'manualAck', 'maxAttempts', 'deadLetter', 'conflate', ...CALL_OPTIONS];
-const REQUEST_OPTIONS = ['wait', 'idempotent', 'isIdempotent', 'to', 'affinity', 'headers',
-    'onPart', 'parent', ...CALL_OPTIONS];
 const HANDLE_OPTIONS = ['direct', 'isDirect', 'shared', 'isShared', 'sticky', 'isSticky',
     'concurrency', 'share', 'version', 'properties', 'keys', ...CALL_OPTIONS];
-const UNSERVED = new Set(['NO_HANDLER', 'UNHANDLED', 'OFFLINE', 'CLUSTER_ROUTING']);
 // Nothing was there to end, or it went with its node.
 const ENDED = new Set(['NO_HANDLER', 'NO_SUCH_TOPIC', 'OUTCOME_UNKNOWN', 'SESSION_CLOSED']);
 
@@ -54,7 +48,6 @@ const ENDED = new Set(['NO_HANDLER', 'NO_SUCH_TOPIC', 'OUTCOME_UNKNOWN', 'SESSIO
  * @typedef {import('./calls.js').Answer} WireAnswer
  * @typedef {import('./codec.js').Incoming} Incoming
  * @typedef {import('./connection.js').Connection} Connection
- * @typedef {import('./nested.js').Parent} Parent
  * @typedef {object} Wire
  * @property {(kind: Kind, fields: Fields, body?: Uint8Array, options?: CallOptions) =>
  *     Promise<WireAnswer>} call
@@ -74,6 +67,8 @@ const ENDED = new Set(['NO_HANDLER', 'NO_SUCH_TOPIC', 'OUTCOME_UNKNOWN', 'SESSIO
  *     calls a program's function, and counts it until its promise is settled
  * @property {(result: unknown, settled?: () => void) => void} hold counts a promise
  * @property {() => () => void} reserve counts a waiting update until the result is called
+ * @property {() => () => void} expect leaves the node some credit until the result is called, as a
+ *     pending call does, because a stream waits for its next message
  * @property {(what: string, path: string, error?: unknown) => void} ended
  * @property {(name: string, event: object) => void} emit
  * @property {() => boolean} isClosed
@@ -86,32 +81,6 @@ const ENDED = new Set(['NO_HANDLER', 'NO_SUCH_TOPIC', 'OUTCOME_UNKNOWN', 'SESSIO
  * @property {(selector: string) => (() => void) | undefined} probe calls probeEmitted() if the
  *     client debugs, except in a durable session, which would keep that subscription
  */
-
-/** @param {WireAnswer} response */
-const valueOf = ({ fields, body }) => fromWire(fields.type, body);
-/** @param {WireAnswer} response */
-const responseOf = response =>
-    ({ value: valueOf(response), headers: readRequestHeaders(response.fields.headers) });
-
-/** Throws unless the key is absent or valid. The codec checks its length.
- *  @param {unknown} affinity @param {Fields} target */
-function checkAffinity(affinity, { to, filter }) {
-    if (affinity === undefined || affinity === null || affinity === '') return;
-    if (typeof affinity !== 'string')
-        throw mistake(`affinity is a ${typeof affinity}, and must be a string`);
-    if (to || filter)
-        throw mistake("affinity chooses among a path's handlers; omit it in a request to a session "
-            + 'or a filter');
-}
-
-/** Sends a request with options whose signal includes the cancellation of its parent, if any.
- *  @param {Parent | undefined} parent @param {import('./weft.js').RequestOptions} options
- *  @param {(options: import('./weft.js').RequestOptions) => Promise<WireAnswer>} send */
-function asChild(parent, options, send) {
-    if (!parent) return send(options);
-    checkSignal(options.signal);
-    return parent.adopt(options.signal, signal => send({ ...options, signal }));
-}
 
 /** @param {Incoming} message a CANCEL @param {Connection} connection */
 function cancelJob({ correlation, fields }, connection) {
@@ -133,6 +102,7 @@ export class Client {
     /** @type {Shutdown | undefined} */ #shutdown;
     /** Each removes a listener from a program's signal. @type {Set<() => void>} */
     #signals = new Set();
+    #waitingStreams = 0;
     #wasOpen = false;
     #isRenewing = false;
     #emitter;
@@ -140,6 +110,7 @@ export class Client {
     #inbox;
     #jobs;
     #logins;
+    #requests;
     #rooms;
     #subscriptions;
     #topics;
@@ -157,7 +128,8 @@ export class Client {
         this.#session = new Session(urls, options, {
             received: (message, connection) => this.#receive(message, connection),
             // Extra credit for answers would only lengthen the backlog, behind which they wait.
-            isWaiting: () => this.#calls.size > 0 && this.#session.backlog.isEmpty,
+            isWaiting: () => this.#calls.size + this.#waitingStreams > 0
+                && this.#session.backlog.isEmpty,
             patience: () => this.#retries?.patience() ?? Infinity,
             leave: (connection, isOver) => this.#leave(connection, isOver),
             parted: (connection, isDrained) => {
@@ -188,7 +160,8 @@ export class Client {
             },
         });
         this.#jobs = new Jobs(wire, this.#session.backlog);
-        this.#handlers = new Handlers(wire, this.#jobs);
+        this.#handlers = new Handlers(wire, this.#jobs, options.aroundHandler);
+        this.#requests = new Requests(wire, this.#calls, this.#session, options.aroundRequest);
         this.#logins = new Logins(wire, this.#handlers, this.#jobs);
         followPage(this.#session, rooms, page.signal);
         this.#emitter = new Emitter(wire, this.#session);
@@ -225,6 +198,11 @@ export class Client {
             },
             hold: (result, settled) => this.#session.hold(result, settled),
             reserve: () => this.#session.reserve(),
+            expect: () => {
+                this.#waitingStreams++;
+                if (this.state === 'open') this.#session.here.grantIfDue();
+                return () => void this.#waitingStreams--;
+            },
             ended: (what, path, error) => this.#emit('ended', { what, path, error }),
             emit: (name, event) => this.#emit(name, event),
             probe: selector => (this.#wire.isDebug && !this.#session.isDurable
@@ -285,94 +263,25 @@ export class Client {
     /** @param {string} path @param {any} [value] @param {import('./weft.js').RequestOptions}
      *  [options] @returns {Promise<any>} */
     request(path, value, options) {
-        return this.#request(valueOf, path, value, options);
+        return this.#requests.request(valueOf, path, value, options);
     }
 
     /** @param {string} path @param {any} [value] @param {import('./weft.js').RequestOptions}
      *  [options] @returns {Promise<import('./weft.js').CallResult<any>>} */
     call(path, value, options) {
-        return this.#request(responseOf, path, value, options);
+        return this.#requests.request(responseOf, path, value, options);
     }
 
-    /** @param {(response: WireAnswer) => any} read @param {string} path @param {any} value
-     *  @param {import('./weft.js').RequestOptions} [options] */
-    async #request(read, path, value, options = {}) {
-        const { to } = options, parent = parentOf(options.parent);
-        // The wire cannot carry an empty target, so the path's handler would get the request.
-        if (to === '' || to === ID_ZERO)
-            throw mistake(`to is "${to}", and must be a session id; omit it to reach a handler`);
-        if (!parent && !options.wait) return read(await this.#ask(path, value, options, { to }));
-        return read(await asChild(parent, options,
-            own => this.#askUntilServed(path, value, own, parent)));
-    }
-
-    /** @param {string} path @param {any} value @param {import('./weft.js').RequestOptions} options
-     *  @param {Parent} [parent] */
-    async #askUntilServed(path, value, options, parent) {
-        const { to, signal, wait } = options;
-        const end = wait ? Date.now() + milliseconds(wait, 'wait') : 0;
-        for (let ms = RETRY_MS; ; ms = Math.min(ms * 2, RETRY_MAX_MS)) {
-            try {
-                return await this.#ask(path, value, options, { to }, parent);
-            } catch (cause) {
-                const error = /** @type {WeftError} */ (cause);
-                const pauseMs = Math.min(ms, end - Date.now());
-                if (pauseMs <= 0 || !UNSERVED.has(error.code) || error.mayHaveRun
-                    || (parent && parent.leftMs <= pauseMs)) throw error;
-                await pause(pauseMs, signal);
-            }
-        }
+    /** @param {string} path @param {any} [value]
+     *  @param {import('./weft.js').StreamOptions} [options] */
+    stream(path, value, options) {
+        return this.#requests.stream(path, value, options);
     }
 
     /** @param {string} filter @param {string} path @param {any} [value]
      *  @param {import('./weft.js').RequestMatchingOptions} [options] */
-    async requestMatching(filter, path, value, options = {}) {
-        /** @type {import('./weft.js').Part[]} */
-        const parts = [];
-        if (!filter || filter.length === 0)
-            throw Object.assign(new WeftError('INVALID_FILTER',
-                'the filter is empty; use all to match every session'), { parts });
-        const onPart = bindContext(options.onPart);
-        const part = (/** @type {Incoming} */ { kind, fields, body }) => {
-            if (kind !== 'PART') return;
-            const isOk = fields.outcome === 0;
-            const one = {
-                session: fields.session, outcome: errorName(fields.outcome),
-                value: isOk ? fromWire(fields.type, body) : undefined,
-                message: fields.message ?? '', ...(fields.name && { name: fields.name }),
-                ...(fields.principal && { principal: fields.principal }),
-                ...(fields.headers && { headers: readRequestHeaders(fields.headers) }),
-            };
-            if (onPart) this.#wire.tell(onPart, one);
-            else parts.push(one);
-        };
-        const parent = parentOf(options.parent);
-        const { fields } = await asChild(parent, options,
-            own => this.#ask(path, value, own, { filter }, parent, part)).catch(error => {
-            throw Object.assign(error, { parts });
-        });
-        return {
-            sent: fields.sent ?? 0, answered: fields.answered ?? 0, parts, ...readUnreached(fields),
-        };
-    }
-
-    /** @param {string} path @param {any} value @param {import('./weft.js').RequestOptions} options
-     *  @param {Fields} to @param {Parent} [parent] @param {(message: Incoming) => void} [part] */
-    #ask(path, value, options, to, parent, part) {
-        if (typeof path !== 'string') throw mistake('the path must be a string');
-        warnOptions('request()', options, REQUEST_OPTIONS);
-        const { signal, affinity, headers, idempotent = options.isIdempotent ?? false } = options;
-        checkAffinity(affinity, to);
-        let timeout = milliseconds(options.timeout ?? REQUEST_MS, 'timeout');
-        if (parent) timeout = parent.limit(timeout || REQUEST_MS);
-        const wire = toWire(value);
-        const fields = {
-            path, type: wire.type, timeout_ms: Math.ceil(timeout), is_idempotent: idempotent,
-            affinity, headers: headers && writeRequestHeaders(headers), ...to,
-            parent: parent?.correlationAt(this.#session.here),
-        };
-        return this.#calls.call('REQUEST', fields, wire.body,
-            { timeout, signal, part, isRepeatable: idempotent });
+    requestMatching(filter, path, value, options) {
+        return this.#requests.matching(filter, path, value, options);
     }
 
     /** @param {string} path @param {import('./weft.js').Answer} answer
@@ -609,6 +518,10 @@ export class Client {
         const { isSameNode, isRecovered, isResumed, isMoved } = opened;
         const { rooms, rosters } = this.#rooms;
         this.#jobs.opened(isSameNode);
+        if (opened.hasGap) { // a stream could wait forever for what was lost
+            this.#calls.endStreams(lostPieces);
+            for (const { task } of this.#jobs.held) task.endStream?.(lostPieces);
+        }
         if (!isSameNode) {
             rooms.renew();
             this.#handlers.renew();
@@ -663,6 +576,11 @@ export class Client {
             return this.#logins.missing(message);
         case 'CANCEL':
             return cancelJob(message, connection);
+        case 'STREAM_DATA':
+            return this.#calls.piece(message, connection);
+        case 'STREAM_ACK':
+            return connection.requests.get(message.correlation)?.task
+                .acknowledge?.(Number(message.fields.consumed ?? 0));
         case 'UNREGISTER':
             if (!isFormer && !this.#rooms.rooms.unregistered(message))
                 this.#handlers.unregistered(message);

@@ -6,7 +6,7 @@ export class Connection {
     /** @type {import('./link.js').Link | null} */ link = null;
     outbox = new Outbox();
     /** What came over it and is not answered.
-     *  @type {Map<number | bigint | string, { cancel: () => void, recall: () => void }>} */
+     *  @type {Map<number | bigint | string, import('./jobs.js').Job>} */
     requests = new Map();
 
     /** @param {() => boolean} isWaiting @param {number} window both as for Credit */

@@ -29,6 +29,7 @@ export class WeftError extends Error {
     constructor(code, message, more = {}) {
         super(message || code, more.cause === undefined ? undefined : { cause: more.cause });
         this.name = 'WeftError';
+        this.incomplete = false;
         this.code = code;
         this.mayHaveRun = more.mayHaveRun
             ?? (MAY_HAVE_RUN.has(code) || code.startsWith('ERROR_'));

@@ -2,24 +2,28 @@
 import { readPack } from './codec.js';
 import { bindContext } from './context.js';
 import { mistake, WeftError } from './errors.js';
-import { headerPairs, readRequestHeaders, writeRequestHeaders } from './headers.js';
+import { checkList, readRequestHeaders, requestPairs, writeRequestHeaders } from './headers.js';
 import { hint } from './hints.js';
+import { around } from './hooks.js';
 import { AS_PARENT, Parent } from './nested.js';
 import { keysOf, readProperties } from './properties.js';
 import { readRollout } from './rollout.js';
 import { readConcurrency } from './slots.js';
 import { restore, sleep, stand } from './standing.js';
+import { StreamSender } from './stream.sender.js';
 import { trimmed } from './updates.js';
-import { fromWire, toWire, typeName } from './values.js';
+import { fromWire, isStream, toWire, typeName } from './values.js';
 
 const PATH_HANDLER = 1, DIRECT_HANDLER = 4;
 const OK = 0, REJECTED = 1, HANDLER_ERROR = 2, MOVED = 96, MESSAGE_CHARACTERS = 300;
+const NO_VALUE = { type: 0, body: undefined };
 // Pauses before a withdrawn handler is registered again. Jitter adds up to a quarter.
 const RETRY_MS = 1000, RETRY_MAX_MS = 4000;
 
 /**
  * @typedef {import('./codec.js').Incoming} Incoming
  * @typedef {import('./weft.js').Answer} Answer
+ * @typedef {import('./weft.js').Hooks['aroundHandler']} Hook
  * @typedef {import('./connection.js').Connection} Connection
  * @typedef {{ fields: import('./codec.js').Fields, answer: (...words: any[]) => any,
  *             key: string, concurrency: number, isReady: boolean, blocks?: boolean,
@@ -38,6 +42,11 @@ function failure(error) {
     return { outcome, message: text };
 }
 
+/** @param {string} path */
+const streamNotTaken = path => new WeftError('HANDLER_ERROR', 'the handler of '
+    + `${path.slice(0, 200)} streams its response; call it with stream() instead of request()`);
+const streamCancelled = () => new WeftError('CANCELLED', 'the stream was cancelled');
+
 /** @param {Handler} handler */
 const isAbsent = ({ withdrawal }) => withdrawal?.state === 'absent';
 /** @param {Handler} handler */
@@ -48,7 +57,7 @@ class Request {
     /** @type {AbortSignal | undefined} */ #signal;
     /** @type {(() => void) | undefined} */ #abort;
     /** @type {import('./weft.js').RequestHeader[] | undefined} */ #headers;
-    /** @type {import('./weft.js').Header[] | undefined} */ #responseHeaders;
+    /** @type {import('./weft.js').RequestHeader[] | undefined} */ #responseHeaders;
     #isCancelled = false;
     #fields;
     #asParent;
@@ -77,23 +86,21 @@ class Request {
         this.#headers = headers;
     }
 
-    /** @returns {import('./weft.js').Header[]} */
+    /** @returns {import('./weft.js').RequestHeader[]} */
     get responseHeaders() {
         return this.#responseHeaders ??= [];
     }
 
     /** @param {import('./weft.js').RequestHeaders | undefined} headers */
     set responseHeaders(headers) {
-        this.#responseHeaders = headers ? headerPairs(headers) : undefined;
+        this.#responseHeaders = headers ? requestPairs(headers) : undefined;
     }
 
     /** Encodes the response's headers, if it has any. Throws if they are invalid.
      *  @param {Request} request */
     static writeHeaders(request) {
         const pairs = request.#responseHeaders;
-        if (pairs && Object.keys(pairs).length > pairs.length)
-            throw mistake('responseHeaders is a list: push [name, value], or assign an object');
-        return pairs && writeRequestHeaders(pairs);
+        return pairs && writeRequestHeaders(checkList(pairs, 'responseHeaders'));
     }
 
     get signal() {
@@ -113,16 +120,20 @@ class Request {
     }
 }
 
-/** Returns a handler whose own requests are the children of the one that it serves.
- *  @param {Answer} answer @returns {(value: any, request: any) => unknown} */
-const asParent = answer => (value, request) => {
-    request[AS_PARENT].enter();
-    return answer(value, request);
+/** Returns what runs in the context of a request: the hook, the handler, and its stream. Their own
+ *  requests are the children of this one.
+ *  @param {Answer} answer @param {Hook} hook @returns {(task: RequestTask) => unknown} */
+const serveWith = (answer, hook) => task => {
+    task.parent.enter();
+    return hook ? around('aroundHandler', hook, task.request, () => task.run(answer))
+        : task.run(answer);
 };
 
 /** Calls the handler of a request, and responds. It is a Task of Jobs. */
 class RequestTask {
     /** @type {import('./jobs.js').Job | undefined} */ job;
+    /** Present if the handler has returned a stream. @type {StreamSender | undefined} */ #sender;
+    /** Why it may not stream any more. @type {(() => Error) | undefined} */ #streamEnd;
 
     /** @param {Handlers} handlers @param {import('./client.js').Wire} wire
      *  @param {Connection} connection @param {number | bigint} correlation
@@ -147,14 +158,56 @@ class RequestTask {
     call() {
         const { handler } = this;
         this.parent.deadline = this.job?.deadline ?? Infinity;
-        if (handler) return handler.answer(fromWire(this.fields.type, this.body), this.request);
+        if (handler) return handler.answer(this);
         throw new WeftError('REJECTED', 'this client has no handler for the path any more');
+    }
+
+    /** Calls the handler, and sends its pieces if it returns a stream. @param {Answer} answer */
+    run(answer) {
+        /** @type {any} */
+        const result = answer(fromWire(this.fields.type, this.body), this.request);
+        return typeof result?.then === 'function'
+            ? Promise.resolve(result).then(value => this.#sendIfStream(value))
+            : this.#sendIfStream(result);
+    }
+
+    /** @param {unknown} result */
+    #sendIfStream(result) {
+        if (!isStream(result)) return result;
+        const { window, path } = this.fields;
+        this.#sender = new StreamSender(window,
+            { send: (fields, body) => this.#sendPieces(fields, body), expect: this.wire.expect });
+        return this.#sender.run(result, window ? this.#streamEnd?.() : streamNotTaken(path));
+    }
+
+    /** @param {import('./codec.js').Fields} fields @param {Uint8Array} body */
+    #sendPieces(fields, body) {
+        const { job, parent, correlation } = this, isFirst = fields.offset === 0;
+        if (isFirst) fields.headers = Request.writeHeaders(this.request);
+        this.wire.reply(this.connection, { kind: 'STREAM_DATA', correlation, fields, body });
+        if (!isFirst || !job) return;
+        job.deadline = parent.deadline = Infinity;
+        parent.gapMs = this.fields.gap_ms ?? this.fields.timeout_ms ?? Infinity;
+        job.leaveWindow();
+    }
+
+    /** @param {number} consumed */
+    acknowledge(consumed) {
+        this.#sender?.acknowledge(consumed);
+    }
+
+    /** @param {() => Error} why */
+    endStream(why) {
+        this.#streamEnd ??= why;
+        if (!this.#sender) return;
+        this.#sender.stop(this.#streamEnd());
+        this.request.cancel(); // a generator ends only once what it awaits has
     }
 
     /** @param {any} result */
     respond(result) {
         try {
-            const { type, body } = toWire(result);
+            const { type, body } = this.#sender ? NO_VALUE : toWire(result);
             this.#reply({ outcome: OK, type, headers: Request.writeHeaders(this.request) }, body);
         } catch (error) { // the response is too large, for example
             this.fail(error);
@@ -164,6 +217,7 @@ class RequestTask {
     /** @param {unknown} error */
     fail(error) {
         const fields = failure(error);
+        if (this.#sender?.offset) fields.outcome = HANDLER_ERROR; // REJECTED means "not executed"
         try {
             this.#reply({ ...fields, headers: Request.writeHeaders(this.request) });
         } catch (cause) {
@@ -183,12 +237,16 @@ class RequestTask {
 
     /** @param {import('./codec.js').Fields} fields @param {Uint8Array} [body] */
     #reply(fields, body) {
+        const sender = this.#sender;
+        if (sender && (sender.offset > 0 || fields.outcome === OK))
+            Object.assign(fields, { is_stream: true, offset: sender.offset });
         if (this.handler?.fields.hands_back) Object.assign(fields, this.job?.times());
         this.wire.reply(this.connection,
             { kind: 'RESPONSE', correlation: this.correlation, fields, body });
     }
 
     abort() {
+        this.endStream(streamCancelled);
         this.request.cancel();
     }
 }
@@ -201,9 +259,12 @@ export class Handlers {
     #isShuttingDown = false;
     #wire;
     #jobs;
+    #hook;
 
-    /** @param {import('./client.js').Wire} wire @param {import('./jobs.js').Jobs} jobs */
-    constructor(wire, jobs) {
+    /** @param {import('./client.js').Wire} wire @param {import('./jobs.js').Jobs} jobs
+     *  @param {Hook} hook */
+    constructor(wire, jobs, hook) {
+        this.#hook = hook;
         this.#wire = wire;
         this.#jobs = jobs;
         jobs.onUncounted = key => this.#reportOccupied(key);
@@ -218,7 +279,7 @@ export class Handlers {
             is_shared: options.shared ?? options.isShared, keys: keysOf(options),
             is_sticky: options.sticky ?? options.isSticky, concurrency: options.concurrency,
             ...readRollout(options, !!isDirect),
-        }, typeof answer === 'function' ? asParent(answer) : answer, options);
+        }, typeof answer === 'function' ? serveWith(answer, this.#hook) : answer, options);
     }
 
     /** Registers a handler of any kind. @param {import('./codec.js').Fields} wanted

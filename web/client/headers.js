@@ -26,6 +26,20 @@ export function headerPairs(headers) {
     });
 }
 
+/** As headerPairs, for a request or a response, whose values are all text.
+ *  @param {import('./weft.js').RequestHeaders} headers */
+export function requestPairs(headers) {
+    return /** @type {import('./weft.js').RequestHeader[]} */ (headerPairs(headers));
+}
+
+/** Returns a program's list of headers. Throws if it was used as an object, which would lose them.
+ *  @template T @param {T[]} pairs @param {string} name */
+export function checkList(pairs, name) {
+    if (Object.keys(pairs).length > pairs.length)
+        throw mistake(`${name} is a list: push [name, value], or assign an object`);
+    return pairs;
+}
+
 /** @param {Header[]} pairs @param {number} bytesMax */
 export function writeHeaders(pairs, bytesMax) {
     const isLong = pairs.some(([name, value]) => name.length + value.length > bytesMax);

@@ -5,7 +5,7 @@ const HINTS_MAX = 100; // a program may make selectors of what its users type
 
 const OPTIONS = new Set(['principal', 'credentials', 'properties', 'reconnect', 'inOrder',
     'connectTimeout', 'wait', 'retry', 'timeout', 'signal', 'WebSocket', 'name', 'fresh', 'expiry',
-    'will', 'deltas', 'window', 'debug', 'onFailure']);
+    'will', 'deltas', 'window', 'debug', 'onFailure', 'aroundRequest', 'aroundHandler']);
 const OTHER_OPTIONS = /** @type {Record<string, string>} */ ({
     user: 'principal', username: 'principal', password: 'credentials', token: 'credentials',
 });

@@ -5,12 +5,16 @@
 // A job is cancelled by CANCEL, by the loss of its node, or at its deadline. It then leaves the
 // window, because its handler may never finish, and CANCEL may be stuck behind a full window.
 //
+// A job that streams has no deadline from its first piece on, because the node times the gaps. It
+// also leaves the window then, which its STREAM_ACKs have to pass.
+//
 // A job whose handler has the option `concurrency` also waits for a slot (slots.js). It keeps that
 // until the handler returns, but for at most SLOT_GRACE_MS after it was cancelled. Until it
 // starts, it can be handed back to its node, which cancels it here.
 //
 // A node counts only the jobs that it has sent to the present registration, and forgets the
 // cancelled ones when the session resumes. The others are `isUncounted`, and are reported to it.
+import { WeftError } from './errors.js';
 import { reportError } from './session.js';
 import { Slots } from './slots.js';
 
@@ -34,6 +38,8 @@ const microseconds = ms => Math.min(Math.round(ms * 1000), 2 ** 32 - 1);
  * @property {(error: unknown) => void} fail responds for a handler that has thrown
  * @property {() => void} decline responds for a job that will never start
  * @property {() => void} [abort] notifies the handler of a cancellation
+ * @property {(consumed: number) => void} [acknowledge] takes STREAM_ACK
+ * @property {(why: () => Error) => void} [endStream] makes its stream fail, if it has or gets one
  * @property {() => void} [handBack] responds for a job that the node is to give to another worker
  * @property {boolean} [mayHandBack] the node has sent it ahead
  * @property {import('./nested.js').Parent} [parent] for the requests that its handler makes
@@ -227,10 +233,13 @@ export class Jobs {
         queueMicrotask(() => job.leaveWindow()); // the connection may be in the middle of closing
     }
 
-    /** Drops the waiting jobs, and forgets the running ones. */
+    /** Drops the waiting jobs, and forgets the running ones, except that their streams end. */
     closed() {
         clearTimeout(this.#timer);
-        for (const job of this.held) job.state = 'cancelled';
+        for (const job of this.held) {
+            job.state = 'cancelled';
+            job.task.endStream?.(() => new WeftError('SESSION_CLOSED', 'the session is closed'));
+        }
         this.held.clear();
         for (const slots of this.#slots.values()) slots.clear();
         this.#overdue.clear();

@@ -1,5 +1,5 @@
 // nested.js - passes a request's deadline and cancellation on to the requests that its handler
-// makes, through any client. That ends when the handler has returned or thrown.
+// makes, through any client. That ends when the handler has returned or thrown, or with its stream.
 import { mistake, WeftError } from './errors.js';
 
 // Browsers have none, so their handlers pass the option `parent`.
@@ -18,6 +18,7 @@ const ENDED = 'the request that its handler serves was cancelled or has expired'
  *  that its handler creates keep it alive. */
 export class Parent {
     deadline = Infinity; // by performance.now()
+    gapMs = Infinity; // limits each child instead, once its handler has sent a piece
     isOpen = true; // its handler has not ended
     #isCancelled = false;
     /** @type {Set<AbortController> | undefined} */ #children;
@@ -31,7 +32,7 @@ export class Parent {
     }
 
     get leftMs() {
-        return this.isOpen ? this.deadline - performance.now() : Infinity;
+        return this.isOpen ? Math.min(this.deadline - performance.now(), this.gapMs) : Infinity;
     }
 
     /** Makes it the parent in the present context, which must be that of a single call. */

@@ -49,7 +49,7 @@ const DENIED_PAUSES_MS = [1000, 3000, 9000];
 const LIMITED = new Set(['REQUEST', 'COMMAND', 'SET', 'REMOVE', 'FETCH', 'KEEP', 'EMIT']);
 // These do not wait in the backlog. The first three add their jobs to it.
 /** @type {Set<unknown>} */
-const URGENT = new Set(['REQUEST', 'REQUESTS', 'AUTHENTICATE', 'CANCEL', 'RENEW']);
+const URGENT = new Set(['REQUEST', 'REQUESTS', 'AUTHENTICATE', 'CANCEL', 'STREAM_ACK', 'RENEW']);
 
 /**
  * @typedef {import('./codec.js').Fields} Fields
@@ -59,8 +59,9 @@ const URGENT = new Set(['REQUEST', 'REQUESTS', 'AUTHENTICATE', 'CANCEL', 'RENEW'
  * @typedef {import('./outbox.js').Held} Held
  * @typedef {import('./weft.js').State} State
  * @typedef {{ isResumed: boolean, isSameNode: boolean, isRecovered: boolean,
- *             isMoved: boolean, isResumedByName?: boolean }} Opened
- *     isResumed: by its token. isMoved: the former connection still works
+ *             isMoved: boolean, isResumedByName?: boolean, hasGap?: boolean }} Opened
+ *     isResumed: by its token. isMoved: the former connection still works. hasGap: the same node
+ *     continues, but could not repeat all that it had sent
  * @typedef {object} SessionOwner
  * @property {(message: Incoming, connection: Connection) => void} received
  * @property {() => boolean} isWaiting as for Credit
@@ -505,6 +506,7 @@ export class Session {
         const { here } = this;
         const isResumed = this.#token !== null && fields.session === this.id;
         const isSameNode = isResumed && (fields.epoch ?? 0) === this.#epoch;
+        const hasGap = isSameNode && (fields.resumed_seq ?? 0) > here.credit.received;
         if (isSameNode) {
             here.credit.received = fields.resumed_seq ?? 0;
             here.outbox.acknowledge(fields.received_seq ?? 0);
@@ -517,7 +519,8 @@ export class Session {
         this.#adopt(fields);
         const isRecovered = isSameNode && !!fields.recovered;
         const isResumedByName = !!fields.is_resumed;
-        this.#begin({ isResumed, isSameNode, isRecovered, isMoved: false, isResumedByName });
+        this.#begin(
+            { isResumed, isSameNode, isRecovered, isMoved: false, isResumedByName, hasGap });
     }
 
     /** Notes what WELCOME says. @param {Fields} fields */

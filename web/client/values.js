@@ -8,7 +8,7 @@ const TYPES = { json: JSON_TYPE, string: STRING, binary: BINARY, int64: INT64, d
 const LOST = /** @type {Record<string, string>} */ ({
     Blob: 'send await value.arrayBuffer()', File: 'send await value.arrayBuffer()',
     Error: 'send its message', Map: 'send an object', Promise: 'await it first',
-    Set: 'send an array',
+    Response: 'send its body', Set: 'send an array',
 });
 const encoder = new TextEncoder(), decoder = new TextDecoder();
 const stringDecoder = new TextDecoder('utf-8', { ignoreBOM: true }); // keeps a leading U+FEFF
@@ -44,6 +44,15 @@ function nameOf(value) {
     return Object.prototype.toString.call(value).slice(8, -1);
 }
 
+/** Returns whether a value yields its contents piece by piece. Arrays, strings and other
+ *  collections do not, and neither does anything that has a JSON form. @param {any} value */
+export function isStream(value) {
+    if (typeof value !== 'object' || value === null) return false;
+    const isAsync = typeof (value[Symbol.asyncIterator] ?? value.getReader) === 'function';
+    return (isAsync || (typeof value.next === 'function' && Symbol.iterator in value))
+        && typeof value.toJSON !== 'function';
+}
+
 /** @param {unknown} value @returns {Type} */
 function typeOf(value) {
     if (typeof value === 'string') return 'string';
@@ -58,6 +67,8 @@ function refuseLost(value, where) {
     if (!isPlain(value)) {
         const name = nameOf(value);
         if (LOST[name]) throw mistake(`${where}: JSON can't hold ${name}; ${LOST[name]}`);
+        if (isStream(value))
+            throw mistake(`${where}: JSON can't hold a stream; a handler can return one alone`);
         if (bytesOf(value))
             throw mistake(`${where}: JSON can't hold bytes; send them alone, or as base64`);
     }

@@ -1,7 +1,7 @@
 // weft.d.ts - the public API of the JavaScript client.
 import type {
-    Answer, CallResult, HandleLoginsOptions, HandleOptions, Matched, Part, RequestHeader,
-    RequestMatchingOptions, RequestOptions,
+    Answer, CallResult, HandleLoginsOptions, HandleOptions, Hooks, Matched, Part, RequestHeader,
+    RequestMatchingOptions, RequestOptions, ResponseStream, StreamOptions,
 } from './weft.requests.js';
 
 export * from './weft.requests.js';
@@ -51,7 +51,7 @@ export function connect<P extends FieldsOf<P, string> = Record<string, string>>(
 export function connect(urls?: string | string[] | Options, options?: Options): Promise<Client>;
 
 /** Aborting `signal` at any time calls `detach()`. `timeout` is an alias of `connectTimeout`. */
-export interface Options<P = Record<string, string>> extends CallOptions {
+export interface Options<P = Record<string, string>> extends CallOptions, Hooks {
     principal?: string;
     /** A password or token, or a function that returns a fresh one. The function is called before
      *  each connection and before the login expires, and is retried if it throws or takes over 10
@@ -149,6 +149,9 @@ export interface Client {
     request<T = any>(path: string, value?: Value, options?: RequestOptions): Promise<T>;
     /** Like `request`, but resolves with the response's value and headers. */
     call<T = any>(path: string, value?: Value, options?: RequestOptions): Promise<CallResult<T>>;
+    /** Like `request`, but iterates over the pieces that the handler yields. A plain response is
+     *  one piece. The request is sent when the loop begins, and leaving the loop cancels it. */
+    stream<T = any>(path: string, value?: Value, options?: StreamOptions): ResponseStream<T>;
     /** Sends a request to all sessions that match a filter. If responses are missing, it rejects,
      *  and the error's `parts` has the others. */
     requestMatching(filter: string, path: string, value?: Value,
@@ -257,6 +260,8 @@ export class WeftError extends Error {
     code: string;
     /** Whether the call may have been executed despite the error. */
     mayHaveRun: boolean;
+    /** Of `stream()`: the handler had begun to send pieces, and the rest is missing. */
+    incomplete: boolean;
     /** Milliseconds after which a retry may succeed. With LIMIT_REACHED, the session exceeded its
      *  rate limit. With ACCESS_DENIED, no authentication handler could decide the login. */
     retryAfter: number | undefined;

@@ -4,6 +4,7 @@ import { Client } from './client.js';
 import { bindContext } from './context.js';
 import { milliseconds } from './durations.js';
 import { hint, readOptions } from './hints.js';
+import { checkHooks } from './hooks.js';
 import { Typed } from './values.js';
 
 const CONNECT_MS = 10000;
@@ -21,6 +22,7 @@ export async function connect(first = '/weft', second = {}) {
     const limit = wait ? Infinity : milliseconds(
         options.connectTimeout ?? options.timeout ?? CONNECT_MS, 'connectTimeout');
     checkSignal(signal);
+    checkHooks(options);
     if (signal?.aborted) throw cancelled(signal, false);
     options.credentials = bindContext(options.credentials);
     options.onFailure = bindContext(options.onFailure);

@@ -30,6 +30,46 @@ export interface CallResult<T = any> {
     value: T;
     headers: RequestHeader[];
 }
+export interface StreamOptions extends RequestOptions {
+    /** Limits the wait for the first piece, and then for each next one. Time in which the caller
+     *  holds the handler back does not count. Default: 10 s; at most 5 minutes. */
+    timeout?: Duration;
+    /** Limits the whole stream. Default: none. */
+    totalTimeout?: Duration;
+    /** How many bytes the handler may send ahead of the loop. Default: 64 KiB; at most 4 MiB. */
+    window?: number;
+}
+/** The pieces of a response, in order and each once. The loop ends normally only if it has had them
+ *  all. Otherwise it throws after the pieces that arrived, or at once if `signal` is aborted. A
+ *  stream is never retried once a piece has arrived, and its error then has `incomplete`. */
+export interface ResponseStream<T = any> extends AsyncIterableIterator<T> {
+    /** The response's headers: those that were set before the first piece, and all at the end. */
+    readonly headers: RequestHeader[];
+    /** Leaves the stream, and cancels its handler. `break` calls it. */
+    return(): Promise<IteratorResult<T>>;
+}
+
+/** Options of `connect`, for tracing and metrics. A hook must call `next` once. That starts the
+ *  call in the present asynchronous context, and returns a promise for its end, which for a stream
+ *  follows the last piece. The call keeps its own result or error, unless the hook throws. */
+export interface Hooks {
+    /** Wraps each `request`, `call`, `stream` and `requestMatching`, with all its attempts. Leaving
+     *  a stream's loop is no error. */
+    aroundRequest?: (call: OutgoingRequest, next: () => Promise<void>) => unknown;
+    /** Wraps each call of a handler that `handle` has registered. The response follows its end. For
+     *  a stream that is cancelled, `next` rejects with CANCELLED. */
+    aroundHandler?: (request: IncomingRequest, next: () => Promise<void>) => unknown;
+}
+export interface OutgoingRequest {
+    readonly path: string;
+    readonly to: SessionId | undefined;
+    readonly filter: string | undefined;
+    readonly isStream: boolean;
+    /** A copy of the option `headers`, which `next` sends. Push pairs, or assign. */
+    get headers(): RequestHeader[];
+    set headers(headers: RequestHeaders);
+}
+
 export interface RequestMatchingOptions extends Omit<RequestOptions, 'to' | 'wait' | 'affinity'> {
     /** Receives each response as it arrives; `parts` then stays empty. */
     onPart?: (part: Part) => unknown;
@@ -60,7 +100,12 @@ export interface Part {
 }
 
 /** A request handler, whose result is the response. A WeftError with the code REJECTED is passed to
- *  the caller; any other exception becomes HANDLER_ERROR. */
+ *  the caller; any other exception becomes HANDLER_ERROR.
+ *
+ *  The response is streamed if the result is a generator or another iterator, an async iterable, a
+ *  ReadableStream or a Node.js stream. Each value that it yields is a piece, and the value that a
+ *  generator returns is ignored. Its caller must use `stream`, and every failure after the first
+ *  piece is HANDLER_ERROR. If the caller leaves, the generator returns at its next `yield`. */
 export type Answer = (value: any, request: IncomingRequest) => unknown;
 export interface IncomingRequest {
     path: string;

@@ -2,8 +2,9 @@
 // does not see, and the house's sizes.
 import js from '@eslint/js';
 
-const NAMES = ['AbortController', 'Buffer', 'clearTimeout', 'console', 'fetch', 'performance',
-    'process', 'queueMicrotask', 'setImmediate', 'setTimeout', 'TextDecoder', 'TextEncoder', 'URL'];
+const NAMES = ['AbortController', 'AbortSignal', 'Blob', 'Buffer', 'clearTimeout', 'console',
+    'fetch', 'performance', 'process', 'queueMicrotask', 'ReadableStream', 'setImmediate',
+    'setTimeout', 'TextDecoder', 'TextEncoder', 'URL'];
 
 export default [
     js.configs.recommended,
