@@ -6,6 +6,7 @@ from .emit_fields import Will
 from .errors import Closed, Error, Reject
 from .events import MemberHappened, SessionHappened
 from .grants import GrantRecord, GrantsPage, GrantsResult, StaleGrant
+from .hooks import Call, Next
 from .inbox import Subscription
 from .logins import Decision, Login, Missing
 from .messages import Rule
@@ -17,17 +18,19 @@ from .records import (CounterRow, HandlerRow, LogRow, MemberRow, NodeAnswer, Pre
 from .requests import Part, Parts, Request, Response
 from .room_users import RoomEvent, User
 from .rooms import Room
+from .streams import Stream
 from .updates import Update
 from .values import Json, Value
 from .wire import SessionId
 
 __version__ = VERSION
 __all__ = [
-    "Client", "Closed", "Code", "CounterRow", "Decision", "Ended", "Error", "GrantRecord",
+    "Call", "Client", "Closed", "Code", "CounterRow", "Decision", "Ended", "Error", "GrantRecord",
     "GrantsPage", "GrantsResult", "HandlerRow", "Json", "LogRow", "Login", "Matching",
-    "MemberEvent", "MemberHappened", "MemberRow", "MemberState", "Missing", "NodeAnswer", "Opened",
-    "Options", "Part", "Parts", "Policy", "Previous", "Reason", "Reject", "Request", "Response",
-    "Result", "Room", "RoomEvent", "RoomRow", "Rule", "SessionEvent", "SessionHappened",
-    "SessionId", "SessionRow", "SessionState", "StaleGrant", "StatusRow", "Subscription", "Target",
-    "TopicRow", "Type", "Update", "User", "Value", "VerdictRow", "Version", "Will", "Withdrawn",
+    "MemberEvent", "MemberHappened", "MemberRow", "MemberState", "Missing", "Next", "NodeAnswer",
+    "Opened", "Options", "Part", "Parts", "Policy", "Previous", "Reason", "Reject", "Request",
+    "Response", "Result", "Room", "RoomEvent", "RoomRow", "Rule", "SessionEvent", "SessionHappened",
+    "SessionId", "SessionRow", "SessionState", "StaleGrant", "StatusRow", "Stream", "Subscription",
+    "Target", "TopicRow", "Type", "Update", "User", "Value", "VerdictRow", "Version", "Will",
+    "Withdrawn",
 ]

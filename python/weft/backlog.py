@@ -6,8 +6,8 @@ Handlers normally start as their requests are read. A blocking handler would lea
 the socket, where their deadlines pass unnoticed and each CANCEL is behind its request. So after a
 slow slice nothing starts until the event loop has sent the responses and read all that has arrived.
 
-1. Messages that follow a waiting request wait too, so that callbacks keep their order. Only CANCEL
-   and the messages that manage the connection overtake them.
+1. Messages that follow a waiting request wait too, so that callbacks keep their order. Only CANCEL,
+   STREAM_ACK and the messages that manage the connection overtake them.
 2. Whatever waits counts against the window. The queue advances without any help from the node, so a
    full window cannot deadlock it.
 3. When a connection ends, its requests are parked until the session resumes at the same node, and

@@ -4,6 +4,7 @@ calls that the node has to answer. It can have several connections in a row."""
 from __future__ import annotations
 
 import asyncio
+import math
 from collections.abc import Callable, Iterable
 from typing import Any
 
@@ -17,7 +18,8 @@ from .outbox import Outbox
 from .wire import Message
 
 # These have no place in the order of callbacks, so they overtake the backlog.
-_URGENT = frozenset({Kind.CANCEL, Kind.WELCOME, Kind.REFUSED, Kind.PONG, Kind.MOVE, Kind.RENEW})
+_URGENT = frozenset({Kind.CANCEL, Kind.STREAM_ACK, Kind.WELCOME, Kind.REFUSED, Kind.PONG, Kind.MOVE,
+                     Kind.RENEW})
 BATCH_S = 0.0002  # shorter jobs share a frame, which would cost more than they do
 
 
@@ -35,6 +37,8 @@ class Channel:
         self.node = self.address = ""
         self.is_open = False
         self.is_drained = False  # as in the GOODBYE of a node that the session has left
+        self.greeted_at = 0.0  # when the connection began, by the backlog's clock
+        self.lost_before = -math.inf  # the same, of the last one that skipped the node's messages
         self.acknowledges = False  # as in WELCOME
         self.is_unconflated = False  # the current frame has had the flag UNCONFLATED
         self.heard = 0.0  # when the last frame came
@@ -60,7 +64,7 @@ class Channel:
         Raises Unreachable."""
         self.hang_up()
         self._urgent.clear()
-        self._goodbye = b""
+        self._goodbye, self.greeted_at = b"", self._backlog.clock()
         self._link, self.address = connection.link, connection.address
         self._link.bind(self._frame, self.flush, self._ended)
         self.greeting = greeting = self.loop.create_future()

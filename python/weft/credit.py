@@ -26,20 +26,20 @@ class Window:
     def __init__(self, messages: int, size: int) -> None:
         self.messages_max, self.bytes_max = messages, size
         self.held = self.held_bytes = 0
-        self._streams: set[Callable[[], bool]] = set()
+        self.waiters: set[Callable[[], bool]] = set()  # see awaiting()
 
     @contextmanager
     def awaiting(self, is_waiting: Callable[[], bool]) -> Iterator[None]:
         """Counts a call with several answers as waiting, whenever is_waiting() is true."""
-        self._streams.add(is_waiting)
+        self.waiters.add(is_waiting)
         try:
             yield
         finally:
-            self._streams.discard(is_waiting)
+            self.waiters.discard(is_waiting)
 
     def awaits_stream(self) -> bool:
         """Whether such a call waits."""
-        return bool(self._streams) and any(is_waiting() for is_waiting in self._streams)
+        return bool(self.waiters) and any(is_waiting() for is_waiting in self.waiters)
 
     def hold(self, size: int) -> None:
         """Counts a message whose callback has not finished."""

@@ -30,11 +30,13 @@ class Error(Exception):
 
     code, text: the error code, and a readable explanation
     may_have_run: the call may have been executed, so a retry could execute it twice
+    incomplete: a stream has failed after some of its pieces
     retry_after: seconds until a retry may succeed, if the session exceeded its rate limit or no
         handler could decide its login; otherwise None
     headers: the (name, value) pairs that the handler set before it rejected a request or failed"""
 
     headers: tuple[tuple[str, Any], ...] = ()
+    incomplete = False
     _is_gone = False  # the command was for a session that listeners regard as gone
 
     def __new__(cls, code: int, *_: Any, **__: Any) -> Error:

@@ -12,12 +12,15 @@ import math
 from collections.abc import Awaitable, Callable, Coroutine
 from dataclasses import dataclass
 from types import CoroutineType
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from .channel import Channel
 from .nested import Parent
 from .session import SWEEP_S, Session
 from .slots import Slots
+
+if TYPE_CHECKING:
+    from .producers import Producer
 
 Work = tuple[Channel, int]  # a request or login: which node waits for it, under which number
 
@@ -36,6 +39,7 @@ class Job:
     size: int | None  # what it holds of the window; None: no place
     slots: Slots | None = None  # of which it needs one
     parent: Parent | None = None  # of the requests that its handler makes
+    fields: bytes = b""  # of its request, as they came
     task: asyncio.Task[None] | None = None
     is_queued: bool = False  # it waits for a slot, or for its turn
     cancelled_at: float = math.inf
@@ -45,6 +49,7 @@ class Job:
     may_hand_back: bool = False
     is_resumed: bool = False  # it is older than the present connection
     is_uncounted: bool = False  # by the present node: see occupancy.py
+    producer: Producer | None = None  # if its handler has returned a stream
 
     def is_waiting(self) -> bool:
         """Returns whether it needs a slot, and its handler has not been called."""
@@ -120,6 +125,14 @@ class Jobs(dict[Work, Job]):
             return False
         self._unanswered.discard(job)
         return True
+
+    def drop_deadline(self, job: Job, gap: float) -> None:
+        """Lets a job whose stream has begun run until the node cancels it. It leaves the window,
+        because enough streams would fill that, and their acknowledgements could not arrive."""
+        job.deadline = math.inf
+        if job.parent is not None:
+            job.parent.drop_deadline(gap)
+        self._leave_window(job)
 
     def end(self, job: Job) -> None:
         """Forgets a job, and frees its slot and its place in the window."""

@@ -32,6 +32,10 @@ class Parent:
         """Returns the seconds until its deadline."""
         return self.deadline - self.clock()
 
+    def drop_deadline(self, gap: float) -> None:
+        """Its stream has begun, so the time left is always the longest gap between two pieces."""
+        self.deadline, self.clock = gap, lambda: 0.0
+
     def inherit(self, channel: Channel, timeout: float) -> tuple[float, int]:
         """Returns the timeout and the field `parent` of a child on this channel. Raises Error if
         nobody waits for the result any more."""

@@ -8,12 +8,16 @@ from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, field
 from datetime import timedelta
 from math import inf
-from typing import Any, Union
+from typing import TYPE_CHECKING, Any, Union
 
 from .durations import Duration
 from .emit_fields import Will
 from .errors import Error
+from .hooks import Call, Hook
 from .wire import SessionId
+
+if TYPE_CHECKING:
+    from .requests import Request
 
 Secret = Union[bytes, str]
 
@@ -94,12 +98,23 @@ class Options:
     # Logs a hint if subscribe(), fetch() or history() finds nothing because the path holds another
     # kind of data. It takes extra calls and subscriptions. The default is on under `python -X dev`.
     debug: bool = sys.flags.dev_mode
+    # `async def hook(call, next)` surrounds each request(), call(), stream() and
+    # request_matching(). It may change call.headers, and must then `await next()` once, which lasts
+    # until the end of the call and raises its error.
+    around_request: Hook[Call] | None = None
+    # `async def hook(request, next)` surrounds each call of a request handler, until the end of its
+    # stream. The handler sees the context variables that the hook sets.
+    around_handler: Hook[Request] | None = None
 
     def __post_init__(self) -> None:
         """Takes a timedelta for a time, and None for a default. Raises ValueError, which names the
         option."""
         if not isinstance(self.properties, Mapping):
             raise ValueError(f"properties is {self.properties!r:.60}, and must be a dict")
+        for name in "around_request", "around_handler":
+            if not (getattr(self, name) is None or callable(getattr(self, name))):
+                raise ValueError(f"{name} is {getattr(self, name)!r:.60}, and must be an async "
+                                 "function")
         for name, (least, most) in _NUMBERS.items():
             value = getattr(self, name)
             if isinstance(value, timedelta):

@@ -16,7 +16,8 @@ from .wire import ENVELOPE
 
 FRAME_BYTES = 256 * 1024  # a frame ends here; a larger message has one of its own
 CORRELATION = slice(8, 16)  # where a message has its number
-_ANSWERS = frozenset({Kind.RESPONSE, Kind.DECISION})  # these have a number of the node's
+# These have a number of the node's.
+_ANSWERS = frozenset({Kind.RESPONSE, Kind.STREAM_DATA, Kind.DECISION})
 # These are sent even if their call has ended, or the node would keep what the program has stopped.
 _ENDS = frozenset({Kind.UNREGISTER, Kind.UNSUBSCRIBE, Kind.UNLISTEN})
 
@@ -32,7 +33,7 @@ def _answer_bytes(messages: Iterable[bytes]) -> int:
 
 class Outbox:
     """One session's messages, encoded. `bytes` counts those that wait, and `answer_bytes` the
-    responses and decisions among them."""
+    responses, pieces and decisions among them."""
 
     def __init__(self) -> None:
         self.keeps_sent = False  # whether the node acknowledges messages
@@ -76,7 +77,7 @@ class Outbox:
     def waiting_calls(self) -> set[int]:
         """Returns the numbers of the calls that no node has received, except _ENDS."""
         return {number_of(message) for message in self._waiting
-                if message[0] not in (Kind.CANCEL, *_ANSWERS, *_ENDS)}
+                if message[0] not in (Kind.CANCEL, Kind.STREAM_ACK, *_ANSWERS, *_ENDS)}
 
     def unacknowledged(self, kind: int) -> list[bytes]:
         """Returns the messages of this kind that the node may lack."""

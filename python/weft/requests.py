@@ -21,20 +21,23 @@ from .durations import Duration, seconds
 from .emit_fields import Header, Headers, headers_decode, request_headers_encode
 from .errors import Error, Reject, code_of, error_of
 from .feed import Feed
+from .hooks import Call, Hook, run_around, send_around
 from .jobs import Job, Jobs, Work
 from .nested import PARENT, Parent, abandon
 from .numbers import Code, Kind, Type
 from .occupancy import Occupancy
 from .paths import normal_path
+from .producers import LOST, Producers, StreamFailure, is_stream
 from .records import NOBODY, NodeAnswer, Previous, answers_of, nodes_of
+from .responses import TEXT_BYTES, headers_of, success_of
 from .session import Session, check_target, fields_of
 from .slots import Slots, call_when_awaited, check_concurrency
 from .standing import Standing
+from .streams import WINDOW_BYTES, Reader, Stream, stream_fields
 from .values import Value, value_decode, value_encode
 from .wire import Message, SessionId
 
 TO_PATH, TO_SESSION = 1, 4  # kinds of handlers, as REGISTER has them
-TEXT_BYTES = 1024  # of what a handler says to a refused caller
 WAIT_PAUSE_S = 0.05  # between two attempts to find a handler
 _SHUTTING_DOWN = "the client is shutting down, and registers no handlers"
 _PLAIN = {str, bytes, int, float, bool, dict, list, type(None)}  # isawaitable() is slow for these
@@ -132,7 +135,7 @@ class Handler:
 
 def _request_fields(path: str, kind: int, timeout: float, is_idempotent: bool,
                     to: SessionId | None, affinity: str | None = None, headers: Headers = (),
-                    parent: int = 0) -> bytes:
+                    parent: int = 0, **stream: int) -> bytes:
     """Encodes the fields of a request to a path or session. Raises Error."""
     if to is not None:
         check_target(to)
@@ -143,7 +146,8 @@ def _request_fields(path: str, kind: int, timeout: float, is_idempotent: bool,
                     "be combined with `to`")
     return fields_of({"path": normal_path(path), "type": kind, "timeout_ms": int(timeout * 1000),
                       "is_idempotent": is_idempotent, "to": to, "affinity": affinity,
-                      "headers": request_headers_encode(headers), "parent": parent}, "request")
+                      "headers": request_headers_encode(headers), "parent": parent, **stream},
+                     "request")
 
 
 def _parent_of(option: ParentOption) -> Parent | None:
@@ -183,12 +187,16 @@ class Requests:
         # A path's next registration shares the slots with the calls that still run or wait.
         self._slots: WeakValueDictionary[tuple[int, str], Slots] = WeakValueDictionary()
         self._at_work = Jobs(self._session, self._give_up)
+        self._producers = Producers(self._session, self._at_work)
+        self._around_request = self._session.options.around_request
         receivers = self._session.receivers
+        receivers[Kind.STREAM_DATA] = Channel.answer
         receivers[Kind.REQUEST] = self._requested
         receivers[Kind.CANCEL] = self._cancelled
         receivers[Kind.UNREGISTER] = self._unregistered
         backlog = self._session.backlog
         self._session.left += self._at_work.cancel_all, backlog.drop_work
+        self._session.resumed.append(self._end_streams_after_loss)
         self._session.leaving.append(backlog.drop_work)
         self._session.connected += backlog.resume, self._at_work.note_connection
 
@@ -210,19 +218,65 @@ class Requests:
             or `weft-` are reserved
         parent: the unanswered request whose deadline and cancellation apply to this one too. By
             default it is the one that the calling handler serves. Pass None for background work"""
-        answer = await self._send(path, value, to, timeout, is_idempotent, wait, affinity, headers,
-                                  parent)
-        return value_decode(_success_of(answer).get("type", 0), answer.body)
+        send = self._send if self._around_request is None else self._send_around
+        answer = await send(path, value, to, timeout, is_idempotent, wait, affinity, headers,
+                            parent)
+        return value_decode(success_of(answer).get("type", 0), answer.body)
 
     async def call(self, path: str, value: Value = b"", *, to: SessionId | None = None,
                    timeout: Duration = 0, is_idempotent: bool = False, wait: Duration = 0,
                    affinity: str | None = None, headers: Headers = (),
                    parent: ParentOption = ...) -> Response:
         """Like request(), but returns the response's value together with its headers."""
-        answer = await self._send(path, value, to, timeout, is_idempotent, wait, affinity, headers,
-                                  parent)
-        fields = _success_of(answer)
-        return Response(value_decode(fields.get("type", 0), answer.body), _headers_of(fields))
+        send = self._send if self._around_request is None else self._send_around
+        answer = await send(path, value, to, timeout, is_idempotent, wait, affinity, headers,
+                            parent)
+        fields = success_of(answer)
+        return Response(value_decode(fields.get("type", 0), answer.body), headers_of(fields))
+
+    def stream(self, path: str, value: Value = b"", *, to: SessionId | None = None,
+               timeout: Duration = 0, total_timeout: Duration = 0, window: int = WINDOW_BYTES,
+               is_idempotent: bool = False, wait: Duration = 0, affinity: str | None = None,
+               headers: Headers = (), parent: ParentOption = ...) -> Stream:
+        """Returns the pieces of a response, for `async for`. The request is sent when the iteration
+        or an `async with` begins, and leaving either cancels the handler. A plain response is one
+        piece. A failure raises Error after all pieces that have arrived; if there were any, it is
+        `incomplete`, and the request is never retried.
+        timeout: for the first piece, and then for each gap. A pause of the caller does not count
+        total_timeout: seconds for the whole stream, including pauses; 0 means no limit
+        window: bytes that the handler may send ahead of the loop, at most 4 MiB
+        The other options are those of request()."""
+        gap, patience = seconds(timeout) or self._session.options.timeout, seconds(wait)
+        kind, body = value_encode(value)
+        outer, limits = _parent_of(parent), stream_fields(window, seconds(total_timeout))
+        headers = headers_decode(request_headers_encode(headers))  # as they are now
+        encode = partial(_request_fields, path, kind, is_idempotent=is_idempotent, to=to,
+                         affinity=affinity, **limits)
+
+        async def send(reader: Reader, headers: Headers) -> None:
+            attempt = partial(reader.attempt, partial(encode, headers=headers), body, gap, outer)
+            reader.finish(await self._send_until_served(attempt, patience, outer))
+
+        def run(reader: Reader) -> Awaitable[None]:
+            if self._around_request is None:
+                return send(reader, headers)
+            call = Call(normal_path(path), {}, to, is_stream=True)
+            return send_around(self._around_request, call, headers, partial(send, reader))
+
+        return Stream(Reader(self._session, run, window, seconds(total_timeout)))
+
+    def _send_around(self, path: str, value: Value, to: SessionId | None, timeout: Duration,
+                     is_idempotent: bool, wait: Duration, affinity: str | None, headers: Headers,
+                     option: ParentOption) -> Awaitable[Message]:
+        """Like _send(), inside the option `around_request`."""
+        async def send(headers: Headers) -> Message:
+            answer = await self._send(path, value, to, timeout, is_idempotent, wait, affinity,
+                                      headers, option)
+            success_of(answer)  # the hook receives a failure as an exception
+            return answer
+
+        assert self._around_request is not None
+        return send_around(self._around_request, Call(normal_path(path), {}, to), headers, send)
 
     def _send(self, path: str, value: Value, to: SessionId | None, timeout: Duration,
               is_idempotent: bool, wait: Duration, affinity: str | None, headers: Headers,
@@ -236,28 +290,31 @@ class Requests:
                 headers = tuple(headers)  # each attempt encodes them
             encode = partial(_request_fields, path, kind, is_idempotent=is_idempotent, to=to,
                              affinity=affinity, headers=headers)
-            return self._send_until_served(encode, body, timeout, seconds(wait), parent)
+            attempt = partial(self._attempt, encode, body, timeout, parent)
+            return self._send_until_served(attempt, seconds(wait), parent)
         if affinity is None and not headers:
             fields = _plain_request_fields(path, kind, timeout, is_idempotent, to)
         else:
             fields = _request_fields(path, kind, timeout, is_idempotent, to, affinity, headers)
         return self._session.call(Kind.REQUEST, fields, body, timeout)
 
-    async def _send_until_served(self, encode: Callable[..., bytes], body: bytes, timeout: float,
-                                 wait: float, parent: Parent | None) -> Message:
+    async def _send_until_served(self, attempt: Callable[[], Awaitable[Message]], wait: float,
+                                 parent: Parent | None) -> Message:
         session = self._session
         until = session.loop.time() + wait
         while True:
-            if parent is not None and parent.is_open:
-                answer = await self._send_child(encode, body, timeout, parent)
-                is_late = parent.is_open and parent.left() <= WAIT_PAUSE_S
-            else:
-                answer = await session.call(Kind.REQUEST, encode(timeout), body, timeout)
-                is_late = False
+            answer = await attempt()
+            is_late = parent is not None and parent.is_open and parent.left() <= WAIT_PAUSE_S
             if (answer.kind != Kind.RESPONSE or is_late or session.loop.time() >= until or
                     wire.decode_known("response", answer.fields)["outcome"] not in _NOT_SERVED):
                 return answer
             await asyncio.sleep(WAIT_PAUSE_S)
+
+    def _attempt(self, encode: Callable[..., bytes], body: bytes, timeout: float,
+                 parent: Parent | None) -> Awaitable[Message]:
+        if parent is not None and parent.is_open:
+            return self._send_child(encode, body, timeout, parent)
+        return self._session.call(Kind.REQUEST, encode(timeout), body, timeout)
 
     async def _send_child(self, encode: Callable[..., bytes], body: bytes, timeout: float,
                           parent: Parent) -> Message:
@@ -282,10 +339,19 @@ class Requests:
         part: receives each response as it arrives, instead of the result. If it is async, it
             applies backpressure to the responders
         headers, parent: as in request()"""
+        matching = filter or matching
+        send = partial(self._send_matching, matching, path, value, part, timeout, parent)
+        if self._around_request is None:
+            return await send(headers)
+        return await send_around(self._around_request, Call(normal_path(path), {}, filter=matching),
+                                 headers, send)
+
+    async def _send_matching(self, matching: str, path: str, value: Value,
+                             part: Callable[[Part], Any] | None, timeout: Duration,
+                             parent: ParentOption, headers: Headers) -> Parts:
         session = self._session
         timeout = seconds(timeout) or session.options.timeout
         kind, body = value_encode(value)
-        matching = filter or matching
         if not matching:  # on the wire that is a request to the path's handler
             raise Error(Code.INVALID_FILTER, "the filter is empty; `all` matches every session")
         outer, correlation = _parent_of(parent), 0
@@ -336,6 +402,9 @@ class Requests:
         request; any other exception becomes HANDLER_ERROR. The handler is cancelled if the caller
         stops waiting, and is not started for a request that has expired. If the node withdraws it,
         the client registers it again once that is permitted.
+
+        A handler streams its response if it is a generator, or returns any other iterator or async
+        iterable. Callers read that with stream(), and the generator waits while they are slow.
         is_direct, or direct: handle only requests addressed to this session and exactly this path
         is_shared: distribute requests evenly among the path's handlers on all nodes
         keys, or properties: the sender's properties to include, separated by commas. *F selects all
@@ -348,7 +417,10 @@ class Requests:
         version: the program's version, at most 64 bytes, which `weftctl handler ls` shows"""
         must_be_callable(handler)
         check_concurrency(concurrency)
-        path, fields = normal_path(path), {"keys": keys or properties, "is_shared": is_shared}
+        if self._session.options.around_handler is not None:
+            handler = partial(self._handle_around, self._session.options.around_handler, handler)
+        path = normal_path(path)
+        fields: dict[str, Any] = {"keys": keys or properties, "is_shared": is_shared}
         if is_direct or direct:
             for name, is_given in (("is_sticky", is_sticky), ("share", share is not None),
                                    ("version", bool(version))):
@@ -511,15 +583,17 @@ class Requests:
         try:
             answer = handler.call(request)
             if type(answer) in _PLAIN or not inspect.isawaitable(answer):
-                parent.is_open = False
-                self._answer(work, request, answer)
-                return
+                if type(answer) in _PLAIN or not is_stream(answer):
+                    parent.is_open = False
+                    self._answer(work, request, answer)
+                    return
+                answer = self._produce(request, answer)
         except FAILURES as why:
             parent.is_open = False
             self._failed(work, request, why)
             return
         job = Job(work, parent.deadline, len(message.body) + len(message.fields), handler.slots,
-                  parent)
+                  parent, message.fields)
         if handler.slots is not None and not request.is_direct:
             job.read_at, job.may_hand_back = work[0].read_at, may_hand_back
             job.is_uncounted = work[0] is not self._session.here
@@ -536,16 +610,41 @@ class Requests:
                 if job.deadline < math.inf:
                     request.timeout = max(job.deadline - self._session.backlog.now, 0)
                 value = await answer
+                if type(value) not in _PLAIN and is_stream(value):
+                    await self._produce(request, value)
                 if jobs.claim_answer(job):
-                    self._answer(job.work, request, value, self._times(job))
+                    if job.producer is None:
+                        self._answer(job.work, request, value, self._times(job))
+                    else:
+                        self._end_stream(job, request, job.producer.end_fields())
         except FAILURES as why:
             if is_own_cancellation(why):
                 raise
             if jobs.claim_answer(job):
-                self._failed(job.work, request, why, self._times(job))
+                self._failed(job.work, request, why, self._times(job), _failure_fields(job))
         finally:
             parent.is_open = False
             jobs.end(job)
+
+    async def _handle_around(self, hook: Hook[Request], handler: RequestHandler, request: Request
+                             ) -> Any:
+        """Calls a handler inside the option `around_handler`."""
+        async def serve() -> Any:
+            value = await call_when_awaited(handler, request)
+            return await self._produce(request, value) if is_stream(value) else value
+
+        return await run_around("around_handler", hook, request, serve)
+
+    async def _produce(self, request: Request, pieces: Any) -> None:
+        """Sends all pieces of a handler's stream, but not its end."""
+        assert request._as_parent is not None
+        await self._producers.run(request._as_parent, request.path, pieces,
+                                  partial(self._response_headers, request))
+
+    def _end_stream(self, job: Job, request: Request, end: bytes) -> None:
+        fields = wire.encode("response", {"outcome": Code.OK,
+                                          "headers": self._response_headers(request)})
+        job.work[0].reply(Kind.RESPONSE, fields + self._times(job) + end, b"", job.work[1])
 
     def _times(self, job: Job) -> bytes:
         """Encodes the fields `run_us` and `wait_us` of a job that ends now, if it reports them."""
@@ -572,23 +671,36 @@ class Requests:
         self._session.check_size(len(body) + len(headers) + TEXT_BYTES)
         return headers
 
-    def _failed(self, work: Work, request: Request, why: BaseException,
-                times: bytes = b"") -> None:
+    def _failed(self, work: Work, request: Request, why: BaseException, times: bytes = b"",
+                stream_end: bytes = b"") -> None:
         headers = b""
         try:
             headers = self._response_headers(request)
         except Exception as invalid:  # an iterable of the program's can raise anything
             if isinstance(why, Reject):
                 why = invalid
-        if isinstance(why, Reject):
-            self._respond(work, Code.REJECTED, str(why), headers, times)
-            return
-        LOG.error("the handler of %s failed", request.path, exc_info=why)
-        self._respond(work, Code.HANDLER_ERROR, f"{type(why).__name__}: {why}", headers, times)
+        if isinstance(why, Reject):  # after a piece, REJECTED would claim that nothing has run
+            code, text = Code.HANDLER_ERROR if stream_end else Code.REJECTED, str(why)
+        elif isinstance(why, StreamFailure):
+            code, text = Code.HANDLER_ERROR, str(why)
+            LOG.error("%s", why)
+        else:
+            code, text = Code.HANDLER_ERROR, f"{type(why).__name__}: {why}{_hint_for(why)}"
+            LOG.error("the handler of %s failed", request.path, exc_info=why)
+        self._respond(work, code, text, headers, times + stream_end)
 
     def _give_up(self, job: Job) -> None:
         self._respond(job.work, Code.HANDLER_ERROR, "the request has expired or was cancelled",
-                      times=self._times(job))
+                      times=self._times(job) + _failure_fields(job))
+
+    def _end_streams_after_loss(self) -> None:
+        """Ends the streams whose CANCEL may be among the messages that a resumption has lost. They
+        have no deadline, so their handlers would wait forever."""
+        for job in self._producers.after_loss():
+            self._at_work.claim_answer(job)
+            self._respond(job.work, Code.HANDLER_ERROR, LOST,
+                          times=self._times(job) + _failure_fields(job))
+            self._at_work.cancel(job.work)
 
     def _respond(self, work: Work, code: Code, text: str, headers: bytes = b"",
                  times: bytes = b"") -> None:
@@ -642,6 +754,18 @@ def _duration_field(tag: int, duration: float, least_us: int = 0) -> bytes:
     return bytes((tag, 4)) + min(count, _MICROSECONDS_MAX).to_bytes(4, "little")
 
 
+def _failure_fields(job: Job) -> bytes:
+    """Encodes the fields that mark a failure as the end of a stream, if a piece has been sent."""
+    return job.producer.end_fields() if job.producer is not None and job.producer.offset else b""
+
+
+def _hint_for(why: BaseException) -> str:
+    """Explains the error with which a process pool refuses to return a generator."""
+    if isinstance(why, TypeError) and "cannot pickle" in str(why) and "generator'" in str(why):
+        return "; a stream cannot come from another process, so yield each piece in the handler"
+    return ""
+
+
 def _is_unwanted(handler: Handler, read_at: float) -> bool:
     """Returns whether a request that was sent ahead is better served elsewhere: its handler is
     unregistered, and it has waited in the backlog since before that, or would have to wait."""
@@ -654,29 +778,12 @@ def _hand_back(work: Work) -> None:
     work[0].reply(Kind.RESPONSE, _HANDED_BACK, b"", work[1])
 
 
-def _headers_of(fields: Mapping[str, Any]) -> tuple[Header, ...]:
-    """Decodes the headers of a response or part."""
-    return headers_decode(fields["headers"]) if "headers" in fields else ()
-
-
-def _success_of(answer: Message) -> Mapping[str, Any]:
-    """Returns the fields of a response with the outcome OK. Raises Error for any other answer."""
-    if answer.kind != Kind.RESPONSE:
-        raise error_of(answer)
-    fields = wire.decode_known("response", answer.fields)
-    if fields["outcome"] != Code.OK:
-        error = Error(fields["outcome"], fields.get("message", ""))
-        error.headers = _headers_of(fields)
-        raise error
-    return fields
-
-
 def _part_of(message: Message) -> Part:
     fields = wire.decode("part", message.fields)
     code = code_of(fields["outcome"])
     value = value_decode(fields.get("type", 0), message.body) if code == Code.OK else None
     return Part(fields["session"], code, value, fields.get("message", ""), fields.get("name", ""),
-                _headers_of(fields), fields.get("principal", ""))
+                headers_of(fields), fields.get("principal", ""))
 
 
 def _parts_of(message: Message, parts: list[Part]) -> Parts:

@@ -463,6 +463,8 @@ class Session:
         self._adopt(fields, is_resumed)
         channel.node, channel.is_open = fields["node"], True
         if is_same_node:
+            if fields.get("resumed_seq", 0) != channel.credit.received:
+                channel.lost_before = channel.greeted_at
             channel.credit.begin(fields.get("resumed_seq", 0))
             channel.outbox.rewind(fields.get("received_seq", 0))
         else:

@@ -20,6 +20,7 @@ UNCONFLATED = 4  # conflation is off for this message and for the rest of its fr
 UNSENT = 0x100  # flags an ERROR that this client has made for a call that no node has received
 PACK_MAX = 64  # messages that one pack can stand for
 MUST_UNDERSTAND = 0x80
+STREAM_MESSAGE_BYTES = 64  # by which each STREAM_DATA advances the offset, beside its body
 
 _ID = struct.Struct("<QQ")
 _LENGTH = struct.Struct("<I")
@@ -228,6 +229,13 @@ def pack_values(body: bytes) -> list[bytes]:
     if not 0 < len(values) <= PACK_MAX:
         raise Malformed(f"a pack of {len(values)} values")
     return values
+
+
+def stream_pieces(body: bytes) -> list[bytes]:
+    """Takes the body of a STREAM_DATA apart."""
+    if not body:
+        raise Malformed("a STREAM_DATA without a piece")
+    return _split(body)
 
 
 def properties_encode(properties: Mapping[str, str | None]) -> bytes:

@@ -1,6 +1,7 @@
 """runner.py - the conformance test's runner for the Python client."""
 
 import asyncio
+import itertools
 import json
 import os
 import sys
@@ -41,6 +42,10 @@ def write_request(request: weft.Request) -> dict:
     return {"path": request.path, "value": write(request.value)}
 
 
+def write_error(why: weft.Error) -> dict:
+    return {"error": str(why.code), "text": why.text, "may_have_run": why.may_have_run}
+
+
 class Printer(asyncio.Queue):
     """Prints what a callback receives, instead of keeping it for a later step."""
 
@@ -63,7 +68,7 @@ class Client:
             timeout=step.get("timeout_ms", 10000) / 1000,
             will=will and weft.Will(will["path"], read(will["value"]), delivery=1)))
         self.updates, self.events, self.rooms = asyncio.Queue(), asyncio.Queue(), {}
-        self.requests = asyncio.Queue()
+        self.requests, self.open_streams = asyncio.Queue(), 0
         if "id" in step:
             self.updates = Printer(step["client"], "update", write_update)
             self.events = Printer(step["client"], "event", write_event)
@@ -110,7 +115,27 @@ class Runner:
                 raise RuntimeError(answer["fail"])
             return read(answer["value"])
 
-        await client.weft.handle(step["path"], handler, is_direct=step.get("is_direct", False))
+        async def generate(request):
+            client.requests.put_nowait(request)
+            client.open_streams += 1
+            try:
+                request.response_headers = answer.get("headers", ())
+                end, pieces = answer.get("end"), map(read, answer["pieces"])
+                for piece in itertools.cycle(pieces) if end == "repeat" else pieces:
+                    yield piece
+                if end == "never":
+                    await asyncio.Event().wait()
+                if end == "fail":
+                    raise RuntimeError("no paper")
+                if end == "reject":
+                    raise weft.Reject("out of stock")
+            finally:
+                client.open_streams -= 1
+
+        options = {key: step[key] for key in ("is_direct", "share", "version", "concurrency")
+                   if key in step}
+        await client.weft.handle(step["path"], generate if "pieces" in answer else handler,
+                                 **options)
 
     async def unhandle(self, client, step):
         await client.weft.unhandle(step["path"])
@@ -121,6 +146,25 @@ class Runner:
         to = weft.SessionId.parse(step["to"]) if "to" in step else None
         return {"value": write(await client.weft.request(
             step["path"], read(step["value"]), to=to, timeout=step.get("timeout_ms", 0) / 1000))}
+
+    async def stream(self, client, step):
+        to, pieces = weft.SessionId.parse(step["to"]) if "to" in step else None, []
+        try:
+            stream = client.weft.stream(
+                step["path"], read(step["value"]), to=to, timeout=step.get("timeout_ms", 0) / 1000,
+                total_timeout=step.get("total_timeout_ms", 0) / 1000,
+                is_idempotent=step.get("idempotent", False),
+                **{key: step[key] for key in ("window",) if key in step})
+            async for piece in stream:
+                pieces.append(write(piece))
+                if len(pieces) == step.get("take"):
+                    break
+        except weft.Error as why:
+            return {**write_error(why), "pieces": pieces, "incomplete": why.incomplete}
+        return {"pieces": pieces, "headers": stream.headers}
+
+    async def open_streams(self, client, _):
+        return {"count": client.open_streams}
 
     async def request_matching(self, client, step):
         result = await client.weft.request_matching(step["filter"], step["path"],
@@ -250,7 +294,7 @@ async def execute(runner: Runner, step: dict) -> None:
         words = [step] if step["do"] == "open" else [runner.clients[step["client"]], step]
         answer = await getattr(runner, step["do"])(*words) or {}
     except weft.Error as why:
-        answer = {"error": str(why.code), "text": why.text, "may_have_run": why.may_have_run}
+        answer = write_error(why)
     if "id" in step:
         answer.update(client=step["client"], id=step["id"])
     print(json.dumps(answer), flush=True)
