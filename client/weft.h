@@ -34,6 +34,7 @@
  * loop. The other tasks have their own headers:
  *
  *     <weft_requests.h>      requests to a session or a filter; workers with a concurrency
+ *     <weft_streams.h>       streamed responses
  *     <weft_topics.h>        topics, stored messages and subscriptions
  *     <weft_emit.h>          emitted messages and durable sessions
  *     <weft_control.h>       changing the roles, properties and conflation of sessions
@@ -408,8 +409,8 @@ WEFT_EXPORT const struct weft_response *
 weft_request_wait(struct weft_client *client, const char *path, const struct weft_value *value,
                   const struct weft_request_options *options);
 
-/* Asks the node to cancel a request. Its callback still runs, with whichever outcome came first.
- * Returns WEFT_INVALID_ARGUMENT if the request has ended, WEFT_LIMIT_REACHED without memory. */
+/* Asks the node to cancel a request or a stream. Its callback still runs, with whichever outcome
+ * came first. Returns WEFT_INVALID_ARGUMENT if it has ended, WEFT_LIMIT_REACHED without memory. */
 WEFT_EXPORT enum weft_error weft_cancel(struct weft_client *client, uint64_t request);
 
 /* ---- serving requests ---- */

@@ -22,6 +22,7 @@
 #include "client/lib/api/known_sessions.h"
 #include "client/lib/api/receipts.h"
 #include "client/lib/api/rooms.h"
+#include "client/lib/api/stream_reader.h"
 #include "client/lib/api/subscriptions.h"
 #include "client/lib/api/until_complete.h"
 #include "client/lib/core/connection.h"
@@ -72,6 +73,7 @@ struct wait_result {
     struct weft_rows headers; /* of the response */
     struct weft_end end;
     weft_part_fn *part; /* the caller's, while it waits for that end */
+    struct weft_stream_result stream;
     struct weft_result result;
     struct weft_topic_result topic;
     struct weft_topics topics;
@@ -113,6 +115,7 @@ struct weft_client {
     struct retry *retries;           /* requests that wait for a handler */
     struct write_retry *write_retry; /* NULL: weft_set_retry was never on */
     struct until_complete until_complete;
+    struct stream_readers streams;
     struct handlers handlers;
     struct concurrency concurrency;
     struct listening listening[LISTENINGS];

@@ -12,6 +12,8 @@
 #include "client/lib/api/handlers.h"
 #include "client/lib/api/logins.h"
 #include "client/lib/api/missing_topics.h"
+#include "client/lib/api/stream_reader.h"
+#include "client/lib/api/stream_writer.h"
 #include "client/lib/api/subscriptions.h"
 #include "client/lib/api/topics.h"
 #include "client/lib/client.h"
@@ -64,10 +66,10 @@ static void dispatch_reply(struct weft_client *client, const struct message *mes
         emit_on_refusal(client, &reply);
 }
 
-/* Passes RESPONSE to its request, which may be a scatter request. */
+/* Passes RESPONSE to its request, which may be a stream or a scatter request. */
 static void dispatch_response(struct weft_client *client, const struct message *message)
 {
-    if (!calls_on_response(client, message))
+    if (!calls_on_response(client, message) && !stream_reader_on_response(client, message))
         calls_scatter_on_response(client, message);
 }
 
@@ -81,11 +83,15 @@ static void dispatch_topic_message(struct weft_client *client, const struct mess
         subscriptions_deliver(client, message, seq);
 }
 
-/* Handles the kinds of emitted messages, and rejects unknown ones. */
-static void dispatch_emit(struct weft_client *client, const struct message *message)
+/* Handles the kinds of emitted messages and of streams, and rejects unknown ones. */
+static void dispatch_other(struct weft_client *client, const struct message *message)
 {
     if (message->kind == KIND_DELIVER)
         inbox_on_deliver(client, message);
+    else if (message->kind == KIND_STREAM_DATA)
+        stream_reader_on_data(client, message);
+    else if (message->kind == KIND_STREAM_ACK)
+        stream_writer_on_ack(client, message);
     else if (message->kind == KIND_EMITTED)
         emit_on_result(client, message);
     else if (message->kind == KIND_SUBSCRIPTIONS)
@@ -209,7 +215,7 @@ static void dispatch_numbered(struct weft_client *client, const struct message *
             migration_on_move(client, message);
         break;
     default:
-        dispatch_emit(client, message);
+        dispatch_other(client, message);
         break;
     }
 }
@@ -584,6 +590,8 @@ void client_dispatch_poll(struct weft_client *client)
         inbox_release(client);
     if (client->pending.bytes > 0 && !client->is_destroyed)
         client_dispatch_pending(client);
+    if (client->streams.ready.first != nullptr && !client->is_destroyed)
+        stream_reader_poll(client);
     if (client->migration != NULL)
         poll_former(client);
     if (client->is_destroyed)

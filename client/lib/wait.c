@@ -241,6 +241,57 @@ const struct weft_end *weft_request_matching_wait(struct weft_client *client, co
     return weft_request_matching_with_wait(client, filter, path, value, &all, part, user);
 }
 
+static void on_stream_end(struct weft_client *client, const struct weft_stream_result *result,
+                          void *)
+{
+    struct wait_result *answer = &client->wait_result;
+    struct weft_rows headers = weft_received_headers(client);
+    size_t used = 0;
+    answer->is_complete = true;
+    answer->stream = *result;
+    answer->memory = malloc(result->message.bytes + headers.bytes + 1);
+    if (answer->memory == nullptr) {
+        answer->stream.outcome = WEFT_INTERNAL;
+        answer->stream.is_incomplete = result->pieces > 0;
+        answer->stream.message = (struct weft_text){};
+        return;
+    }
+    answer->stream.message = copy_text(answer, &used, result->message);
+    answer->headers = copy_rows(answer, &used, headers);
+}
+
+const struct weft_stream_result *weft_stream_wait(struct weft_client *client, const char *path,
+                                                  const struct weft_value *value,
+                                                  const struct weft_stream_options *options,
+                                                  weft_piece_fn *piece, void *user)
+{
+    static const struct weft_stream_result in_callback = {.outcome = WEFT_INVALID_ARGUMENT,
+                                                          .message = IN_CALLBACK};
+    static const struct weft_stream_result gone = {.outcome = WEFT_SESSION_CLOSED};
+    if (!wait_is_allowed(client))
+        return &in_callback;
+    enum weft_error error =
+        weft_stream(client, path, value, options, piece, on_stream_end, user, nullptr);
+    struct wait_result *answer = answer_begin(client);
+    answer->stream.outcome = error;
+    answer->stream.message = copy_last_error(client, error);
+    return error == WEFT_OK && !wait_for_answer(client) ? &gone : &answer->stream;
+}
+
+enum weft_error weft_stream_write_wait(struct weft_client *client, uint64_t responder,
+                                       const struct weft_value *value)
+{
+    if (!wait_is_allowed(client))
+        return WEFT_INVALID_ARGUMENT;
+    for (;;) {
+        enum weft_error error = weft_stream_write(client, responder, value, nullptr, nullptr);
+        if (!wait_run(client, error == WEFT_OVERLOADED ? -1 : 0))
+            return WEFT_SESSION_CLOSED;
+        if (error != WEFT_OVERLOADED)
+            return error;
+    }
+}
+
 static void on_result(struct weft_client *client, const struct weft_result *result, void *user)
 {
     (void)user;
@@ -730,6 +781,7 @@ void wait_abandon(struct weft_client *client)
 {
     uint32_t at = 0;
     client->is_gone = NULL;
+    stream_reader_abandon(client, on_stream_end);
     for (struct slot *slot; (slot = slot_table_next(&client->slots, &at)) != NULL;) {
         if ((slot->kind == SLOT_REQUEST && slot->of.response == on_response) ||
             (slot->kind == SLOT_MATCHING && slot->of.matching == &matching_calls) ||

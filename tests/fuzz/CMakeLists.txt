@@ -45,7 +45,7 @@ foreach(source IN LISTS sources)
     weft_existing(more weft_daemon)
   elseif(name STREQUAL "mosquitto")
     weft_existing(more weft_ctl weft_daemon)
-  elseif(name STREQUAL "websocket")
+  elseif(name MATCHES "^(response_stream|websocket)$")
     weft_existing(more weft_inside)
   elseif(name STREQUAL "hooks_headers")
     if(NOT TARGET weft_hooks) # it needs libcurl

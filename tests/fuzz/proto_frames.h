@@ -262,6 +262,21 @@ static inline enum error frame_walk_topic_entries(struct span run)
     return error;
 }
 
+/* Walks the pieces of a STREAM_DATA. If they can be counted, they must fill the body exactly. */
+static inline void frame_walk_pieces(const void *decoded, struct span body)
+{
+    const struct stream_data *data = decoded;
+    uint32_t count = response_stream_count(data->type, body);
+    size_t left = body.bytes;
+    struct span piece;
+    if (count == 0)
+        return;
+    for (; response_stream_next(&body, &piece); count--)
+        left -= STREAM_LENGTH_BYTES + piece.bytes;
+    if (count != 0 || left != 0)
+        __builtin_trap();
+}
+
 /* Walks one message: fields, groups in fields, groups or entries in the body. Returns the first
  * error and says in *part where: "fields" or "body". */
 static inline enum error frame_walk_message(const struct message *message, const char **part)
@@ -288,6 +303,8 @@ static inline enum error frame_walk_message(const struct message *message, const
         error = frame_walk_groups(body, message->body);
     if (error == ERROR_OK && frame_is_pack(message->kind))
         error = frame_walk_pack(message);
+    if (error == ERROR_OK && message->kind == KIND_STREAM_DATA)
+        frame_walk_pieces(decoded, message->body);
     if (error != ERROR_OK || !frame_is_log(message->kind))
         return error;
     if (frame_log_stream(message->kind, decoded) == LOG_TOPICS)

@@ -16,7 +16,7 @@ fail() {
 library=$(find usr -name libweft.so)
 folder=$(dirname "$library")
 headers="weft.h weft_auth.h weft_config.h weft_control.h weft_emit.h weft_events.h weft_nodes.h
-  weft_requests.h weft_rooms.h weft_rows.h weft_topics.h"
+  weft_requests.h weft_rooms.h weft_rows.h weft_streams.h weft_topics.h"
 for file in $(printf 'usr/include/%s ' $headers) "$folder/libweft.a" "$folder/pkgconfig/weft.pc"; do
     [ -f "$file" ] || fail "$file is not installed"
 done

@@ -17,7 +17,7 @@ ROOMS = ("proto", "common", "mesh", "daemon", "client", "bench", "examples", "te
 PUBLIC_HEADERS = ("client/weft.h", "client/weft_auth.h", "client/weft_config.h",
                   "client/weft_control.h", "client/weft_emit.h", "client/weft_events.h",
                   "client/weft_nodes.h", "client/weft_requests.h", "client/weft_rooms.h",
-                  "client/weft_rows.h", "client/weft_topics.h")
+                  "client/weft_rows.h", "client/weft_streams.h", "client/weft_topics.h")
 
 
 class Finding(NamedTuple):

@@ -21,7 +21,8 @@ import releases
 # Structs that the library fills in. In all others, what a program leaves in the padding is chance.
 FILLED_BY_LIBRARY = re.compile(r"""'struct[ ]weft_(
     \w+_row | node_answer | opened | closed | response | incoming | result | sent | part | end |
-    login | missing | listening | \w+_event | topics | topic_\w+)'""", re.VERBOSE)
+    login | missing | listening | \w+_event | topics | topic_\w+ | piece |
+    stream_result)'""", re.VERBOSE)
 IN_PADDING = re.compile(r"""\ changed:
   type size hasn't changed
   \d+ data member insertions?:(

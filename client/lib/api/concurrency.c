@@ -73,6 +73,13 @@ void concurrency_set_times(const struct slot *slot, struct response *response)
         response->run_us = 1;
 }
 
+void concurrency_drop_deadline(const struct slot *slot)
+{
+    struct job *job = slot->user;
+    if (job != nullptr)
+        job->deadline_ns = UINT64_MAX;
+}
+
 /* Answers in place of the handler: a request with the response, a login with a temporary denial. */
 static void send_answer(struct weft_client *client, enum slot_kind kind, enum slot_route route,
                         uint64_t correlation, const struct response *response)

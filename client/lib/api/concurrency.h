@@ -82,6 +82,9 @@ void concurrency_after_callback(struct weft_client *client, uint64_t started_ns)
 /* Sets run_us and wait_us of the response of a job that ends now, if its handler reports them. */
 void concurrency_set_times(const struct slot *slot, struct response *response);
 
+/* Removes the deadline of a request's job, if it has a job, because its stream has begun. */
+void concurrency_drop_deadline(const struct slot *slot);
+
 /* Hands back a recalled request, unless it has started. */
 void concurrency_recall(struct slot *slot);
 

@@ -100,6 +100,16 @@ static struct handler *handler_numbered(const struct handlers *handlers, uint64_
     return NULL;
 }
 
+const char *handlers_path_of(const struct slot *slot)
+{
+    const struct handlers *handlers = &slot->client->handlers;
+    for (uint32_t i = 0; i < handlers->count; i++) {
+        if ((uint32_t)handlers->items[i].number == slot->handler)
+            return handlers->items[i].path;
+    }
+    return nullptr;
+}
+
 static void remove_handler(struct handlers *handlers, uint32_t at)
 {
     clear_handler(&handlers->items[at]);
@@ -614,12 +624,19 @@ void handlers_cancel_slot(struct slot *slot)
     uint64_t responder = slot_table_number(slot);
     if (!client_accepts_calls(client) && !concurrency_is_cancelled(slot))
         client->shutdown.has_lost_requests = true;
+    struct stream_writer writer = {};
     if (slot->kind == SLOT_INCOMING)
         nested_cancel(slot);
+    if (slot->kind == SLOT_INCOMING && slot_table_writer(slot) != nullptr)
+        writer = *slot->writer;
     bool is_held = concurrency_cancel(slot);
     if (client->shutdown.state == SHUTDOWN_DRAINING && !client->is_destroyed)
         reactor_make_ready(client->context, client); /* it may have been the last one */
-    if (is_held && client->handlers.cancelled != NULL && !client->is_destroyed)
+    if (!is_held || client->is_destroyed)
+        return;
+    if (writer.space != nullptr)
+        writer.space(client, responder, WEFT_CANCELLED, writer.user);
+    else if (client->handlers.cancelled != NULL)
         client->handlers.cancelled(client, responder, client->handlers.cancelled_user);
 }
 
@@ -674,6 +691,9 @@ start_request(struct weft_client *client, const struct handler *handler, struct 
     uint64_t started_ns = handler->limiter != nullptr ? reactor_now_ns() : 0;
     slot->deadline_ns =
         timeout_ms == 0 ? UINT64_MAX : reactor_callback_ns(context) + client_ms_to_ns(timeout_ms);
+    slot->handler = (uint32_t)handler->number;
+    slot->window_bytes = request->window;
+    slot->gap_ms = request->gap_ms;
     context->received =
         (struct received){request->headers, request->affinity_used, client, responder};
     handler->of.request(client, &incoming, handler->user);
@@ -682,7 +702,7 @@ start_request(struct weft_client *client, const struct handler *handler, struct 
         concurrency_after_callback(client, started_ns);
     /* Most are answered in the callback, and need no timer. */
     if (!client->is_destroyed && slot->kind == SLOT_INCOMING &&
-        slot_table_number(slot) == responder)
+        slot_table_number(slot) == responder && slot->deadline_ns != SLOT_DEADLINE_STREAMING)
         set_request_deadline(slot, timeout_ms);
 }
 

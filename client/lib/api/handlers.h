@@ -94,6 +94,9 @@ enum weft_error handlers_update(struct weft_client *client, const char *room,
 const struct handler *handlers_find(const struct handlers *handlers, enum handler_kind kind,
                                     struct span path);
 
+/* Returns the path of the handler that has received a request, or NULL if it has been removed. */
+const char *handlers_path_of(const struct slot *slot);
+
 /* Registers all handlers at a new node. */
 void handlers_register_all(struct weft_client *client);
 

@@ -1,5 +1,6 @@
 /* responses.c - a handler's answers to its requests. */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "client/lib/api/concurrency.h"
@@ -10,6 +11,58 @@
 #include "client/lib/core/last_error.h"
 #include "client/lib/core/reactor.h"
 #include "client/lib/core/send_buffer.h"
+
+/* Returns the RESPONSE that ends a request with a writer. An answer that would make the stream look
+ * complete, or not executed, becomes a failure. */
+static struct response final_response(const struct slot *slot, const struct response *answer)
+{
+    const struct stream_writer *writer = slot->writer;
+    struct response response = *answer;
+    response.is_stream = writer->offset > 0 || (writer->is_ending && answer->outcome == ERROR_OK);
+    response.offset = writer->offset;
+    if (!response.is_stream)
+        return response;
+    response.type = 0;
+    if (answer->outcome == ERROR_OK && !writer->is_ending)
+        response.message = span_text("the handler sent a response after pieces; a stream ends with "
+                                     "weft_stream_end");
+    if (answer->outcome != ERROR_OK || !writer->is_ending)
+        response.outcome = ERROR_HANDLER_ERROR;
+    return response;
+}
+
+/* Queues the RESPONSE of a request with a writer, with the first headers before those of the
+ * answer. Not inlined, to keep plain responses fast. */
+__attribute__((noinline)) static enum weft_error
+complete_stream(struct slot *slot, const struct response *answer, struct span body)
+{
+    struct weft_client *client = slot->client;
+    struct stream_writer *writer = slot->writer;
+    struct response response = final_response(slot, answer);
+    bool is_valid = response.outcome == answer->outcome || answer->outcome != ERROR_OK;
+    size_t headers_bytes = writer->headers_bytes + answer->headers.bytes;
+    writer->is_ending = false;
+    body.bytes = response.is_stream ? 0 : body.bytes;
+    if (answer->headers.bytes > 0) {
+        uint8_t *headers = realloc(writer->headers, headers_bytes);
+        if (headers == nullptr)
+            return WEFT_LIMIT_REACHED;
+        memcpy(headers + writer->headers_bytes, answer->headers.data, answer->headers.bytes);
+        writer->headers = headers;
+    }
+    response.headers = span_of(writer->headers, headers_bytes);
+    if (headers_bytes > REQUEST_HEADERS_BYTES_MAX ||
+        message_measure(&response_schema, &response) + body.bytes > client->message_bytes_max)
+        return WEFT_LIMIT_REACHED;
+    reactor_make_ready(client->context, client);
+    if (!send_buffer_put(&client_connection(client, slot->route)->buffer, &response_schema,
+                         &response, KIND_RESPONSE, slot->of.correlation, body))
+        return WEFT_LIMIT_REACHED;
+    enum weft_error error = handlers_answered(&client->slots, slot);
+    if (error != WEFT_OK || is_valid)
+        return error;
+    return last_error_set(client, WEFT_INVALID_ARGUMENT, "%s", (const char *)response.message.data);
+}
 
 /* Answers a request that waits, and frees its slot. */
 static enum weft_error complete_request(struct weft_client *client, uint64_t responder,
@@ -25,6 +78,8 @@ static enum weft_error complete_request(struct weft_client *client, uint64_t res
         concurrency_set_times(slot, &timed);
         response = &timed;
     }
+    if (slot_table_writer(slot) != nullptr)
+        return complete_stream(slot, response, body);
     const struct schema *schema = &response_schema;
     const void *fields = response;
     const struct response *last = field_cache_last(&client->context->sent_response, schema);

@@ -355,7 +355,11 @@ enum weft_error weft_cancel(struct weft_client *client, uint64_t request)
 {
     if (calls_retry_cancel(client, request, &request) && request == 0)
         return WEFT_OK;
-    const struct slot *slot = slot_table_find_any(&client->slots, request);
+    struct slot *slot = slot_table_find_any(&client->slots, request);
+    if (slot != nullptr && slot->kind == SLOT_STREAM) {
+        slot->of.cancel(slot);
+        return WEFT_OK;
+    }
     if (slot == NULL || (slot->kind != SLOT_REQUEST && slot->kind != SLOT_MATCHING))
         return last_error_set(client, WEFT_INVALID_ARGUMENT, "the request has already ended");
     if (!send_buffer_put(&client_connection(client, slot->route)->buffer, NULL, NULL, KIND_CANCEL,
@@ -525,13 +529,6 @@ enum weft_error weft_request_matching(struct weft_client *client, const char *fi
                         options, calls, user, request);
 }
 
-enum {
-    PAUSE_MS = 20, /* after the first attempt; doubles */
-    /* The longest that a new handler waits for its first requests. Half of this would double the
-     * load of thousands of callers that wait for the same service. */
-    PAUSE_MAX_MS = 320,
-};
-
 static void free_retry(struct retry *retry)
 {
     struct weft_client *client = retry->client;
@@ -576,12 +573,13 @@ static void on_retry_response(struct weft_client *client, const struct weft_resp
         response->outcome == WEFT_NO_HANDLER || response->outcome == WEFT_CLUSTER_ROUTING;
     uint64_t next_ns = now_ns + client_ms_to_ns(retry->pause_ms);
     const struct slot *parent = retry->child.parent;
-    uint64_t deadline_ns = parent != nullptr ? parent->deadline_ns : retry->deadline_ns;
+    uint64_t deadline_ns = parent != nullptr ? nested_deadline_ns(parent) : retry->deadline_ns;
     if (!is_unserved || now_ns >= retry->until_ns || next_ns >= deadline_ns || client->is_closing) {
         end_retry(retry, response);
         return;
     }
-    retry->pause_ms = retry->pause_ms < PAUSE_MAX_MS ? 2 * retry->pause_ms : PAUSE_MAX_MS;
+    retry->pause_ms =
+        retry->pause_ms < CALLS_RETRY_PAUSE_MAX_MS ? 2 * retry->pause_ms : CALLS_RETRY_PAUSE_MAX_MS;
     reactor_set_timer(client->context, &retry->timer,
                       next_ns < retry->until_ns ? next_ns : retry->until_ns);
 }
@@ -659,7 +657,7 @@ static enum weft_error send_retried(struct weft_client *client, struct slot *par
         .next = client->retries,
         .started_ns = now_ns,
         .until_ns = now_ns + client_ms_to_ns(wait_ms),
-        .pause_ms = PAUSE_MS,
+        .pause_ms = CALLS_RETRY_PAUSE_MS,
         .deadline_ns = UINT64_MAX,
         .value = *value,
         .options = options == NULL ? defaults : *options,
@@ -676,7 +674,7 @@ static enum weft_error send_retried(struct weft_client *client, struct slot *par
     if (parent != nullptr)
         nested_adopt(parent, client, &retry->child, cancel_retry);
     if (parent != nullptr && retry->child.parent == nullptr)
-        retry->deadline_ns = parent->deadline_ns;
+        retry->deadline_ns = nested_deadline_ns(parent);
     enum weft_error error = send_attempt(retry, parent);
     if (error != WEFT_OK) {
         free_retry(retry);
@@ -723,10 +721,9 @@ void calls_retry_clear(struct weft_client *client)
 
 static const struct weft_call_options call_defaults;
 
-/* Validates the options, finds their parent, and encodes their headers as headers_encode does. */
-static enum weft_error prepare_call(const struct weft_client *client,
-                                    const struct weft_call_options *options, bool is_scatter,
-                                    struct slot **parent, struct header_block *headers)
+enum weft_error calls_prepare(const struct weft_client *client,
+                              const struct weft_call_options *options, bool is_scatter,
+                              struct slot **parent, struct header_block *headers)
 {
     struct span affinity = span_text(options->affinity);
     bool has_session = options->to.instance != 0 || options->to.serial != 0;
@@ -755,7 +752,7 @@ enum weft_error weft_request_with(struct weft_client *client, const char *path,
     struct header_block headers;
     options = options == NULL ? &call_defaults : options;
     struct slot *parent = nullptr;
-    enum weft_error error = prepare_call(client, options, false, &parent, &headers);
+    enum weft_error error = calls_prepare(client, options, false, &parent, &headers);
     if (error != WEFT_OK)
         return error;
     const struct weft_request_options basic = {options->timeout_ms, options->is_idempotent};
@@ -779,7 +776,7 @@ enum weft_error weft_request_matching_with(struct weft_client *client, const cha
     struct header_block headers;
     options = options == NULL ? &call_defaults : options;
     struct slot *parent = nullptr;
-    enum weft_error error = prepare_call(client, options, true, &parent, &headers);
+    enum weft_error error = calls_prepare(client, options, true, &parent, &headers);
     if (error != WEFT_OK)
         return error;
     const struct weft_request_options basic = {options->timeout_ms, options->is_idempotent};

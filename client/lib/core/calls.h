@@ -3,6 +3,7 @@
 #ifndef WEFT_CLIENT_LIB_CORE_CALLS_H
 #define WEFT_CLIENT_LIB_CORE_CALLS_H
 
+#include "client/lib/core/headers.h"
 #include "client/lib/core/send_buffer.h"
 #include "client/lib/core/slot_table.h"
 #include "client/weft.h"
@@ -46,6 +47,12 @@ struct slot *calls_send_untimed_on(struct weft_client *client, enum slot_route r
                                    enum kind kind, const struct schema *schema, const void *fields,
                                    struct span body);
 
+/* Validates the options of a request, finds their parent, and encodes their headers as
+ * headers_encode does. */
+enum weft_error calls_prepare(const struct weft_client *client,
+                              const struct weft_call_options *options, bool is_scatter,
+                              struct slot **parent, struct header_block *headers);
+
 /* Ends the request that a RESPONSE answers. Returns false if there is none of that number. */
 bool calls_on_response(struct weft_client *client, const struct message *message);
 
@@ -83,6 +90,13 @@ void calls_scatter_on_response(struct weft_client *client, const struct message 
  * The client owns it and frees it before its one callback runs. */
 
 struct retry;
+
+enum {
+    CALLS_RETRY_PAUSE_MS = 20, /* after the first attempt; doubles */
+    /* The longest that a new handler waits for its first requests. Half of this would double the
+     * load of thousands of callers that wait for the same service. */
+    CALLS_RETRY_PAUSE_MAX_MS = 320,
+};
 
 /* Ends the retries that are between attempts. The others end with their attempt. */
 void calls_retry_end_all(struct weft_client *client, enum weft_error outcome);

@@ -59,12 +59,12 @@ enum weft_error nested_find_parent(const struct weft_client *client,
 enum weft_error nested_inherit(const struct weft_client *client, const struct slot *parent,
                                uint32_t *timeout_ms, struct request *fields)
 {
-    uint64_t now_ns = reactor_now_ns();
-    if (now_ns >= parent->deadline_ns)
+    uint64_t deadline_ns = nested_deadline_ns(parent), now_ns = reactor_now_ns();
+    if (now_ns >= deadline_ns)
         return WEFT_TIMEOUT;
     if (parent->is_cancelled)
         return WEFT_CANCELLED;
-    uint64_t left_ms = (parent->deadline_ns - now_ns - 1) / 1000000U + 1;
+    uint64_t left_ms = (deadline_ns - now_ns - 1) / 1000000U + 1;
     if (*timeout_ms <= REQUEST_TIMEOUT_MS_MAX && left_ms < *timeout_ms) /* else it is refused */
         *timeout_ms = (uint32_t)left_ms;
     if (parent->client == client && parent->route == SLOT_CURRENT)
@@ -78,9 +78,7 @@ void nested_adopt(struct slot *parent, const struct weft_client *client, struct 
     *child = (struct child_link){.cancel = cancel};
     if (parent->client->context != client->context)
         return;
-    if (!parent->is_linked)
-        parent->children = (struct list){};
-    parent->is_linked = true;
+    slot_table_link_incoming(parent);
     child->parent = parent;
     list_append(&parent->children, &child->node);
 }

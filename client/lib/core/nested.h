@@ -19,6 +19,20 @@ struct slot *nested_running_parent(void);
 enum weft_error nested_find_parent(const struct weft_client *client,
                                    const struct weft_call_options *options, struct slot **parent);
 
+/* Returns the limit of the gaps in the stream that answers an incoming request. */
+static inline uint32_t nested_gap_ms(const struct slot *parent)
+{
+    return parent->gap_ms > 0 ? parent->gap_ms : REQUEST_TIMEOUT_MS_MAX;
+}
+
+/* Returns the deadline that a child inherits now. Once the parent streams, that is one gap away. */
+static inline uint64_t nested_deadline_ns(const struct slot *parent)
+{
+    return parent->deadline_ns != SLOT_DEADLINE_STREAMING
+               ? parent->deadline_ns
+               : reactor_now_ns() + nested_gap_ms(parent) * UINT64_C(1000000);
+}
+
 /* Limits a child's timeout, and sets its field `parent`. Returns WEFT_TIMEOUT or WEFT_CANCELLED if
  * nobody waits for the result any more. */
 enum weft_error nested_inherit(const struct weft_client *client, const struct slot *parent,

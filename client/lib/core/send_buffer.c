@@ -10,7 +10,8 @@
  *
  * A request or response joins the previous message in a pack (proto/pack.h) if only its value
  * differs and its number is the next. They are joined when queued, because joining at flush time
- * would write everything twice. No message is delayed to form a pack. */
+ * would write everything twice. The pieces of a stream share a message in the same way. No message
+ * is delayed for that. */
 #include "client/lib/core/send_buffer.h"
 
 #include <stdatomic.h>
@@ -20,6 +21,7 @@
 #include "proto/field_cache.h"
 #include "proto/kind.h"
 #include "proto/pack.h"
+#include "proto/response_stream.h"
 
 enum {
     BLOCK_CAPACITY_FIRST = 512,
@@ -222,7 +224,7 @@ static void block_commit(struct send_buffer *buffer, struct send_block *block, u
                          size_t bytes)
 {
     block->used += bytes;
-    if (kind == KIND_RESPONSE || kind == KIND_RESPONSES)
+    if (kind == KIND_RESPONSE || kind == KIND_RESPONSES || kind == KIND_STREAM_DATA)
         block->response_bytes += bytes;
     block->tail.kind = 0;
     block->numbered += kind_is_numbered(kind);
@@ -356,6 +358,57 @@ bool send_buffer_put(struct send_buffer *buffer, const struct schema *schema, co
     if (writer.is_bad)
         return false;
     block_commit(buffer, block, kind, bytes);
+    return true;
+}
+
+static_assert((int)STREAM_LENGTH_BYTES == (int)PACK_LENGTH_BYTES, "length_write serves both");
+
+bool send_buffer_put_piece(struct send_buffer *buffer, const struct stream_data *fields,
+                           uint64_t correlation, struct span piece)
+{
+    size_t body_bytes = STREAM_LENGTH_BYTES + piece.bytes;
+    size_t bytes = message_measure(&stream_data_schema, fields) + body_bytes;
+    struct send_block *block = block_for(buffer, bytes);
+    if (block == nullptr)
+        return false;
+    struct writer writer;
+    writer_init(&writer, block->bytes + block->used, bytes);
+    message_encode(&stream_data_schema, fields, KIND_STREAM_DATA, 0, correlation, body_bytes,
+                   &writer);
+    writer_u32(&writer, (uint32_t)piece.bytes);
+    writer_span(&writer, piece);
+    if (writer.is_bad)
+        return false;
+    block_commit(buffer, block, KIND_STREAM_DATA, bytes);
+    block->tail = (struct send_tail){
+        .kind = KIND_STREAM_DATA,
+        .at = block->used - bytes,
+        .body_bytes = body_bytes,
+        .number = correlation,
+    };
+    return true;
+}
+
+bool send_buffer_join_piece(struct send_buffer *buffer, uint64_t correlation, struct span piece)
+{
+    struct send_block *block = buffer->last;
+    if (block == nullptr || block->tail.kind != KIND_STREAM_DATA ||
+        block->tail.number != correlation || piece.bytes > STREAM_BATCH_BYTES_MAX)
+        return false;
+    size_t bytes = STREAM_LENGTH_BYTES + piece.bytes, end = block->used + bytes;
+    if (end - block->tail.at > STREAM_BATCH_BYTES_MAX ||
+        end - block->tail.at > buffer->message_bytes_max || end > CLIENT_FRAME_BYTES_AIM)
+        return false;
+    if (end > block->capacity && (block = block_grow(buffer, bytes)) == nullptr)
+        return false;
+    length_write(block->bytes + block->used, piece.bytes);
+    if (piece.bytes > 0)
+        memcpy(block->bytes + block->used + STREAM_LENGTH_BYTES, piece.data, piece.bytes);
+    block->used = end;
+    block->response_bytes += bytes;
+    block->tail.body_bytes += bytes;
+    length_write(block->bytes + block->tail.at + MESSAGE_BODY_BYTES_AT, block->tail.body_bytes);
+    buffer->bytes += bytes;
     return true;
 }
 

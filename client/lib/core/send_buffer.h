@@ -9,6 +9,7 @@
 #include "proto/schema.h"
 
 struct send_block;
+struct stream_data;
 
 /* The correlation of an EMIT without a callback, or of an ACK that releases a key. No slot has it,
  * and such a message stays queued for the next node if it is unsent. */
@@ -62,6 +63,14 @@ bool send_buffer_has_space(const struct send_buffer *buffer, size_t bytes);
  * for replies, which must always get through. */
 bool send_buffer_put(struct send_buffer *buffer, const struct schema *schema, const void *fields,
                      uint8_t kind, uint64_t correlation, struct span body);
+
+/* Appends a STREAM_DATA with one piece. Returns as send_buffer_put does. */
+bool send_buffer_put_piece(struct send_buffer *buffer, const struct stream_data *fields,
+                           uint64_t correlation, struct span piece);
+
+/* Adds a piece to the last message, if that is a STREAM_DATA with this correlation and has room.
+ * Returns false otherwise. The piece must have that message's type. */
+bool send_buffer_join_piece(struct send_buffer *buffer, uint64_t correlation, struct span piece);
 
 /* Sends frames until the transport is full. Returns how many it sent. */
 int send_buffer_flush(struct send_buffer *buffer, struct transport *transport);

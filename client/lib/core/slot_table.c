@@ -9,6 +9,7 @@
 enum {
     SLOTS_CHUNK = 32,
     REQUESTS_MIN = 64,
+    WRITING_BITS = 10, /* 8 KiB of buckets; even 65,536 streams have only 64 in each */
     /* More than all handlers, subscriptions and listeners that a new session sends again. */
     SLOTS_RESENT_MAX = 16384,
     GENERATION_MAX = INT32_MAX, /* then 1 again: no number is 0 or has REQUEST_NUMBER */
@@ -26,8 +27,47 @@ void slot_table_unlink_child(struct child_link *child)
     child->parent = nullptr;
 }
 
-/* Separates a slot from its parent or its children, which may belong to other clients. */
-static void unlink_slot(struct slot *slot)
+/* Fibonacci hashing, because a node's correlations follow no known pattern. */
+static struct slot **writing_bucket(const struct slot_table *slots, uint64_t correlation)
+{
+    return &slots->writing[correlation * UINT64_C(0x9e3779b97f4a7c15) >> (64 - WRITING_BITS)];
+}
+
+bool slot_table_add_writer(struct slot_table *slots, struct slot *slot)
+{
+    if (slots->writing == nullptr)
+        slots->writing = calloc(1U << WRITING_BITS, sizeof(struct slot *));
+    slot_table_link_incoming(slot);
+    if (slots->writing == nullptr || (slot->writer = calloc(1, sizeof *slot->writer)) == nullptr)
+        return false;
+    struct slot **bucket = writing_bucket(slots, slot->of.correlation);
+    slot->next = *bucket;
+    *bucket = slot;
+    return true;
+}
+
+struct slot *slot_table_find_writing(const struct slot_table *slots, uint64_t correlation,
+                                     enum slot_route route)
+{
+    struct slot *slot = slots->writing == nullptr ? nullptr : *writing_bucket(slots, correlation);
+    while (slot != nullptr && (slot->of.correlation != correlation || slot->route != route))
+        slot = slot->next;
+    return slot;
+}
+
+static void remove_writer(const struct slot_table *slots, const struct slot *slot)
+{
+    struct slot **link = writing_bucket(slots, slot->of.correlation);
+    while (*link != slot)
+        link = &(*link)->next;
+    *link = slot->next;
+    free(slot->writer->headers);
+    free(slot->writer);
+}
+
+/* Separates a slot from its parent or its children, which may belong to other clients, and frees
+ * its writer. */
+static void unlink_slot(const struct slot_table *slots, struct slot *slot)
 {
     slot->is_linked = false;
     if (slot->kind != SLOT_INCOMING) {
@@ -36,6 +76,8 @@ static void unlink_slot(struct slot *slot)
     }
     while (slot->children.first != nullptr)
         slot_table_unlink_child(CONTAINER_OF(slot->children.first, struct child_link, node));
+    if (slot->writer != nullptr)
+        remove_writer(slots, slot);
 }
 
 void slot_table_clear(struct slot_table *slots, struct timer_heap *timers)
@@ -43,7 +85,7 @@ void slot_table_clear(struct slot_table *slots, struct timer_heap *timers)
     for (uint32_t i = 0; i < slots->chunks_count; i++) {
         for (uint32_t j = 0; j < SLOTS_CHUNK; j++) {
             if (slots->chunks[i][j].is_linked)
-                unlink_slot(&slots->chunks[i][j]);
+                unlink_slot(slots, &slots->chunks[i][j]);
             timer_heap_remove(timers, &slots->chunks[i][j].timer);
         }
         free(slots->chunks[i]);
@@ -51,6 +93,7 @@ void slot_table_clear(struct slot_table *slots, struct timer_heap *timers)
     timer_heap_release(timers, (size_t)slots->chunks_count * SLOTS_CHUNK);
     free(slots->chunks);
     free(slots->requests);
+    free(slots->writing);
     *slots = (struct slot_table){.max = slots->max};
 }
 
@@ -195,7 +238,7 @@ void slot_table_release(struct slot_table *slots, struct slot *slot)
 {
     timer_heap_cancel(&slot->timer);
     if (slot->is_linked)
-        unlink_slot(slot);
+        unlink_slot(slots, slot);
     if (slot->kind == SLOT_REQUEST)
         request_remove(slots, slot);
     slot->kind = SLOT_FREE;

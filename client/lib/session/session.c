@@ -24,6 +24,8 @@
 #include "client/lib/api/emit.h"
 #include "client/lib/api/events.h"
 #include "client/lib/api/handlers.h"
+#include "client/lib/api/stream_reader.h"
+#include "client/lib/api/stream_writer.h"
 #include "client/lib/api/subscriptions.h"
 #include "client/lib/api/write_retry.h"
 #include "client/lib/client.h"
@@ -421,6 +423,8 @@ static void restore_state(struct weft_client *client, const struct client_welcom
         events_resubscribe(client);
     } else if (has_gap) {
         events_restart(client);
+        stream_reader_on_gap(client);
+        stream_writer_on_gap(client);
     }
     deltas_on_open(client, welcome->takes_deltas, has_moved, has_gap);
     if (has_moved)

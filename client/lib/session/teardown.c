@@ -28,6 +28,7 @@ void teardown_free(struct weft_client *client)
     servers_clear(&client->servers);
     servers_keys_clear(&client->keys);
     handlers_clear(&client->handlers);
+    stream_reader_clear(&client->streams);
     events_clear(client);
     subscriptions_clear(&client->subscriptions);
     deltas_clear(&client->deltas);

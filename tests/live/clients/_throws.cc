@@ -4,6 +4,7 @@
 #include <string>
 #include <weft.h>
 #include <weft_requests.h>
+#include <weft_streams.h>
 #include <weft_topics.h>
 
 enum { REQUESTS = 100 };
@@ -53,6 +54,48 @@ static void on_part(struct weft_client *, const struct weft_part *, void *)
     throw 1;
 }
 
+static void on_rows(struct weft_client *client, const struct weft_incoming *incoming, void *)
+{
+    for (int64_t i = 0; i < REQUESTS; i++) {
+        struct weft_value value = weft_int64(i);
+        weft_stream_write(client, incoming->responder, &value, nullptr, nullptr);
+    }
+    weft_stream_end(client, incoming->responder, nullptr);
+}
+
+static void on_piece(struct weft_client *, const struct weft_piece *piece, void *next)
+{
+    *static_cast<int64_t *>(next) += piece->value.int64 == *static_cast<int64_t *>(next);
+    if (piece->index % 7 == 1)
+        throw std::string("of a piece");
+}
+
+static void on_end(struct weft_client *, const struct weft_stream_result *result, void *next)
+{
+    *static_cast<int64_t *>(next) *= result->outcome == WEFT_OK ? -1 : -2;
+    throw std::string("of the end");
+}
+
+// A stream goes on after an exception, unless that has left the call which waits for it.
+static bool streams_survive(struct weft_client *client)
+{
+    int64_t next = 0;
+    weft_handle_wait(client, "rows", on_rows, nullptr);
+    weft_stream(client, "rows", nullptr, nullptr, on_piece, on_end, &next, nullptr);
+    while (next >= 0)
+        run(client);
+    if (next != -REQUESTS)
+        return false;
+    next = 0;
+    try {
+        weft_stream_wait(client, "rows", nullptr, nullptr, on_piece, &next);
+    } catch (const std::string &) {
+    }
+    return weft_stream_wait(client, "nobody", nullptr, nullptr, nullptr, nullptr)->outcome ==
+               WEFT_NO_HANDLER &&
+           next == 2;
+}
+
 int main(int, char **words)
 {
     struct weft_options options = {};
@@ -93,6 +136,8 @@ int main(int, char **words)
     }
     if (weft_request_wait(client, "nobody", nullptr, nullptr)->outcome != WEFT_NO_HANDLER)
         return 6;
+    if (!streams_survive(client))
+        return 7;
     if (weft_session(client).serial != session.serial || !weft_is_open(client))
         return 4;
     weft_destroy(&client);

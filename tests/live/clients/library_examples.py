@@ -29,8 +29,8 @@ def examples(node):
     blocks = re.findall(r"^#+ ([^\n]+)\n(?:(?!^#).)*?^```c\n(.*?)^```",
                         page.split(FRAGMENTS)[0], re.MULTILINE | re.DOTALL)
     found = {re.sub(r"^(A|The) ", "", title).split()[0].lower(): text for title, text in blocks}
-    check(list(found) == ["connecting", "worker", "caller", "courier", "controller", "office",
-                          "manual"], f"the programs are there: {list(found)}")
+    check(list(found) == ["connecting", "worker", "caller", "streams", "courier", "controller",
+                          "office", "manual"], f"the programs are there: {list(found)}")
     check(page.split(FRAGMENTS)[0].count("```c\n") == len(found), "and no other")
     program = found["connecting"]
     check(program.count('"127.0.0.1:7310"') == program.count(PLACE) == 1, "others can stand in it")
@@ -71,6 +71,8 @@ def all_run_as_they_stand(mesh):
     check(printed(run(mesh, programs, "caller")) == "take the bridge\n", "the caller asks")
     worker.signal(signal.SIGTERM)
     check(worker.wait_exit() == 0 and worker.log() == "", f"the worker stops: {worker.log()}")
+
+    check(printed(run(mesh, programs, "streams")) == "the last stop is 99999\n", "it streams")
 
     run(mesh, programs, "office").wait_log("does not pass logins")
     alone = run(mesh, programs, "controller")

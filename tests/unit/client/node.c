@@ -537,6 +537,7 @@ static void hear(struct node *node, int session, const struct message *message)
         if (node->is_deaf)
             return;
         node->numbered++;
+        node_streams_note(node, message);
     }
     if (message->kind == KIND_HELLO) {
         receive_hello(node, session, message);

@@ -12,6 +12,7 @@
 #include "tests/unit/client/node_auth.h"
 #include "tests/unit/client/node_config.h"
 #include "tests/unit/client/node_emit.h"
+#include "tests/unit/client/node_streams.h"
 #include "tests/unit/client/node_topics.h"
 
 #include <pthread.h>
@@ -95,6 +96,7 @@ struct node {
     struct node_config config;
     struct node_auth auth;
     struct node_emit emit;
+    struct node_streams streams;
     pthread_t thread;
     atomic_bool is_stopping;
 };
