@@ -18,7 +18,7 @@ function(weft_conformance client)
   endif()
 endfunction()
 
-add_executable(conformance_runner runner.c runner_async.c runner_json.c)
+add_executable(conformance_runner runner.c runner_async.c runner_json.c runner_streams.c)
 add_executable(conformance_service service.c)
 target_link_libraries(conformance_service PRIVATE weft_options weft_posix weft_static)
 set_target_properties(conformance_runner conformance_service PROPERTIES

@@ -19,6 +19,7 @@
 
 #include "tests/conformance/runner_async.h"
 #include "tests/conformance/runner_json.h"
+#include "tests/conformance/runner_streams.h"
 
 enum { CLIENTS_MAX = 16, HEADERS_MAX = 4 };
 
@@ -162,6 +163,8 @@ static void do_close(struct client *client, const cJSON *step, cJSON *answer)
     (void)answer;
     if (client->weft != NULL)
         weft_close(client->weft);
+    if (client->weft != NULL)
+        runner_streams_forget(client->weft);
     weft_destroy(&client->weft);
 }
 
@@ -189,6 +192,8 @@ static void on_request(struct weft_client *weft, const struct weft_incoming *inc
     struct weft_value value = value_of(answer, "value");
     if (cJSON_IsString(answer) && strcmp(answer->valuestring, "echo") == 0)
         (void)weft_respond(weft, incoming->responder, &incoming->value);
+    else if (has(answer, "pieces"))
+        runner_streams_answer(weft, incoming->responder, answer);
     else if (has(answer, "reject"))
         (void)weft_reject(weft, incoming->responder, text_of(answer, "reject"));
     else if (has(answer, "fail"))
@@ -199,11 +204,11 @@ static void on_request(struct weft_client *weft, const struct weft_incoming *inc
 
 static void do_handle(struct client *client, const cJSON *step, cJSON *answer)
 {
-    const struct weft_handler_options options = {.is_direct = has(step, "is_direct")};
+    const struct weft_serve_options options = runner_streams_serve_options(step);
     cJSON *copy = cJSON_Duplicate(cJSON_GetObjectItemCaseSensitive(step, "answer"), true);
     cJSON_AddItemToArray(answers, copy);
-    (void)has_failed(answer, weft_handle_with_wait(client->weft, text_of(step, "path"), &options,
-                                                   on_request, copy));
+    (void)has_failed(
+        answer, weft_serve_wait(client->weft, text_of(step, "path"), &options, on_request, copy));
 }
 
 static void do_unhandle(struct client *client, const cJSON *step, cJSON *answer)
@@ -222,6 +227,27 @@ static void do_request(struct client *client, const cJSON *step, cJSON *answer)
             : weft_request_wait(client->weft, path, &value, &options);
     if (!failed(answer, response->outcome, response->message))
         add_value(answer, &response->value);
+}
+
+static void on_streamed(cJSON *result, void *answer)
+{
+    while (result->child != NULL) {
+        cJSON *item = cJSON_DetachItemViaPointer(result, result->child);
+        cJSON_AddItemToObject(answer, item->string, item);
+    }
+    cJSON_Delete(result);
+}
+
+static void do_stream(struct client *client, const cJSON *step, cJSON *answer)
+{
+    runner_streams_call(client->weft, step, on_streamed, answer);
+    while (!has(answer, "pieces"))
+        (void)weft_context_run(context, 1000);
+}
+
+static void do_open_streams(struct client *client, const cJSON *, cJSON *answer)
+{
+    cJSON_AddNumberToObject(answer, "count", runner_streams_count(client->weft));
 }
 
 static void on_part(struct weft_client *weft, const struct weft_part *part, void *user)
@@ -623,6 +649,8 @@ static const struct {
     STEP(handle),
     STEP(unhandle),
     STEP(request),
+    STEP(stream),
+    STEP(open_streams),
     STEP(request_matching),
     STEP(set),
     STEP(append),
@@ -700,6 +728,7 @@ int main(void)
             goes_on = fgets(line, sizeof line, stdin) != NULL && carry_out(line);
     }
     weft_context_destroy(&context);
+    runner_streams_forget(NULL);
     runner_async_clear();
     for (size_t i = 0; i < clients_count; i++) {
         cJSON_Delete(clients[i].updates);

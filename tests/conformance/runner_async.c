@@ -10,6 +10,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "tests/conformance/runner_streams.h"
+
 /* A step that has started. It is the `user` of its callbacks. */
 struct call {
     struct call *next;
@@ -60,6 +62,14 @@ static void on_response(struct weft_client *weft, const struct weft_response *re
 {
     (void)weft;
     report_outcome(user, response->outcome, &response->value);
+}
+
+static void report_result(cJSON *result, void *user)
+{
+    struct call *call = user;
+    call->is_answered = true;
+    cJSON_AddNumberToObject(result, "id", number_of(call->step, "id"));
+    report(call, result, NULL);
 }
 
 static void on_written(struct weft_client *weft, const struct weft_topic_result *result, void *user)
@@ -119,6 +129,7 @@ static void on_closed(struct weft_client *weft, const struct weft_closed *closed
         report_outcome(call, closed->error, NULL);
         return;
     }
+    runner_streams_forget(call->weft);
     weft_destroy(&call->weft);
     report_outcome(call->end, WEFT_OK, NULL);
 }
@@ -136,8 +147,13 @@ static cJSON *begin_callback(const char *name, struct weft_text path)
 
 static void on_request(struct weft_client *weft, const struct weft_incoming *incoming, void *user)
 {
-    report(user, begin_callback("request", incoming->path), &incoming->value);
-    (void)weft_respond(weft, incoming->responder, &incoming->value);
+    const struct call *call = user;
+    const cJSON *answer = cJSON_GetObjectItemCaseSensitive(call->step, "answer");
+    report(call, begin_callback("request", incoming->path), &incoming->value);
+    if (has(answer, "pieces"))
+        runner_streams_answer(weft, incoming->responder, answer);
+    else
+        (void)weft_respond(weft, incoming->responder, &incoming->value);
 }
 
 static void on_value(struct weft_client *weft, const struct weft_topic_value *topic, void *user)
@@ -220,8 +236,10 @@ static enum weft_error change_registration(struct weft_client *weft, struct call
         handler->end = call;
         return weft_stop_handler(weft, WEFT_HANDLER_REQUEST, path, on_stopped);
     }
-    if (is_step(step, "handle"))
-        return weft_handle(weft, path, on_request, on_registered, call);
+    if (is_step(step, "handle")) {
+        const struct weft_serve_options serving = runner_streams_serve_options(step);
+        return weft_serve(weft, path, &serving, on_request, on_registered, call);
+    }
     if (is_step(step, "subscribe") && has(step, "last"))
         return weft_subscribe_with(weft, selector, number_of(step, "last"), NULL, on_subscribed,
                                    call);
@@ -254,6 +272,16 @@ static enum weft_error start_call(struct call *client, struct call *call)
     if (is_step(step, "request")) {
         const struct weft_request_options options = {.timeout_ms = number_of(step, "timeout_ms")};
         return weft_request(client->weft, path, &value, &options, on_response, call, NULL);
+    }
+    if (is_step(step, "stream")) {
+        runner_streams_call(client->weft, step, report_result, call);
+        return WEFT_OK;
+    }
+    if (is_step(step, "open_streams")) {
+        cJSON *result = cJSON_CreateObject();
+        cJSON_AddNumberToObject(result, "count", runner_streams_count(client->weft));
+        report_result(result, call);
+        return WEFT_OK;
     }
     if (is_step(step, "append"))
         return weft_append(client->weft, path, &value, NULL, 0, on_written, call);

@@ -75,11 +75,8 @@ void add_value(cJSON *to, const struct weft_value *value)
     }
 }
 
-struct weft_value value_of(const cJSON *step, const char *key)
+static struct weft_value read_value(const cJSON *typed, char bytes[STEP_BYTES])
 {
-    static char buffers[2][STEP_BYTES]; /* a step can have an expected value as well */
-    char *bytes = buffers[strcmp(key, "if_value") == 0];
-    const cJSON *typed = cJSON_GetObjectItemCaseSensitive(step, key);
     const cJSON *item = typed == NULL ? NULL : typed->child;
     if (item == NULL)
         return weft_binary(NULL, 0);
@@ -102,6 +99,19 @@ struct weft_value value_of(const cJSON *step, const char *key)
         bytes[i] = (char)strtoul(digits, NULL, 16);
     }
     return weft_binary(bytes, count);
+}
+
+struct weft_value typed_value(const cJSON *typed)
+{
+    static char bytes[STEP_BYTES];
+    return read_value(typed, bytes);
+}
+
+struct weft_value value_of(const cJSON *step, const char *key)
+{
+    static char expected[STEP_BYTES]; /* a step can have an expected value as well */
+    const cJSON *typed = cJSON_GetObjectItemCaseSensitive(step, key);
+    return strcmp(key, "if_value") == 0 ? read_value(typed, expected) : typed_value(typed);
 }
 
 bool failed(cJSON *answer, enum weft_error error, struct weft_text text)

@@ -23,6 +23,9 @@ void add_value(cJSON *to, const struct weft_value *value);
 /* Reads a value of a step. It is valid until the next call. */
 struct weft_value value_of(const cJSON *step, const char *key);
 
+/* Reads a value such as {"int64": 5}. It is valid until the next call of either function. */
+struct weft_value typed_value(const cJSON *typed);
+
 /* Adds the error, if there is one. */
 bool failed(cJSON *answer, enum weft_error error, struct weft_text text);
 bool has_failed(cJSON *answer, enum weft_error error);
