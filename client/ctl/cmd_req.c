@@ -2,11 +2,13 @@
 
 #include <cjson/cJSON.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "client/ctl/cmd_emit.h"
 #include "client/ctl/coverage.h"
 #include "client/ctl/ctl.h"
+#include "client/ctl/req_pieces.h"
 #include "client/ctl/values.h"
 #include "client/weft_requests.h"
 #include "proto/emit.h"
@@ -18,6 +20,8 @@ const struct argp_option cmd_req_options[] = {
     {"type", FLAG_TYPE, "TYPE", 0, "type of VALUE: string (default), json, int64, double, binary",
      0},
     {"wait", FLAG_WAIT, "TIME", 0, "how long to retry while there is no handler", 0},
+    {"total-timeout", FLAG_TOTAL_TIMEOUT, "TIME", 0,
+     "limit of a whole streamed response (default: none); --timeout covers each gap", 0},
     {"idempotent", FLAG_IDEMPOTENT, NULL, 0,
      "safe to execute twice: retry if the handler's node is lost", 0},
     {"affinity", FLAG_AFFINITY, "KEY", 0, "requests with the same KEY reach the same handler", 0},
@@ -29,9 +33,19 @@ enum { RETRY_PAUSE_MS = 20 }; /* between two attempts of --wait */
 
 struct req {
     struct input value;
-    uint64_t wait_ms;
+    uint64_t wait_ms, total_ms;
     struct weft_call_options options;
     struct weft_header headers[CTL_REPEATED_MAX];
+};
+
+/* One attempt of a request to a path or a session. */
+struct req_attempt {
+    struct req_pieces pieces;
+    uint64_t retry_until_ms;
+    struct weft_value value; /* of an ordinary response; its type is 0 until that has come */
+    void *memory;            /* of the value */
+    bool is_over, is_unserved;
+    int code;
 };
 
 /* A request to a filter, while its lines come. */
@@ -74,6 +88,20 @@ static int check_affinity(const struct ctl *ctl)
     return EXIT_COMPLETE;
 }
 
+static int read_total_timeout(const struct ctl *ctl, uint64_t *total_ms)
+{
+    const char *text = ctl_flag(ctl, FLAG_TOTAL_TIMEOUT);
+    if (text == nullptr)
+        return EXIT_COMPLETE;
+    if (ctl_flag(ctl, FLAG_FILTER) != nullptr)
+        return output_error_usage(
+            "--total-timeout limits a streamed response, so it can't be used with --filter");
+    if (!values_parse_duration(text, total_ms) || *total_ms == 0 || *total_ms > UINT32_MAX)
+        return output_error_usage(
+            "--total-timeout takes a time from 1ms to 49 days, such as 30s or 5m, not '%s'", text);
+    return EXIT_COMPLETE;
+}
+
 static int read_request(const struct ctl *ctl, struct req *request)
 {
     const char *wait = ctl_flag(ctl, FLAG_WAIT), *to = ctl_flag(ctl, FLAG_TO);
@@ -96,6 +124,7 @@ static int read_request(const struct ctl *ctl, struct req *request)
     if (wait != NULL && !values_parse_duration(wait, &request->wait_ms))
         return output_error_usage("--wait takes a time such as 500ms, 10s or 5m, not '%s'", wait);
     if (check_affinity(ctl) != EXIT_COMPLETE ||
+        read_total_timeout(ctl, &request->total_ms) != EXIT_COMPLETE ||
         cmd_req_read_headers(ctl, request->headers) != EXIT_COMPLETE)
         return EXIT_USAGE;
     return values_input_read(ctl, 1, &request->value);
@@ -104,23 +133,6 @@ static int read_request(const struct ctl *ctl, struct req *request)
 static const struct weft_value *value_of(const struct req *request)
 {
     return request->value.is_present ? &request->value.value : NULL;
-}
-
-/* Sends the request, retrying until there is a handler or --wait expires. */
-static const struct weft_response *send_request(const struct ctl *ctl, const struct req *request,
-                                                uint64_t end_ms)
-{
-    for (;;) {
-        const struct weft_response *response = weft_request_with_wait(
-            ctl->client, ctl->words[0], value_of(request), &request->options);
-        uint64_t now_ms = ctl_now_ms();
-        bool may_come = response->outcome == WEFT_NO_HANDLER || response->outcome == WEFT_OFFLINE ||
-                        response->outcome == WEFT_CLUSTER_ROUTING;
-        if (!may_come || now_ms + RETRY_PAUSE_MS > end_ms)
-            return response;
-        for (uint64_t next_ms = now_ms + RETRY_PAUSE_MS; now_ms < next_ms; now_ms = ctl_now_ms())
-            (void)weft_run(ctl->client, (int)(next_ms - now_ms));
-    }
 }
 
 /* Returns the response's text, or the error's generic message. */
@@ -178,6 +190,74 @@ static int show_response(const struct ctl *ctl, const struct weft_response *resp
     struct weft_text words = response_message(response);
     output_error_note(weft_error_name(response->outcome), "%.*s", (int)words.bytes, words.data);
     return EXIT_ERROR;
+}
+
+/* Prints a piece, but keeps an ordinary response for the end, which completes its document. */
+static void on_piece(struct weft_client *, const struct weft_piece *piece, void *user)
+{
+    struct req_attempt *attempt = user;
+    if (!piece->is_plain) {
+        req_pieces_print(&attempt->pieces, piece);
+        return;
+    }
+    attempt->value = piece->value;
+    attempt->value.data = attempt->memory = malloc(piece->value.bytes + 1);
+    if (attempt->memory != nullptr && piece->value.bytes > 0)
+        memcpy(attempt->memory, piece->value.data, piece->value.bytes);
+}
+
+static void on_stream_end(struct weft_client *, const struct weft_stream_result *result, void *user)
+{
+    struct req_attempt *attempt = user;
+    bool is_plain = attempt->value.type != 0;
+    bool may_come = result->outcome == WEFT_NO_HANDLER || result->outcome == WEFT_OFFLINE ||
+                    result->outcome == WEFT_CLUSTER_ROUTING;
+    const struct weft_response response = {.outcome = result->outcome,
+                                           .value = attempt->value,
+                                           .message = result->message,
+                                           .took_us = result->took_us};
+    attempt->is_over = true;
+    if (may_come && ctl_now_ms() + RETRY_PAUSE_MS <= attempt->retry_until_ms)
+        attempt->is_unserved = true;
+    else if (result->is_incomplete || (result->outcome == WEFT_OK && !is_plain))
+        attempt->code = req_pieces_end(&attempt->pieces, result);
+    else if (is_plain && attempt->memory == nullptr)
+        attempt->code = output_error_report("INTERNAL", "out of memory");
+    else
+        attempt->code = show_response(attempt->pieces.ctl, &response);
+}
+
+static void run_attempt(struct req_attempt *attempt, const struct req *request)
+{
+    const struct ctl *ctl = attempt->pieces.ctl;
+    const struct weft_stream_options options = {.call = request->options,
+                                                .total_timeout_ms = (uint32_t)request->total_ms};
+    struct weft_response refusal = {.outcome = weft_stream(ctl->client, ctl->words[0],
+                                                           value_of(request), &options, on_piece,
+                                                           on_stream_end, attempt, nullptr)};
+    if (refusal.outcome == WEFT_INVALID_ARGUMENT || refusal.outcome == WEFT_INVALID_PATH)
+        refusal.message = values_text(weft_last_mistake(ctl->client));
+    if (refusal.outcome != WEFT_OK)
+        attempt->code = show_response(ctl, &refusal);
+    else if (!req_pieces_follow(&attempt->pieces, &attempt->is_over))
+        attempt->code = EXIT_ERROR;
+    req_pieces_clear(&attempt->pieces);
+    free(attempt->memory);
+}
+
+/* Sends the request, retrying until there is a handler or --wait expires, and prints the response.
+ * Returns the exit code. */
+static int send_request(struct ctl *ctl, const struct req *request, uint64_t end_ms)
+{
+    for (;;) {
+        struct req_attempt attempt = {.pieces.ctl = ctl, .retry_until_ms = end_ms};
+        run_attempt(&attempt, request);
+        if (!attempt.is_unserved)
+            return attempt.code;
+        uint64_t now_ms = ctl_now_ms();
+        for (uint64_t next_ms = now_ms + RETRY_PAUSE_MS; now_ms < next_ms; now_ms = ctl_now_ms())
+            (void)weft_run(ctl->client, (int)(next_ms - now_ms));
+    }
 }
 
 /* ---- to all that match ---- */
@@ -321,9 +401,8 @@ int cmd_req_run(struct ctl *ctl)
     }
     const char *filter = ctl_flag(ctl, FLAG_FILTER);
     if (code == EXIT_COMPLETE)
-        code = filter == NULL
-                   ? show_response(ctl, send_request(ctl, &request, started_ms + request.wait_ms))
-                   : send_to_filter(ctl, &request, filter);
+        code = filter == NULL ? send_request(ctl, &request, started_ms + request.wait_ms)
+                              : send_to_filter(ctl, &request, filter);
     values_input_clear(&request.value);
     return code;
 }

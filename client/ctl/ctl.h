@@ -94,6 +94,7 @@ enum ctl_flag {
     FLAG_STRICT,
     FLAG_TO,
     FLAG_TOPIC,
+    FLAG_TOTAL_TIMEOUT,
     FLAG_TTL,
     FLAG_TYPE,
     FLAG_UNSET,

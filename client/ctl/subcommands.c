@@ -565,7 +565,9 @@ static const struct subcommand subcommands[] = {
      "  weftctl req --raw logo.png >logo.png\n\n"
      "VALUE - is standard input, unmodified. Without --raw, binary responses are printed as "
      "base64. JSON output has `headers` if the response has any. Put -- before a VALUE that begins "
-     "with -. With -f: one line per session, then "
+     "with -. A streamed response is printed as it arrives, one line per piece, or with --raw only "
+     "its bytes; JSON output has {index,type,value} for each, then {end:true,..}. An incomplete "
+     "stream exits with 1. With -f: one line per session, then "
      "{end:true,..}; exit 3: nothing matched; 4: some sessions have no outcome.\n",
      cmd_req_options, cmd_req_run},
     {"reply", NULL, "PATH VALUE | PATH --echo | PATH --command CMD", 1, 2, SUBCOMMAND_STREAM,
