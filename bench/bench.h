@@ -124,6 +124,9 @@ struct bench_settings {
     struct weft_header headers[BENCH_PROPERTIES];
     uint32_t headers_count;
     struct bench_pool pool; /* also of nats */
+    /* of stream: */
+    uint32_t pieces; /* of each; 0 with `path` */
+    uint32_t window_bytes;
     /* of scale and capacity: */
     uint32_t sizes[BENCH_SPAWN_MAX], sizes_count; /* of the clusters, ascending */
     uint32_t runs_per_size;

@@ -15,6 +15,7 @@
 #include "bench/pool_settings.h"
 #include "bench/scale.h"
 #include "bench/settings.h"
+#include "bench/stream_settings.h"
 #include "bench/target.h"
 #include "bench/workload.h"
 
@@ -93,7 +94,7 @@ struct arguments {
     uint64_t given; /* a bit for each of `particular` */
 };
 
-#define CALLS "req, direct, broadcast, session, missing, auth"
+#define CALLS "req, stream, direct, broadcast, session, missing, auth"
 
 /* The options that apply only to some workloads or modes. */
 static const struct {
@@ -101,11 +102,12 @@ static const struct {
     const char *name, *verbs;
 } particular[] = {
     {KEY_NUMBER, "--number", CALLS ", pubsub and conn"},
-    {KEY_HANDLERS, "--handlers", "req, broadcast, missing and auth"},
+    {KEY_HANDLERS, "--handlers", "req, stream, broadcast, missing and auth"},
     {KEY_PIPELINE, "--pipeline", CALLS ", pubsub, emit, mqtt and nats"},
-    {KEY_SIZE, "--size", "req, direct, broadcast, pubsub, emit, mqtt, nats and fleet"},
+    {KEY_SIZE, "--size", "req, stream, direct, broadcast, pubsub, emit, mqtt, nats and fleet"},
     {KEY_WARMUP, "--warmup", CALLS ", pubsub, emit, mqtt, nats and cmd"},
-    {KEY_ROUTE, "--route", "req, direct, broadcast, session, missing, pubsub, emit, mqtt and nats"},
+    {KEY_ROUTE, "--route",
+     "req, stream, direct, broadcast, session, missing, pubsub, emit, mqtt and nats"},
     {KEY_CHECK, "--check", CALLS ", pubsub, emit, mqtt and nats"},
     {KEY_TIMEOUT, "--timeout", CALLS ", pubsub, emit, mqtt, nats and fleet"},
     {KEY_MAX_FAILED, "--max-failed", CALLS},
@@ -114,7 +116,7 @@ static const struct {
     {KEY_TIMELINE, "--timeline", CALLS ", pubsub, emit, mqtt and nats"},
     {KEY_PUBLISHERS, "--publishers", "pubsub, emit, mqtt and nats"},
     {KEY_TOPICS, "--topics", "pubsub and mqtt"},
-    {KEY_PAYLOAD, "--payload", "req, emit, mqtt and nats"},
+    {KEY_PAYLOAD, "--payload", "req, stream, emit, mqtt and nats"},
     {KEY_CONFLATE, "--conflate", "pubsub"},
     {KEY_RETRY, "--retry", "pubsub and emit"},
     {KEY_PROPERTY, "--prop", "conn, churn and cmd"},
@@ -132,8 +134,8 @@ static const struct {
     {KEY_BROADCAST, "--broadcast", "fleet"},
     {KEY_KEEP, "--keep", "fleet"},
     {KEY_ONE_HANDLER, "--one-handler", "req, missing and auth"},
-    {KEY_PATH, "--path", "req"},
-    {KEY_FILE, "--file", "req"},
+    {KEY_PATH, "--path", "req and stream"},
+    {KEY_FILE, "--file", "req and stream"},
     {KEY_ECHO, "--echo", "nats"},
     {KEY_NODES, "--nodes", "scale"},
     {KEY_RUNS_PER_SIZE, "--runs", "scale"},
@@ -208,9 +210,9 @@ static const struct argp_option options[] = {
     {"one-handler", KEY_ONE_HANDLER, NULL, 0,
      "req, missing, auth: one handler, on the first node, serves the whole cluster", 0},
     {"path", KEY_PATH, "HANDLER", 0,
-     "req: call your own handlers of this path instead of built-in ones", 0},
+     "req, stream: call your own handlers of this path instead of built-in ones", 0},
     {"file", KEY_FILE, "FILE", 0,
-     "req --path: the payload; *.json is sent as JSON, *.txt as a string, and others as binary, "
+     "with --path: the payload; *.json is sent as JSON, *.txt as a string, and others as binary, "
      "unless --payload names a type",
      0},
     {"pipeline", KEY_PIPELINE, "N", 0,
@@ -224,7 +226,7 @@ static const struct argp_option options[] = {
      "mixed); nowhere: req: a path without a handler, so NO_HANDLER is expected",
      0},
     {"check", KEY_CHECK, NULL, 0,
-     "verify every payload: sequence, sender, checksum (only req needs this option)", 0},
+     "verify every payload: sequence, sender, checksum (only req and stream need this option)", 0},
     {"failover", KEY_FAILOVER, NULL, 0,
      CALLS ": give every caller and handler all of --servers, and fail the run if a session ID "
            "changes; implies --reconnect and a default --max-failed of 0",
@@ -623,7 +625,7 @@ static error_t parse_option(int key, char *text, struct argp_state *state)
         argp_state_help(state, stdout, ARGP_HELP_STD_HELP);
         return 0;
     case ARGP_KEY_INIT:
-        state->child_inputs[0] = settings;
+        state->child_inputs[0] = state->child_inputs[1] = settings;
         return 0;
     case ARGP_KEY_ARG:
         parse_argument(state, text, settings);
@@ -656,7 +658,7 @@ static void apply_defaults(const struct arguments *arguments)
     bool is_single = settings->mode == MODE_SINGLE;
     settings->protocol = settings->workload->protocol;
     bool is_strict = engine == ENGINE_CALLS && !(is_single && bench_is(settings, "req"));
-    if (is_strict)
+    if (is_strict && !(is_single && bench_is(settings, "stream"))) /* checksums cost CPU time */
         settings->checks |= settings->path == NULL && settings->route != ROUTE_NOWHERE;
     if ((is_strict || settings->checks || settings->fails_over) &&
         !is_given(arguments, KEY_MAX_FAILED))
@@ -739,7 +741,8 @@ static const char *validate_options(const struct arguments *arguments)
         return "--cpu-limit applies to the nodes that weftbench starts: use --spawn or scale";
     if (bench_is(settings, "cmd") && settings->by == SELECT_MANY && is_given(arguments, KEY_WARMUP))
         return "--warmup is an option of cmd only with --by";
-    if (settings->payload_file == NULL && settings->payload.type != 0 && bench_is(settings, "req"))
+    if (settings->payload_file == NULL && settings->payload.type != 0 &&
+        settings->workload->engine == ENGINE_CALLS)
         return "--payload is the type of --file: give that too";
     if (settings->payload_file != NULL && (settings->path == NULL || is_given(arguments, KEY_SIZE)))
         return "--file is the payload for your own handlers: give --path, and omit --size";
@@ -792,6 +795,8 @@ static void finish_options(struct arguments *arguments)
     const char *problem = target_choose(settings, arguments->servers, &arguments->password_file);
     if (problem == NULL)
         problem = validate_options(arguments);
+    if (problem == NULL)
+        problem = stream_settings_complete(settings);
     if (problem == NULL && settings->mode == MODE_SINGLE) /* the others do so for each run */
         problem = settings_complete(settings);
     if (problem != NULL)
@@ -806,17 +811,19 @@ static void finish_options(struct arguments *arguments)
 
 void options_parse(int count, char **words, struct bench_settings *settings)
 {
-    static const struct argp_child children[] = {{.argp = &pool_settings_parser}, {0}};
+    static const struct argp_child children[] = {
+        {.argp = &pool_settings_parser}, {.argp = &stream_settings_parser}, {0}};
     static const struct argp parser = {
         .children = children,
         .options = options,
         .parser = parse_option,
         .args_doc =
-            "req\ndirect\nbroadcast\nsession close|conflate|roles|set|get\nmissing\nauth\n"
+            "req\nstream\ndirect\nbroadcast\nsession close|conflate|roles|set|get\nmissing\nauth\n"
             "pubsub\nemit\nmqtt\nnats\nfleet\nconn\nchurn\ncmd close|conflate|roles|set|ls\n"
             "scale WORKLOAD\ncapacity WORKLOAD",
         .doc = "Benchmarks a weft cluster. req: requests between callers and built-in echo "
-               "handlers, or your own. direct: requests to a session. broadcast: requests to a "
+               "handlers, or your own. stream: the same with streamed responses. "
+               "direct: requests to a session. broadcast: requests to a "
                "filter. session: commands by session ID. missing, auth: missing-topic and "
                "authentication handlers. "
                "pubsub: topic updates, from publishing to each delivery. emit: the same "
@@ -835,6 +842,7 @@ void options_parse(int count, char **words, struct bench_settings *settings)
                "--compare old.json\n"
                "  weftbench req --spawn 3 --pool 12 --service-time exp:50ms --concurrency "
                "--timeout 2s --phases 480:30s,120:10s\n"
+               "  weftbench stream --spawn 2 -c 1 --route remote -z 65536 --pieces 1000 --check\n"
                "  weftbench pubsub --spawn 3 -c 3000 -r 20 -d 30s\n"
                "  weftbench emit --spawn 5 -c 100 -r 50000 --route remote\n"
                "  weftbench mqtt -s :1883 --shape shared --publishers 1000 -c 5 --qos 1\n"

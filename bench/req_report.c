@@ -15,12 +15,24 @@ static uint64_t done(const struct bench_settings *settings, const struct req_rep
 
 static bool has_payload(const struct bench_settings *settings)
 {
-    return workload_is_listed("req, direct, broadcast and nats", settings->subcommand);
+    return workload_is_listed("req, stream, direct, broadcast and nats", settings->subcommand);
 }
 
 static double rate_of(const struct bench_settings *settings, const struct req_report *report)
 {
     return report->seconds > 0 ? (double)done(settings, report) / report->seconds : 0;
+}
+
+/* Returns the number of the workload's units, whose cost is reported. */
+static uint64_t units(const struct bench_settings *settings, const struct req_report *report)
+{
+    return bench_is(settings, "stream") ? report->tally.pieces
+                                        : done(settings, report) * bench_recipients(settings);
+}
+
+static double per_second(const struct req_report *report, uint64_t count)
+{
+    return report->seconds > 0 ? (double)count / report->seconds : 0;
 }
 
 /* Returns the mean over the phases, if there are any. */
@@ -66,6 +78,18 @@ static void print_requests(const struct bench_settings *settings, const struct r
                    weft_error_name((enum weft_error)i));
 }
 
+static void print_pieces(const struct bench_settings *settings, const struct req_report *report)
+{
+    const struct tally *tally = &report->tally;
+    printf("pieces     %" PRIu64 ", %.0f/s, %.1f MB/s; window %" PRIu32 " bytes\n", tally->pieces,
+           per_second(report, tally->pieces), per_second(report, tally->piece_bytes) / 1e6,
+           settings->window_bytes);
+    printf("first us   p50 %.0f  p99 %.0f  max %.0f  (until the first piece; latency: the end)\n",
+           (double)histogram_quantile(&tally->first_piece, 0.5) / 1e3,
+           (double)histogram_quantile(&tally->first_piece, 0.99) / 1e3,
+           (double)tally->first_piece.max / 1e3);
+}
+
 static void print_checks(const struct bench_settings *settings, const struct bench_checks *checks)
 {
     if (settings->checks)
@@ -107,10 +131,12 @@ void req_report_print(const struct bench_settings *settings, const struct req_re
     if (bench_is(settings, "broadcast"))
         printf("recipients %" PRIu32 " per request, %.0f/s\n", bench_recipients(settings),
                rate_of(settings, report) * bench_recipients(settings));
+    if (bench_is(settings, "stream"))
+        print_pieces(settings, report);
     report_print_latency(settings, &report->tally.latency);
     if (report->pool != NULL)
         pool_report_print(report->pool);
-    cost_print(&report->meter, done(settings, report) * bench_recipients(settings));
+    cost_print(&report->meter, units(settings, report));
     print_checks(settings, &report->tally.checks);
     if (settings->checks && settings->follows)
         puts("           order not checked, because several handlers share the requests");
@@ -122,6 +148,19 @@ void req_report_print(const struct bench_settings *settings, const struct req_re
 }
 
 /* ---- JSON ---- */
+
+static void add_pieces(cJSON *to, const struct bench_settings *settings,
+                       const struct req_report *report)
+{
+    const struct tally *tally = &report->tally;
+    cJSON_AddNumberToObject(to, "bytes_per_s", per_second(report, tally->piece_bytes));
+    cJSON *pieces = cJSON_AddObjectToObject(to, "pieces");
+    cJSON_AddNumberToObject(pieces, "received", (double)tally->pieces);
+    cJSON_AddNumberToObject(pieces, "per_s", per_second(report, tally->pieces));
+    cJSON_AddNumberToObject(pieces, "per_stream", settings->pieces);
+    cJSON_AddNumberToObject(pieces, "window_bytes", settings->window_bytes);
+    report_json_latency(cJSON_AddObjectToObject(pieces, "first"), settings, &tally->first_piece);
+}
 
 static void add_requests(cJSON *to, const struct bench_settings *settings,
                          const struct req_report *report)
@@ -137,7 +176,9 @@ static void add_requests(cJSON *to, const struct bench_settings *settings,
     cJSON_AddNumberToObject(to, "reconnects", (double)tally->reconnects);
     cJSON_AddNumberToObject(to, "rate_offered", offered_rate(settings));
     cJSON_AddNumberToObject(to, "rate_done", rate_of(settings, report));
-    if (has_payload(settings))
+    if (bench_is(settings, "stream"))
+        add_pieces(to, settings, report);
+    else if (has_payload(settings))
         cJSON_AddNumberToObject(to, "bytes_per_s",
                                 rate_of(settings, report) * settings->size_bytes);
     report_json_latency(to, settings, &tally->latency);
@@ -174,8 +215,7 @@ bool req_report_write(const struct bench_settings *settings, struct req_report *
 {
     cJSON *object = report_json_begin(settings, report->nodes);
     add_requests(object, settings, report);
-    cost_json(object, &report->meter, done(settings, report) * bench_recipients(settings),
-              report->seconds);
+    cost_json(object, &report->meter, units(settings, report), report->seconds);
     add_checks(object, settings, &report->tally.checks);
     timeline_take_json(report->timeline, object);
     return report_json_end(object, settings, req_report_has_passed(settings, report));

@@ -8,6 +8,7 @@
 #include "bench/op_command.h"
 #include "bench/op_missing.h"
 #include "bench/op_request.h"
+#include "bench/op_stream.h"
 #include "bench/requesters.h"
 #include "bench/responders.h"
 
@@ -27,6 +28,8 @@ static const struct operation *find_operation(const struct bench_settings *setti
 {
     if (bench_is(settings, "session"))
         return op_command_find(settings->command);
+    if (bench_is(settings, "stream"))
+        return settings->path != NULL ? &op_stream_external : &op_stream_built_in;
     if (bench_is(settings, "direct"))
         return &op_request_direct;
     if (bench_is(settings, "broadcast"))

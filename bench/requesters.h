@@ -32,8 +32,9 @@ struct call {
     struct weft_client *session; /* of requesters_open_session */
     uint64_t from_ns;            /* scheduled (open) or sent (closed) */
     uint64_t sequence;
-    uint32_t node;  /* of the handler or target */
-    uint32_t parts; /* of a broadcast so far */
+    uint32_t node;        /* of the handler or target */
+    uint32_t parts;       /* of a broadcast so far */
+    uint64_t piece_bytes; /* of a stream so far */
     enum weft_error part_error;
     bool is_measured, is_probe;
 };

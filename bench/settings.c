@@ -41,9 +41,9 @@ static uint64_t default_duration_ns(const struct bench_settings *settings)
 
 static void apply_defaults(struct bench_settings *settings)
 {
-    bool has_two_sides =
-        settings->path == NULL &&
-        workload_is_listed("req, broadcast, missing, auth and pubsub", settings->subcommand);
+    bool has_two_sides = settings->path == NULL &&
+                         workload_is_listed("req, stream, broadcast, missing, auth and pubsub",
+                                            settings->subcommand);
     if (settings->publishers == 0)
         settings->publishers =
             is_traffic(settings) && settings->shape == SHAPE_PAIRS ? settings->clients : 1;

@@ -10,6 +10,9 @@ void tally_add(struct tally *tally, const struct tally *from)
     for (uint32_t i = 0; i < BENCH_NODES_MAX; i++)
         tally->answered[i] += from->answered[i];
     histogram_merge(&tally->latency, &from->latency);
+    histogram_merge(&tally->first_piece, &from->first_piece);
+    tally->pieces += from->pieces;
+    tally->piece_bytes += from->piece_bytes;
     tally->reconnects += from->reconnects;
     tally->checks.lost += from->checks.lost;
     tally->checks.duplicate += from->checks.duplicate;

@@ -17,6 +17,8 @@ struct tally {
     uint64_t answered[BENCH_NODES_MAX]; /* requests that ended OK, by the server of the handler */
     struct histogram latency;           /* of requests that ended as expected or timed out */
     uint64_t reconnects;                /* of callers and handlers */
+    uint64_t pieces, piece_bytes;       /* of the streams that ended OK */
+    struct histogram first_piece;       /* the latency until a stream's first piece */
     struct bench_checks checks;
 };
 

@@ -3,6 +3,7 @@
 
 static const struct workload workloads[] = {
     {"req", ENGINE_CALLS, PROTOCOL_WEFT, "request", 200, NULL},
+    {"stream", ENGINE_CALLS, PROTOCOL_WEFT, "piece", 20, NULL},
     {"direct", ENGINE_CALLS, PROTOCOL_WEFT, "request", 200, NULL},
     {"broadcast", ENGINE_CALLS, PROTOCOL_WEFT, "recipient", 20, NULL},
     {"session", ENGINE_CALLS, PROTOCOL_WEFT, "command", 200, "close, conflate, roles, set or get"},

@@ -5,8 +5,8 @@
 #include "bench/bench.h"
 
 #define WORKLOAD_NAMES                                                                             \
-    "req, direct, broadcast, session, missing, auth, pubsub, emit, mqtt, nats, fleet, conn, "      \
-    "churn or cmd"
+    "req, stream, direct, broadcast, session, missing, auth, pubsub, emit, mqtt, nats, fleet, "    \
+    "conn, churn or cmd"
 
 /* The part of weftbench that runs a workload. */
 enum workload_engine {

@@ -22,6 +22,7 @@ static struct {
     uint32_t children_count;
     uint64_t begun_ns, measure_ns, end_ns; /* 0: not begun */
     uint64_t cpu_before_ns, cpu_ns;
+    uint64_t clients_before_ns, clients_ns;
     struct histogram latency;
 } peer;
 
@@ -72,17 +73,28 @@ uint32_t peer_fan_received(uint32_t subscriber)
     return more;
 }
 
-uint64_t peer_nodes_cpu_ns(const struct peer_run *run)
+static uint64_t processes_cpu_ns(const pid_t *pids, uint32_t count)
 {
     uint64_t sum_ns = 0;
-    for (uint32_t i = 0; i < run->nodes_count; i++) {
+    for (uint32_t i = 0; i < count; i++) {
         clockid_t clock;
         struct timespec used = {0};
-        if (clock_getcpuclockid(run->nodes[i], &clock) == 0)
+        if (clock_getcpuclockid(pids[i], &clock) == 0)
             (void)clock_gettime(clock, &used);
         sum_ns += (uint64_t)used.tv_sec * 1000000000u + (uint64_t)used.tv_nsec;
     }
     return sum_ns;
+}
+
+uint64_t peer_nodes_cpu_ns(const struct peer_run *run)
+{
+    return processes_cpu_ns(run->nodes, run->nodes_count);
+}
+
+static uint64_t clients_cpu_ns(void)
+{
+    return processes_cpu_ns(&(pid_t){getpid()}, 1) +
+           processes_cpu_ns(peer.children, peer.children_count);
 }
 
 void peer_stamp(void *payload)
@@ -106,10 +118,13 @@ bool peer_answered(const struct peer_run *run, const void *payload)
         peer.measure_ns = now_ns;
         peer.end_ns = now_ns + run->duration_ns;
         peer.cpu_before_ns = peer_nodes_cpu_ns(run);
+        peer.clients_before_ns = clients_cpu_ns();
     }
     if (now_ns >= peer.end_ns) {
-        if (peer.cpu_ns == 0)
+        if (peer.cpu_ns == 0) {
             peer.cpu_ns = peer_nodes_cpu_ns(run) - peer.cpu_before_ns;
+            peer.clients_ns = clients_cpu_ns() - peer.clients_before_ns;
+        }
         return true;
     }
     histogram_add(&peer.latency, now_ns - sent_ns);
@@ -121,11 +136,12 @@ void peer_finish(const struct peer_run *run)
     double count = (double)peer.latency.count;
     if (peer.latency.count > 0)
         printf("{\"rate\":%.0f,\"p50_us\":%.2f,\"p99_us\":%.2f,\"nodes_cpu_us\":%.4f,"
-               "\"client_bytes\":%.0f}\n",
+               "\"client_bytes\":%.0f,\"clients_cpu_us\":%.4f,\"mean_us\":%.2f}\n",
                count * 1e9 / (double)run->duration_ns,
                (double)histogram_quantile(&peer.latency, 0.50) / 1e3,
                (double)histogram_quantile(&peer.latency, 0.99) / 1e3,
-               (double)peer.cpu_ns / 1e3 / count, run->client_bytes);
+               (double)peer.cpu_ns / 1e3 / count, run->client_bytes,
+               (double)peer.clients_ns / 1e3 / count, histogram_mean(&peer.latency) / 1e3);
     (void)fflush(stdout);
     end_children();
     _exit(peer.latency.count > 0 ? 0 : 1); /* without exit handlers: libraries' threads run on */

@@ -42,9 +42,9 @@ void peer_stamp(void *payload);
 /* Counts one answer if measuring has begun. Returns true when measuring is over. */
 bool peer_answered(const struct peer_run *run, const void *payload);
 
-/* Prints {"rate","p50_us","p99_us","nodes_cpu_us","client_bytes"}; the CPU time is that of a
- * request. Ends the program and all that it forked, with 0, or with 1 if no request was answered.
- * To be called after peer_answered has returned true. */
+/* Prints {"rate","p50_us","p99_us","nodes_cpu_us","client_bytes","clients_cpu_us","mean_us"}; CPU
+ * times are those of a request. Ends the program and all that it forked, with 0, or with 1 if no
+ * request was answered. To be called after peer_answered has returned true. */
 _Noreturn void peer_finish(const struct peer_run *run);
 
 /* Prints what failed, with errno's text, and ends the program and all that it forked. */

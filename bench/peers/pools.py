@@ -21,11 +21,11 @@ import statistics
 import subprocess
 import sys
 import tempfile
-from collections.abc import Iterator
 from typing import Any, NamedTuple
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 from _arena import enter, new_parser  # noqa: E402
+from _rounds import numbers, print_table, summary, turns  # noqa: E402
 from _servers import Node, nats_cluster, run_weftbench  # noqa: E402
 
 NATS = "NATS"
@@ -51,24 +51,6 @@ def start_systems(options: argparse.Namespace, folder: str, count: int) -> dict[
     if not options.no_peers:
         systems[NATS] = ["nats", "-s", ",".join(nats_cluster(folder, count))]
     return systems
-
-
-def turns(names: list[str], rounds: int) -> Iterator[tuple[int, list[str]]]:
-    for number in range(rounds):
-        first = number % len(names)
-        yield number + 1, names[first:] + names[:first]
-
-
-def summary(values: list[float], digits: int = 2) -> str:
-    median = f"{statistics.median(values):,.{digits}f}"
-    return median if len(values) == 1 else \
-        f"{median} ({min(values):,.{digits}f}-{max(values):,.{digits}f})"
-
-
-def print_table(heads: list[str], rows: list[list[str]]) -> None:
-    print(f"\n| {' | '.join(heads)} |\n|" + "---|" * len(heads))
-    for row in rows:
-        print(f"| {' | '.join(row)} |")
 
 
 def compare_cpu(options: argparse.Namespace, systems: dict[str, list[str]]) -> None:
@@ -119,10 +101,6 @@ def compare_latency(options: argparse.Namespace, systems: dict[str, list[str]]) 
          summary([run["p99_us"] / run["ideal_p99_us"] for run in runs]),
          f"{sum(run['sent'] - run['in_time'] for run in runs):,} of "
          f"{sum(run['sent'] for run in runs):,}"] for name, runs in phases.items()])
-
-
-def numbers(text: str) -> list[int]:
-    return [int(word) for word in text.split(",")]
 
 
 def parse_options() -> argparse.Namespace:

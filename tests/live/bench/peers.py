@@ -1,6 +1,6 @@
-"""bench/peers/requests.py, deliveries.py, pools.py and capacity.py run: their programs build, each
-system answers, the tables have their ratios. Without NATS and Bun, which a test need not
-install."""
+"""bench/peers/requests.py, deliveries.py, pools.py, streams.py and capacity.py run: their programs
+build, each system answers, the tables have their ratios. Without NATS and Bun, which a test need
+not install."""
 
 import json
 import os
@@ -70,6 +70,15 @@ def pools_are_compared_between_two_builds(mesh):
         check(done.returncode == 0 and row in done.stdout, f"it prints a table: {done}")
 
 
+def a_lone_piece_is_timed_beside_a_response(_):
+    done = subprocess.run(
+        [sys.executable, "-B", os.path.join(SOURCE, "bench", "peers", "streams.py"), "latency",
+         "--bin", BIN, "--rounds", "1", "--seconds", "0.2", "--nodes", "2"],
+        stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=240, check=False)
+    if "was built without a web port" not in done.stderr + done.stdout:
+        check(done.returncode == 0 and "| 2 | " in done.stdout, f"it prints a table: {done}")
+
+
 def capacity_is_measured_under_a_cpu_limit(mesh):
     chart = os.path.join(mesh.folder, "capacity.svg")
     done = subprocess.run(
@@ -105,4 +114,4 @@ def the_generator_rejects_a_server_that_conflates(mesh):
 run_tests([weft_is_measured_beside_libzmq_by_hand, many_sessions_are_measured_over_both_transports,
            deliveries_are_compared_between_two_configurations,
            pools_are_compared_between_two_builds, capacity_is_measured_under_a_cpu_limit,
-           the_generator_rejects_a_server_that_conflates])
+           a_lone_piece_is_timed_beside_a_response, the_generator_rejects_a_server_that_conflates])

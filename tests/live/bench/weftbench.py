@@ -19,6 +19,16 @@ def bench(*words, code=0):
     return json.loads(done.stdout) if done.stdout else done.stderr
 
 
+def streams_are_counted_by_piece_and_checked(_):
+    report = bench("stream", "--spawn", "2", "--route", "remote", "-c", "2", "-n", "6", "--warmup",
+                   "0s", "--pieces", "300", "-z", "1000", "--window", "5000", "--check")
+    pieces = report["pieces"]
+    check(report["verdict"] == "PASS" and report["outcomes"] == {"OK": 6}, f"all end: {report}")
+    check(pieces["received"] == 1800 and pieces["first"]["latency_us"]["count"] == 6 and
+          round(report["bytes_per_s"] / pieces["per_s"]) == 1000, f"the figures agree: {report}")
+    check(report["cost"]["operation"]["unit"] == "piece", "the cost is that of a piece")
+
+
 def sessions_are_opened_on_nodes_of_its_own(_):
     report = bench("conn", "--spawn", "2", "-c", "60", "--procs", "2", "-r", "300", "--seed", "7")
     check(report["sessions"]["opened"] == 60 and report["verdict"] == "PASS", f"all: {report}")
@@ -195,6 +205,8 @@ def what_can_not_be_is_said(_):
             (("req", "-s", ":7310", "--route", "remote"), "needs two nodes"),
             (("req", "--compare", "/nowhere.json"), "contains no result"),
             (("req", "--hold=1s"), "--hold is an option of conn and fleet, not of req"),
+            (("req", "--pieces", "5"), "options of stream"),
+            (("stream", "--path", "a", "--pieces", "5"), "omit --pieces"),
             (("cmd",), "missing command:"),
             (("cmd", "close", "-c", "4000"), "8000 of them need --procs 2"),
             (("cmd", "open"), "unexpected argument 'open'")):
@@ -209,6 +221,7 @@ run_tests([requests_cross_processes_and_nodes_and_are_checked,
            requests_on_one_node_cost_no_message_between_nodes, an_open_loop_times_from_the_schedule,
            what_comes_late_is_not_fast, a_result_is_compared_with_an_older_one,
            updates_come_to_subscribers_on_other_nodes, sessions_churn_under_requests,
+           streams_are_counted_by_piece_and_checked,
            a_signal_ends_a_run_and_its_processes, sessions_are_opened_on_nodes_of_its_own,
            what_a_node_refuses_is_counted_by_reason, the_oldest_session_makes_room_for_the_next,
            sessions_that_lose_their_node_are_counted_or_go_on_elsewhere,
