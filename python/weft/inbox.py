@@ -53,6 +53,9 @@ ROUTES_MAX = 65536  # paths whose entries are remembered
 RETAINED_MAX = 100_000  # paths that an entry remembers
 MISSED_MAX = 1024  # paths whose losses a stale entry counts; further ones count for its selector
 COMPARE_S, PAGE = 0.25, 10000
+# A backlog can fill the window before open() has returned, so a program has so long to subscribe
+# before its subscription is reported as missing.
+STALE_S = 5.0
 
 DeadLetter = Callable[[Update, BaseException], Any]
 
@@ -699,8 +702,7 @@ class Inbox:
         if not chosen and "position" in fields and self._entries.get(entry.key) is entry:
             entry.held.append(job)
             if len(entry.held) == INBOX_WINDOW:
-                LOG.warning("the session receives nothing more until the program subscribes to %r "
-                            "again, or calls drop_stale_subscriptions()", entry.key.selector)
+                self._session.call_later(STALE_S, _warn_if_held, entry)
             return
         if entry.key.group and chosen:
             entry.offered += 1
@@ -730,3 +732,9 @@ class Inbox:
             self._offer(entry, job)
         else:
             job.delivery.finish()
+
+
+def _warn_if_held(entry: _Entry) -> None:
+    if len(entry.held) >= INBOX_WINDOW:
+        LOG.warning("the session receives nothing more until the program subscribes to %r again, "
+                    "or calls drop_stale_subscriptions()", entry.key.selector)

@@ -10,6 +10,7 @@ from _client import ClientTest, until
 
 import weft
 from weft import wire
+from weft.credit import INBOX_WINDOW
 from weft.numbers import Code, Ended, Kind, Reason, Type
 
 JOBS_TAG = 2647275362367719  # of the group w on jobs/**; the same in every client
@@ -488,6 +489,27 @@ class Durable(EmitTest):
         self.assertEqual(await self.fields(a, Kind.UNSUBSCRIBE, "subscription"),
                          [{"selector": "old/+", "emitted": True}])
         self.assertEqual(await self.acks(a), ["2"])
+
+    def return_to_backlog(self):
+        self.nodes[0].say(Kind.SUBSCRIPTIONS, body=wire.groups_encode("subscription", [
+            {"selector": "jobs/+", "emitted": True, "tag": 77}]))
+        logging.disable(logging.NOTSET)
+        for position in range(1, INBOX_WINDOW + 1):
+            job(self.nodes[0], position)
+
+    async def test_a_backlog_before_the_subscription_is_no_reason_to_warn(self):
+        with self.assertNoLogs("weft", "WARNING"):
+            self.return_to_backlog()
+            await self.subscribe("jobs/+", delivery=1)
+            await asyncio.sleep(60)
+        self.assertEqual(len(self.seen), INBOX_WINDOW)
+
+    async def test_a_subscription_that_stays_missing_is_logged(self):
+        with self.assertLogs("weft", "WARNING") as logged:
+            self.return_to_backlog()
+            await asyncio.sleep(60)
+        line, = logged.output
+        self.assertIn("until the program subscribes to 'jobs/+'", line)
 
     async def test_leaving_a_loop_keeps_the_subscription_and_its_messages(self):
         a = self.nodes[0]
