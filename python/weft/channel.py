@@ -4,7 +4,6 @@ calls that the node has to answer. It can have several connections in a row."""
 from __future__ import annotations
 
 import asyncio
-import math
 from collections.abc import Callable, Iterable
 from typing import Any
 
@@ -37,8 +36,7 @@ class Channel:
         self.node = self.address = ""
         self.is_open = False
         self.is_drained = False  # as in the GOODBYE of a node that the session has left
-        self.greeted_at = 0.0  # when the connection began, by the backlog's clock
-        self.lost_before = -math.inf  # the same, of the last one that skipped the node's messages
+        self.skips = 0  # resumptions that have skipped some of the node's messages
         self.acknowledges = False  # as in WELCOME
         self.is_unconflated = False  # the current frame has had the flag UNCONFLATED
         self.heard = 0.0  # when the last frame came
@@ -49,6 +47,7 @@ class Channel:
         self._urgent: list[bytes] = []  # frames of the connection that it could not take yet
         self._goodbye = b""  # the frame that follows the outbox
         self.is_flushing = False  # flush() is scheduled
+        self._is_grant_postponed = False
         self._backlog = backlog
         self._flushed_at = self._job_began = 0.0
 
@@ -64,7 +63,7 @@ class Channel:
         Raises Unreachable."""
         self.hang_up()
         self._urgent.clear()
-        self._goodbye, self.greeted_at = b"", self._backlog.clock()
+        self._goodbye = b""
         self._link, self.address = connection.link, connection.address
         self._link.bind(self._frame, self.flush, self._ended)
         self.greeting = greeting = self.loop.create_future()
@@ -153,18 +152,47 @@ class Channel:
         """Whether a part of a frame has been read."""
         return self._link.is_receiving()
 
-    def grant(self) -> None:
-        """Sends GRANT if one is due. Responses are never refused, so it is withheld while many of
-        them wait to be sent."""
+    def grant(self, frame: bytearray | None = None) -> None:
+        """Sends GRANT if one is due, or adds it to a frame. Responses are never refused, so it is
+        withheld while many of them wait to be sent."""
         window = self.credit.window
         if not self.is_open or self.outbox.answer_bytes > window.bytes_max:
             return
         # Extra credit for answers would only lengthen the backlog, behind which they wait.
         grant = self.credit.grant(not self._backlog.is_active and
                                   (bool(self.calls) or window.awaits_stream()))
-        if grant is not None:
-            self.tell(Kind.GRANT, "client_grant", received_seq=self.credit.received,
-                      messages_limit=grant[0], bytes_limit=grant[1])
+        if grant is None:
+            return
+        fields = {"received_seq": self.credit.received, "messages_limit": grant[0],
+                  "bytes_limit": grant[1]}
+        if frame is None:
+            self.tell(Kind.GRANT, "client_grant", 0, **fields)
+        else:
+            frame += wire.message(Kind.GRANT, wire.encode("client_grant", fields))
+
+    def postpone_grant(self) -> None:
+        """Holds the current frame's GRANT back for one turn of the loop, for flush_with_grant()."""
+        if not self._is_grant_postponed:
+            self._is_grant_postponed = True
+            self.loop.call_soon(self._grant_postponed)
+
+    def _grant_postponed(self) -> None:
+        self._is_grant_postponed = False
+        self.grant()
+
+    def flush_with_grant(self) -> None:
+        """Sends what waits, in one frame with a GRANT that is due. A stream's large piece makes
+        both GRANT and STREAM_ACK due, and a second frame would cost more than the piece."""
+        if self.is_open and not self._urgent:
+            self.outbox.flush(self._send_with_grant)
+
+    def _send_with_grant(self, frame: bytes) -> bool:
+        self.grant(grant := bytearray())
+        if self._link.send(frame + grant):
+            return True
+        if grant:
+            self._urgent.append(wire.ENVELOPE + grant)
+        return False
 
     # ---- receiving ----
 
@@ -200,7 +228,8 @@ class Channel:
                     backlog.put(self, message)
         except wire.Malformed as why:
             self._malformed(why)
-        self.grant()
+        if not self._is_grant_postponed:
+            self.grant()
 
     def _admit(self, message: Message) -> None:
         """Starts a request or login, or queues it."""

@@ -33,7 +33,6 @@ EAGER_PIECES = 8  # few, because a process that was merely preempted looks block
 _AFTER_READERS_S = 1e-9
 _LENGTH = struct.Struct("<I")
 _OUTCOME_BYTES = len(wire.encode("response", {"outcome": 0}))
-LOST = "the handler's client has lost messages while it reconnected"
 
 # Encodes the response's headers. Raises Error if they are invalid, or too large beside this body.
 EncodeHeaders = Callable[[bytes], bytes]
@@ -73,11 +72,6 @@ class Producers:
             elif not is_async and hasattr(iterator, "close"):
                 iterator.close()
 
-    def after_loss(self) -> list[Job]:
-        """Returns the jobs whose stream had begun when their channel lost messages."""
-        return [job for job in self.jobs.values() if job.producer is not None and
-                job.producer.offset and job.producer.may_lack_cancel()]
-
     async def wait_for_ack(self, room: asyncio.Future[None], gap: float) -> None:
         """Waits for room. The acknowledgement comes behind all that the node holds for this
         session, so it gets extra credit, as the answer to a call does. That ends after `gap`, or a
@@ -115,7 +109,6 @@ class Producer:
                                 "stream() instead of request()")
         session = producers.session
         self.offset = 0  # after the last message that was sent
-        self._read_at: float = job.deadline - fields.get("timeout_ms", 0) / 1000
         self._producers, self._job, self._path, self._headers = producers, job, path, headers
         self._window: int = fields["window"]
         self._gap: float = fields.get("gap_ms", math.inf) / 1000
@@ -173,8 +166,6 @@ class Producer:
             self._producers.session.check_size(len(body) + TEXT_BYTES)
         except Error as why:
             raise self._unsendable(why) from None
-        if not self.offset and self.may_lack_cancel():
-            raise StreamFailure(LOST)
         channel = self._job.work[0]
         if self._batch:
             self._send_batch()
@@ -224,10 +215,6 @@ class Producer:
         if not self.offset:
             self._producers.jobs.drop_deadline(self._job, self._gap)
         self.offset += len(body) + wire.STREAM_MESSAGE_BYTES
-
-    def may_lack_cancel(self) -> bool:
-        """Returns whether a resumption has lost messages since the request arrived."""
-        return self._read_at < self._job.work[0].lost_before
 
     def acknowledge(self, consumed: int) -> None:
         """Moves the window."""

@@ -27,7 +27,7 @@ from .nested import PARENT, Parent, abandon
 from .numbers import Code, Kind, Type
 from .occupancy import Occupancy
 from .paths import normal_path
-from .producers import LOST, Producers, StreamFailure, is_stream
+from .producers import Producers, StreamFailure, is_stream
 from .records import NOBODY, NodeAnswer, Previous, answers_of, nodes_of
 from .responses import TEXT_BYTES, headers_of, success_of
 from .session import Session, check_target, fields_of
@@ -196,7 +196,7 @@ class Requests:
         receivers[Kind.UNREGISTER] = self._unregistered
         backlog = self._session.backlog
         self._session.left += self._at_work.cancel_all, backlog.drop_work
-        self._session.resumed.append(self._end_streams_after_loss)
+        self._session.skipped.append(self._end_streams_after_loss)
         self._session.leaving.append(backlog.drop_work)
         self._session.connected += backlog.resume, self._at_work.note_connection
 
@@ -695,12 +695,14 @@ class Requests:
 
     def _end_streams_after_loss(self) -> None:
         """Ends the streams whose CANCEL may be among the messages that a resumption has lost. They
-        have no deadline, so their handlers would wait forever."""
-        for job in self._producers.after_loss():
-            self._at_work.claim_answer(job)
-            self._respond(job.work, Code.HANDLER_ERROR, LOST,
-                          times=self._times(job) + _failure_fields(job))
-            self._at_work.cancel(job.work)
+        have no deadline, so their handlers would wait forever. For a stream that begins later, the
+        node repeats the CANCEL."""
+        for job in list(self._at_work.values()):
+            if job.work[0] is self._session.here and (end := _failure_fields(job)):
+                self._at_work.claim_answer(job)
+                self._respond(job.work, Code.HANDLER_ERROR, "the handler's client has lost "
+                              "messages while it reconnected", times=self._times(job) + end)
+                self._at_work.cancel(job.work)
 
     def _respond(self, work: Work, code: Code, text: str, headers: bytes = b"",
                  times: bytes = b"") -> None:

@@ -113,6 +113,7 @@ class Session:
         # Called at a new node: whether the session is still the same.
         self.begun: list[Callable[[bool], None]] = []
         self.resumed: list[Callable[[], None]] = []  # called when messages may have been lost
+        self.skipped: list[Callable[[], None]] = []  # called when some certainly have
         self.connected: list[Callable[[], None]] = []  # called for each connection with a session
         self.resent: set[int] = set()  # calls that their owner encodes again for another node
         self.user: object = object()  # replaced by each login; None during one
@@ -463,10 +464,7 @@ class Session:
         self._adopt(fields, is_resumed)
         channel.node, channel.is_open = fields["node"], True
         if is_same_node:
-            if fields.get("resumed_seq", 0) != channel.credit.received:
-                channel.lost_before = channel.greeted_at
-            channel.credit.begin(fields.get("resumed_seq", 0))
-            channel.outbox.rewind(fields.get("received_seq", 0))
+            self._resume(channel, fields)
         else:
             self._token = b"" if self._named else token or (self._token if is_resumed else b"")
             self.key_epoch += not self.is_resumed_by_name
@@ -483,6 +481,16 @@ class Session:
         self._opened(channel, Opened(
             fields["session"], channel.node, fields.get("mesh", ""), channel.address,
             self.is_resumed, is_recovered, self._dropped(fields.get("dropped", b""))), message.body)
+
+    def _resume(self, channel: Channel, fields: dict[str, Any]) -> None:
+        """Continues at the same node, from the positions in its WELCOME."""
+        has_skipped = fields.get("resumed_seq", 0) != channel.credit.received
+        channel.credit.begin(fields.get("resumed_seq", 0))
+        channel.outbox.rewind(fields.get("received_seq", 0))
+        if has_skipped:
+            channel.skips += 1
+            for callback in self.skipped:
+                callback()
 
     def _adopt(self, fields: dict[str, Any], is_resumed: bool) -> None:
         """Notes the fields of WELCOME. is_resumed: by the token"""

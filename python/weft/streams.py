@@ -72,7 +72,7 @@ class Reader:
         self._received = self._opened = self._acknowledged = 0  # offsets
         # The attempt in flight:
         self._channel: Channel = session.here
-        self._number, self._sent_at = 0, 0.0
+        self._number = self._skips = 0
         self._answer: asyncio.Future[Message] | None = None
         self._timer: asyncio.TimerHandle | None = None
         self._gap = self._piece_due = self._end_due = math.inf
@@ -117,7 +117,7 @@ class Reader:
             self._acknowledged = self._opened
             fields = wire.encode("stream_ack", {"consumed": self._opened})
             self._channel.say(Kind.STREAM_ACK, fields, number=self._number)
-            self._channel.flush()
+            self._channel.flush_with_grant()
 
     async def _wait(self) -> None:
         self.start()
@@ -200,7 +200,7 @@ class Reader:
             timeout, correlation = parent.inherit(channel, timeout)
         fields = encode(timeout, parent=correlation)
         session.check(len(fields) + len(body))
-        self._number, self._sent_at, self._gap = session.number(), session.backlog.clock(), timeout
+        self._number, self._skips, self._gap = session.number(), channel.skips, timeout
         answered: asyncio.Future[Message] = session.loop.create_future()
         self._answer = answered
         channel.streams[self._number] = self._receive
@@ -246,6 +246,8 @@ class Reader:
             self._received += len(message.body) + wire.STREAM_MESSAGE_BYTES
             self._messages.append((fields["type"], message.body))
             self._wake()
+            if self._waiters and 2 * (self._received - self._acknowledged) >= self._window:
+                self._channel.postpone_grant()
 
     def _fail(self, why: Error) -> None:
         if self._answer is not None and not self._answer.done():
@@ -268,7 +270,7 @@ class Reader:
         now = session.loop.time() - session.backlog.lag()  # a timely message may wait there
         due = self._piece_due
         if self._received and not (self._is_waiting() and
-                                   (not channel.is_open or self._sent_at < channel.lost_before)):
+                                   (not channel.is_open or channel.skips != self._skips)):
             due = self._piece_due = now + self._gap + GRACE_S
         if now < min(due, self._end_due):
             delay = min(due, self._end_due) - now

@@ -15,6 +15,7 @@ from .numbers import Code, Type, named
 
 _INT64 = struct.Struct("<q")
 _DOUBLE = struct.Struct("<d")
+_json_of = json.JSONEncoder(ensure_ascii=False, allow_nan=False).encode  # dumps() makes one a call
 
 
 class Json:
@@ -44,7 +45,7 @@ def value_encode(value: Value) -> tuple[int, bytes]:
         if isinstance(value, (bytes, bytearray, memoryview)):
             return Type.BINARY, bytes(value)
         data = value.value if isinstance(value, Json) else value
-        return Type.JSON, json.dumps(data, ensure_ascii=False, allow_nan=False).encode()
+        return Type.JSON, _json_of(data).encode()
     except (TypeError, ValueError, struct.error, RecursionError) as why:
         raise Error(Code.INVALID_ARGUMENT, f"a value of the type {kind.__name__} can't be sent: "
                     f"{why}") from None

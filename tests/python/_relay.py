@@ -76,6 +76,8 @@ class Relay(Node):
             self.pass_on(self.worker, kind, wire.encode("request", request), body, number)
         elif number in self.pending:
             self._continue(message, self.pending[number])
+        elif kind == Kind.STREAM_DATA and "offset" not in wire.decode("stream_data", fields):
+            self.pass_on(session, Kind.CANCEL, number=number)  # the first one may have been lost
 
     def _continue(self, message, state):
         kind, _, number, fields, body = message

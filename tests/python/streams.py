@@ -209,6 +209,14 @@ class FlowControl(StreamTest):
             self.assertEqual((self.made, self.batches()), (2, [1]))
             self.assertEqual([await anext(stream) for _ in range(3)], [1, 2, 3])
 
+    async def test_a_large_piece_costs_its_caller_one_frame(self):
+        stream = await self.served(lambda _: itertools.repeat(bytes(70_000), 20))
+        link, frames = self.node.link_of(self.caller.session), []
+        link.send = lambda frame, send=link.send: (frames.append(frame), send(frame))[1]
+        await read(stream)
+        self.assertEqual([[each.kind for each in wire.messages(frame)] for frame in frames[1:20]],
+                         [[Kind.STREAM_ACK, Kind.GRANT]] * 19)
+
     async def test_a_stream_keeps_its_slot(self):
         await self.worker.handle("job", self.numbers, concurrency=1)
         async with self.caller.stream("job", 0, timeout=1) as first:
