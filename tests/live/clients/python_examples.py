@@ -104,11 +104,13 @@ def the_worker_stops_on_sigterm(mesh):
     check(printed(worker) == "finished\n", "it shuts down")
 
 
-def workers_have_limits_keys_and_headers(mesh):
+def the_examples_of_handlers_run(mesh):
     a = mesh.start("a")
     mesh.wait_ready(a)
     for heading, expected in (("Concurrency", "['report 0', 'report 1', 'report 2']\n"),
-                              ("Affinity and headers", "tea for ada {'language': 'fr'}\n")):
+                              ("Affinity and headers", "tea for ada {'language': 'fr'}\n"),
+                              ("Streams", "{'row': 0}\n{'row': 1}\n{'row': 2}\n"),
+                              ("Canary releases", ""), ("Hooks", "orders served for acme\n")):
         program = section(heading, a.clients)
         program = program.replace("principal='ada', credentials='open sesame'", "")
         out = printed(run(mesh, {"worker": program}, "worker"))
@@ -165,4 +167,4 @@ async def fetch_token():
 if __name__ == "__main__":
     _web.need_port()
     run_tests([all_six_run_as_they_stand, the_worker_stops_on_sigterm,
-               workers_have_limits_keys_and_headers, those_of_the_sections_run_too])
+               the_examples_of_handlers_run, those_of_the_sections_run_too])
