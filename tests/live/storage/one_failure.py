@@ -2,6 +2,7 @@
 
 import asyncio
 import signal
+from pathlib import Path
 
 import _partitions
 from _disks import DiskMachines, cut_power, disk_is
@@ -10,6 +11,7 @@ from _mesh import check, run_tests, wait_until
 from _python import LIMIT_S, weft
 
 PATHS = [f"seats/{i}" for i in range(24)]  # enough for each node to order some
+ROW_ABSENT = b"\x02\x02"  # in last_members.c: that state, and the length of a name such as n0
 
 
 def call(node, action):
@@ -159,6 +161,10 @@ def the_later_write_prevails(mesh, restart=None):
 
 def also_if_its_node_restarts_in_the_partition(mesh):
     def restart(machines, node):
+        # Until its file lists the others as absent, the node would wait for them at its start.
+        file = Path(f"{node.volume}.topics.sessions")
+        wait_until(lambda: all(ROW_ABSENT + name in file.read_bytes() for name in (b"n0", b"n1")),
+                   f"{node.name} has saved the loss of its peers")
         node.kill()
         node = spawn(machines, 2, 3)
         mesh.wait_ready(node)
