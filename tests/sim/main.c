@@ -125,6 +125,8 @@ static const struct argp_option options[] = {
      "slow clients receive more than their queues hold, and handlers hang", 0},
     {"workers", KEY_SUBJECT + SUBJECT_WORKERS, NULL, 0,
      "callers overload pools of limited, slow and failing workers, with keys and headers", 0},
+    {"streams", KEY_SUBJECT + SUBJECT_STREAMS, NULL, 0,
+     "workers stream their responses to callers that pause, cancel and lose their lines", 0},
     {"traces", KEY_SUBJECT + SUBJECT_TRACES, NULL, 0, "an operator traces other clients", 0},
     {"tenants", KEY_SUBJECT + SUBJECT_TENANTS, NULL, 0,
      "one tenant exhausts small limits and quotas, and another must not notice", 0},

@@ -21,7 +21,7 @@ elif [ "${1:-}" = --rest ]; then
 else
     simulate --seed 1 --runs 100 --minutes 0.5
     simulate --seed 3001 --runs 150 --minutes 0.5
-    for workload in movers shared rooms texts limits bursts traces retries expiry workers; do
+    for workload in movers shared rooms texts limits bursts traces retries expiry workers streams; do
         simulate --seed 3001 --runs 20 --minutes 0.5 "--$workload"
     done
     simulate --seed 3001 --runs 10 --minutes 0.5 --emit
@@ -64,6 +64,7 @@ simulate --seed 1 --runs 100 --minutes 0.5 --limits
 simulate --seed 1 --runs 60 --minutes 0.5 --bursts
 simulate --seed 1 --runs 100 --minutes 0.5 --workers
 simulate --seed 1 --runs 40 --minutes 0.5 --workers --nodes 3 --faults none
+simulate --seed 1 --runs 100 --minutes 0.5 --streams
 simulate --seed 1 --runs 20 --minutes 0.5 --traces
 simulate --seed 1 --runs 40 --minutes 0.5 --tenants
 simulate --seed 1 --runs 100 --minutes 0.5 --retries

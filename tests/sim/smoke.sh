@@ -8,7 +8,7 @@ set -u
 
 simulate --seed 4001 --runs 10 --minutes 0.5
 for workload in movers shared messages texts rooms disks limits bursts traces tenants retries \
-    grants expiry workers; do
+    grants expiry workers streams; do
     simulate --seed 4001 --runs 2 --minutes 0.5 "--$workload"
 done
 simulate --seed 4001 --runs 2 --minutes 0.5 --retries --majority

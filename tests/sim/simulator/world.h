@@ -124,6 +124,7 @@ enum world_subject {
     SUBJECT_MQTT,
     SUBJECT_LINKS,
     SUBJECT_WORKERS,
+    SUBJECT_STREAMS,
     SUBJECTS
 };
 

@@ -50,6 +50,7 @@ extern const struct concern workload_visits, workload_requests, workload_command
     workload_listeners, workload_direct, workload_logins, workload_missing, workload_topics,
     workload_takeovers, workload_shared, workload_messages, workload_rooms, workload_texts,
     workload_limits, workload_retries, workload_grants, workload_expiry, workload_lost_handler,
-    workload_devices, workload_bursts, workload_tenants, workload_traces, workload_workers;
+    workload_devices, workload_bursts, workload_tenants, workload_traces, workload_workers,
+    workload_streams;
 
 #endif

@@ -69,6 +69,7 @@ enum sim_clients_matter {
     MATTER_AMENDMENTS,
     MATTER_DEVICES,
     MATTER_JOB,
+    MATTER_STREAM,
 };
 
 static inline uint64_t sim_clients_correlation(enum sim_clients_matter matter, uint32_t number)

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "mesh/base/require.h"
+#include "tests/sim/workloads/streams/sim_streamers.h"
 #include "tests/sim/workloads/workers/sim_workers.h"
 
 enum {
@@ -25,14 +26,14 @@ static const struct concern *const concerns[] = {
     &workload_takeovers, &workload_shared,   &workload_messages,     &workload_rooms,
     &workload_texts,     &workload_limits,   &workload_retries,      &workload_grants,
     &workload_expiry,    &workload_devices,  &workload_lost_handler, &workload_bursts,
-    &workload_tenants,   &workload_traces,   &workload_workers};
+    &workload_tenants,   &workload_traces,   &workload_workers,      &workload_streams};
 enum { CONCERNS = sizeof concerns / sizeof concerns[0] };
 
 /* In these, visitors come back at any node. */
 #define SUBJECTS_OF_MOVERS                                                                         \
     (SUBJECT_BIT(SUBJECT_MOVERS) | SUBJECT_BIT(SUBJECT_MESSAGES) | SUBJECT_BIT(SUBJECT_TEXTS) |    \
      SUBJECT_BIT(SUBJECT_ROOMS) | SUBJECT_BIT(SUBJECT_LIMITS) | SUBJECT_BIT(SUBJECT_GRANTS) |      \
-     SUBJECT_BIT(SUBJECT_WORKERS))
+     SUBJECT_BIT(SUBJECT_WORKERS) | SUBJECT_BIT(SUBJECT_STREAMS))
 
 struct workload {
     struct sim_clients *clients;
@@ -88,6 +89,8 @@ struct workload *workload_new(struct world *world, const struct faults *faults)
     }
     if (world->subject == SUBJECT_WORKERS)
         visitors = WORKERS_VISITORS;
+    if (world->subject == SUBJECT_STREAMS)
+        visitors = STREAMS_VISITORS;
     workload->clients = sim_clients_new(world, is_empty ? 0 : visitors, has_readers ? readers : 0);
     workload->clients->are_movers = (SUBJECT_BIT(world->subject) & SUBJECTS_OF_MOVERS) != 0;
     for (size_t i = 0; i < CONCERNS; i++)
