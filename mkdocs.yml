@@ -24,6 +24,7 @@ nav:
       - concepts/membership.md
       - concepts/request-reply.md
       - concepts/workers.md
+      - concepts/streaming.md
       - concepts/sessions.md
       - concepts/session-control.md
       - concepts/broadcasts.md

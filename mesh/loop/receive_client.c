@@ -210,6 +210,14 @@ static enum error handle_ack(struct mesh *mesh, struct session *session,
     return is_applied ? ERROR_OK : emitter_from_session(mesh->services->emitter, session, message);
 }
 
+static enum error handle_deltas_off(struct mesh *mesh, struct session *session,
+                                    const struct message *message)
+{
+    session->supports_deltas = false;
+    sessions_send_done(mesh->sessions, session, message->correlation);
+    return ERROR_OK;
+}
+
 static enum error dispatch_message(struct mesh *mesh, struct session *session,
                                    const struct message *message)
 {
@@ -249,9 +257,7 @@ static enum error dispatch_message(struct mesh *mesh, struct session *session,
     case KIND_KEEP:
         return topics_from_session(mesh->topics, session, message);
     case KIND_DELTAS_OFF:
-        session->supports_deltas = false;
-        sessions_send_done(mesh->sessions, session, message->correlation);
-        return ERROR_OK;
+        return handle_deltas_off(mesh, session, message);
     case KIND_REQUESTS: /* packs that could not be read */
     case KIND_RESPONSES:
     case KIND_HELLO: /* a second HELLO */

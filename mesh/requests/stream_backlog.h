@@ -1,4 +1,4 @@
-/* stream_backlog.h - holds the pieces of streams while the queue to their caller, or to its node, is
+/* stream_backlog.h - holds the pieces of streams while the queue to their caller or its node is
  * congested. Each stream is bounded by its window, but a thousand of them would still overflow the
  * queue, and every other message would wait behind them. A backlog passes its messages on in small
  * portions instead, each when the previous one has left the queue. It outlives the requests.

@@ -188,7 +188,7 @@ static void await_ends(struct streams *work, struct world *world)
             return;
         world_run_ms(world, MOVERS_STEP_MS);
     }
-    fail_unless_forged(work->check.faults, world, "stream-ends",
+    fail_unless_forged(work->check.faults, world, "endings",
                        open != 0 ? "stream %u has no end" : "the job of stream %u is left waiting",
                        open != 0 ? open : running);
 }
@@ -199,7 +199,7 @@ static void expect_success(struct streams *work, struct world *world, struct str
     await_ends(work, world);
     const struct stream_call *ended = &work->check.calls[number - 1];
     if (!ended->has_ended || ended->outcome != ERROR_OK)
-        fail_unless_forged(work->check.faults, world, "stream-ends",
+        fail_unless_forged(work->check.faults, world, "endings",
                            "stream %u fails after %u pieces, although nothing was lost", number,
                            ended->received);
 }
@@ -207,7 +207,7 @@ static void expect_success(struct streams *work, struct world *world, struct str
 static void probe(void *state, struct world *world)
 {
     struct streams *work = state;
-    const struct movers movers = {.clients = work->check.clients, .name = "stream-ends"};
+    const struct movers movers = {.clients = work->check.clients, .name = "endings"};
     movers_come_home(&movers, world);
     work->is_probing = true;
     await_ends(work, world);
