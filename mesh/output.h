@@ -271,7 +271,7 @@ static inline const char *mesh_denial_text(uint64_t denial)
       "per path and minute, and 20 in all.", "")                                                   \
     /* texts: path, why */                                                                         \
     X(STREAM_OVERFLOWED, warn, "stream-overflowed", "path why",                                    \
-      "This node has ended a stream, because the pieces that wait for slow connections fill "       \
+      "This node has ended a stream, because the pieces that wait for slow connections fill "      \
       "their share of `memory.queues`. At most 20 lines per minute.", "")                          \
     /* texts: path, why; values: concurrency */                                                    \
     X(HANDLER_LIMITED, info, "handler-limited", "path why concurrency",                            \

@@ -21,7 +21,8 @@ elif [ "${1:-}" = --rest ]; then
 else
     simulate --seed 1 --runs 100 --minutes 0.5
     simulate --seed 3001 --runs 150 --minutes 0.5
-    for workload in movers shared rooms texts limits bursts traces retries expiry workers streams; do
+    for workload in movers shared rooms texts limits bursts traces retries expiry workers \
+        streams; do
         simulate --seed 3001 --runs 20 --minutes 0.5 "--$workload"
     done
     simulate --seed 3001 --runs 10 --minutes 0.5 --emit
