@@ -439,6 +439,7 @@ static void add_handler_rows(const struct commands *commands, struct rows *rows,
     while (added < max_rows &&
            directory_next_handler(commands->env.directory, &cursor, &kind, &entry)) {
         const struct node *node = peers_find(commands->env.peers, entry.instance);
+        uint64_t share = kind == HANDLER_REQUEST ? handler_value_decode(entry.value).share : 0;
         struct handler_row row = {
             .kind = (uint8_t)kind,
             .path = entry.path,
@@ -447,6 +448,8 @@ static void add_handler_rows(const struct commands *commands, struct rows *rows,
             .state = (uint8_t)entry.state,
             .is_silent = kind == HANDLER_REQUEST && entry.state == SESSION_ACTIVE &&
                          handler_value_is_silent(entry.value),
+            .has_share = share != 0,
+            .share = share != 0 ? handler_value_parts(share) : 0,
         };
         if (!rows_add(rows, &row))
             break;
@@ -492,13 +495,13 @@ static void offer_stats_row(struct stats_rows *stats, const struct handler_row *
     stats->total++;
 }
 
-static void add_registration_rows(const struct commands *commands, bool only_workers,
+static void add_registration_rows(const struct commands *commands, const struct command *command,
                                   struct stats_rows *stats)
 {
     const struct local_handler *local_handler = NULL;
     while ((local_handler =
                 local_handlers_next(commands->requests->local_handlers, local_handler)) != NULL) {
-        if (only_workers && !handler_load_is_worker(local_handler->kind))
+        if (command->with_details && !handler_load_is_worker(local_handler->kind))
             continue;
         if (stats->total > stats->rows.shown) { /* the result is full */
             stats->total++;
@@ -506,7 +509,7 @@ static void add_registration_rows(const struct commands *commands, bool only_wor
         }
         struct strbuf text;
         const struct session *session = sessions_at(commands->env.sessions, local_handler->session);
-        const struct handler_row row = {
+        struct handler_row row = {
             .kind = local_handler->kind,
             .path = local_handlers_path(local_handler),
             .node = own_name(commands),
@@ -522,7 +525,14 @@ static void add_registration_rows(const struct commands *commands, bool only_wor
             .reserved = local_handler->reserved,
             .refused = local_handler->refused,
             .is_silent = local_handler->is_silent && sessions_is_attached(session),
+            .has_share = local_handler->has_share,
+            .share = local_handler->share,
+            .version = local_handlers_version(local_handler),
         };
+        if (command->with_clients) {
+            (void)properties_find(&session->properties, span_text("$Principal"), &row.principal);
+            (void)properties_find(&session->properties, span_text("$ClientIP"), &row.address);
+        }
         offer_stats_row(stats, &row);
     }
 }
@@ -565,7 +575,7 @@ static void query_handler_stats(struct commands *commands, const struct command 
             add_queue_rows(commands, &stats);
             add_avoided_rows(commands, &stats);
         }
-        add_registration_rows(commands, command->with_details, &stats);
+        add_registration_rows(commands, command, &stats);
         reply->result.total = reply->result.matched = stats.total;
     } while (!stats.rows.is_writing && rows_start_writing(commands, &stats.rows, reply));
 }

@@ -31,8 +31,8 @@ void commands_prepare(const struct commands *commands, const struct pending_comm
     *forwarded = *command;
     forwarded->id = span_of(pending->id, sizeof pending->id);
     forwarded->timeout_ms = command_gather_left_ms(commands, pending);
-    struct command_author author =
-        command_apply_author(sessions_at(commands->env.sessions, pending->requester));
+    const struct session *requester = sessions_at(commands->env.sessions, pending->requester);
+    struct command_author author = command_apply_author(requester);
     forwarded->asker = author.session;
     forwarded->principal = author.principal;
     forwarded->phase = pending->phase;
@@ -40,6 +40,9 @@ void commands_prepare(const struct commands *commands, const struct pending_comm
     forwarded->arrived_after = forwarded->issued_ms = 0;
     forwarded->heads = (struct span){0};
     forwarded->expect_max = 0; /* this node adds up the counts */
+    forwarded->with_clients =
+        command->verb == COMMAND_HANDLER_STATS &&
+        permissions_allow_somewhere(&requester->permissions, PERMISSION_VIEW_SESSION);
 }
 
 bool commands_forward(struct commands *commands, const struct pending_command *pending,

@@ -54,6 +54,7 @@ static void track_handlers(struct services *services)
     services->commands.auth = &services->auth;
     handler_health_init(&requests->health, &requests->env);
     handler_failures_init(&requests->failures, &requests->env);
+    keyed_init(&requests->splits, &requests->env.context->memory, requests->env.context->instance);
     requests->on_limit_review = adaptive_limit_review;
     handler_slots_init(requests);
     stream_backlog_init(&requests->backlogs, &requests->env);
@@ -176,6 +177,7 @@ void services_destroy(struct services **services)
     moving_handlers_clear(&self->requests.moving);
     handler_health_clear(&self->requests.health);
     handler_failures_clear(&self->requests.failures);
+    keyed_clear(&self->requests.splits);
     handler_silence_clear(&self->requests);
     room_members_destroy(&self->presence.members);
     failover_destroy(&self->failover.arrivals);

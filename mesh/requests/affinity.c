@@ -2,7 +2,7 @@
 #include "mesh/requests/affinity.h"
 
 #include "mesh/directory/directory_search.h"
-#include "mesh/requests/handler_value.h"
+#include "mesh/requests/split_groups.h"
 #include "mesh/sessions/session_table.h"
 #include "mesh/sessions/session_terms.h"
 #include "proto/hash.h"
@@ -59,25 +59,69 @@ uint64_t affinity_find(const struct directory *directory, struct span path, uint
     return best;
 }
 
-/* An announcement's value is the session ID, and then the identity. */
-static uint64_t identity_of_announcement(struct span value)
+/* What an announcement says about a moving handler. */
+struct moving_worker {
+    uint64_t identity, share;
+};
+
+/* Its value is the session ID, the identity, and the share, which nodes of 0.8.0 omit. */
+static struct moving_worker decode_announcement(const struct handler *announcement)
 {
     struct reader reader;
-    reader_init(&reader, value);
+    reader_init(&reader, handler_index_value(announcement));
     (void)reader_span(&reader, sizeof(struct session_id));
-    return reader_u64(&reader);
+    struct moving_worker worker = {.identity = reader_u64(&reader)};
+    worker.share = reader_rest(&reader).bytes >= sizeof worker.share ? reader_u64(&reader) : 0;
+    return worker;
 }
 
-bool affinity_is_moving(const struct directory *directory, struct span path, uint64_t hash,
-                        uint64_t score)
+struct group_search {
+    affinity_filter *filter;
+    void *user;
+    struct split_groups groups;
+    uint8_t group; /* the key's */
+};
+
+static void list_groups(struct group_search *search, const struct handler_path *listed,
+                        const struct handler_path *moving)
 {
-    const struct handler_path *all =
-        directory_has_moving_handlers(directory)
+    for (uint32_t i = 0; listed != NULL && i < listed->count; i++) {
+        const struct handler_entry entry = directory_search_entry(listed->at[i]);
+        if (listed->at[i]->shard->visibility == SHARD_LIVE && search->filter(search->user, &entry))
+            split_groups_add(&search->groups, handler_value_decode(entry.value).share);
+    }
+    for (uint32_t i = 0; moving != NULL && i < moving->count; i++) {
+        if (moving->at[i]->shard->visibility == SHARD_LIVE)
+            split_groups_add(&search->groups, decode_announcement(moving->at[i]).share);
+    }
+    split_groups_weigh(&search->groups);
+}
+
+static bool is_in_group(void *user, const struct handler_entry *entry)
+{
+    const struct group_search *search = user;
+    uint64_t share = handler_value_decode(entry->value).share;
+    return split_groups_find(&search->groups, share) == search->group &&
+           search->filter(search->user, entry);
+}
+
+bool affinity_find_in_group(const struct directory *directory, struct span path, uint64_t hash,
+                            affinity_filter *filter, void *user, bool awaits_moving,
+                            struct handler_entry *owner)
+{
+    struct group_search search = {.filter = filter, .user = user};
+    const struct handler_path *moving =
+        awaits_moving
             ? directory_registered_at(directory, OWNERSHIP_KIND_MOVING + HANDLER_REQUEST, path)
             : NULL;
-    for (uint32_t i = 0; all != NULL && i < all->count; i++) {
-        if (all->at[i]->shard->visibility == SHARD_LIVE &&
-            score_of(hash, identity_of_announcement(handler_index_value(all->at[i]))) > score)
+    list_groups(&search, directory_registered_at(directory, HANDLER_REQUEST, path), moving);
+    search.group = split_groups_of_key(&search.groups, hash);
+    uint64_t score = affinity_find(directory, path, hash, is_in_group, &search, owner);
+    for (uint32_t i = 0; moving != NULL && i < moving->count; i++) {
+        const struct moving_worker worker = decode_announcement(moving->at[i]);
+        if (moving->at[i]->shard->visibility == SHARD_LIVE &&
+            split_groups_find(&search.groups, worker.share) == search.group &&
+            score_of(hash, worker.identity) > score)
             return true;
     }
     return false;

@@ -2,6 +2,9 @@
  * the worker with the highest score for it, so all nodes agree without any shared state, a new
  * worker takes only its share of the keys, and a lost one's keys spread over the rest.
  *
+ * If a handler of the path has a share, a key first belongs to a group (split_groups.h), and then
+ * to the worker with the highest score in it.
+ *
  * A worker's identity is derived from its principal and name, which survive its restart, or else
  * from its session ID, which survives a move. These hashes are part of the node protocol. */
 #ifndef WEFT_MESH_REQUESTS_AFFINITY_H
@@ -26,8 +29,11 @@ typedef bool affinity_filter(void *user, const struct handler_entry *entry);
 uint64_t affinity_find(const struct directory *directory, struct span path, uint64_t hash,
                        affinity_filter *filter, void *user, struct handler_entry *owner);
 
-/* Returns whether a moving handler of the path (moving_handlers.h) has a higher score. */
-bool affinity_is_moving(const struct directory *directory, struct span path, uint64_t hash,
-                        uint64_t score);
+/* Does the same for a path that may have shares. With awaits_moving, the path's moving handlers
+ * (moving_handlers.h) keep their keys. Returns true if one of those owns the key. *owner is then
+ * the next best handler in its group, or unchanged if there is none. */
+bool affinity_find_in_group(const struct directory *directory, struct span path, uint64_t hash,
+                            affinity_filter *filter, void *user, bool awaits_moving,
+                            struct handler_entry *owner);
 
 #endif

@@ -9,6 +9,7 @@
 #include "mesh/queue/send_queue.h"
 #include "mesh/requests/handler_slots.h"
 #include "mesh/requests/stream_state.h"
+#include "mesh/requests/traffic_split.h"
 #include "mesh/requests/wait_chain.h"
 #include "mesh/sessions/large_messages.h"
 #include "proto/pack.h"
@@ -116,6 +117,8 @@ enum error dispatch_by_route(struct requests *requests, struct inflight *infligh
         return error;
     }
     inflight->selection = route->selection;
+    if (route->selection.split != 0)
+        traffic_split_count(requests, &route->selection, inflight->count);
     inflight->queued = route->queue->queued_total;
     inflight->handed_ns = requests->env.context->now_ns;
     uint32_t load =

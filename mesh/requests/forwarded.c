@@ -96,8 +96,9 @@ static struct local_handler *find_substitute(struct requests *requests, struct i
     }
     struct local_handler *local_handler = handler_select_record(requests, &choice);
     /* Only the caller's node may give a key to another worker, which it does as soon as its
-     * directory agrees. Until then, it treats the chosen one as busy. */
-    if (payload->affinity.bytes > 0 &&
+     * directory agrees. Until then, it treats the chosen one as busy. Likewise, only that node can
+     * count a request against a share. */
+    if ((payload->affinity.bytes > 0 || local_handler->has_share) &&
         sessions_is_attached(sessions_find(requests->env.sessions, choice.session))) {
         hand_back(requests, inflight, payload, HAND_BACK_BUSY);
         return NULL;

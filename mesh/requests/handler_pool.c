@@ -3,6 +3,7 @@
 
 #include "mesh/requests/handler_slots.h"
 #include "mesh/requests/handler_value.h"
+#include "mesh/requests/pool_sample.h"
 #include "proto/path.h"
 
 static bool is_gone(const struct choice_search *search, const struct handler_entry *entry)
@@ -92,7 +93,21 @@ static void read_options(struct handler_pool *pool)
         pool->is_shared |= value.is_shared;
         pool->is_sticky |= value.is_sticky;
         pool->is_limited |= value.concurrency > 0;
+        pool->has_shares |= value.share != 0;
     }
+}
+
+/* Removes the standbys from the first `count` candidates, and returns how many remain. They get no
+ * requests, so a suspect would wait forever for its comparison with them. */
+static size_t drop_standbys(struct handler_pool *pool, size_t count)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < count; i++) {
+        struct span value = pool->entries[pool->candidates[i]].value;
+        if (!handler_value_is_standby(handler_value_decode(value).share))
+            pool->candidates[kept++] = pool->candidates[i];
+    }
+    return kept > 0 ? kept : count;
 }
 
 /* Lowers the rank of the handlers that fail far more often than the others. */
@@ -103,6 +118,8 @@ static void avoid_failing(struct requests *requests, struct handler_pool *pool)
     size_t count = handler_pool_collect(pool, RANK_HERE, RANK_MESH, pool->candidates);
     if (count == 0)
         return;
+    if (pool->has_shares)
+        count = drop_standbys(pool, count);
     for (size_t i = 0; i < count; i++)
         entries[i] = &pool->entries[pool->candidates[i]];
     handler_failures_compare(&requests->failures, pool->path_key, entries, count, is_avoided);
@@ -182,8 +199,11 @@ void handler_pool_rank(struct requests *requests, const struct choice_search *se
          path = path_parent(pool->entries[0].path)) {
         pool->count = directory_find_handlers(requests->env.directory, search->kind, path,
                                               pool->entries, POOL_ENTRIES_MAX);
+        if (pool->count == POOL_ENTRIES_MAX && search->kind == HANDLER_REQUEST &&
+            search->scope == CHOICE_MESH)
+            pool_sample_include_shares(requests, pool);
         pool->path_key = 0;
-        pool->is_shared = pool->is_sticky = pool->is_limited = false;
+        pool->is_shared = pool->is_sticky = pool->is_limited = pool->has_shares = false;
         rank_entries(requests, search, pool);
         /* In CHOICE_LOCAL, the handlers on other nodes are more specific than a parent. */
         if (pool->count == 0 || pool->best != RANK_MOVED || search->scope == CHOICE_LOCAL)

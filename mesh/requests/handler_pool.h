@@ -53,11 +53,12 @@ struct handler_pool {
     enum rank best;
     uint32_t path_key;                     /* of handler_failures.h; 0 for a single handler */
     bool is_shared, is_sticky, is_limited; /* any of its request handlers is */
+    bool has_shares;                       /* any of them has a share (traffic_split.h) */
     bool is_busy;                          /* none of the candidates has a free slot */
     size_t candidates_count;
     uint8_t candidates[POOL_ENTRIES_MAX]; /* the entries that are equally good */
     uint8_t ranks[POOL_ENTRIES_MAX];
-    struct handler_entry entries[POOL_ENTRIES_MAX];
+    struct handler_entry entries[POOL_ENTRIES_MAX]; /* last, so that a copy can end early */
 };
 
 /* Fills in the pool of the most specific path that has a handler. Otherwise `best` is RANK_MOVED.

@@ -4,6 +4,7 @@
 #include "mesh/requests/affinity.h"
 #include "mesh/requests/handler_fit.h"
 #include "mesh/requests/handler_value.h"
+#include "mesh/requests/traffic_split.h"
 #include "mesh/session_timeouts.h"
 
 /* A handler here is clearly busier than another one if it is slow, and has more requests in flight
@@ -308,12 +309,18 @@ static void choose_by_key(struct requests *requests, const struct choice_search 
         struct strbuf key;
         hash = affinity_hash(affinity_default_key(inflight->sender, &key));
     }
-    uint64_t score = affinity_find(directory, owner.path, hash, can_own_keys, &keys, &owner);
+    bool awaits_moving =
+        directory_has_moving_handlers(directory) &&
+        requests->env.context->now_ns - inflight->begun_ns < HANDLER_RETURN_MS * MS_NS;
+    bool is_moving = false;
+    if (pool->has_shares || awaits_moving)
+        is_moving = affinity_find_in_group(directory, owner.path, hash, can_own_keys, &keys,
+                                           awaits_moving, &owner);
+    else
+        (void)affinity_find(directory, owner.path, hash, can_own_keys, &keys, &owner);
     set_choice(requests, &owner, choice);
     choice->affinity = hash;
-    choice->is_moving =
-        requests->env.context->now_ns - inflight->begun_ns < HANDLER_RETURN_MS * MS_NS &&
-        affinity_is_moving(directory, owner.path, hash, score);
+    choice->is_moving = is_moving;
     choice->is_busy = !choice->is_moving && handler_pool_is_busy(requests, &owner, search);
 }
 
@@ -339,19 +346,46 @@ static __attribute__((noinline)) void choose_by_time(struct requests *requests,
     choice->is_random = true;
 }
 
+static inline void choose_without_key(struct requests *requests, const struct choice_search *search,
+                                      const struct handler_pool *pool,
+                                      const struct inflight *inflight, struct choice *choice)
+{
+    choose_handler(requests, search, pool, choice);
+    if (pool->is_limited && pool->count > 1 && pool->best <= RANK_BUSY && !choice->is_trial)
+        choose_by_time(requests, search, pool, inflight, choice);
+}
+
+/* Chooses in the group whose turn it is. The route may be cached until another group is due. */
+static __attribute__((noinline)) void choose_by_share(struct requests *requests,
+                                                      const struct choice_search *search,
+                                                      const struct handler_pool *pool,
+                                                      const struct inflight *inflight,
+                                                      struct choice *choice)
+{
+    MEMORY_UNINITIALIZED struct handler_pool group;
+    const struct split_choice split =
+        traffic_split_choose(requests, search, pool, inflight, &group);
+    choose_without_key(requests, search, &group, inflight, choice);
+    choice->split = choice->is_busy ? 0 : split.split;
+    if (split.run == UINT32_MAX)
+        return;
+    uint32_t end = inflight_load(requests->table, choice->session) + split.run;
+    choice->load_max = end < choice->load_max ? end : choice->load_max;
+    choice->is_run = true;
+}
+
 static enum error choose_for_request(struct requests *requests, const struct choice_search *search,
                                      const struct handler_pool *pool,
                                      const struct inflight *inflight, struct choice *choice)
 {
     if (pool->best >= RANK_UNREACHABLE)
         return outcome_of(requests, pool);
-    if (inflight->selection.affinity != 0 || pool->is_sticky) {
+    if (inflight->selection.affinity != 0 || pool->is_sticky)
         choose_by_key(requests, search, pool, inflight, choice);
-        return ERROR_OK;
-    }
-    choose_handler(requests, search, pool, choice);
-    if (pool->is_limited && pool->count > 1 && pool->best <= RANK_BUSY && !choice->is_trial)
-        choose_by_time(requests, search, pool, inflight, choice);
+    else if (pool->has_shares && pool->count > 1)
+        choose_by_share(requests, search, pool, inflight, choice);
+    else
+        choose_without_key(requests, search, pool, inflight, choice);
     return ERROR_OK;
 }
 

@@ -1,5 +1,6 @@
 /* handler_select.h - load balancing among the handlers of a path. The most specific path in the
- * cluster wins. A request with an affinity key goes to the key's worker there (affinity.h).
+ * cluster wins. A request with an affinity key goes to the key's worker there (affinity.h). If
+ * a handler has a share, the choice is made within one group of handlers (traffic_split.h).
  *
  * For all others, local handlers are preferred, then those in this zone, then any, unless a handler
  * of the path requests sharing (handler_pool.h). Ties are broken by the power of two choices: of
@@ -17,6 +18,7 @@ struct choice {
     uint64_t affinity;      /* the hash of the key that decided; 0: none */
     uint32_t path_key;      /* for handler_failures_record */
     bool is_local;
+    uint8_t split;        /* as in struct selection */
     uint16_t concurrency; /* 0: it has none, or is disconnected */
     bool is_busy;         /* it has no free slot, and neither has any other that could serve */
     bool has_spare;    /* it is busy, and only a worker that is too slow is free (handler_fit.h) */

@@ -59,6 +59,7 @@ struct selection {
     uint32_t path_key;   /* of handler_failures.h; 0: its outcome does not count */
     uint16_t path_bytes; /* of the registration */
     bool is_limited;     /* the handler has a concurrency */
+    uint8_t split;       /* 1 + its group, if it counts for the shares (traffic_split.h); else 0 */
 };
 
 /* The pools whose jobs wait for a nested request, and those of them that are blocked. Both are sets

@@ -53,7 +53,8 @@ static struct local_handler *handler_at(const struct local_handlers *table, uint
 static void free_content(struct local_handlers *table, struct local_handler *local_handler)
 {
     struct memory *memory = &table->context->memory;
-    size_t text_bytes = (size_t)local_handler->path_bytes + local_handler->keys_bytes;
+    size_t text_bytes = (size_t)local_handler->path_bytes + local_handler->keys_bytes +
+                        local_handler->version_bytes;
     memory_free(memory, MEMORY_PROPERTIES, local_handler->text, text_bytes);
     memory_free(memory, MEMORY_PROPERTIES, local_handler->times,
                 LOCAL_HANDLERS_BUCKETS * sizeof(uint32_t));
@@ -95,6 +96,12 @@ struct span local_handlers_path(const struct local_handler *local_handler)
 struct span local_handlers_keys(const struct local_handler *local_handler)
 {
     return span_of(local_handler->text + local_handler->path_bytes, local_handler->keys_bytes);
+}
+
+struct span local_handlers_version(const struct local_handler *local_handler)
+{
+    return span_of(local_handler->text + local_handler->path_bytes + local_handler->keys_bytes,
+                   local_handler->version_bytes);
 }
 
 /* Makes the hash key. Two registrations may share one, so paths are compared after the lookup. */
@@ -195,7 +202,8 @@ static void session_unlink(struct local_handlers *table, const struct local_hand
 }
 
 enum error local_handlers_add(struct local_handlers *table, uint32_t session,
-                              enum handler_kind kind, struct span path, struct span keys)
+                              enum handler_kind kind, struct span path, struct span keys,
+                              struct span version)
 {
     require(session < table->sessions && path.bytes > 0);
     if (local_handlers_find(table, session, kind, path) != NULL)
@@ -214,7 +222,9 @@ enum error local_handlers_add(struct local_handlers *table, uint32_t session,
         .kind = (uint8_t)kind,
         .path_bytes = (uint16_t)path.bytes,
         .keys_bytes = (uint16_t)keys.bytes,
-        .text = memory_new(&table->context->memory, MEMORY_PROPERTIES, path.bytes + keys.bytes),
+        .version_bytes = (uint8_t)version.bytes,
+        .text = memory_new(&table->context->memory, MEMORY_PROPERTIES,
+                           path.bytes + keys.bytes + version.bytes),
     };
     if (local_handler->text == NULL || !hashmap_put(&table->by_path, key, slot)) {
         free_slot(table, local_handler);
@@ -223,6 +233,8 @@ enum error local_handlers_add(struct local_handlers *table, uint32_t session,
     memcpy(local_handler->text, path.data, path.bytes);
     if (keys.bytes > 0)
         memcpy(local_handler->text + path.bytes, keys.data, keys.bytes);
+    if (version.bytes > 0)
+        memcpy(local_handler->text + path.bytes + keys.bytes, version.data, version.bytes);
     local_handler->is_used = true;
     session_link(table, local_handler);
     table->count++;

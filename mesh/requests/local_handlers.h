@@ -30,11 +30,14 @@ struct local_handler {
     uint32_t next_of_key;    /* slot + 1 of the next one with the same hash */
     uint8_t kind;            /* enum handler_kind */
     uint16_t path_bytes, keys_bytes;
-    uint8_t *text; /* the path, then the keys */
+    uint8_t version_bytes;
+    uint8_t *text; /* the path, then the keys, then the version */
     uint32_t in_flight;
     uint16_t concurrency; /* as registered, or from adaptive_limit.h; 0: no limit */
     uint16_t occupied;    /* slots of jobs that began before its client's present connection */
     bool hands_back;      /* as in struct registration */
+    bool has_share;       /* likewise */
+    uint16_t share;       /* likewise */
     uint32_t reserved;    /* slots of cancelled requests that still run, and of open offers */
     uint64_t refused;     /* requests that its session's queue had no space for */
     uint64_t sampled_ns, sampled_ended, sampled_sum_us; /* for local_handlers_are_slow */
@@ -78,7 +81,8 @@ void local_handlers_destroy(struct local_handlers **table);
 /* Adds a registration. Returns ERROR_HANDLER_CONFLICT if the session has it already;
  * ERROR_LIMIT_REACHED if the session has HANDLERS_PER_SESSION_MAX, or there is no memory. */
 enum error local_handlers_add(struct local_handlers *table, uint32_t session,
-                              enum handler_kind kind, struct span path, struct span keys);
+                              enum handler_kind kind, struct span path, struct span keys,
+                              struct span version);
 
 /* Removes a registration; returns false if there was none. Its requests in flight have no record
  * then. */
@@ -132,6 +136,7 @@ void local_handlers_notified(struct local_handler *local_handler);
 
 struct span local_handlers_path(const struct local_handler *local_handler);
 struct span local_handlers_keys(const struct local_handler *local_handler);
+struct span local_handlers_version(const struct local_handler *local_handler);
 
 /* Return the mean time and the 99th percentile over all requests that ended; 0 if none did. */
 uint64_t local_handlers_mean_us(const struct local_handler *local_handler);

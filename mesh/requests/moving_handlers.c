@@ -10,6 +10,7 @@
 #include "mesh/base/blake2b.h"
 #include "mesh/queue/outbox.h"
 #include "mesh/requests/affinity.h"
+#include "mesh/requests/handler_value.h"
 #include "mesh/service_base/request_access.h"
 #include "mesh/session_timeouts.h"
 #include "mesh/sessions/session_table.h"
@@ -33,7 +34,7 @@ struct announcement {
     struct session_id answered; /* of an answer: the pseudo-session of the announcement */
     uint32_t others;            /* connected handlers of the path at the last poll */
     uint64_t ends_ns;           /* UINT64_MAX: the client is still connected to this node */
-    uint8_t value[24]; /* of a request handler: its session ID and its identity (affinity.h) */
+    uint8_t value[32]; /* of a request handler: its session ID, identity and share (affinity.h) */
     uint8_t path[];
 };
 
@@ -213,6 +214,16 @@ void moving_handlers_clear(struct moving_handlers *moving)
     }
 }
 
+/* Returns the share of the session's request handler at that path, as the directory lists it. */
+static uint64_t listed_share(const struct moving_handlers *moving, const struct session *session,
+                             struct span path)
+{
+    const struct directory_entry entry = {
+        .session = session->id, .handler_kind = HANDLER_REQUEST, .path = path};
+    const struct handler *listed = directory_find_own(moving->env->directory, &entry);
+    return listed == nullptr ? 0 : handler_value_decode(handler_index_value(listed)).share;
+}
+
 /* Adds a registration of that kind to the directory. Returns NULL if there is no memory. */
 static struct announcement *publish_entry(struct moving_handlers *moving,
                                           const struct session *session, unsigned kind,
@@ -240,6 +251,8 @@ static struct announcement *publish_entry(struct moving_handlers *moving,
     writer_u64(&writer, session->id.instance);
     writer_u64(&writer, session->id.serial);
     writer_u64(&writer, affinity_identity(session));
+    if (own->entry.value.bytes > 0)
+        writer_u64(&writer, listed_share(moving, session, path));
     own->others = count_others(moving, own, &is_back);
     if (sessions_state(session) != SESSION_ACTIVE)
         end_within(moving, own, HANDLER_RETURN_MS);

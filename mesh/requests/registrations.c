@@ -7,6 +7,7 @@
 #include "mesh/requests/handler_value.h"
 #include "mesh/requests/local_handlers.h"
 #include "mesh/requests/scatter.h"
+#include "mesh/requests/split_groups.h"
 #include "mesh/service_base/authorize.h"
 #include "mesh/sessions/session_capacity.h"
 #include "mesh/sessions/session_table.h"
@@ -31,6 +32,7 @@ static struct span value_of(const struct session *session, const struct registra
         .is_shared = registration->is_shared,
         .is_sticky = registration->is_sticky,
         .concurrency = registration->concurrency,
+        .share = handler_value_share(registration),
     };
     if (registration->kind == HANDLER_REQUEST)
         return handler_value_encode(&value, text);
@@ -52,13 +54,15 @@ static enum error add_handler(struct requests *requests, struct session *session
         return ERROR_LIMIT_REACHED;
     if (is_replicated(registration->kind) && !authorize_directory_entry(&requests->env, session))
         return ERROR_LIMIT_REACHED;
-    enum error error =
-        local_handlers_add(requests->local_handlers, session->slot, kind, path, registration->keys);
+    enum error error = local_handlers_add(requests->local_handlers, session->slot, kind, path,
+                                          registration->keys, registration->version);
     if (error == ERROR_OK) {
         struct local_handler *added =
             local_handlers_find(requests->local_handlers, session->slot, kind, path);
         added->concurrency = registration->concurrency;
         added->hands_back = registration->hands_back;
+        added->has_share = registration->has_share;
+        added->share = registration->has_share ? registration->share : 0;
         added->occupied = registration->occupied;
         local_handlers_set_due(requests->local_handlers, added); /* requests may wait for it */
     }
@@ -101,6 +105,47 @@ static enum error remove_handler(struct requests *requests, const struct session
     return ERROR_OK;
 }
 
+/* A share is never dropped to make space, because its handler would get far more requests. */
+static enum error validate_share(const struct registration *registration,
+                                 const struct property_keys *keys, struct strbuf *text)
+{
+    if (registration->kind != HANDLER_REQUEST) {
+        strbuf_start(text, "only a handler of a path's requests can have a share");
+        return ERROR_INVALID_ARGUMENT;
+    }
+    if (registration->keys.bytes > HANDLER_VALUE_SHARE_KEYS_BYTES_MAX ||
+        keys->count == PROPERTY_KEYS_MAX) {
+        strbuf_start(text, "the property keys of a handler with a share are limited to ");
+        strbuf_add_number(text, HANDLER_VALUE_SHARE_KEYS_BYTES_MAX);
+        strbuf_add(text, " bytes and ");
+        strbuf_add_number(text, PROPERTY_KEYS_MAX - 1);
+        strbuf_add(text, " keys");
+        return ERROR_INVALID_ARGUMENT;
+    }
+    return ERROR_OK;
+}
+
+/* Refuses a group too many. If two nodes accept one each at once, one group becomes a standby. */
+static enum error admit_share(const struct requests *requests, struct span path, uint64_t share,
+                              struct strbuf *text)
+{
+    const struct handler_path *all =
+        directory_registered_at(requests->env.directory, HANDLER_REQUEST, path);
+    struct split_groups groups = {};
+    for (uint32_t i = 0; all != nullptr && i < all->count; i++) {
+        if (moving_handlers_is_connected(all->at[i]))
+            split_groups_add(&groups, handler_value_decode(handler_index_value(all->at[i])).share);
+    }
+    if (groups.count < SPLIT_GROUPS_MAX || handler_value_is_standby(share) ||
+        split_groups_find(&groups, share) != SPLIT_STANDBY)
+        return ERROR_OK;
+    strbuf_start(text, "the limit of ");
+    strbuf_add_number(text, SPLIT_GROUPS_MAX);
+    strbuf_add(text, " versions with a share is reached; give replicas the same version: ");
+    strbuf_add_span(text, path);
+    return ERROR_LIMIT_REACHED;
+}
+
 /* Checks a registration and sets *path. */
 static enum error validate_registration(bool is_new, const struct registration *registration,
                                         struct span *path, struct strbuf *text)
@@ -137,7 +182,7 @@ static enum error validate_registration(bool is_new, const struct registration *
                            "are limited to 480 bytes");
         return ERROR_INVALID_ARGUMENT;
     }
-    return ERROR_OK;
+    return is_new && registration->has_share ? validate_share(registration, &keys, text) : ERROR_OK;
 }
 
 /* Checks whether the session may have that handler. Only a session that may authenticate learns
@@ -168,6 +213,8 @@ static enum error apply_registration(struct requests *requests, struct session *
     enum handler_kind kind = (enum handler_kind)registration->kind;
     if (error == ERROR_OK && is_new)
         error = authorize_registration(requests, session, kind, path, text);
+    if (error == ERROR_OK && is_new && registration->has_share)
+        error = admit_share(requests, path, handler_value_share(registration), text);
     if (error != ERROR_OK)
         return error;
     error = is_new ? add_handler(requests, session, registration, path)

@@ -22,6 +22,7 @@
 #include "mesh/requests/scatter.h"
 #include "mesh/requests/scatter_local.h"
 #include "mesh/requests/stream_state.h"
+#include "mesh/requests/traffic_split.h"
 #include "mesh/requests/wait_chain.h"
 #include "mesh/service_base/peers.h"
 #include "mesh/service_base/session_lookup.h"
@@ -251,7 +252,8 @@ bool requests_send(struct requests *requests, struct inflight *inflight,
     inflight->selection = (struct selection){.affinity = choice->affinity,
                                              .path_key = choice->path_key,
                                              .path_bytes = (uint16_t)choice->path.bytes,
-                                             .is_limited = choice->concurrency > 0};
+                                             .is_limited = choice->concurrency > 0,
+                                             .split = choice->split};
     if (choice->is_busy || choice->is_moving) {
         hold_request(requests, inflight, payload, choice);
         return false;
@@ -319,6 +321,9 @@ void requests_route(struct requests *requests, struct inflight *inflight,
                     const struct payload *payload)
 {
     struct choice choice;
+    if (inflight->selection.split != 0) /* it has come back unserved */
+        traffic_split_count(requests, &inflight->selection, -1);
+    inflight->selection.split = 0;
     if (requests_end_denied(requests, inflight, payload->path))
         return;
     if (inflight->is_to_session)
@@ -340,6 +345,7 @@ static void retry_request(struct requests *requests, struct inflight *inflight)
     struct payload payload = {.properties = {0}};
     struct context *context = requests->env.context;
     inflight->retries++;
+    inflight->selection.split = 0; /* the lost attempt may have run, so it counts for a share */
     inflight_renumber(inflight); /* the same handler may get it, and still run its first attempt */
     if (inflight->copy != NULL)  /* a request split from a pack may have no copy */
         payload = *inflight_copied(inflight);

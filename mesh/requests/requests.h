@@ -27,6 +27,14 @@ struct slot_claim {
     uint16_t offer, callers;
 };
 
+/* A large path that had no handler with a share at that directory_handler_changes. */
+struct plain_path {
+    uint32_t number; /* of its struct handler_path */
+    uint64_t changes;
+};
+
+enum { REQUESTS_PLAIN_PATHS = 16 };
+
 struct requests {
     struct service_env env;
     struct inflight_table *table;
@@ -54,6 +62,9 @@ struct requests {
     struct handler_silence silence;
     struct request_queues queues;
     struct keyed reservations; /* of handler_slots.h */
+    struct keyed splits;       /* of traffic_split.h */
+    uint64_t splits_pruned_ns;
+    struct plain_path plain_paths[REQUESTS_PLAIN_PATHS]; /* of pool_sample.h */
     struct moving_handlers moving;
     struct stream_backlogs backlogs;
     bool (*is_subscribed)(struct emitter *emitter, const struct session *session, struct span path);

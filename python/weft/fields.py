@@ -509,7 +509,12 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
         (15, "subject", "uint", False, False, 255),
         (16, "waiting", "uint", False, False, 4294967295),
         (17, "queued", "uint", False, False, 18446744073709551615),
-        (18, "is_silent", "bool", False, False, 0)],
+        (18, "is_silent", "bool", False, False, 0),
+        (19, "has_share", "bool", False, False, 0),
+        (20, "share", "uint", False, False, 10000),
+        (21, "version", "text", False, False, 64),
+        (22, "principal", "text", False, False, 256),
+        (23, "address", "text", False, False, 255)],
     "status_row": [
         (1, "is_ready", "bool", False, False, 0),
         (2, "members", "uint", False, False, 4294967295),

@@ -607,6 +607,11 @@ export const TABLES = {
         '16 waiting uint 4294967295',
         '17 queued uint',
         '18 is_silent bool',
+        '19 has_share bool',
+        '20 share uint 10000',
+        '21 version text 64',
+        '22 principal text 256',
+        '23 address text 255',
     ],
     status_row: [
         '1 is_ready bool',

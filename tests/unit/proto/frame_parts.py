@@ -110,7 +110,8 @@ ROWS = {
          "requests": 1 << 33, "errors": 7, "mean_us": 310, "p99_us": 1100,
          "last_error": "REJECTED: busy"},
         {"kind": 1, "path": "jobs", "session": OTHER, "state": 1, "concurrency": 300,
-         "reserved": 1, "refused": 4, "is_silent": True},
+         "reserved": 1, "refused": 4, "is_silent": True, "has_share": True, "share": 1000,
+         "version": "2.0", "principal": "shop", "address": "10.1.4.17:40312"},
         {"kind": 1, "path": "jobs", "session": "0" * 16 + "-" + "0" * 16, "subject": 1,
          "waiting": 12, "queued": 1 << 33}]),
     "sessions": Groups("session_row", [

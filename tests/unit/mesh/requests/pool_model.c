@@ -63,7 +63,10 @@ struct model_worker *model_add_worker(struct model_worker worker)
     worker.tasks = calloc(MODEL_TASKS_MAX, sizeof *worker.tasks);
     workers_register(worker.client, "jobs",
                      (struct registration){.concurrency = worker.is_declared ? worker.servers : 0,
-                                           .hands_back = worker.is_declared});
+                                           .hands_back = worker.is_declared,
+                                           .has_share = worker.has_share,
+                                           .share = worker.share,
+                                           .version = span_text(worker.version)});
     workers[workers_count] = worker;
     return &workers[workers_count++];
 }
@@ -77,6 +80,13 @@ struct model_caller *model_add_caller(struct model_caller caller)
 }
 
 /* ---- workers ---- */
+
+void model_unregister(const struct model_worker *worker)
+{
+    const struct registration registration = {.kind = HANDLER_REQUEST, .path = span_text("jobs")};
+    cluster_say(worker->client, KIND_UNREGISTER, 2, &registration_schema, &registration,
+                (struct span){});
+}
 
 static uint32_t draw_length_ms(struct model_worker *worker)
 {
@@ -136,7 +146,7 @@ static void run_worker(struct model_worker *worker)
         if (task->is_cancelled)
             end_task(worker, i, ERROR_HANDLER_ERROR);
         else if (task->started_ms != 0 && task->done_ms <= now_ms())
-            end_task(worker, i, ERROR_OK);
+            end_task(worker, i, worker->fails ? ERROR_HANDLER_ERROR : ERROR_OK);
         else if (task->started_ms == 0 && task->is_recalled && (!worker->blocks || i == 0))
             end_task(worker, i, ERROR_MOVED);
         else

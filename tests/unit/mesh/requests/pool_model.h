@@ -24,6 +24,10 @@ struct model_worker {
     enum model_lengths lengths;
     uint32_t round_trip_ms;
     bool blocks; /* it hands nothing back while a job runs */
+    bool fails;  /* its jobs end with HANDLER_ERROR; may be changed */
+    bool has_share;
+    uint16_t share; /* as in struct registration */
+    const char *version;
     /* Set by the model: */
     uint32_t client, started, count, most;
     struct model_task *tasks;
@@ -45,6 +49,9 @@ void model_end(void);
 /* Add a worker of the path "jobs", or a caller. The record lasts until model_end. */
 struct model_worker *model_add_worker(struct model_worker worker);
 struct model_caller *model_add_caller(struct model_caller caller);
+
+/* Withdraws the worker's handler. No time passes, so other nodes do not know it yet. */
+void model_unregister(const struct model_worker *worker);
 
 /* Sends requests at once, beside those of the caller's rate. */
 void model_send(struct model_caller *caller, uint32_t count);

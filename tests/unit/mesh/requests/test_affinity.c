@@ -158,7 +158,8 @@ Test(affinity, has_the_hash_of_the_protocol)
 Test(affinity, encodes_options_before_the_keys)
 {
     uint8_t text[OWNERSHIP_VALUE_BYTES_MAX];
-    const struct handler_value all = {span_text("$Principal,city"), 0x1a2b, true, true, false, 300};
+    const struct handler_value all = {
+        span_text("$Principal,city"), 0x1a2b, true, true, false, 300, 0};
     struct span encoded = handler_value_encode(&all, text);
     cr_assert(span_equal(
         encoded,

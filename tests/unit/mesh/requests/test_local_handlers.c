@@ -30,7 +30,8 @@ TestSuite(local_handlers, .init = set_up, .fini = tear_down);
 
 static struct local_handler *add(uint32_t session, enum handler_kind kind, const char *path)
 {
-    cr_assert_eq(local_handlers_add(table, session, kind, span_text(path), span_text("tier")),
+    cr_assert_eq(local_handlers_add(table, session, kind, span_text(path), span_text("tier"),
+                                    (struct span){}),
                  ERROR_OK);
     return local_handlers_find(table, session, kind, span_text(path));
 }
@@ -60,7 +61,8 @@ Test(local_handlers, once_only_and_again_after_it_was_removed)
     struct local_handler *local_handler = add(1, HANDLER_DIRECT, "a");
     uint64_t number = local_handlers_number(local_handler);
     cr_assert_eq(local_handlers_of_number(table, number), local_handler);
-    cr_assert_eq(local_handlers_add(table, 1, HANDLER_DIRECT, span_text("a"), span_text("")),
+    cr_assert_eq(local_handlers_add(table, 1, HANDLER_DIRECT, span_text("a"), span_text(""),
+                                    (struct span){}),
                  ERROR_HANDLER_CONFLICT);
     cr_assert(local_handlers_remove(table, 1, HANDLER_DIRECT, span_text("a")));
     cr_assert(!local_handlers_remove(table, 1, HANDLER_DIRECT, span_text("a")));
@@ -120,12 +122,14 @@ Test(local_handlers, has_a_limit_for_each_session_and_for_memory)
     uint32_t added = 0;
     for (; error == ERROR_OK; added++) {
         snprintf(path, sizeof path, "p%u", added);
-        error = local_handlers_add(table, 0, HANDLER_DIRECT, span_text(path), span_text(""));
+        error = local_handlers_add(table, 0, HANDLER_DIRECT, span_text(path), span_text(""),
+                                   (struct span){});
     }
     cr_assert_eq(error, ERROR_LIMIT_REACHED);
     cr_assert_eq(added - 1, HANDLERS_PER_SESSION_MAX);
     add(1, HANDLER_DIRECT, "another session has its own");
     context.memory.limit[MEMORY_PROPERTIES] = context.memory.used[MEMORY_PROPERTIES];
-    cr_assert_eq(local_handlers_add(table, 1, HANDLER_DIRECT, span_text("x"), span_text("")),
+    cr_assert_eq(local_handlers_add(table, 1, HANDLER_DIRECT, span_text("x"), span_text(""),
+                                    (struct span){}),
                  ERROR_LIMIT_REACHED);
 }
