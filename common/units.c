@@ -83,6 +83,23 @@ bool units_parse_duration(const char *text, enum units_syntax syntax, uint64_t *
     return true;
 }
 
+bool units_parse_percent(const char *text, uint16_t *value)
+{
+    uint64_t whole = 0, decimals = 0;
+    const char *rest = parse_digits(text, &whole);
+    if (rest != NULL && *rest == '.') {
+        const char *first = rest + 1;
+        rest = parse_digits(first, &decimals);
+        if (rest == NULL || rest - first > 2)
+            return false;
+        decimals *= rest - first == 1 ? 10 : 1;
+    }
+    if (rest == NULL || strcmp(rest, "%") != 0 || whole > 100 || (whole == 100 && decimals > 0))
+        return false;
+    *value = (uint16_t)(whole * 100 + decimals);
+    return true;
+}
+
 bool units_parse_size(const char *text, uint64_t *value)
 {
     return parse_integer(text, sizes, SIZES, value);

@@ -20,6 +20,10 @@ bool units_parse_size(const char *text, uint64_t *value); /* B, KiB, MiB, GiB or
 bool units_parse_real(const char *text, double *value);   /* digits, at most one point */
 bool units_parse_duration(const char *text, enum units_syntax syntax, uint64_t *value);
 
+/* Parses a percentage into hundredths of a percent, likewise. */
+bool units_parse_percent(const char *text, uint16_t *value);
+#define UNITS_PERCENT_RULE "a percentage from 0% to 100% with at most two decimals, such as 10%"
+
 static inline bool units_parse_duration_ms(const char *text, uint64_t *value)
 {
     return units_parse_duration(text, UNITS_INTEGER_MS, value);

@@ -137,12 +137,12 @@ def option_row(option: help_text.Option) -> list[str]:
     return [", ".join(code(name) for name in (option.short, long) if name), plain(option.text)]
 
 
-def command(heading: str, own: help_text.Help, inherited: set[str]) -> list[str]:
-    """Renders one --help text without the options named in `inherited`."""
+def command(heading: str, own: help_text.Help, inherited: set[help_text.Option]) -> list[str]:
+    """Renders one --help text without the options in `inherited`."""
     blocks = [heading, textwrap.fill(plain(own.summary), 100, break_on_hyphens=False),
               "\n".join(["```text", *own.usage, "```"])]
     for title, options in own.groups:
-        rows = [option_row(option) for option in options if option.long not in inherited]
+        rows = [option_row(option) for option in options if option not in inherited]
         if rows:
             blocks.append(table(("Option", title[:1].upper() + title[1:] or "Description"), rows))
     for is_example, lines in itertools.groupby(own.rest, lambda line: line.startswith("  ")):
@@ -162,9 +162,7 @@ def cli(programs: pathlib.Path) -> list[str]:
         common = {option for _, options in own.groups for option in options}
         for words, _ in own.verbs:
             verb = help_text.read(programs / name, *words.split())
-            inherited = {option.long for _, options in verb.groups for option in options
-                         if option in common}
-            blocks += command(f"### {name} {words}", verb, inherited)
+            blocks += command(f"### {name} {words}", verb, common)
     return blocks
 
 

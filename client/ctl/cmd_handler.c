@@ -8,133 +8,15 @@
 #include <string.h>
 #include <sys/wait.h>
 
-#include "client/ctl/cmd_load.h"
 #include "client/ctl/cmd_req.h"
-#include "client/ctl/cmd_session.h"
-#include "client/ctl/coverage.h"
 #include "client/ctl/ctl.h"
 #include "client/ctl/job.h"
 #include "client/ctl/values.h"
 #include "client/ctl/variables.h"
 #include "client/weft_auth.h"
 #include "client/weft_requests.h"
+#include "common/units.h"
 #include "proto/request.h"
-
-static const struct output_column columns[] = {
-    {"kind", "KIND", NULL, OUTPUT_TEXT, false},    {"path", "PATH", NULL, OUTPUT_TEXT, false},
-    {"node", "NODE", NULL, OUTPUT_TEXT, false},    {"session", "SESSION", NULL, OUTPUT_TEXT, false},
-    {"state", "STATE", NULL, OUTPUT_STATE, false},
-};
-
-static const char *kind_name(enum weft_handler_kind kind)
-{
-    static const char *const names[] = {
-        [WEFT_HANDLER_REQUEST] = "request",
-        [WEFT_HANDLER_AUTHENTICATION] = "auth",
-        [WEFT_HANDLER_MISSING_TOPIC] = "missing",
-        [WEFT_HANDLER_DIRECT] = "direct",
-    };
-    return kind >= WEFT_HANDLER_REQUEST && kind <= WEFT_HANDLER_DIRECT ? names[kind] : "unknown";
-}
-
-/* Makes the entry that both subcommands show for a handler. `at` begins with its row. */
-static cJSON *entry_of(const struct weft_handler_row *row, struct weft_rows at)
-{
-    char id[WEFT_SESSION_ID_BYTES];
-    cJSON *entry = cJSON_CreateObject();
-    cJSON_AddStringToObject(entry, "kind", kind_name(row->kind));
-    values_add_text(entry, "path", row->path);
-    values_add_text(entry, "node", row->node);
-    cJSON_AddStringToObject(entry, "session", weft_session_id_format(row->session, id));
-    cJSON_AddStringToObject(entry, "state",
-                            cmd_load_is_silent(at) ? "silent" : cmd_session_state_name(row->state));
-    return entry;
-}
-
-int cmd_handler_ls(struct ctl *ctl)
-{
-    int code = ctl_connect(ctl);
-    if (code != EXIT_COMPLETE)
-        return code;
-    const struct weft_result *result = weft_handlers_wait(ctl->client, ctl->timeout_ms);
-    if (result->error != WEFT_OK)
-        return output_error_result(result);
-    static const struct output_view view = {.list = "handlers", OUTPUT_COLUMNS(columns)};
-    cJSON *document = cJSON_CreateObject();
-    cJSON *handlers = cJSON_AddArrayToObject(document, "handlers");
-    struct weft_rows rows = result->rows;
-    struct weft_handler_row row;
-    for (struct weft_rows at = rows; weft_next_handler(&rows, &row); at = rows)
-        cJSON_AddItemToArray(handlers, entry_of(&row, at));
-    cJSON_AddBoolToObject(document, "synced", result->is_complete);
-    cJSON_AddNumberToObject(document, "total", result->total);
-    ctl_note_missing(UINT64_MAX, result->total, (uint64_t)cJSON_GetArraySize(handlers), "handlers");
-    return output_finish(&ctl->output, document, &view);
-}
-
-static void stats_add(cJSON *handlers, const struct weft_handler_row *row, struct weft_rows at)
-{
-    cJSON *entry = entry_of(row, at);
-    uint16_t concurrency = cmd_load_concurrency(at);
-    if (concurrency > 0)
-        cJSON_AddNumberToObject(entry, "concurrency", concurrency);
-    cJSON_AddNumberToObject(entry, "in_flight", row->in_flight);
-    cJSON_AddNumberToObject(entry, "requests", (double)row->requests);
-    cJSON_AddNumberToObject(entry, "errors", (double)row->errors);
-    cJSON_AddNumberToObject(entry, "avg_us", (double)row->mean_us);
-    cJSON_AddNumberToObject(entry, "p99_us", (double)row->p99_us);
-    if (row->last_error.bytes > 0)
-        values_add_text(entry, "last_error", row->last_error);
-    else
-        cJSON_AddNullToObject(entry, "last_error");
-    cJSON_AddItemToArray(handlers, entry);
-}
-
-int cmd_handler_stats(struct ctl *ctl)
-{
-    static const struct output_column stats_columns[] = {
-        {"kind", "KIND", NULL, OUTPUT_TEXT, false},
-        {"path", "PATH", NULL, OUTPUT_TEXT, false},
-        {"node", "NODE", NULL, OUTPUT_TEXT, false},
-        {"session", "SESSION", NULL, OUTPUT_TEXT, true},
-        {"state", "STATE", NULL, OUTPUT_STATE, true},
-        {"in_flight", "IN FLIGHT", NULL, OUTPUT_NUMBER, false},
-        {"requests", "REQUESTS", NULL, OUTPUT_NUMBER, false},
-        {"errors", "ERRORS", NULL, OUTPUT_NUMBER, false},
-        {"avg_us", "AVG", NULL, OUTPUT_US, false},
-        {"p99_us", "P99", NULL, OUTPUT_US, false},
-        {"last_error", "LAST ERROR", NULL, OUTPUT_TEXT, false},
-        {"concurrency", "CONCURRENCY", NULL, OUTPUT_NUMBER, false},
-    };
-    static const struct output_view view = {
-        .list = "handlers",
-        OUTPUT_COLUMNS(stats_columns),
-        .optional_count = 1,
-    };
-    int code = ctl_connect(ctl);
-    if (code != EXIT_COMPLETE)
-        return code;
-    const struct weft_result *result = weft_handler_stats_wait(ctl->client, ctl->timeout_ms);
-    if (result->error != WEFT_OK)
-        return output_error_result(result);
-    cJSON *document = cJSON_CreateObject(), *nodes = cJSON_CreateArray();
-    cJSON *handlers = cJSON_AddArrayToObject(document, "handlers");
-    struct weft_node_answer answer = {0};
-    struct weft_handler_row row;
-    uint64_t total = 0;
-    while (coverage_next(result, &answer)) {
-        total += answer.total;
-        (void)coverage_add_node(nodes, &answer);
-        for (struct weft_rows at = answer.rows; weft_next_handler(&answer.rows, &row);
-             at = answer.rows)
-            stats_add(handlers, &row, at);
-    }
-    coverage_add(document, result, nodes);
-    ctl_note_missing(UINT64_MAX, total, (uint64_t)cJSON_GetArraySize(handlers), "handlers");
-    bool is_written = output_write(&ctl->output, document, &view);
-    cJSON_Delete(document);
-    return is_written ? coverage_check(result) : output_error_report("INTERNAL", "out of memory");
-}
 
 /* handler auth, handler missing: logins are printed without their credentials. */
 
@@ -306,7 +188,13 @@ const struct argp_option cmd_handler_reply_options[] = {
      "serve requests addressed to this session, at exactly that path", 0},
     {"keys", FLAG_KEYS, "K,..", 0,
      "pass these sender properties to the command, as JSON in WEFT_PROPERTIES", 0},
-    {"share", FLAG_SHARE, NULL, 0,
+    {"share", FLAG_SHARE, "PERCENT", OPTION_ARG_OPTIONAL,
+     "take only this share of the path's requests, such as 10%; without a value, like --shared", 0},
+    /* argp lists the first visible option of this name after all others, even the global ones. */
+    {"version", FLAG_VERSION, "VERSION", OPTION_HIDDEN, NULL, 0},
+    {"    --version=VERSION", 0, NULL, OPTION_DOC,
+     "the version that `handler ls` shows; handlers with the same one divide their --share", 0},
+    {"shared", FLAG_SHARED, NULL, 0,
      "balance requests over all handlers of the path, without preferring the caller's node", 0},
     {"sticky", FLAG_STICKY, NULL, 0, "keep each calling session with one handler of the path", 0},
     {"concurrency", FLAG_CONCURRENCY, "N", 0,
@@ -758,19 +646,49 @@ static int serve_requests(struct reply *reply)
     return EXIT_COMPLETE;
 }
 
+#define NOT_DIRECT "%s can't be used with --direct: direct requests are addressed to one session"
+
+/* Parses --share PERCENT and --version. Returns false after reporting an invalid value. */
+static bool read_rollout(const struct ctl *ctl, struct weft_serve_options *options)
+{
+    const char *share = ctl_flag(ctl, FLAG_SHARE), *version = ctl_flag(ctl, FLAG_VERSION);
+    bool has_share = share != nullptr && *share != '\0';
+    uint16_t parts = 0;
+    if (options->is_direct && (has_share || version != nullptr)) {
+        (void)output_error_usage(NOT_DIRECT, has_share ? "--share" : "--version");
+        return false;
+    }
+    if (has_share && !units_parse_percent(share, &parts)) {
+        (void)output_error_usage("--share takes %s, not '%s'", UNITS_PERCENT_RULE, share);
+        return false;
+    }
+    if (version != nullptr &&
+        (strlen(version) > REGISTRATION_VERSION_BYTES_MAX || !span_is_text(span_text(version)))) {
+        (void)output_error_usage("--version takes at most %d bytes of UTF-8",
+                                 REGISTRATION_VERSION_BYTES_MAX);
+        return false;
+    }
+    if (has_share)
+        weft_set_share(options, (double)parts / REGISTRATION_SHARE_ALL);
+    weft_set_version(options, version);
+    return true;
+}
+
 static int read_options(struct reply *reply)
 {
     const struct ctl *ctl = reply->stream.ctl;
     struct weft_serve_options *options = &reply->options;
     options->is_direct = ctl_flag(ctl, FLAG_DIRECT) != NULL;
-    options->is_shared = ctl_flag(ctl, FLAG_SHARE) != NULL;
+    options->is_shared = ctl_flag(ctl, FLAG_SHARED) != NULL || ctl_has_bare_share(ctl);
     options->is_sticky = ctl_flag(ctl, FLAG_STICKY) != NULL;
     options->keys = ctl_flag(ctl, FLAG_KEYS);
     if (options->is_direct && (options->is_shared || options->is_sticky))
-        return output_error_usage(
-            "%s can't be used with --direct: direct requests are addressed to one session",
-            options->is_shared ? "--share" : "--sticky");
-    return read_concurrency(ctl, options) ? cmd_req_read_headers(ctl, reply->headers) : EXIT_USAGE;
+        return output_error_usage(NOT_DIRECT, options->is_sticky        ? "--sticky"
+                                              : ctl_has_bare_share(ctl) ? "--share"
+                                                                        : "--shared");
+    return read_rollout(ctl, options) && read_concurrency(ctl, options)
+               ? cmd_req_read_headers(ctl, reply->headers)
+               : EXIT_USAGE;
 }
 
 static int read_answer(struct reply *reply)
@@ -787,7 +705,8 @@ static int read_answer(struct reply *reply)
     if (read_options(reply) != EXIT_COMPLETE)
         return EXIT_USAGE;
     if (has_value + reply->is_echo + (reply->command != NULL) != 1)
-        return output_error_usage("reply takes one of VALUE, --echo and --command CMD");
+        return output_error_usage("reply takes one of VALUE, --echo and --command CMD%s",
+                                  has_value && ctl_has_bare_share(ctl) ? CTL_SHARE_HINT : "");
     if (!ctl_count(ctl, FLAG_JOBS, "--jobs", 1, JOBS_MAX, JOBS_MAX, &reply->jobs) ||
         !ctl_count(ctl, FLAG_QUEUE, "--queue", 0, QUEUE_MAX, 0, &reply->queue))
         return EXIT_USAGE;

@@ -1,13 +1,10 @@
-/* cmd_handler.h - `weftctl handler` and `weftctl reply`: lists handlers and runs simple ones. */
+/* cmd_handler.h - `weftctl handler` and `weftctl reply`: simple handlers to run. */
 #ifndef WEFT_CLIENT_CTL_CMD_HANDLER_H
 #define WEFT_CLIENT_CTL_CMD_HANDLER_H
 
 #include <argp.h>
 
 #include "client/ctl/ctl.h"
-
-int cmd_handler_ls(struct ctl *ctl);
-int cmd_handler_stats(struct ctl *ctl);
 
 /* Decide all logins alike, or print missing topics. */
 

@@ -25,18 +25,6 @@ struct path_load {
     uint64_t waiting, queued, refused, requests, errors;
 };
 
-bool cmd_load_is_silent(struct weft_rows rows)
-{
-    struct handler_row row;
-    return query_next_row(&handler_row_schema, &rows, &row) && row.is_silent;
-}
-
-uint16_t cmd_load_concurrency(struct weft_rows rows)
-{
-    struct handler_row row;
-    return query_next_row(&handler_row_schema, &rows, &row) ? row.concurrency : 0;
-}
-
 static int compare_paths(const struct handler_row *one, const struct handler_row *other)
 {
     return one->kind != other->kind ? one->kind - other->kind

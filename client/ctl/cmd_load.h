@@ -8,10 +8,4 @@ extern const char cmd_load_help[];
 
 int cmd_load_run(struct ctl *ctl);
 
-/* Returns the concurrency in the row that weft_next_handler would read; 0: no limit. */
-uint16_t cmd_load_concurrency(struct weft_rows rows);
-
-/* Returns whether the handler in that row is silent. */
-bool cmd_load_is_silent(struct weft_rows rows);
-
 #endif

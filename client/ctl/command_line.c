@@ -277,8 +277,9 @@ static error_t read_word(struct parser *parser, char *text, struct argp_state *s
     }
     if (ctl->words_count == ctl->subcommand->words_max) {
         parser->code =
-            output_error_usage("unexpected argument '%s'; see `weftctl %s%s%s --help`", text,
-                               ctl->subcommand->noun, ctl->subcommand->name == NULL ? "" : " ",
+            output_error_usage("unexpected argument '%s'%s; see `weftctl %s%s%s --help`", text,
+                               ctl_has_bare_share(ctl) ? CTL_SHARE_HINT : "", ctl->subcommand->noun,
+                               ctl->subcommand->name == NULL ? "" : " ",
                                ctl->subcommand->name == NULL ? "" : ctl->subcommand->name);
         return EINVAL;
     }
@@ -286,8 +287,27 @@ static error_t read_word(struct parser *parser, char *text, struct argp_state *s
     return 0;
 }
 
+/* Returns the next word, and skips it, if it ends with a percent sign. argp itself takes an
+ * optional value only after an equals sign. */
+static char *take_percentage(struct argp_state *state)
+{
+    char *word = state->next < state->argc ? state->argv[state->next] : nullptr;
+    if (word == nullptr || *word == '\0' || word[strlen(word) - 1] != '%' ||
+        strncmp(word, "--", 2) == 0)
+        return nullptr;
+    state->next++;
+    return word;
+}
+
 static error_t parse_common(int key, char *text, struct argp_state *state)
 {
+    if (key == FLAG_SHARE && text != nullptr && *text == '\0') { /* such as --share=$UNSET */
+        ((struct parser *)state->input)->code =
+            output_error_usage("--share= lacks its percentage, such as 10%%");
+        return EINVAL;
+    }
+    if (key == FLAG_SHARE && text == nullptr)
+        text = take_percentage(state);
     if (key == ARGP_KEY_ARG)
         return read_word(state->input, text, state);
     if (key == ARGP_KEY_ERROR)

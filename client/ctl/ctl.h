@@ -87,6 +87,8 @@ enum ctl_flag {
     FLAG_SESSIONS,
     FLAG_SETTLE,
     FLAG_SHARE,
+    FLAG_SHARED,
+    FLAG_VERSION,
     FLAG_SORT,
     FLAG_STICKY,
     FLAG_STOP,
@@ -162,6 +164,16 @@ struct ctl {
 
 /* Returns the value of a subcommand's option; NULL if it was not given. */
 const char *ctl_flag(const struct ctl *ctl, enum ctl_flag flag);
+
+/* Returns whether --share is given without a percentage, as the older spelling of --shared. The
+ * hint explains why a number after it was taken for an argument. */
+static inline bool ctl_has_bare_share(const struct ctl *ctl)
+{
+    const char *share = ctl_flag(ctl, FLAG_SHARE);
+    return share != nullptr && *share == '\0';
+}
+
+#define CTL_SHARE_HINT "; a share needs a percent sign, as in --share 10%"
 
 /* Parses a numeric option; `fallback` if absent. Returns false after reporting an invalid value. */
 bool ctl_count(const struct ctl *ctl, enum ctl_flag flag, const char *name, uint64_t min,

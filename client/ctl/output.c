@@ -115,6 +115,9 @@ static const char *shown_text(const cJSON *cell, enum output_style style, char t
         return format_us(cell->valuedouble * 1000, text);
     case OUTPUT_TTL:
         return format_us(round_ms(cell->valuedouble) * 1000, text);
+    case OUTPUT_PERCENT:
+        (void)snprintf(text, CELL_BYTES, "%g%%", cell->valuedouble * 100);
+        return text;
     case OUTPUT_TEXT:
     case OUTPUT_NUMBER:
     case OUTPUT_MARK:
@@ -156,7 +159,7 @@ static bool is_shown(const struct output *output, const struct output_column *co
 static bool is_right_aligned(enum output_style style)
 {
     return style == OUTPUT_NUMBER || style == OUTPUT_US || style == OUTPUT_MS ||
-           style == OUTPUT_TTL;
+           style == OUTPUT_TTL || style == OUTPUT_PERCENT;
 }
 
 static bool table_add_row(const struct output *output, struct libscols_table *table,
@@ -301,18 +304,31 @@ static bool write_json_lines(const cJSON *document, const cJSON *rows)
 
 /* ---- documents and streams ---- */
 
-/* Returns the view without the optional columns at its end that this output does not show. */
-static struct output_view drop_optional(const struct output *output, const cJSON *document,
-                                        const cJSON *rows, struct output_view view)
+static bool is_used(const cJSON *document, const cJSON *rows, const struct output_column *column)
 {
-    for (; view.optional_count > 0; view.optional_count--, view.columns_count--) {
-        const struct output_column *last = &view.columns[view.columns_count - 1];
-        bool is_used = rows == NULL && cell_of(document, last) != NULL;
-        for (const cJSON *row = rows == NULL ? NULL : rows->child; row != NULL; row = row->next)
-            is_used = is_used || cell_of(row, last) != NULL;
-        if (is_used && output->format != OUTPUT_CSV)
-            break;
+    for (const cJSON *row = rows == NULL ? NULL : rows->child; row != NULL; row = row->next) {
+        if (cell_of(row, column) != NULL)
+            return true;
     }
+    return rows == NULL && cell_of(document, column) != NULL;
+}
+
+/* Returns the view without the optional columns that this output does not show. `kept` holds its
+ * columns then. */
+static struct output_view drop_optional(const struct output *output, const cJSON *document,
+                                        const cJSON *rows, struct output_view view,
+                                        struct output_column kept[OUTPUT_COLUMNS_MAX])
+{
+    size_t count = 0;
+    if (view.optional_count == 0)
+        return view;
+    for (size_t i = 0; i < view.columns_count && count < OUTPUT_COLUMNS_MAX; i++) {
+        if (i + view.optional_count < view.columns_count ||
+            (output->format != OUTPUT_CSV && is_used(document, rows, &view.columns[i])))
+            kept[count++] = view.columns[i];
+    }
+    view.columns = kept;
+    view.columns_count = count;
     return view;
 }
 
@@ -322,7 +338,8 @@ bool output_write(const struct output *output, const cJSON *document,
     const cJSON *list =
         view->list == NULL ? NULL : cJSON_GetObjectItemCaseSensitive(document, view->list);
     const cJSON *shown = view->rows != NULL ? view->rows : list;
-    const struct output_view used = drop_optional(output, document, shown, *view);
+    struct output_column kept[OUTPUT_COLUMNS_MAX];
+    const struct output_view used = drop_optional(output, document, shown, *view, kept);
     bool is_written = true;
     switch (output->format) {
     case OUTPUT_JSON:

@@ -17,13 +17,14 @@ enum output_format { OUTPUT_TABLE, OUTPUT_WIDE, OUTPUT_JSON, OUTPUT_JSONL, OUTPU
 /* How a table shows a cell. CSV and JSON have it as it is. */
 enum output_style {
     OUTPUT_TEXT,
-    OUTPUT_NUMBER, /* aligned to the right */
-    OUTPUT_US,     /* microseconds, with a unit that fits */
-    OUTPUT_MS,     /* milliseconds, the same */
-    OUTPUT_TTL,    /* the same, but long times are rounded */
-    OUTPUT_YES,    /* yes, no */
-    OUTPUT_MARK,   /* an asterisk, or nothing */
-    OUTPUT_STATE,  /* a word with a colour */
+    OUTPUT_NUMBER,  /* aligned to the right */
+    OUTPUT_US,      /* microseconds, with a unit that fits */
+    OUTPUT_MS,      /* milliseconds, the same */
+    OUTPUT_TTL,     /* the same, but long times are rounded */
+    OUTPUT_PERCENT, /* a fraction: 0.1 is 10% */
+    OUTPUT_YES,     /* yes, no */
+    OUTPUT_MARK,    /* an asterisk, or nothing */
+    OUTPUT_STATE,   /* a word with a colour */
 };
 
 struct output_column {

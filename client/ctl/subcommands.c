@@ -13,6 +13,7 @@
 #include "client/ctl/cmd_expect.h"
 #include "client/ctl/cmd_filter.h"
 #include "client/ctl/cmd_handler.h"
+#include "client/ctl/cmd_handler_list.h"
 #include "client/ctl/cmd_history.h"
 #include "client/ctl/cmd_hold.h"
 #include "client/ctl/cmd_init.h"
@@ -533,14 +534,17 @@ static const struct subcommand subcommands[] = {
      "list the handlers known to the connected node",
      "  weftctl handler ls\n"
      "  weftctl handler ls -o json | jq .synced\n\n"
-     "synced: the node has all handlers that other nodes have announced.\n",
-     NULL, cmd_handler_ls},
+     "synced: the node has all handlers that other nodes have announced. VERSION, PRINCIPAL "
+     "and ADDRESS come from each worker's node, if it answers within 0.5 s. The last two need "
+     "view_session.\n",
+     NULL, cmd_handler_list_run},
     {"handler", "stats", NULL, 0, 0, SUBCOMMAND_LISTING, "show handler statistics from every node",
      "  weftctl handler stats\n"
      "  weftctl handler stats -w\n\n"
      "Also lists handlers of kind direct. AVG and P99 (accurate to one eighth) measure the time "
-     "from delivery to the outcome. ERRORS are outcomes other than OK.\n",
-     NULL, cmd_handler_stats},
+     "from delivery to the outcome. ERRORS are outcomes other than OK. PRINCIPAL and ADDRESS need "
+     "view_session.\n",
+     NULL, cmd_handler_list_stats},
     {"handler", "load", NULL, 0, 0, SUBCOMMAND_LISTING,
      "show each path's workers, waiting requests and refusals", cmd_load_help, NULL, cmd_load_run},
     {"handler", "auth", "NAME", 1, 1, SUBCOMMAND_STREAM,
@@ -577,6 +581,7 @@ static const struct subcommand subcommands[] = {
      "  weftctl reply shout --command 'tr a-z A-Z'\n"
      "  weftctl reply time --command date --count 1\n"
      "  weftctl reply resize --command ./resize.sh --concurrency 4\n"
+     "  weftctl reply resize --command ./resize-2.sh --share 10% --version 2.0\n"
      "  weftctl reply chat --direct hello\n\n"
      "A command receives the request on standard input, and WEFT_PATH, WEFT_SENDER, WEFT_TYPE, "
      "WEFT_AFFINITY and WEFT_HEADERS (JSON pairs) in its environment. Commands run concurrently; "

@@ -278,6 +278,9 @@ static enum weft_error register_hook(struct hook *hook)
         options.is_shared = true;
         options.is_sticky = hook->setting->is_sticky;
         options.keys = "$Principal,$Roles,$Claims";
+        if (hook->setting->has_share)
+            weft_set_share(&options, (double)hook->setting->share / REGISTRATION_SHARE_ALL);
+        weft_set_version(&options, hook->setting->version);
         return weft_serve(client, name, &options, on_request, on_registered, hook);
     case HOOK_LOGIN:
         return weft_serve_logins(client, name, &options, on_login, on_registered, hook);

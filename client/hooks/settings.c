@@ -8,6 +8,8 @@
 #include <string.h>
 
 #include "common/json_scan.h"
+#include "common/units.h"
+#include "proto/request.h"
 
 /* Parser state. */
 struct parser {
@@ -97,6 +99,24 @@ static const char *validate_url(const char *url)
     return url_error;
 }
 
+/* Reads "share" or "version". */
+static bool read_rollout(struct parser *parser, const char *key, const cJSON *item,
+                         struct hook_setting *hook)
+{
+    const char *text = cJSON_GetStringValue(item);
+    if (hook->kind != HOOK_REQUEST)
+        return fail(parser, key, "only request hooks have '%s'", item->string);
+    if (strcmp(item->string, "share") == 0) {
+        hook->has_share = text != NULL && units_parse_percent(text, &hook->share);
+        return hook->has_share ||
+               fail(parser, key, "'share' must be %s, in quotes", UNITS_PERCENT_RULE);
+    }
+    hook->version = text;
+    return (text != NULL && strlen(text) <= REGISTRATION_VERSION_BYTES_MAX) ||
+           fail(parser, key, "'version' must be a string of at most %d bytes",
+                REGISTRATION_VERSION_BYTES_MAX);
+}
+
 /* Reads a member of the object that a hook can have in place of its URL. */
 static bool read_hook_option(struct parser *parser, const char *key, const cJSON *item,
                              struct hook_setting *hook)
@@ -117,9 +137,13 @@ static bool read_hook_option(struct parser *parser, const char *key, const cJSON
         if (!cJSON_IsBool(item))
             return fail(parser, key, "'sticky' must be true or false");
         hook->is_sticky = cJSON_IsTrue(item);
+    } else if (strcmp(item->string, "share") == 0 || strcmp(item->string, "version") == 0) {
+        return read_rollout(parser, key, item, hook);
     } else {
-        return fail(parser, key, "unknown key '%s' in a hook; valid keys: url, concurrency, sticky",
-                    item->string);
+        return fail(
+            parser, key,
+            "unknown key '%s' in a hook; valid keys: url, concurrency, sticky, share, version",
+            item->string);
     }
     return true;
 }

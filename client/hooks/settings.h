@@ -23,7 +23,10 @@ struct hook_setting {
     const char *name; /* the path, or the name of a step */
     const char *url;
     uint16_t concurrency; /* of a request or login hook; 0: not set */
-    bool is_sticky;       /* of a request hook */
+    bool is_sticky;       /* of a request hook, like the following */
+    bool has_share;
+    uint16_t share;      /* in hundredths of a percent */
+    const char *version; /* NULL: none */
 };
 
 struct settings {

@@ -68,6 +68,13 @@ static void add_handler(struct bytebuf *out, const struct handler_row *row, stru
     json_write_number(out, "p99Us", row->p99_us);
     json_write_text(out, "lastError", row->last_error);
     json_write_bool(out, "isSilent", row->is_silent);
+    if (row->has_share) {
+        json_write_name(out, "share");
+        bytebuf_printf(out, "%g", (double)row->share / REGISTRATION_SHARE_ALL);
+    }
+    json_write_text(out, "version", row->version);
+    json_write_text(out, "principal", row->principal);
+    json_write_text(out, "address", row->address);
     json_write_close(out, "}");
 }
 

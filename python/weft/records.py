@@ -112,6 +112,10 @@ class HandlerRow:
     p99_us: int = 0
     last_error: str = ""
     is_silent: bool = False  # connected, but it answers not even a ping
+    share: float | None = None  # of its path's requests, from 0 to 1, if it registered with one
+    version: str = ""  # this and the following only from handler_stats()
+    principal: str = ""  # empty without view_session, like the address
+    address: str = ""
 
 
 @dataclass(frozen=True)
@@ -271,6 +275,8 @@ def row_of(record: type[Row], values: dict[str, Any]) -> Row:
         values = {**values, "subscriptions_total": values.get("selectors_total", 0),
                   "subscriptions": _names("subscription", "selector", values.get("selectors")),
                   "rooms": _names("room_row", "room", values.get("rooms"))}
+    if record is HandlerRow and values.get("has_share"):
+        values = {**values, "share": values.get("share", 0) / 10000}
     if record is SessionRow and "calls" in values:
         values = {**values, "peak_calls": values["calls"]}
     if "properties" in values:

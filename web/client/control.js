@@ -71,6 +71,8 @@ function handlerRow(row) {
         session: row.session, inFlight: row.in_flight ?? 0, requests: row.requests ?? 0,
         errors: row.errors ?? 0, meanUs: row.mean_us ?? 0, p99Us: row.p99_us ?? 0,
         lastError: row.last_error ?? '', isSilent: !!row.is_silent,
+        share: row.has_share ? (row.share ?? 0) / 10000 : undefined, version: row.version ?? '',
+        principal: row.principal ?? '', address: row.address ?? '',
     };
 }
 

@@ -807,6 +807,12 @@ export interface HandlerRow {
     lastError: string;
     /** It is connected, but answers not even a ping. */
     isSilent: boolean;
+    /** The share of its path's requests that it has registered with, from 0 to 1. */
+    share?: number;
+    version: string;
+    /** Empty without the permission `view_session`, like `address`. */
+    principal: string;
+    address: string;
 }
 export interface HandlerLoad {
     kind: string;

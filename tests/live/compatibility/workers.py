@@ -39,6 +39,18 @@ async def older_handlers_get_their_keys(pool, release):
 
 
 @with_pool
+async def an_older_node_calls_a_handler_with_a_share(pool, release):
+    old, new = start_mesh(pool.mesh, release, ["old", "new"])
+    worker = await pool.worker(new, share=0.1, version="2.0", concurrency=2, keys="$ServerName")
+    got = await send(await pool.client(old), "x")
+    check(got == worker.name, f"it serves: {got}")
+    check(dict(worker.requests[0].properties) == {"$ServerName": "a"}, worker.requests)
+    for node in old, new:
+        rows = pool.mesh.json(node, "handler", "stats")["handlers"]
+        check([(row["share"], "address" in row) for row in rows] == [(0.1, node is new)], rows)
+
+
+@with_pool
 async def an_older_library_calls_new_workers(pool, release):
     nodes = pool.pair()
 
@@ -59,4 +71,5 @@ async def an_older_library_calls_new_workers(pool, release):
 
 
 if __name__ == "__main__":
-    run_with_release([older_handlers_get_their_keys, an_older_library_calls_new_workers])
+    run_with_release([older_handlers_get_their_keys, an_older_node_calls_a_handler_with_a_share,
+                      an_older_library_calls_new_workers])

@@ -142,6 +142,18 @@ def sigterm_finishes_what_is_running(mesh: Mesh) -> None:
     check(running.result() == {"value": 7} and first.wait_exit() == 0, first.log())
 
 
+def an_instance_with_a_share_is_a_canary(mesh: Mesh) -> None:
+    a, shop = start(mesh)
+    shop.answers = {"/cart": (200, "application/json", "7"), "/new": (200, "application/json", "8")}
+    serve(mesh, shop, a, {"request cart": "/cart"})
+    serve(mesh, shop, a, {"request cart": {"url": "/new", "share": "25%", "version": "2.0"}})
+    values = [request(a, "cart")["value"] for _ in range(20)]
+    check(4 <= values.count(8) <= 6, values)
+    rows = _http.Api(a)("handlers")[1]["handlers"]
+    check({(row.get("share"), row["version"]) for row in rows} == {(None, ""), (0.25, "2.0")} and
+          all(row["address"] for row in rows), rows)
+
+
 def a_returned_permission_is_logged(mesh: Mesh) -> None:
     key, users = _http.api_key(mesh, "hooks")
     rights = {"*": ["modify_session", "view_session", "view_mesh", "send_to_handler"],
@@ -170,6 +182,10 @@ def invalid_options_are_named(mesh: Mesh) -> None:
             ("room a", url | {"concurrency": 1}, "only request and login hooks"),
             ("login a", url | {"sticky": True}, "only request hooks"),
             ("request a", url | {"sticky": 1}, "true or false"),
+            ("request a", url | {"share": "0%", "version": "v" * 64}, ""),
+            *(("request a", url | {"share": n}, "such as 10%") for n in (0.1, 10, "10", "101%")),
+            *(("request a", url | {"version": v}, "at most 64 bytes") for v in (2, "v" * 65)),
+            ("login a", url | {"share": "10%"}, "only request hooks"),
             ("request a", url | {"jobs": 1}, "unknown key 'jobs'")):
         path = write(mesh, "hooks.json",
                      json.dumps({"sign_file": f"{mesh.folder}/sign", "hooks": {name: hook}}))
@@ -182,4 +198,4 @@ run_tests([headers_and_keys_are_in_the_signed_body,
            an_expired_post_keeps_its_slot_until_the_response,
            a_login_without_a_response_frees_its_slot, a_post_with_too_little_time_left_is_not_sent,
            sigterm_finishes_what_is_running, a_returned_permission_is_logged,
-           invalid_options_are_named])
+           an_instance_with_a_share_is_a_canary, invalid_options_are_named])

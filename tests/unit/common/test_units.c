@@ -93,3 +93,16 @@ Test(units, what_is_written_is_read_back)
     units_format_size(1536, text);
     cr_assert_str_eq(text, "1536B");
 }
+
+Test(units, percentages_have_a_sign_and_two_decimals)
+{
+    uint16_t value = 1;
+    cr_assert(units_parse_percent("0%", &value) && value == 0);
+    cr_assert(units_parse_percent("12.5%", &value) && value == 1250);
+    cr_assert(units_parse_percent("0.01%", &value) && value == 1);
+    cr_assert(units_parse_percent("100.00%", &value) && value == 10000);
+    static const char *const invalid[] = {"",       "%",       "10",  "0.1", "1.%",
+                                          "0.001%", "100.01%", "-1%", "1% "};
+    for (size_t i = 0; i < sizeof invalid / sizeof invalid[0]; i++)
+        cr_assert_not(units_parse_percent(invalid[i], &value), "%s", invalid[i]);
+}
