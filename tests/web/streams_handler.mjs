@@ -84,6 +84,14 @@ test('a byte stream is split, and a reused buffer is copied', async context => {
     assert.deepEqual((await sent(mesh)).flat(), PIECES);
 });
 
+test('pieces that wait for their windows keep their own text', async context => {
+    const { mesh } = await serve(context, value => [value, `${value}é`].values(), { window: 1 });
+    mesh.say(request(2, { window: 1 }));
+    assert.deepEqual(await sent(mesh), [['1'], ['2']]);
+    mesh.say(ack(PIECE_COST, 1), ack(PIECE_COST, 2));
+    assert.deepEqual(await sent(mesh), [['1é'], ['2é']]);
+});
+
 test('a message has one type, at most 16 KiB, and headers only at first', async context => {
     const { mesh } = await serve(context, function* (_, request) {
         request.responseHeaders = { a: '1' };

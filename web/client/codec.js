@@ -23,6 +23,7 @@ export const EMPTY = new Uint8Array(0);
 const VERSION = 1, CLIENT_CHANNEL = 1, MAGIC = 0x54464557;
 const ENVELOPE_BYTES = 8, HEADER_BYTES = 16, PACK_MAX = 64, PACK_FIELDS_MAX = 512;
 const FIELDS_BYTES_MAX = 65535;
+const LARGE_BYTES = 8 * 1024; // of a body whose copies cost more than the rest of its message
 export const ID_ZERO = '0000000000000000-0000000000000000'; // means none
 const ID = /^[0-9a-f]{16}-[0-9a-f]{16}$/;
 
@@ -194,6 +195,9 @@ export function readPack(message) {
 
 // ---- writing ----
 
+const ENVELOPE = Uint8Array.of(0, 0, 0, 0, VERSION, CLIENT_CHANNEL, 0, 0);
+viewOf(ENVELOPE).setUint32(0, MAGIC, true);
+
 /** Bytes that grow. One for all that is written, as nothing is written in two places at once.
  *  @type {{ bytes: Uint8Array, data: DataView, used: number }} */
 const scratch = { bytes: new Uint8Array(4096), data: new DataView(new ArrayBuffer(0)), used: 0 };
@@ -300,24 +304,35 @@ export function encodeMessage({ kind, flags = 0, correlation = 0, fields = {}, b
     const fieldsBytes = scratch.used - HEADER_BYTES;
     if (fieldsBytes > FIELDS_BYTES_MAX)
         throw new WeftError('INVALID_ARGUMENT', `the fields of ${kind} have ${fieldsBytes} bytes`);
-    put(body);
+    const isLarge = body.length >= LARGE_BYTES;
+    if (!isLarge) put(body);
     const { bytes, data } = scratch;
     bytes[0] = number;
     bytes[1] = flags;
     data.setUint16(2, fieldsBytes, true);
     data.setUint32(4, body.length, true);
     data.setBigUint64(8, BigInt(correlation), true);
-    return takeWritten();
+    return isLarge ? takeLarge(body) : takeWritten();
 }
 
-/** Joins encoded messages into a frame. @param {Uint8Array[]} messages */
+/** Takes out what was written, followed by a large body. An envelope precedes the result in its
+ *  buffer, so that it needs no further copy if it is alone in its frame.
+ *  @param {Uint8Array} body */
+function takeLarge(body) {
+    const frame = new Uint8Array(ENVELOPE_BYTES + scratch.used + body.length);
+    frame.set(ENVELOPE);
+    frame.set(scratch.bytes.subarray(0, scratch.used), ENVELOPE_BYTES);
+    frame.set(body, ENVELOPE_BYTES + scratch.used);
+    return frame.subarray(ENVELOPE_BYTES);
+}
+
+/** Joins the results of encodeMessage into a frame. @param {Uint8Array[]} messages */
 export function makeFrame(messages) {
+    const [first] = messages;
+    if (messages.length === 1 && first.length > LARGE_BYTES && first.byteOffset === ENVELOPE_BYTES)
+        return new Uint8Array(first.buffer);
     scratch.used = 0;
-    const at = reserve(ENVELOPE_BYTES);
-    scratch.bytes.fill(0, at, at + ENVELOPE_BYTES);
-    scratch.data.setUint32(at, MAGIC, true);
-    scratch.bytes[at + 4] = VERSION;
-    scratch.bytes[at + 5] = CLIENT_CHANNEL;
+    put(ENVELOPE);
     messages.forEach(put);
     return takeWritten();
 }

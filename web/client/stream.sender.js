@@ -20,6 +20,17 @@ const SLICE_MS = 2; // how long a generator that never awaits keeps the event lo
  *  @type {(then: () => void) => void} */
 const whenIdle = isService ? /** @type {any} */ (globalThis).process.nextTick : nextTurn;
 
+const encoder = new TextEncoder(), shared = new Uint8Array(BATCH_BYTES_MAX);
+/** Encodes short texts into one buffer for all streams, because a buffer of their own would cost
+ *  more than all else in a piece. The result is valid until the next call. */
+const sharedUtf8 = {
+    /** @param {string} text */
+    encode(text) {
+        if (3 * text.length > shared.length) return encoder.encode(text);
+        return shared.subarray(0, encoder.encodeInto(text, shared).written);
+    },
+};
+
 /**
  * @typedef {object} Channel
  * @property {(fields: import('./codec.js').Fields, body: Uint8Array) => void} send sends
@@ -86,13 +97,16 @@ export class StreamSender {
             for (let sliceEnd = -Infinity; !this.#isStopped;) {
                 const next = source.next(), step = 'then' in next ? await next : next;
                 if (step.done || this.#isStopped) return;
-                const { type, body } = toWire(step.value);
-                const bytes = this.#batchBytes + LENGTH_BYTES + body.length;
-                if (type !== this.#type || bytes > BATCH_BYTES_MAX
+                const piece = toWire(step.value, sharedUtf8);
+                const bytes = this.#batchBytes + LENGTH_BYTES + piece.body.length;
+                if (piece.type !== this.#type || bytes > BATCH_BYTES_MAX
                     || this.offset + this.#batchBytes >= this.#limit) this.#flush();
-                if (this.offset >= this.#limit) await this.#waitForRoom();
+                if (this.offset >= this.#limit && !this.#isStopped) {
+                    if (piece.body.buffer === shared.buffer) piece.body = piece.body.slice();
+                    await this.#waitForRoom();
+                }
                 if (this.#isStopped) return;
-                this.#add(type, body);
+                this.#add(piece.type, piece.body);
                 if (performance.now() < sliceEnd) continue;
                 this.#flush();
                 await new Promise(resolve => nextTurn(() => resolve(undefined)));

@@ -78,7 +78,7 @@ function refuseLost(value, where) {
     }
 }
 
-/** @param {any} value */
+/** Returns the JSON text of a value. @param {any} value */
 function toJson(value) {
     if (typeof value === 'number' && !Number.isFinite(value))
         throw mistake(`JSON can't hold ${value}; use typed('double', ${value})`);
@@ -91,7 +91,7 @@ function toJson(value) {
     if (text === undefined && value !== undefined)
         throw mistake(`a ${typeof value} can't be sent`);
     if (typeof value === 'object' && value !== null) refuseLost(value, 'value');
-    return encoder.encode(text ?? 'null');
+    return text ?? 'null';
 }
 
 /** @param {(data: DataView) => void} write */
@@ -122,14 +122,15 @@ export function convert(value, type, path) {
 }
 
 /** Returns the value's type and bytes. @param {any} given
+ *  @param {{ encode: (text: string) => Uint8Array }} [utf8]
  *  @returns {{ type: number, body: Uint8Array }} */
-export function toWire(given) {
+export function toWire(given, utf8 = encoder) {
     const { type, value } = given instanceof Typed ? given : { type: typeOf(given), value: given };
     const number = TYPES[type];
     if (number === undefined)
         throw mistake(`unknown type "${type}": use ${Object.keys(TYPES).join(', ')}`);
-    if (type === 'json') return { type: number, body: toJson(value) };
-    if (type === 'string') return { type: number, body: encoder.encode(String(value)) };
+    if (type === 'json') return { type: number, body: utf8.encode(toJson(value)) };
+    if (type === 'string') return { type: number, body: utf8.encode(String(value)) };
     if (type === 'double')
         return { type: number, body: eightBytes(data => data.setFloat64(0, Number(value), true)) };
     if (type === 'int64')
