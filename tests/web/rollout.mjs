@@ -28,6 +28,7 @@ test('bad ones are refused', async context => {
         [{ share: -0.1 }, /from 0 to 1/], [{ share: NaN }, /from 0 to 1/],
         [{ share: true }, /from 0 to 1/], [{ share: 0.1, direct: true }, /direct/],
         [{ version: 0 }, /must be a string/], [{ version: 'ü'.repeat(33) }, /66 bytes/],
+        [{ version: '2', direct: true }, /direct/],
     ])
         await assert.rejects(client.handle('b', () => 1, options),
             { code: 'INVALID_ARGUMENT', message });

@@ -20,8 +20,8 @@ function readShare(share) {
 export function readRollout({ share, version }, isDirect) {
     if (version !== undefined && version !== null && typeof version !== 'string')
         throw mistake(`version is ${String(version).slice(0, 60)}, and must be a string`);
-    if (share === undefined || share === null) return { version };
-    if (isDirect)
-        throw mistake('a direct handler cannot have a share, because its callers choose it');
-    return { has_share: true, share: readShare(share), version };
+    const hasShare = share !== undefined && share !== null;
+    if (isDirect && (hasShare || version))
+        throw mistake('a direct handler has no share or version, because its callers choose it');
+    return hasShare ? { has_share: true, share: readShare(share), version } : { version };
 }

@@ -146,6 +146,7 @@ export interface HandleOptions extends KeysOptions, HandleLoginsOptions {
      *  handlers without a share get the rest. It serves everything while it is the only one. Not
      *  with `direct`. */
     share?: number;
-    /** The program's version, which `weftctl handler ls` shows. At most 64 bytes. */
+    /** The program's version, which `weftctl handler ls` shows. Handlers of one version divide
+     *  their share. At most 64 bytes; not with `direct`. */
     version?: string;
 }
