@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import asyncio
+import itertools
 import json
 from asyncio.subprocess import PIPE
+from collections.abc import AsyncIterator
 from typing import Any
 
 import weft
-from _scenarios import Point, Step
+from _scenarios import PIECES, Point, Step
 from _trial import LIMIT_S, Batch, Trial
 
 # So many trials run toward their fault at a time, so that a busy machine starts them more slowly.
@@ -51,6 +53,18 @@ async def serve(peer: weft.Client, trials: dict[str, Trial]) -> None:
             trials[name].history.effects[path].append(int(message.value))
         return message.value
 
+    async def produce(request: weft.Request) -> AsyncIterator[str]:
+        _, name, path = request.path.split("/")
+        record(request)
+        trials[name].open_streams += 1
+        try:
+            for piece in itertools.cycle(PIECES) if path == "endless" else PIECES:
+                yield piece["string"]
+        finally:
+            trials[name].open_streams -= 1
+
+    await asyncio.gather(*(peer.handle(f"points/{name}", produce) for name, trial in trials.items()
+                           if any(each["do"] == "stream" for each in trial.steps)))
     await peer.keep("points/+/chat", last=100)
     await peer.subscribe("points/+/out", record, emitted=True, delivery=2)
     await asyncio.gather(*(peer.handle(f"points/{name}/calls", record)
@@ -59,7 +73,7 @@ async def serve(peer: weft.Client, trials: dict[str, Trial]) -> None:
 
 
 async def run_trials(trials: list[Trial], batch: Batch, first_node: Any) -> None:
-    """Runs the trials. If they have a drain, it begins once all are holding their frame."""
+    """Runs the trials. A drain or a crash begins once all are holding their frame."""
     async def start_each() -> None:
         for trial in waiting:
             tasks.create_task(trial.run())
@@ -68,9 +82,9 @@ async def run_trials(trials: list[Trial], batch: Batch, first_node: Any) -> None
     waiting = iter(trials)
     async with asyncio.TaskGroup() as tasks:
         await asyncio.gather(*(start_each() for _ in range(STARTING_MAX)))
-        if trials[0].point.has_drain():
-            first_node.process.terminate()
-            batch.is_draining.set()
+        if trials[0].point.node_signal:
+            first_node.process.send_signal(trials[0].point.node_signal)
+            batch.is_signalled.set()
 
 
 async def run_batch(points: list[Point], nodes: list[Any], command: list[str]) -> list[Trial]:

@@ -12,9 +12,10 @@ from math import inf
 from typing import Any
 
 from _frames import Proxy
-from _scenarios import ENDS, Step
+from _scenarios import ENDS, PIECES, Step
 
-WITH_EFFECT = ("request", "append", "emit", "set_properties", "peer_request")
+WITH_EFFECT = ("request", "stream", "append", "emit", "set_properties", "peer_request",
+               "peer_stream")
 DEFAULT_TIMEOUT_S = 10  # of the calls that take no other, such as the end of a subscription
 # In a move, the script clients allow 2 s for a message to reach the former node, or 0.5 s for a
 # published one that they do not know of. A busy machine can exceed that.
@@ -96,7 +97,7 @@ def check_effects(history: History) -> Iterator[str]:
     for call in history.select(*WITH_EFFECT):
         do, effects = call.step["do"], history.effects[call.step["path"]]
         count = effects.count(call.number)
-        if count > call.may_have_run:
+        if count > call.may_have_run and not (call.may_have_run and "idempotent" in call.step):
             yield f"{call} was executed {count} times, with the outcome {call.error or 'OK'}"
         if call.error:
             continue
@@ -109,6 +110,25 @@ def check_effects(history: History) -> Iterator[str]:
             yield f"{call} has succeeded without an effect"
         elif do in ("append", "emit") and earlier & set(effects[effects.index(call.number):]):
             yield f"{call} has overtaken an earlier one"
+
+
+def check_streams(history: History, proxy: Proxy) -> Iterator[str]:
+    """Checks that pieces arrive once and in order, and that a cut stream never looks complete."""
+    for call in history.select("stream", "peer_stream"):
+        if not call.outcomes:
+            continue
+        outcome, wanted = call.outcomes[0], PIECES[:call.step.get("take")]
+        pieces = outcome["pieces"]
+        if pieces != wanted[:len(pieces)]:
+            yield f"{call} has received the pieces {pieces}"
+        elif not call.error and pieces != wanted:
+            yield f"{call} looks complete after {len(pieces)} pieces"
+        elif call.error and pieces and "is_cancelled" not in outcome:
+            if not (outcome["incomplete"] and call.may_have_run and outcome["text"].startswith(
+                    f"the stream is incomplete after {len(pieces)} piece")):
+                yield f"{call} does not report that it is incomplete: {outcome}"
+            if proxy.is_lossless():
+                yield f"{call} was cut needlessly with {call.error}"
 
 
 def check_order(call: Call, history: History, proxy: Proxy) -> Iterator[str]:
@@ -169,5 +189,6 @@ def check_history(history: History, proxy: Proxy) -> Iterator[str]:
     """Yields the violations of a point that has ended."""
     yield from check_outcomes(history, proxy)
     yield from check_effects(history)
+    yield from check_streams(history, proxy)
     yield from check_subscriptions(history, proxy)
     yield from check_close(history, proxy)

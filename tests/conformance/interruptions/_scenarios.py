@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from signal import SIGKILL, SIGTERM
 from typing import Any, NamedTuple
 
 Step = dict[str, Any]
@@ -34,6 +35,13 @@ PRESENCE = [step("enter_room", "kept"), step("listen_sessions", "listener"),
             step("enter_room", "ended"), step("leave_room", "ended")]
 HISTORY = [step("subscribe", "chat", last=100), *[step("peer_publish", "chat")] * 4]
 INBOX = [step("subscribe_emitted", "in", delivery=2), *[step("peer_emit", "in")] * 4]
+# With this window, each piece and each acknowledgement has a frame. `endless` repeats the pieces.
+PIECES = [{"string": letter} for letter in "abc"]
+STREAMS = [step("stream", "whole", window=1, idempotent=True),
+           *(step("stream", "endless", window=1, take=count) for count in (1, 2))]
+STREAM_HANDLERS = [step("handle", "whole", answer={"pieces": PIECES}, concurrency=1),
+                   step("handle", "endless", answer={"pieces": PIECES, "end": "repeat"}),
+                   step("peer_stream", "whole"), step("peer_stream", "endless", take=2)]
 
 SCENARIOS = {
     "requests": session(*REQUESTS),
@@ -46,6 +54,8 @@ SCENARIOS = {
     "durable_emits": session(*EMITS, retry=True, expiry_s=600),
     "handlers": session(*HANDLERS),
     "durable_handlers": session(*HANDLERS, expiry_s=600),
+    "streams": session(*STREAMS),
+    "stream_handlers": session(*STREAM_HANDLERS),
     "values": session(*VALUES),
     "durable_values": session(*VALUES, expiry_s=600),
     "presence": session(*PRESENCE),
@@ -63,6 +73,8 @@ FAULTS = ("cut", "failover", "stall", "drain", "slow_drain")
 # A library's second transport only changes how it notices the end of a connection.
 CLIENTS = {"c-zmq": FAULTS, "javascript-ws": FAULTS, "python-zmq": FAULTS,
            "c-ws": ("cut", "stall"), "python-ws": ("cut", "stall")}
+# Only a stream has a state between its request and its end, in which these faults can find it.
+SCENARIO_FAULTS = {"streams": ("crash",), "stream_handlers": ("crash", "cancel")}
 # A recovery has frames of its own. After these faults, each later frame is interrupted too.
 SECOND_FAULTS = {"failover": ("cut",), "slow_drain": ("cut", "stall")}
 FIRST_FAULT_FRAME = 8  # every scenario is under way by then
@@ -88,12 +100,16 @@ class Point(NamedTuple):
     def library(self) -> str:
         return self.client.split("-")[0]
 
-    def has_drain(self) -> bool:
-        return any(fault.endswith("drain") for fault, _ in self.faults)
+    @property
+    def node_signal(self) -> int:
+        """The signal that the client's first node receives, or 0."""
+        faults = {fault for fault, _ in self.faults}
+        return SIGKILL if "crash" in faults else SIGTERM if faults & {"drain", "slow_drain"} else 0
 
     def interrupt(self, frames: int) -> Iterator[Point]:
         """Yields the points that add a fault at each of the next frames."""
-        for fault in SECOND_FAULTS[self.faults[0][0]] if self.faults else CLIENTS[self.client]:
+        first = (*CLIENTS[self.client], *SCENARIO_FAULTS.get(self.scenario, ()))
+        for fault in SECOND_FAULTS[self.faults[0][0]] if self.faults else first:
             for frame in range(1, frames + 1):
                 yield self._replace(faults=(*self.faults, (fault, frame)))
 

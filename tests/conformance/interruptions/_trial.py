@@ -22,6 +22,7 @@ from weft.numbers import Kind, named
 LIMIT_S = 80  # for a step: several times what the keepalive needs, and below the calls' timeouts
 STALLED_LOGIN_S = 8  # JavaScript would wait 35 s for WELCOME, as an authentication may take long
 TIMEOUT_MS = 120_000
+GAP_S = 60  # of the peer's streams, which outlast a reconnect
 PAUSE_S = 0.03  # lets a step's frames leave before the next step adds to them
 PEER_WRITES = ("peer_set", "peer_publish", "peer_emit")
 
@@ -32,7 +33,7 @@ class Batch:
 
     nodes: dict[str, list[str]]  # by transport: the client's first node, and the other one
     peer: weft.Client  # at the other node, and never interrupted
-    is_draining: asyncio.Event
+    is_signalled: asyncio.Event  # the first node drains, or has crashed
 
 
 async def pause_until(condition: Callable[[], object], limit_s: float) -> None:
@@ -51,6 +52,7 @@ class Trial:
         self.steps, self.faults = list(SCENARIOS[point.scenario]), list(point.faults)
         self.frames = 0  # since the last fault
         self.violations: list[str] = []
+        self.open_streams = 0  # of the peer's handler
         self.is_interrupted = asyncio.Event()  # it has reached its first fault, or its end
         self._addresses: list[str] = []
         self._target: weft.Client | None = None  # the session that commands and listeners address
@@ -60,6 +62,7 @@ class Trial:
         self._timeline: list[tuple[float, object, list[wire.Message]]] = []
         self._awaited, self._step_s = "", 0
         self._awaits_batch = False
+        self._reading: set[asyncio.Task[None]] = set()  # the peer's streams
 
     async def run(self) -> None:
         self._addresses = await self.proxy.listen()
@@ -183,7 +186,7 @@ class Trial:
             line.update(session=str(self._target.session), properties={"last": value},
                         filter=f"$SessionId is '{self._target.session}'", room=path, data={})
         else:
-            line.update(selector=path, answer="echo")
+            line.update(selector=path, answer=planned.get("answer", "echo"))
         self.send(line)
         return call
 
@@ -193,6 +196,8 @@ class Trial:
             match call.step["do"]:
                 case "peer_request":
                     outcome["number"] = int(await self.peer.request(path, value, timeout=5))
+                case "peer_stream":
+                    await self._read_stream(call, path, value, outcome)
                 case "peer_set":
                     await self.peer.set(path, value)
                 case "peer_remove":
@@ -202,8 +207,26 @@ class Trial:
                 case "peer_emit":
                     await self.peer.emit(path, value, delivery=2, retain="retain" in call.step)
         except weft.Error as why:
-            outcome.update(error=why.code.name, may_have_run=why.may_have_run)
+            outcome.update(error=why.code.name, may_have_run=why.may_have_run, text=why.text,
+                           incomplete=why.incomplete)
         self.receive(outcome)
+
+    async def _read_stream(self, call: Call, path: str, value: str, outcome: Step) -> None:
+        async def read() -> None:
+            async with self.peer.stream(path, value, window=1, timeout=GAP_S) as stream:
+                async for piece in stream:
+                    pieces.append({"string": piece})
+                    if len(pieces) == call.step.get("take"):
+                        break
+
+        pieces = outcome["pieces"] = []
+        reading = asyncio.create_task(read())
+        self._reading.add(reading)
+        await asyncio.wait([reading])
+        if reading.cancelled():
+            outcome.update(error="CANCELLED", is_cancelled=True)
+        else:
+            reading.result()
 
     # ---- faults ----
 
@@ -216,6 +239,11 @@ class Trial:
         if fault.endswith("drain"):
             direction.is_held = True
             self._tasks.append(asyncio.create_task(self._drain(direction, fault == "slow_drain")))
+            return False
+        if fault in ("cancel", "crash"):
+            direction.is_held = True
+            self._tasks.append(asyncio.create_task(
+                (self._cancel if fault == "cancel" else self._crash)(direction)))
             return False
         direction.connection.is_broken = True
         if fault != "stall":
@@ -234,16 +262,32 @@ class Trial:
                 await self._start_early(2)
         self.proxy.is_reachable.set()
 
+    async def _cancel(self, direction: Direction) -> None:
+        """Makes the peer leave its stream, so that CANCEL crosses or follows the frame."""
+        for reading in self._reading:
+            reading.cancel()
+        await asyncio.sleep(PAUSE_S)
+        direction.release()
+
+    async def _crash(self, direction: Direction) -> None:
+        """Holds the frame until the node is killed, and then drops it."""
+        await self._await_signal()
+        direction.connection.cut()
+        await self._continue_offline()
+
+    async def _await_signal(self) -> None:
+        self.proxy.target = self.nodes[1]
+        self.proxy.is_reachable.clear()
+        self._awaits_batch = True
+        await self.batch.is_signalled.wait()
+        self._awaits_batch = False
+
     async def _drain(self, direction: Direction, is_slow: bool) -> None:
         """Holds the frame until the node drains. is_slow: after MOVE, the old connection lags
         behind the new one for the rest of the steps."""
         old, proxy = direction.connection, self.proxy
         async with self._turn:
-            proxy.target = self.nodes[1]
-            proxy.is_reachable.clear()
-            self._awaits_batch = True
-            await self.batch.is_draining.wait()
-            self._awaits_batch = False
+            await self._await_signal()
             await pause_until(lambda: old.is_draining, 1)
             old.up.is_held = is_slow
             old.down.release()
@@ -282,12 +326,16 @@ class Trial:
                 await self._poll(f"{call} to {'end' if ends else 'work'}", probes[call.step["do"]],
                                  path, not ends)
         await self._poll("the end of the former connection", self._has_moved)
+        if self.history.select("stream", "peer_stream"):
+            await self._poll("the end of all streaming handlers", self._has_no_streams)
         # A loss is reported only once the new node has confirmed the subscription.
         await pause_until(lambda: not any(check_subscriptions(self.history, self.proxy)),
                           LIMIT_S / 2)
 
     async def _probe_handler(self, path: str, is_active: bool) -> bool:
-        call = await self._wait(self._start(step("peer_request", path)))
+        is_stream = "answer" in self.history.select("handle", path=path)[0].step
+        call = await self._wait(self._start(
+            step("peer_stream", path, take=1) if is_stream else step("peer_request", path)))
         return call.error == ("" if is_active else "NO_HANDLER")
 
     async def _probe_room(self, path: str, is_active: bool) -> bool:
@@ -314,6 +362,14 @@ class Trial:
         if last.step["do"] == "peer_remove":
             return all("ended" in update for update in history.updates[path][-1:])
         return last.number in history.received(path)
+
+    async def _has_no_streams(self) -> bool:
+        # A draining node takes a stalled caller for a slow one, until its own keepalive ends.
+        for connection in self.proxy.connections:
+            if connection.is_broken and connection.up.has_ended:
+                connection.cut()
+        call = await self._wait(self._start(step("open_streams")))
+        return call.outcomes[0]["count"] == self.open_streams == 0
 
     async def _has_moved(self) -> bool:
         return all(each.up.has_ended for each in self.proxy.welcomed[:-1])

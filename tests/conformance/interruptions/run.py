@@ -12,6 +12,7 @@ import os
 import random
 import re
 import resource
+import signal
 import sys
 import tempfile
 import zlib
@@ -80,11 +81,11 @@ def run_on_new_cluster(number: int, points: list[Point]) -> list[Result]:
 
 def run_points(points: list[Point]) -> list[Result]:
     batches = []
-    for has_drain, library in itertools.product((True, False), COMMANDS):
+    for node_signal, library in itertools.product((signal.SIGTERM, signal.SIGKILL, 0), COMMANDS):
         group = [each for each in points
-                 if (each.has_drain(), each.library) == (has_drain, library)]
+                 if (each.node_signal, each.library) == (node_signal, library)]
         group.sort(key=lambda point: "stall" not in str(point))  # the slow points share batches
-        size = DRAIN_POINTS if has_drain else BATCH_POINTS
+        size = DRAIN_POINTS if node_signal else BATCH_POINTS
         batches += [group[at:at + size] for at in range(0, len(group), size)]
     with ProcessPoolExecutor(BATCHES_AT_ONCE) as pool:
         return sum(pool.map(run_on_new_cluster, range(len(batches)), batches), [])
