@@ -49,6 +49,17 @@ class Runner:
         check(self.process.returncode == 0, f"the runner ends well: {self.log.read()[-3000:]}")
 
 
+class Operator:
+    """Carries out the step `workers` in place of a runner."""
+
+    def __init__(self, mesh, nodes):
+        self.mesh, self.nodes = mesh, nodes
+
+    def ask(self, step):
+        rows = self.mesh.json(self.nodes[step["node"]], "handler", "ls")["handlers"]
+        return {"workers": [row for row in rows if row["path"] == step["path"]]}
+
+
 def named(value, names):
     """The value with the ids of sessions for their names, such as $ada."""
     if isinstance(value, dict):
@@ -65,16 +76,24 @@ def ordered(rows):
         else rows
 
 
+def same(expected, answer):
+    """Whether the pieces of a stream are those expected, in their order."""
+    return len(expected) == len(answer) and all(map(fits, expected, answer))
+
+
 def fits(expected, answer):
     """Whether an answer has all that is expected. A list of texts means any of them."""
     if isinstance(expected, dict):
         return isinstance(answer, dict) and ("error" in expected or "error" not in answer) and \
-            all(key in answer and fits(value, answer[key]) for key, value in expected.items())
+            all(key in answer and (same if key == "pieces" else fits)(value, answer[key])
+                for key, value in expected.items())
     if isinstance(expected, list) and isinstance(answer, list):
         return len(expected) == len(answer) and \
             all(map(fits, ordered(expected), ordered(answer)))
     if isinstance(expected, list):
         return answer in expected
+    if isinstance(expected, str) and expected.endswith(".."):
+        return isinstance(answer, str) and answer.startswith(expected[:-2])
     return type(expected) is type(answer) and expected == answer
 
 
@@ -111,6 +130,9 @@ def all_steps_have_their_results(mesh):
                                                ("copies_due", "sessions_unreplicated"))),
                            "all has its copy")
                 node.kill()
+                continue
+            if step["do"] == "workers":
+                carry_out(Operator(mesh, nodes), step, names)
                 continue
             if step["do"] == "open":
                 node = nodes[step["node"]]
