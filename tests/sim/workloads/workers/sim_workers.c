@@ -43,6 +43,9 @@ static void send_registration(struct sim_workers *workers, struct world *world,
         registration.hands_back = worker->hands_back;
         registration.is_shared = workers->is_shared;
         registration.is_sticky = worker->path == JOB_PATH_STICKY;
+        /* A canary in the pool would idle beside waiting requests, which its checkers forbid. */
+        registration.has_share = workers->is_shared && worker == &workers->all[WORKERS_OF_POOL];
+        registration.share = registration.has_share ? REGISTRATION_SHARE_ALL / 3 : 0;
     }
     sim_clients_register_as(workers->jobs->clients, world, worker->client, kind, worker->path,
                             &registration);
