@@ -1,5 +1,5 @@
 /* stats.h - a snapshot of the node's state for health checks and metrics.
- * Memory: the caller owns the fixed-size struct; its span is in scratch memory. */
+ * Memory: the caller owns the fixed-size struct; what it points to is in scratch memory. */
 #ifndef WEFT_MESH_STATS_H
 #define WEFT_MESH_STATS_H
 
@@ -70,6 +70,48 @@ struct path_stats {
     char path[STATS_PATH_BYTES_MAX];
 };
 
+enum {
+    STATS_OUTCOMES = COUNTER_requests_other - COUNTER_requests_ok + 1,
+    STATS_VERSION_BYTES_MAX = 64,
+};
+
+/* Requests that have ended; see mesh/requests/request_metrics.h. */
+struct request_totals {
+    uint64_t outcomes[STATS_OUTCOMES]; /* in the order of their counters */
+    struct histogram durations;
+};
+
+struct request_series {
+    struct request_totals totals;
+    uint16_t path_bytes;
+    uint8_t version_bytes;
+    char path[STATS_PATH_BYTES_MAX], version[STATS_VERSION_BYTES_MAX];
+};
+
+/* The requests that have no series of their own. */
+enum request_sum : uint8_t {
+    REQUEST_SUM_SESSION, /* to a session instead of a path's handlers */
+    REQUEST_SUM_UNKNOWN, /* no handler was selected, and no series covers the path */
+    REQUEST_SUM_OTHER,   /* the table is full, or the path too long */
+    REQUEST_SUM_ENDED,   /* their series has ended; keeps a sum of all series from decreasing */
+    REQUEST_SUMS,
+};
+
+struct request_stats {
+    struct request_totals sums[REQUEST_SUMS];
+    const struct request_series *series;
+    uint32_t count; /* at most STATS_PATHS_MAX */
+};
+
+static inline void stats_add_totals(struct request_totals *sum, const struct request_totals *part)
+{
+    for (unsigned i = 0; i < STATS_OUTCOMES; i++)
+        sum->outcomes[i] += part->outcomes[i];
+    for (unsigned i = 0; i <= HISTOGRAM_BOUNDS; i++)
+        sum->durations.counts[i] += part->durations.counts[i];
+    sum->durations.sum_ns += part->durations.sum_ns;
+}
+
 struct mesh_stats {
     enum mesh_stage stage;
     const char *obstacle;                /* see lifecycle_obstacle */
@@ -93,6 +135,8 @@ struct mesh_stats {
     uint32_t paths_count;
     struct path_stats paths[STATS_PATHS_MAX];
     struct path_stats other_paths[STATS_PATH_KINDS]; /* the sums of the rest, by kind - 1 */
+    struct path_stats ended_paths[STATS_PATH_KINDS]; /* likewise of the series that have ended */
+    struct request_stats callers, workers;
 };
 
 #endif

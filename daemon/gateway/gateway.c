@@ -166,6 +166,13 @@ static void gateway_post(struct gateway *gateway, unsigned thread, struct thread
     mailbox_post(&gateway->members[thread].box, &chain);
 }
 
+static void copy_series(struct request_stats *stats, struct request_series *to)
+{
+    if (stats->count > 0)
+        memcpy(to, stats->series, stats->count * sizeof(*to));
+    stats->series = to;
+}
+
 /* Returns the current stats; NULL without memory. */
 static struct node_stats *collect_stats(struct mesh *mesh, const struct gateway *gateway,
                                         uint64_t now_ns, const struct histogram *iterations,
@@ -173,7 +180,9 @@ static struct node_stats *collect_stats(struct mesh *mesh, const struct gateway 
 {
     struct mesh_stats now;
     mesh_get_stats(mesh, &now);
-    struct node_stats *stats = malloc(sizeof(*stats) + now.member_rows.bytes);
+    size_t series = now.callers.count + now.workers.count;
+    struct node_stats *stats =
+        malloc(sizeof(*stats) + series * sizeof(stats->series[0]) + now.member_rows.bytes);
     if (stats == NULL)
         return NULL;
     *stats = (struct node_stats){
@@ -185,9 +194,11 @@ static struct node_stats *collect_stats(struct mesh *mesh, const struct gateway 
         .iterations = *iterations,
         .mesh = now,
     };
+    copy_series(&stats->mesh.callers, stats->series);
+    copy_series(&stats->mesh.workers, stats->series + now.callers.count);
     if (now.member_rows.bytes > 0)
-        memcpy(stats->rows, now.member_rows.data, now.member_rows.bytes);
-    stats->mesh.member_rows = span_of(stats->rows, now.member_rows.bytes);
+        memcpy(stats->series + series, now.member_rows.data, now.member_rows.bytes);
+    stats->mesh.member_rows = span_of(stats->series + series, now.member_rows.bytes);
     return stats;
 }
 

@@ -8,6 +8,8 @@
 
 #include "daemon/base/thread_load.h"
 #include "daemon/http/health.h"
+#include "daemon/http/metrics_paths.h"
+#include "daemon/http/metrics_text.h"
 #include "mesh/mesh.h"
 #include "proto/command.h"
 #include "proto/envelope.h"
@@ -149,11 +151,6 @@ static bool metrics_is_gauge(enum counter counter)
            counter == COUNTER_filter_scan_ms || metrics_gauge_names[counter] != NULL;
 }
 
-static void metrics_start(struct bytebuf *out, const char *name, const char *type, const char *help)
-{
-    bytebuf_printf(out, "# HELP weft_%s %s\n# TYPE weft_%s %s\n", name, help, name, type);
-}
-
 /* Writes a counter under its own name. */
 static void metrics_counter(struct bytebuf *out, enum counter counter, uint64_t value)
 {
@@ -170,7 +167,7 @@ static void metrics_counters(struct bytebuf *out, const uint64_t counters[COUNTE
         const struct metrics_family *family = &metrics_families[i];
         char name[64];
         snprintf(name, sizeof(name), "%s_total", family->name);
-        metrics_start(out, name, "counter", family->help);
+        metrics_text_start(out, name, "counter", family->help);
         for (unsigned part = 0; part < family->count; part++) {
             enum counter counter = family->parts[part].counter;
             bytebuf_printf(out, "weft_%s{%s} %" PRIu64 "\n", name, family->parts[part].labels,
@@ -183,8 +180,8 @@ static void metrics_counters(struct bytebuf *out, const uint64_t counters[COUNTE
         if (!is_written[i] && !metrics_is_gauge(counter))
             metrics_counter(out, counter, counters[i]);
     }
-    metrics_start(out, "filter_scan_seconds_total", "counter",
-                  "Time spent scanning sessions for filters. Scans wait at a rate of 1/3.");
+    metrics_text_start(out, "filter_scan_seconds_total", "counter",
+                       "Time spent scanning sessions for filters. Scans wait at a rate of 1/3.");
     bytebuf_printf(out, "weft_filter_scan_seconds_total %.15g\n",
                    (double)counters[COUNTER_filter_scan_ms] / 1e3);
 }
@@ -194,61 +191,38 @@ static void metrics_counters(struct bytebuf *out, const uint64_t counters[COUNTE
 static void metrics_durations(struct bytebuf *out, const char *name, const char *help,
                               const struct histogram *durations)
 {
-    uint64_t count = 0;
-    metrics_start(out, name, "histogram", help);
-    for (unsigned i = 0; i < HISTOGRAM_BOUNDS; i++) {
-        count += durations->counts[i];
-        bytebuf_printf(out, "weft_%s_bucket{le=\"%g\"} %" PRIu64 "\n", name,
-                       (double)histogram_bounds_ns[i] / 1e9, count);
-    }
-    count += durations->counts[HISTOGRAM_BOUNDS];
-    bytebuf_printf(out, "weft_%s_bucket{le=\"+Inf\"} %" PRIu64 "\n", name, count);
-    bytebuf_printf(out, "weft_%s_sum %.9g\nweft_%s_count %" PRIu64 "\n", name,
-                   (double)durations->sum_ns / 1e9, name, count);
+    metrics_text_start(out, name, "histogram", help);
+    metrics_text_histogram(out, name, (struct span){}, durations);
 }
 
 /* -- gauges -- */
 
 static void metrics_gauge(struct bytebuf *out, const char *name, const char *help, double value)
 {
-    metrics_start(out, name, "gauge", help);
+    metrics_text_start(out, name, "gauge", help);
     bytebuf_printf(out, "weft_%s %.15g\n", name, value);
-}
-
-/* Writes a label, escaping backslashes, quotes and line breaks. */
-static void metrics_label(struct bytebuf *out, const char *name, struct span value)
-{
-    bytebuf_printf(out, "%s=\"", name);
-    for (size_t i = 0; i < value.bytes; i++) {
-        uint8_t byte = value.data[i];
-        if (byte == '\n' || byte == '"' || byte == '\\')
-            bytebuf_printf(out, "\\%c", byte == '\n' ? 'n' : byte);
-        else
-            bytebuf_append(out, &byte, 1);
-    }
-    bytebuf_printf(out, "\"");
 }
 
 static void metrics_identity(struct bytebuf *out, const struct node_identity *identity)
 {
-    metrics_start(out, "build_info", "gauge",
-                  "Always 1; the labels give the program and wire versions.");
+    metrics_text_start(out, "build_info", "gauge",
+                       "Always 1; the labels give the program and wire versions.");
     bytebuf_printf(out, "weft_build_info{version=\"" WEFT_VERSION "\",wire=\"%d\"} 1\n",
                    WIRE_VERSION_MAX);
-    metrics_start(out, "node_info", "gauge",
-                  "Always 1; the labels name the node, zone and cluster.");
+    metrics_text_start(out, "node_info", "gauge",
+                       "Always 1; the labels name the node, zone and cluster.");
     bytebuf_printf(out, "weft_node_info{");
-    metrics_label(out, "node", span_text(identity->name));
+    metrics_text_label(out, "node", span_text(identity->name));
     bytebuf_printf(out, ",");
-    metrics_label(out, "zone", span_text(identity->zone));
+    metrics_text_label(out, "zone", span_text(identity->zone));
     bytebuf_printf(out, ",");
-    metrics_label(out, "cluster", span_text(identity->cluster));
+    metrics_text_label(out, "cluster", span_text(identity->cluster));
     bytebuf_printf(out, "} 1\n");
 }
 
 static void metrics_members(struct bytebuf *out, const uint32_t members[MEMBER_LEFT + 1])
 {
-    metrics_start(out, "members", "gauge", "Cluster members known to this node, by state.");
+    metrics_text_start(out, "members", "gauge", "Cluster members known to this node, by state.");
     bytebuf_printf(out, "weft_members{state=\"alive\"} %" PRIu32 "\n", members[MEMBER_ALIVE]);
     bytebuf_printf(out, "weft_members{state=\"suspect\"} %" PRIu32 "\n", members[MEMBER_SUSPECT]);
     bytebuf_printf(out, "weft_members{state=\"dead\"} %" PRIu32 "\n", members[MEMBER_DEAD]);
@@ -256,7 +230,8 @@ static void metrics_members(struct bytebuf *out, const uint32_t members[MEMBER_L
 
 static void metrics_conditions(struct bytebuf *out, const struct mesh_stats *mesh)
 {
-    metrics_start(out, "condition", "gauge", "1 while this node has the condition, otherwise 0.");
+    metrics_text_start(out, "condition", "gauge",
+                       "1 while this node has the condition, otherwise 0.");
     for (unsigned i = 0; i < STATS_CONDITIONS; i++)
         bytebuf_printf(out, "weft_condition{name=\"%s\"} %d\n", mesh_condition_name(i),
                        mesh->conditions[i]);
@@ -264,12 +239,12 @@ static void metrics_conditions(struct bytebuf *out, const struct mesh_stats *mes
 
 static void metrics_memory(struct bytebuf *out, const struct mesh_stats *mesh)
 {
-    metrics_start(out, "memory_bytes", "gauge", "Memory used by the core, by purpose.");
+    metrics_text_start(out, "memory_bytes", "gauge", "Memory used by the core, by purpose.");
     for (int i = 0; i < STATS_MEMORY_KINDS; i++)
         bytebuf_printf(out, "weft_memory_bytes{kind=\"%s\"} %" PRIu64 "\n", mesh->memory[i].kind,
                        mesh->memory[i].used);
-    metrics_start(out, "memory_limit_bytes", "gauge",
-                  "Limit for each kind in weft_memory_bytes that has one.");
+    metrics_text_start(out, "memory_limit_bytes", "gauge",
+                       "Limit for each kind in weft_memory_bytes that has one.");
     for (int i = 0; i < STATS_MEMORY_KINDS; i++) {
         if (mesh->memory[i].limit != UINT64_MAX)
             bytebuf_printf(out, "weft_memory_limit_bytes{kind=\"%s\"} %" PRIu64 "\n",
@@ -322,79 +297,14 @@ static void metrics_gauges(struct bytebuf *out, const struct node_stats *stats, 
     metrics_memory(out, mesh);
 }
 
-/* -- the load of each path -- */
-
-static const struct metrics_path_family {
-    enum path_value value;
-    const char *name, *help;
-} metrics_path_families[] = {
-    {PATH_WORKERS, "handler_workers", "Connected handlers of the path on this node."},
-    {PATH_SILENT, "handler_workers_silent",
-     "Those of them that answer not even a ping. Their concurrency and requests are not counted."},
-    {PATH_CONCURRENCY, "handler_concurrency",
-     "Requests that the path's workers on this node serve at once; +Inf if one has no limit."},
-    {PATH_BUSY, "handler_requests_active",
-     "Requests that occupy the path's workers on this node, including cancelled ones that still "
-     "run."},
-    {PATH_WAITING, "handler_requests_waiting",
-     "Requests of this node's clients that wait for a free worker of the path."},
-    {PATH_REQUESTS, "handler_requests_total",
-     "Requests that have ended at the path's workers on this node."},
-    {PATH_ERRORS, "handler_errors_total",
-     "Requests that have ended at the path's workers on this node with another outcome than OK."},
-    {PATH_BUSY_US, "handler_busy_seconds_total",
-     "Time from delivery to outcome, summed over the requests to the path's workers on this node."},
-    {PATH_QUEUED, "handler_requests_queued_total",
-     "Requests of this node's clients that had to wait for a free worker of the path."},
-    {PATH_REFUSED, "handler_requests_refused_total",
-     "Requests that this node refused with OVERLOADED because the path's workers were busy."},
-};
-
-static void metrics_path_series(struct bytebuf *out, const struct metrics_path_family *family,
-                                unsigned kind, struct span path, const uint64_t *values)
-{
-    uint64_t value = values[family->value];
-    bytebuf_printf(out, "weft_%s{kind=\"%s\",", family->name,
-                   kind == HANDLER_REQUEST ? "request" : "auth");
-    metrics_label(out, "path", path);
-    if (family->value == PATH_CONCURRENCY && values[PATH_UNLIMITED] > 0)
-        bytebuf_printf(out, "} +Inf\n");
-    else if (family->value == PATH_BUSY_US)
-        bytebuf_printf(out, "} %.15g\n", (double)value / 1e6);
-    else
-        bytebuf_printf(out, "} %" PRIu64 "\n", value);
-}
-
-static void metrics_paths(struct bytebuf *out, const struct mesh_stats *mesh, bool names_paths)
-{
-    const struct path_stats *unnamed = mesh->paths + (names_paths ? mesh->paths_count : 0);
-    struct path_stats sums[STATS_PATH_KINDS];
-    memcpy(sums, mesh->other_paths, sizeof sums);
-    for (const struct path_stats *at = unnamed; at < mesh->paths + mesh->paths_count; at++) {
-        for (unsigned value = 0; value < PATH_VALUES; value++)
-            sums[at->kind - 1].values[value] += at->values[value];
-    }
-    /* No registered path begins with a slash, so none can be mistaken for this one. */
-    const struct span other = span_text("/other");
-    for (size_t i = 0; i < sizeof metrics_path_families / sizeof metrics_path_families[0]; i++) {
-        const struct metrics_path_family *family = &metrics_path_families[i];
-        metrics_start(out, family->name, family->value < PATH_GAUGES ? "gauge" : "counter",
-                      family->help);
-        for (const struct path_stats *at = mesh->paths; at < unnamed; at++)
-            metrics_path_series(out, family, at->kind, span_of(at->path, at->path_bytes),
-                                at->values);
-        for (unsigned kind = 1; kind <= STATS_PATH_KINDS; kind++)
-            metrics_path_series(out, family, kind, other, sums[kind - 1].values);
-    }
-}
-
 static void metrics_threads(struct bytebuf *out)
 {
     struct thread_load loads[THREAD_LOADS_MAX];
     size_t count = thread_load_measure(loads);
-    metrics_start(out, "thread_cpu_seconds_total", "counter",
-                  "CPU time by thread: main, zmq, zmq-gossip, web-N, and the sums passwords and "
-                  "other. A single thread is saturated at a rate of 1.");
+    metrics_text_start(
+        out, "thread_cpu_seconds_total", "counter",
+        "CPU time by thread: main, zmq, zmq-gossip, web-N, and the sums passwords and "
+        "other. A single thread is saturated at a rate of 1.");
     for (size_t i = 0; i < count; i++)
         bytebuf_printf(out, "weft_thread_cpu_seconds_total{thread=\"%s\"} %.15g\n", loads[i].name,
                        loads[i].cpu_s);
@@ -437,11 +347,7 @@ void metrics_write(struct bytebuf *out, const struct node_identity *identity,
                       "Duration of event loop iterations, which bounds how long new input waits.",
                       &stats->iterations);
     metrics_counters(out, stats->mesh.counters);
-    bool names_paths = has_token || stats->mesh.has_public_paths;
-    if (!names_paths)
-        bytebuf_printf(out, "# All paths are summed up as /other. Their names require a token from "
-                            "web.token_file.\n");
-    metrics_paths(out, &stats->mesh, names_paths);
+    metrics_paths_write(out, &stats->mesh, has_token || stats->mesh.has_public_paths);
     metrics_threads(out);
     metrics_process(out, stats->mesh.counters, identity->started_ms);
 }

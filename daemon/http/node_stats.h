@@ -12,8 +12,8 @@ struct node_stats {
     bool is_stopping;
     uint64_t certificate_ends_s, mqtt_certificate_ends_s; /* since 1970; 0: there is none */
     struct histogram iterations;                          /* of the core's loop */
-    struct mesh_stats mesh;                               /* its member_rows point to `rows` */
-    uint8_t rows[];
+    struct mesh_stats mesh;                               /* it points into what follows */
+    struct request_series series[];                       /* and then the member rows */
 };
 
 /* What does not change while the node runs. */

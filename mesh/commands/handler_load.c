@@ -20,6 +20,10 @@ enum {
      * Either takes less than a millisecond. */
     SAMPLES_PER_CALL = 4096,
     SKIPS_PER_SAMPLE = 16,
+    /* It also visits this many running requests, but none of a worker that has more than the
+     * second number, because those would leave nothing for the others. */
+    RUNNING_PER_CALL = 8192,
+    RUNNING_PER_WORKER = 1024,
 };
 
 struct sample {
@@ -44,6 +48,8 @@ struct handler_load {
     uint32_t next_to_check;            /* index of a sample */
     const struct local_handler *swept; /* where the sweep continues; records never move */
     uint64_t sweep, sampled_ns;
+    uint32_t running_left; /* of RUNNING_PER_CALL */
+    struct path_stats ended[STATS_PATH_KINDS];
 };
 
 /* What a registration or a queue shows now. */
@@ -210,6 +216,31 @@ static void sample_queues(struct handler_load *load, const struct commands *comm
     }
 }
 
+/* Returns how long the worker's requests have taken. Those that still run count too, or a long job
+ * would look like an idle worker, and then like a burst. */
+static uint64_t measure_busy_us(struct handler_load *load, const struct requests *requests,
+                                const struct local_handler *worker)
+{
+    uint64_t number = local_handlers_number(worker), busy_us = worker->sum_us;
+    const struct session *session = sessions_at(requests->env.sessions, worker->session);
+    uint32_t running = worker->in_flight == 0 ? 0 : inflight_load(requests->table, session->id);
+    const struct inflight *at = nullptr;
+    if (running > 0 && running <= RUNNING_PER_WORKER && running <= load->running_left) {
+        load->running_left -= running;
+        at = inflight_first(requests->table, INFLIGHT_HANDLER, INFLIGHT_AT_SESSION, session->slot);
+    }
+    while (at != nullptr) {
+        uint32_t next = at->ends[INFLIGHT_HANDLER].next;
+        if (at->local_handler == number)
+            busy_us += at->left * ((load->context->now_ns - at->handed_ns) / 1000);
+        at = next == INFLIGHT_NONE ? nullptr : inflight_at(requests->table, next);
+    }
+    /* A request that was counted may have been handed back since, or be skipped this time. */
+    uint32_t index = hashmap_get(&load->samples_by_key, hashmap_key_of_number(number));
+    uint64_t before_us = index == HASHMAP_NONE ? 0 : load->samples[index].values[PATH_BUSY_US];
+    return busy_us > before_us ? busy_us : before_us;
+}
+
 static void sample_worker(struct handler_load *load, const struct requests *requests,
                           const struct local_handler *worker)
 {
@@ -220,7 +251,7 @@ static void sample_worker(struct handler_load *load, const struct requests *requ
         .is_limited = worker->concurrency > 0,
         .values = {[PATH_REQUESTS] = worker->ended,
                    [PATH_ERRORS] = worker->errors,
-                   [PATH_BUSY_US] = worker->sum_us,
+                   [PATH_BUSY_US] = measure_busy_us(load, requests, worker),
                    [PATH_REFUSED] = worker->refused},
     };
     bool is_connected =
@@ -237,6 +268,7 @@ static void sample_worker(struct handler_load *load, const struct requests *requ
 
 static void continue_sweep(struct handler_load *load, const struct requests *requests)
 {
+    load->running_left = RUNNING_PER_CALL;
     for (int32_t budget = SAMPLES_PER_CALL * SKIPS_PER_SAMPLE; budget > 0;) {
         load->swept = local_handlers_next(requests->local_handlers, load->swept);
         if (load->swept == NULL) {
@@ -281,6 +313,8 @@ static void prune_series(struct handler_load *load)
             continue;
         struct span path = span_of(series->stats.path, series->stats.path_bytes);
         hashmap_remove(&load->series_by_path, key_of_path(load, series->stats.kind, path));
+        for (int value = PATH_GAUGES; value < PATH_VALUES; value++)
+            load->ended[series->stats.kind - 1].values[value] += series->stats.values[value];
         *series = (struct series){0};
     }
 }
@@ -310,6 +344,7 @@ void handler_load_report(struct commands *commands, struct mesh_stats *stats)
     }
     for (uint32_t i = 0; i < STATS_PATH_KINDS; i++)
         stats->other_paths[i] = self->series[i].stats;
+    memcpy(stats->ended_paths, self->ended, sizeof self->ended);
     stats->paths_count = 0;
     for (uint32_t i = STATS_PATH_KINDS; i < SERIES_MAX; i++) {
         if (self->series[i].stats.kind != 0)

@@ -282,6 +282,11 @@ const struct handler_path *directory_registered_at(const struct directory *direc
     return handler_index_at(&directory->index.handlers, kind, path);
 }
 
+const struct handler_path *directory_next_path(const struct directory *directory, uint32_t *cursor)
+{
+    return slots_next(&directory->index.handlers.paths, cursor);
+}
+
 const struct handler *directory_first_name(const struct directory *directory, struct span path)
 {
     return handler_index_first_name(&directory->index.handlers, path);

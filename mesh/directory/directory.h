@@ -78,6 +78,10 @@ bool directory_next_session_of(const struct directory *directory, uint64_t insta
 const struct handler_path *directory_registered_at(const struct directory *directory, uint8_t kind,
                                                    struct span path);
 
+/* Iterates over those paths, of all kinds and in no order, from *cursor = 0 until NULL. The
+ * directory may change in between. */
+const struct handler_path *directory_next_path(const struct directory *directory, uint32_t *cursor);
+
 /* Returns one such registration of OWNERSHIP_KIND_NAME. handler_index_next_name finds others. */
 const struct handler *directory_first_name(const struct directory *directory, struct span path);
 

@@ -372,7 +372,6 @@ void report_stats(struct mesh *mesh, struct mesh_stats *stats)
         .topics = topics_count(mesh->topics),
         .behind = directory_lag(mesh->directory) + topics_behind(mesh->topics),
         .sync = mesh->sync.stats,
-        .requests = context->requests,
         .member_rows = encode_member_rows(mesh),
         .has_public_paths = mesh_config_has_public_paths(context->config),
     };

@@ -117,6 +117,7 @@ struct services *services_new(struct context *context, struct sessions *sessions
                  scatter_init(requests) && scatter_local_init(requests) &&
                  grant_confirm_init(&services->grants) && handler_silence_init(requests);
     requests->route_cache = memory_new(&context->memory, MEMORY_TABLES, sizeof(struct route_cache));
+    requests->metrics = memory_new(&context->memory, MEMORY_TABLES, sizeof *requests->metrics);
     commands->dedup = command_dedup_new(context);
     auth->logins = pending_logins_new(context, sessions);
     auth->pending = auth_requests_new(context, sessions_capacity(sessions));
@@ -143,8 +144,9 @@ struct services *services_new(struct context *context, struct sessions *sessions
     if (services->durable == NULL || requests->local_handlers == NULL ||
         requests->route_cache == NULL || services->env.filters == NULL || commands->dedup == NULL ||
         requests->table == NULL || auth->logins == NULL || auth->pending == NULL ||
-        requests->missing == NULL || services->presence.members == NULL ||
-        failover->arrivals == NULL || failover->replicator == NULL || failover->replicas == NULL)
+        requests->missing == NULL || requests->metrics == NULL ||
+        services->presence.members == NULL || failover->arrivals == NULL ||
+        failover->replicator == NULL || failover->replicas == NULL)
         services_destroy(&services);
     return services;
 }
@@ -162,6 +164,8 @@ void services_destroy(struct services **services)
     inflight_destroy(&self->requests.table);
     memory_free(&self->env.context->memory, MEMORY_TABLES, self->requests.route_cache,
                 sizeof(struct route_cache));
+    memory_free(&self->env.context->memory, MEMORY_TABLES, self->requests.metrics,
+                sizeof(struct request_metrics));
     scatter_clear(&self->requests);
     scatter_local_clear(&self->requests);
     local_handlers_destroy(&self->requests.local_handlers);

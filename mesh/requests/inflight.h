@@ -60,6 +60,7 @@ struct selection {
     uint16_t path_bytes; /* of the registration */
     bool is_limited;     /* the handler has a concurrency */
     uint8_t split;       /* 1 + its group, if it counts for the shares (traffic_split.h); else 0 */
+    uint8_t series;      /* on the caller's node: of request_metrics.h */
 };
 
 /* The pools whose jobs wait for a nested request, and those of them that are blocked. Both are sets

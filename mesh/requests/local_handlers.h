@@ -69,6 +69,7 @@ struct local_handler {
     uint64_t sum_us;     /* sum over those that ended */
     uint32_t *times;     /* LOCAL_HANDLERS_BUCKETS counts; NULL: none yet, or no memory */
     uint16_t last_error; /* enum error; ERROR_OK: none */
+    uint8_t series;      /* of request_metrics.h */
     uint8_t last_bytes;
     char last_errmsg[LOCAL_HANDLERS_ERROR_BYTES];
 };

@@ -60,6 +60,10 @@ static enum error add_handler(struct requests *requests, struct session *session
         struct local_handler *added =
             local_handlers_find(requests->local_handlers, session->slot, kind, path);
         added->concurrency = registration->concurrency;
+        if (kind == HANDLER_REQUEST)
+            added->series =
+                request_metrics_of_worker(requests->metrics, path, registration->version,
+                                          added->concurrency > 0, requests->env.context->now_ns);
         added->hands_back = registration->hands_back;
         added->has_share = registration->has_share;
         added->share = registration->has_share ? registration->share : 0;

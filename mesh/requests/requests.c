@@ -142,6 +142,14 @@ static bool send_between_leaving(struct requests *requests, struct inflight *inf
     return true;
 }
 
+/* A request that has had a handler keeps that one's series. */
+static void label_unserved(const struct requests *requests, struct inflight *inflight,
+                           struct span path)
+{
+    if (!inflight->is_to_session && inflight->selection.path_bytes == 0)
+        inflight->selection.series = request_metrics_of_unserved(requests->metrics, path);
+}
+
 static void hold_for_move(struct requests *requests, struct inflight *inflight,
                           const struct payload *payload)
 {
@@ -161,6 +169,7 @@ static bool hold_if_moving(struct requests *requests, struct inflight *inflight,
 {
     if (!requests_must_wait(requests, inflight, payload->path))
         return false;
+    label_unserved(requests, inflight, payload->path);
     if (!send_between_leaving(requests, inflight, payload))
         hold_for_move(requests, inflight, payload);
     return true;
@@ -207,6 +216,7 @@ enum error requests_select(struct requests *requests, struct inflight *inflight,
 static void handle_no_choice(struct requests *requests, struct inflight *inflight,
                              const struct payload *payload, enum error error)
 {
+    label_unserved(requests, inflight, payload->path);
     if (error == ERROR_MOVED)
         require(hold_if_moving(requests, inflight, payload));
     else if (error == ERROR_NO_HANDLER)
@@ -254,6 +264,8 @@ bool requests_send(struct requests *requests, struct inflight *inflight,
                                              .path_bytes = (uint16_t)choice->path.bytes,
                                              .is_limited = choice->concurrency > 0,
                                              .split = choice->split};
+    inflight->selection.series = request_metrics_of_path(
+        requests->metrics, choice->path, choice->concurrency > 0, requests->env.context->now_ns);
     if (choice->is_busy || choice->is_moving) {
         hold_request(requests, inflight, payload, choice);
         return false;
@@ -513,8 +525,10 @@ static enum error route_cached_from_session(struct requests *requests,
     init_inflight(requests, inflight, session, &route->request);
     if (inflight->is_idempotent)
         retain_cached(requests, inflight, message->body);
-    if (dispatch_by_route(requests, inflight, route, message->body) != ERROR_OK)
+    if (dispatch_by_route(requests, inflight, route, message->body) != ERROR_OK) {
+        inflight->selection.series = route->selection.series;
         end_queue_full(requests, inflight);
+    }
     return ERROR_OK;
 }
 
@@ -542,6 +556,7 @@ static __attribute__((noinline)) bool admit_device_call(struct requests *request
     if (!direct_target_is_leaving(requests, session))
         return true;
     count(requests->env.context, COUNTER_requests_received);
+    request_metrics_refused(requests->metrics, message, responses_counter(ERROR_CLUSTER_ROUTING));
     responses_refuse(requests, session, number, ERROR_CLUSTER_ROUTING,
                      span_text("this node is about to disconnect you; call again afterwards"));
     return false;
@@ -624,8 +639,10 @@ enum error requests_from_session(struct requests *requests, struct session *sess
         route_cache_matches(requests->route_cache, INFLIGHT_AT_SESSION, session->slot, message)
             ? route_cached_from_session(requests, session, message, &refusal)
             : route_from_session(requests, session, message, &refusal);
-    if (refusal.outcome != ERROR_OK)
+    if (refusal.outcome != ERROR_OK) {
+        request_metrics_refused(requests->metrics, message, responses_counter(refusal.outcome));
         responses_refuse(requests, session, message->correlation, refusal.outcome, refusal.text);
+    }
     return error;
 }
 

@@ -9,6 +9,7 @@
 #include "mesh/requests/handler_silence.h"
 #include "mesh/requests/moving_handlers.h"
 #include "mesh/requests/recent_moves.h"
+#include "mesh/requests/request_metrics.h"
 #include "mesh/requests/request_queues.h"
 #include "mesh/requests/route_cache.h"
 #include "mesh/requests/stream_backlog.h"
@@ -57,6 +58,7 @@ struct requests {
     uint32_t (*count_stranded)(void *owner, struct lost_names *keepers);
     void *gaps_owner;
     struct missing_topics *missing;
+    struct request_metrics *metrics;
     struct handler_health health;
     struct handler_failures failures;
     struct handler_silence silence;

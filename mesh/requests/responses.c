@@ -44,8 +44,11 @@ static void record_outcome(struct requests *requests, struct inflight *inflight,
     inflight->local_handler = LOCAL_HANDLERS_NONE;
     if (handler == NULL)
         return;
+    uint64_t took_ns = requests->env.context->now_ns - inflight->handed_ns;
     local_handlers_ended(requests->local_handlers, handler, inflight->left, outcome, errmsg,
-                         requests->env.context->now_ns - inflight->handed_ns);
+                         took_ns);
+    request_metrics_record(&requests->metrics->workers, handler->series, responses_counter(outcome),
+                           took_ns, inflight->left);
     wait_chain_release(handler, inflight);
     if (stream_state_has_begun(inflight)) /* its length says nothing about the handler's load */
         return;
@@ -68,7 +71,8 @@ void responses_forget(struct requests *requests, struct inflight *inflight, enum
         if (inflight->parent != 0)
             wait_chain_unlink(requests, inflight);
         context->counters[responses_counter(outcome)] += inflight->left;
-        counters_histogram_add(&context->requests, context->now_ns - inflight->begun_ns,
+        request_metrics_record(&requests->metrics->callers, inflight->selection.series,
+                               responses_counter(outcome), context->now_ns - inflight->begun_ns,
                                inflight->left);
     }
     if (inflight->stream != nullptr)
