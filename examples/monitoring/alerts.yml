@@ -87,7 +87,7 @@ groups:
         labels: { severity: page }
         annotations:
           summary: "{{ $value | humanizePercentage }} of requests fail"
-          todo: "The outcome tells why (dashboard: Requests). timeout, overloaded: `weftctl handler stats` shows the slow handler; start more. no_handler: `weftctl handler ls`. handler_lost: look at the handlers' own logs."
+          todo: "The dashboard shows the path and the outcome (Errors by path). timeout, overloaded: `weftctl handler stats` shows the slow handler; start more. no_handler: `weftctl handler ls`. handler_lost: look at the handlers' own logs."
 
       - alert: WeftWorkersOverloaded
         expr: sum by (job, kind, path) (rate(weft_handler_requests_refused_total[2m])) > 0

@@ -113,6 +113,7 @@ static void begin_stream(struct requests *requests, struct inflight *inflight)
     inflight_drop_copy(requests->table, inflight);
     inflight->is_idempotent = inflight->is_prefetched = false;
     inflight->deadline.expire = stream_due;
+    inflight->stream->first_ns = requests->env.context->now_ns;
     if (inflight->ends[INFLIGHT_CALLER].end_type == INFLIGHT_AT_SESSION)
         count(requests->env.context, COUNTER_streams_started);
 }

@@ -44,11 +44,12 @@ static void record_outcome(struct requests *requests, struct inflight *inflight,
     inflight->local_handler = LOCAL_HANDLERS_NONE;
     if (handler == NULL)
         return;
-    uint64_t took_ns = requests->env.context->now_ns - inflight->handed_ns;
+    uint64_t now_ns = requests->env.context->now_ns;
     local_handlers_ended(requests->local_handlers, handler, inflight->left, outcome, errmsg,
-                         took_ns);
+                         now_ns - inflight->handed_ns);
     request_metrics_record(&requests->metrics->workers, handler->series, responses_counter(outcome),
-                           took_ns, inflight->left);
+                           stream_state_answered_ns(inflight, now_ns) - inflight->handed_ns,
+                           inflight->left);
     wait_chain_release(handler, inflight);
     if (stream_state_has_begun(inflight)) /* its length says nothing about the handler's load */
         return;
@@ -71,9 +72,10 @@ void responses_forget(struct requests *requests, struct inflight *inflight, enum
         if (inflight->parent != 0)
             wait_chain_unlink(requests, inflight);
         context->counters[responses_counter(outcome)] += inflight->left;
-        request_metrics_record(&requests->metrics->callers, inflight->selection.series,
-                               responses_counter(outcome), context->now_ns - inflight->begun_ns,
-                               inflight->left);
+        request_metrics_record(
+            &requests->metrics->callers, inflight->selection.series, responses_counter(outcome),
+            stream_state_answered_ns(inflight, context->now_ns) - inflight->begun_ns,
+            inflight->left);
     }
     if (inflight->stream != nullptr)
         stream_state_close(context, inflight);

@@ -16,6 +16,7 @@ struct stream_state {
     uint64_t offset;       /* of the next STREAM_DATA */
     uint64_t granted;      /* what the caller has consumed, in steps of a quarter window or more */
     uint64_t passed;       /* the last value of `granted` that was sent toward the handler */
+    uint64_t first_ns;     /* when its first piece has passed */
     uint64_t gap_end_ns;   /* when the next piece is overdue, if the window has room */
     uint64_t total_end_ns; /* UINT64_MAX: no limit */
     uint64_t last_held;    /* its newest message in a backlog (stream_backlog.h); 0: none yet */
@@ -33,6 +34,13 @@ void stream_state_close(struct context *context, struct inflight *inflight);
 static inline bool stream_state_has_begun(const struct inflight *inflight)
 {
     return inflight->stream != nullptr && inflight->stream->offset > 0;
+}
+
+/* Returns when the response began, for a request that ends now. A stream's length would distort the
+ * latency of its path, because it depends on the amount of data and on the caller's pace. */
+static inline uint64_t stream_state_answered_ns(const struct inflight *inflight, uint64_t now_ns)
+{
+    return stream_state_has_begun(inflight) ? inflight->stream->first_ns : now_ns;
 }
 
 /* Checks a RESPONSE against the pieces before it. Returns ERROR_OK if it may be relayed. Otherwise

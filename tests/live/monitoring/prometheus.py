@@ -1,6 +1,7 @@
 """What examples/monitoring promises: Prometheus reads a mesh, each alert fires when it should, and
 the dashboard shows what there is."""
 
+import asyncio
 import json
 import os
 import re
@@ -13,8 +14,10 @@ import urllib.parse
 import urllib.request
 
 from _mesh import BIN, SOURCE, check, run_tests, wait_until
+from _python import weft
 from _tls import ECDSA, Pair
 from _web import ask, need_port, start
+from _workers import Worker
 
 FOLDER = os.path.join(SOURCE, "examples", "monitoring")
 MINUTES = 20
@@ -247,13 +250,13 @@ def query(port, expression):
     return [(row["metric"], float(row["value"][1])) for row in rows]
 
 
-def dashboard_expressions():
+def dashboard_expressions(title=None, window="1m"):
     with open(os.path.join(FOLDER, "grafana.json")) as file:
         board = json.load(file)
     for panel in board["panels"]:
-        for target in panel.get("targets", ()):
+        for target in panel.get("targets", ()) if title in (None, panel["title"]) else ():
             yield target["expr"].replace("$job", "weft").replace("$instance", ".*").replace(
-                "$__rate_interval", "1m")
+                "$__rate_interval", window)
 
 
 def prometheus_reads_three_nodes_and_all_names_exist(mesh):
@@ -279,6 +282,58 @@ def prometheus_reads_three_nodes_and_all_names_exist(mesh):
     nodes[2].kill()
     pending = 'ALERTS{alertname="WeftNodeDown"}'
     wait_until(lambda: len(query(port, pending)) == 1, "a killed node is noticed")
+
+
+def the_panels_show_a_first_spike_a_long_job_and_a_canary(mesh):
+    """The callers' node has no worker, and each kind of request comes in one burst."""
+    a = start(mesh, "a")
+    b = start(mesh, "b", seeds=[a])
+    mesh.wait_agreed(a, b)
+    port, caller = start_prometheus(mesh, [a, b]), Worker(mesh, a)
+
+    def panel(title, *labels, window="5m"):
+        rows = query(port, [*dashboard_expressions(title, window)][-1])
+        return {" ".join(row.get(name, "") for name in labels): value for row, value in rows}
+
+    def burst(path, count, **options):
+        async def call_all():
+            calls = [caller.client.request(path, **options) for _ in range(count)]
+            return await asyncio.gather(*calls, return_exceptions=True)
+        return caller.run(call_all())
+
+    async def canary(_):
+        await asyncio.sleep(0.6)
+        raise weft.Error(weft.Code.HANDLER_ERROR, "a bug")
+
+    worker, other = Worker(mesh, b), Worker(mesh, b)
+    worker.handle("reports", lambda _: asyncio.sleep(3600), concurrency=1)
+    stop = worker.handle("prices", lambda _: 1, version="1")
+    other.run(other.handle("prices", canary, version="2")())  # leaves its series at 0
+    zeros = ('count(weft_worker_requests_total{path="prices",outcome="ok"}) + '
+             'count(weft_path_requests_total{path=~"prices|reports",outcome="ok"})')
+    wait_until(lambda: query(port, zeros) == [({}, 6)], "all series exist before any request")
+
+    asyncio.run_coroutine_threadsafe(caller.client.request("reports/1", timeout=300), caller.loop)
+    wait_until(lambda: 0.7 < panel("Utilization of workers with a concurrency", "path",
+                                   window="5s").get("reports", 0) < 1.3, "a long job is seen")
+    burst("reports/2", 20, timeout=1)
+    burst("prices", 10)
+    worker.run(stop())
+    stop = other.handle("prices", canary, version="2")
+    burst("prices", 10)
+    other.run(stop())
+    burst("prices", 3)
+    burst("invented", 3)
+    errors = {"reports overloaded", "prices handler_error", "prices no_handler",
+              "/unknown no_handler"}
+    wait_until(lambda: set(panel("Errors by path", "path", "outcome")) == errors, f"{errors}")
+    wait_until(lambda: panel("Refused requests", "path")["reports"] > 0, "the spike is seen")
+    wait_until(lambda: panel("Failures by version", "path", "version") ==
+               {"prices 1": 0, "prices 2": 1}, "only the canary fails")
+    check(set(panel("Requests by path", "path")) == {"prices", "reports", "/unknown"}, "the paths")
+    check(0.3 < panel("Share of requests by version", "version")["2"] < 0.7, "it had half")
+    check(panel("Worker time by version, 99 %", "version")["2"] > 0.5, "it is slow")
+    check(panel("Request time by path", "path")["prices"] > 0.5, "and so is its path")
 
 
 def prometheus_reads_a_node_from_init(mesh):
@@ -308,4 +363,5 @@ if shutil.which("prometheus") is None or shutil.which("promtool") is None:
     print("SKIPPED: prometheus is not installed")
     sys.exit(77)
 run_tests([each_alert_fires_when_it_should_and_alone, presence_has_metrics,
-           prometheus_reads_three_nodes_and_all_names_exist, prometheus_reads_a_node_from_init])
+           prometheus_reads_three_nodes_and_all_names_exist, prometheus_reads_a_node_from_init,
+           the_panels_show_a_first_spike_a_long_job_and_a_canary])

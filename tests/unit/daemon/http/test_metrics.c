@@ -95,6 +95,28 @@ Test(metrics, paths_that_are_not_public_are_summed_up_without_a_token)
     has("path=\"acme\"} 10\n");
 }
 
+Test(metrics, outcomes_and_versions_are_named_only_with_a_token)
+{
+    const struct request_series series = {.totals = {.outcomes = {5}, .durations = {.counts = {5}}},
+                                          .path = "acme",
+                                          .path_bytes = 4,
+                                          .version = "beta\"",
+                                          .version_bytes = 5};
+    stats.mesh.callers = (struct request_stats){.series = &series, .count = 1};
+    stats.mesh.callers.sums[REQUEST_SUM_ENDED].outcomes[0] = 2;
+    stats.mesh.workers = stats.mesh.callers;
+    has("\nweft_path_requests_total{path=\"acme\",outcome=\"ok\"} 5\n");
+    has("\nweft_path_requests_total{path=\"acme\",outcome=\"overloaded\"} 0\n");
+    has("\nweft_path_requests_total{path=\"/other\",outcome=\"ok\"} 0\n");
+    has("\nweft_path_request_duration_seconds_bucket{path=\"acme\",le=\"+Inf\"} 5\n");
+    has("\nweft_worker_request_duration_seconds_count{path=\"acme\",version=\"beta\\\"\"} 5\n");
+    has("\nweft_handler_requests_refused_total{kind=\"request\",path=\"acme\"} 0\n");
+    has_token = false;
+    cr_expect(strstr(written(), "acme") == NULL && strstr(written(), "beta") == NULL);
+    has("\nweft_path_requests_total{path=\"/other\",outcome=\"ok\"} 7\n");
+    has("\nweft_worker_requests_total{path=\"/other\",version=\"\",outcome=\"ok\"} 7\n");
+}
+
 Test(metrics, buckets_of_a_histogram_add_up)
 {
     counters_histogram_add(&stats.mesh.requests, 40000, 1);

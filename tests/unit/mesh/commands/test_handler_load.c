@@ -140,6 +140,18 @@ Test(handler_load, counters_continue_when_workers_are_replaced)
     }
     cluster_wait_ms(11 * 60 * 1000);
     cr_assert_null(values_of(0, "jobs"));
+    cr_assert_eq(stats.ended_paths[0].values[PATH_REQUESTS], 3);
+}
+
+Test(handler_load, a_running_job_counts_as_busy_time)
+{
+    start_alone();
+    uint32_t worker = open_worker(0, "jobs", 1);
+    call(cluster_open(0, NULL, NULL), 1, 60000);
+    for (uint64_t second = 1; second <= 3; second++)
+        cr_assert_eq(values_of(0, "jobs")[PATH_BUSY_US], second * 1000000);
+    answer(worker, ERROR_OK);
+    cr_assert_eq(values_of(0, "jobs")[PATH_BUSY_US], 3000000);
 }
 
 Test(handler_load, many_paths_are_summed_up_and_leave_room_for_limited_ones)
@@ -255,4 +267,112 @@ Test(handler_load, a_failing_worker_is_reported_by_the_node_that_avoids_it)
     cr_assert_eq(count_rows(1, true, HANDLER_ROW_AVOIDED, &row), 1);
     cr_assert_eq(row.session.serial, cluster_clients[bad].session.serial);
     cr_assert_eq(count_rows(1, false, HANDLER_ROW_AVOIDED, &row), 0);
+}
+
+/* ---- outcomes and durations (mesh/requests/request_metrics.h) ---- */
+
+/* Returns the totals of a series in the last sample, or NULL. */
+static const struct request_totals *totals_of(const struct request_stats *table, const char *path,
+                                              const char *version)
+{
+    for (const struct request_series *at = table->series; at < table->series + table->count; at++) {
+        if (span_equal(span_of(at->path, at->path_bytes), span_text(path)) &&
+            span_equal(span_of(at->version, at->version_bytes), span_text(version)))
+            return &at->totals;
+    }
+    return NULL;
+}
+
+#define OUTCOMES(totals, name) ((totals)->outcomes[COUNTER_requests_##name - COUNTER_requests_ok])
+
+static void call_path(uint32_t caller, uint64_t correlation, const char *path, uint8_t type)
+{
+    const struct request request = {.path = span_text(path), .type = type, .timeout_ms = 500};
+    cluster_say(caller, KIND_REQUEST, correlation, &request_schema, &request, span_text("x"));
+}
+
+Test(handler_load, outcomes_count_under_the_registered_path_from_zero)
+{
+    cluster_pair();
+    uint32_t worker = open_worker(1, "jobs", 1), caller = cluster_open(0, NULL, NULL);
+    sample(0);
+    cr_assert_eq(OUTCOMES(totals_of(&stats.callers, "jobs", ""), ok), 0);
+    call(caller, 1, 60000);
+    call(caller, 2, 200);                        /* waits for the only slot */
+    call_path(caller, 3, "jobs/8", VALUE_INT64); /* is refused on arrival */
+    call_path(caller, 4, "invented/by/the/caller", VALUE_STRING);
+    cluster_wait_ms(300);
+    answer(worker, ERROR_OK);
+    cluster_wait_ms(10);
+    const struct registration registration = {.kind = HANDLER_REQUEST, .path = span_text("jobs")};
+    cluster_say(worker, KIND_UNREGISTER, 2, &registration_schema, &registration, (struct span){});
+    cluster_wait_ms(1000);
+    call(caller, 5, 200);
+    sample(0);
+    const struct request_totals *jobs = totals_of(&stats.callers, "jobs", "");
+    cr_assert_eq(stats.callers.count, 1);
+    cr_assert(OUTCOMES(jobs, ok) == 1 && OUTCOMES(jobs, overloaded) == 1);
+    cr_assert(OUTCOMES(jobs, other) == 1 && OUTCOMES(jobs, no_handler) == 1);
+    cr_assert_eq(OUTCOMES(&stats.callers.sums[REQUEST_SUM_UNKNOWN], no_handler), 1);
+    cr_assert_geq(jobs->durations.sum_ns, UINT64_C(300000000));
+    uint64_t sum_ns = stats.requests.sum_ns;
+
+    cluster_wait_ms(11 * 60 * 1000);
+    sample(0);
+    cr_assert_eq(stats.callers.count, 0);
+    cr_assert_eq(OUTCOMES(&stats.callers.sums[REQUEST_SUM_ENDED], ok), 1);
+    cr_assert(sum_ns > 0 && stats.requests.sum_ns == sum_ns);
+}
+
+Test(handler_load, a_path_that_is_called_replaces_an_idle_one)
+{
+    start_alone();
+    open_with_paths("devices", 200, 0);
+    sample(0);
+    uint32_t worker = open_worker(0, "jobs", 0), caller = cluster_open(0, NULL, NULL);
+    sample(0);
+    cr_assert_null(totals_of(&stats.callers, "jobs", ""));
+    call(caller, 1, 5000);
+    answer(worker, ERROR_OK);
+    cluster_clients[caller].discards = true;
+    for (int i = 199; i >= 0; i--) {
+        char path[32];
+        (void)snprintf(path, sizeof path, "devices/%d", i);
+        call_path(caller, 2 + (uint64_t)i, path, VALUE_STRING);
+    }
+    sample(0);
+    cr_assert_eq(stats.callers.count, STATS_PATHS_MAX / 2);
+    cr_assert_eq(OUTCOMES(totals_of(&stats.callers, "jobs", ""), ok), 1);
+    cr_assert_eq(OUTCOMES(&stats.callers.sums[REQUEST_SUM_OTHER], timeout), 151);
+    open_with_paths("pools", 60, 1);
+    sample(0);
+    cr_assert(stats.callers.count == STATS_PATHS_MAX && stats.workers.count == STATS_PATHS_MAX);
+}
+
+Test(handler_load, each_version_has_its_own_series_including_its_crash)
+{
+    start_alone();
+    const struct registration registration = {
+        .kind = HANDLER_REQUEST, .path = span_text("jobs"), .version = span_text("2.0")};
+    uint32_t canary = cluster_open(0, NULL, NULL), caller = cluster_open(0, NULL, NULL);
+    cluster_say(canary, KIND_REGISTER, 1, &registration_schema, &registration, (struct span){});
+    cluster_wait_ms(500);
+    call(caller, 1, 5000);
+    answer(canary, ERROR_HANDLER_ERROR);
+    call(caller, 2, 5000);
+    close_session(canary);
+    uint32_t worker = open_worker(0, "jobs", 0);
+    call(caller, 3, 5000);
+    answer(worker, ERROR_OK);
+    sample(0);
+    const struct request_totals *totals = totals_of(&stats.workers, "jobs", "2.0");
+    cr_assert(OUTCOMES(totals, handler_error) == 1 && OUTCOMES(totals, handler_lost) == 1);
+    cr_assert(OUTCOMES(totals, ok) == 0 &&
+              OUTCOMES(totals_of(&stats.workers, "jobs", ""), ok) == 1);
+    for (int second = 0; second < 11 * 60; second++) {
+        cluster_say(worker, KIND_PING, 2, NULL, NULL, (struct span){});
+        cluster_forget(worker);
+        sample(0);
+    }
+    cr_assert(stats.workers.count == 1 && totals_of(&stats.workers, "jobs", "") != NULL);
 }
