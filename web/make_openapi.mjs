@@ -58,7 +58,12 @@ const FIELDS = {
         'session, or fails with 504 when `timeout` ends. Not with expectMax.'),
     isConflated: flag('Whether updates that wait for the client are merged.'),
     fireWill: flag('Emits the will, as if the connection had been lost.'),
-    timeout: duration('How long to wait for the response, at most 5 minutes.'),
+    timeout: duration('How long to wait for the response, or for each piece of a streamed one; ' +
+        'at most 5 minutes.'),
+    stream: flag('Takes a streamed response, as lines of JSON. Not with filter or an ' +
+        'Idempotency-Key.'),
+    raw: flag('Takes a streamed response, as the bytes of its pieces.'),
+    totalTimeout: duration('With stream or raw: the limit of the whole response.'),
     wait: duration('How long to wait for a handler to register, at most 5 minutes.'),
     authors: flag('Records the author of each message.'),
     dryRun: flag('Only counts the sessions that match.'),
@@ -113,6 +118,12 @@ const SCHEMAS = {
         column: number('With INVALID_FILTER: the column of the syntax error, from 1.'),
     }, ['code', 'message', 'mayHaveRun']),
     Error: object({ error: ref('Reason'), headers: responseHeaders }, ['error']),
+    StreamLine: object({ value: anything, type: text('binary: the value is in base64.'),
+        headers: { ...pairs, description: "The response's headers: so far in the first line, and " +
+            'all in the last.' },
+        isComplete: flag('Only the last line has it, and no value.'),
+        pieces: number('In the last line: the number of lines before it.'), error: ref('Reason'),
+    }, []),
     Update: object({
         path: text('The path.'), value: anything, type: text('binary: the value is in base64.'),
         version, number: number('The sequence number of a message within its path.'),
@@ -248,7 +259,7 @@ const CALLS = [
     ['history', 'Reads stored messages, the oldest first.', 'path', 'before limit',
         { path: 'chat/7', limit: 50 }, object({ updates: listOf('Update') }), true],
     ['request', 'Sends a request to a handler, a session, or all matching sessions.', 'path',
-        'value type timeout wait session filter affinity headers',
+        'value type timeout wait session filter affinity headers stream raw totalTimeout',
         { path: 'echo', value: 'hello', timeout: '5s' },
         object({ value: anything, type: text('binary: the value is in base64.'),
             headers: responseHeaders,
@@ -333,6 +344,10 @@ const KEY = { name: 'Idempotency-Key', in: 'header', required: false,
         'replace and erase with a token this holds on all nodes, also within a batch that has no ' +
         'remove or retain; otherwise on one.') };
 
+const TRACE = ['traceparent', 'tracestate'].map(name => ({ name, in: 'header', required: false,
+    schema: text('W3C Trace Context. It is added to `headers` if it is valid and fits, unless ' +
+        'those have their own.') }));
+
 const json = (/** @type {Schema} */ schema, /** @type {any} */ example) =>
     ({ 'application/json': { schema, ...(example && { example }) } });
 
@@ -360,6 +375,15 @@ const paths = Object.fromEntries(CALLS.map(
                 required: required.includes(field), schema: FIELDS[field] })) };
         return [`/api/${name}`, reads ? { get, post } : { post }];
     }));
+
+for (const name of ['emit', 'batch', 'request'])
+    paths[`/api/${name}`].post.parameters.push(...TRACE);
+
+const streamed = paths['/api/request'].post.responses[200];
+streamed.description = 'Success, or with `stream` or `raw` the first piece. A stream that fails ' +
+    'later lacks the last chunk of HTTP, so that its transfer fails.';
+streamed.content['application/x-ndjson'] = { schema: ref('StreamLine') };
+streamed.content['application/octet-stream'] = { schema: { type: 'string', format: 'binary' } };
 
 paths['/api/events'] = { get: {
     operationId: 'events',

@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #include "client/hooks/timing.h"
-#include "client/hooks/trace_context.h"
+#include "common/trace_context.h"
 
 enum {
     RECONNECT_MS = 250,

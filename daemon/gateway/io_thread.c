@@ -76,6 +76,7 @@ static void dispatch_message(struct io_thread *thread, struct thread_message *me
         connection_adopt(&thread->io, message);
         break;
     case MESSAGE_API_CALL:
+    case MESSAGE_API_PULL:
     case MESSAGE_API_CANCEL:
     case MESSAGE_API_RETURN:
         if (!thread->is_finished) /* else api_clear frees the call */

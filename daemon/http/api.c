@@ -2,7 +2,11 @@
  * first thread, which has each token's session and the idempotency cache:
  *
  *     submit_call --API_CALL--> execute_call .. on_completed --API_RETURN--> on_call_returned
- *     on_close  --API_CANCEL--> cancel_call                 --API_RETURN--> on_call_returned */
+ *     on_close  --API_CANCEL--> cancel_call                 --API_RETURN--> on_call_returned
+ *     pull_stream --API_PULL--> on_pulled .. return_pull    --API_RETURN--> on_call_returned
+ *
+ * A pull waits on the first thread until a streamed response has pieces, and brings them back. The
+ * next pull follows when the socket has taken them, and acknowledges them to the handler. */
 #include "daemon/http/api.h"
 
 #include <sodium.h>
@@ -29,8 +33,12 @@ struct http_call {
     struct http_context *http;
     struct client_connection *connection; /* NULL: the client is gone */
     struct list_node in_calls;
-    struct call_message submitted, cancelled;
-    unsigned messages_away; /* how many of those two the first thread has */
+    struct call_message submitted, cancelled, pulled;
+    unsigned messages_away; /* how many of those the first thread has */
+    struct bytebuf chunk;   /* what `pulled` brings back */
+    bool has_head;          /* of a streamed response */
+    bool awaits_socket;     /* the next pull follows when it is writable */
+    struct trace_context trace;
     bool allows_origin;
     struct reassembly unfinished;
     uint8_t *body; /* once it is complete */
@@ -46,6 +54,7 @@ struct http_call {
     /* The first thread's: */
     struct http_context *first;
     bool is_completed;
+    bool has_pull; /* it waits for pieces */
     size_t text_bytes;
     char text[]; /* the query and its NUL, then the token */
 };
@@ -60,6 +69,8 @@ static void free_call(struct http_call *call)
     api_params_clear(&call->request.params);
     bytebuf_clear(&call->request.response);
     bytebuf_clear(&call->request.parts.json);
+    api_stream_free(&call->request.stream.output);
+    api_stream_free(&call->chunk);
     free(reassembly_take(&http->bodies, &call->unfinished));
     free(call->body);
     sodium_memzero(call->text, call->text_bytes);
@@ -80,6 +91,31 @@ static void return_call(struct http_call *call, struct call_message *message)
                  MESSAGE_API_RETURN);
 }
 
+static void return_pull(struct api_request *request)
+{
+    struct http_call *call = (struct http_call *)request;
+    if (!call->has_pull || (!call->is_completed && request->stream.taken == request->stream.offset))
+        return;
+    call->has_pull = false;
+    call->chunk = api_stream_take(&request->stream);
+    return_call(call, &call->pulled);
+}
+
+static void on_pulled(struct http_call *call)
+{
+    api_sessions_acknowledge(&call->request);
+    call->has_pull = true;
+    return_pull(&call->request);
+}
+
+/* The pull returns last, so that the connection's thread does not send another one. */
+static void complete_call(struct http_call *call)
+{
+    call->is_completed = true;
+    return_call(call, &call->submitted);
+    return_pull(&call->request);
+}
+
 static void on_completed(struct api_request *request)
 {
     struct http_call *call = (struct http_call *)request;
@@ -90,8 +126,7 @@ static void on_completed(struct api_request *request)
     else if (call->is_idempotent && request->status == 503 && first->stats->is_stopping &&
              api_sessions_is_verified(&first->shared->api_tokens, &call->key))
         (void)idempotency_replay(&first->idempotency, request, &call->name);
-    call->is_completed = true;
-    return_call(call, &call->submitted);
+    complete_call(call);
 }
 
 /* The cache is consulted only now, so that a revoked caller gets no stored response. */
@@ -132,8 +167,7 @@ static void cancel_call(struct http_call *call)
         !api_batch_has_started(call->request.batch)) {
         idempotency_cancel(&call->request);
         api_sessions_withdraw(&call->request);
-        call->is_completed = true;
-        return_call(call, &call->submitted);
+        complete_call(call);
     }
     return_call(call, &call->cancelled);
 }
@@ -148,15 +182,63 @@ static void send_to_first(struct http_call *call, struct call_message *message,
     io_pool_send(&call->http->io->pool, IO_POOL_FIRST, &message->message, kind);
 }
 
-static void on_call_returned(struct http_call *call)
+static void pull_stream(struct client_connection *connection)
 {
-    const struct api_request *request = &call->request;
-    if (--call->messages_away > 0)
-        return;
-    if (call->connection != NULL)
+    struct http_call *call = connection->application_state;
+    call->awaits_socket = stream_is_blocked(&connection->stream);
+    if (!call->awaits_socket)
+        send_to_first(call, &call->pulled, MESSAGE_API_PULL);
+}
+
+static void on_writable(struct client_connection *connection)
+{
+    const struct http_call *call = connection->application_state;
+    if (call->awaits_socket)
+        pull_stream(connection);
+}
+
+/* Writes output of a stream, the first time with the head, and frees it. The type is fixed, because
+ * a page from a handler would run with the origin of the API. */
+static void write_chunk(struct http_call *call, struct bytebuf *output)
+{
+    const struct http_response head = {
+        .status = 200,
+        .type = call->request.params.raw ? "application/octet-stream" : "application/x-ndjson",
+        .headers = "X-Accel-Buffering: no\r\n",
+        .is_chunked = true,
+    };
+    if (output->has_failed)
+        connection_evict(call->connection);
+    if (!call->has_head)
+        api_http_respond(call->connection, call->allows_origin, head);
+    call->has_head = true;
+    http_server_write_chunk(call->connection, span_of(output->data, output->bytes));
+    api_stream_free(output);
+}
+
+static void respond_to_call(struct http_call *call)
+{
+    struct api_request *request = &call->request;
+    if (request->status != 200 || !api_stream_is_wanted(&request->params)) {
         api_http_respond_json(call->connection, call->allows_origin, request->status,
                               request->retry_after_ms, &request->response);
-    free_call(call);
+        return;
+    }
+    write_chunk(call, &call->chunk);
+    write_chunk(call, &request->stream.output);
+    http_server_end_chunks(call->connection, !request->stream.is_incomplete);
+}
+
+static void on_call_returned(struct http_call *call, const struct call_message *message)
+{
+    if (--call->messages_away == 0) {
+        if (call->connection != NULL)
+            respond_to_call(call);
+        free_call(call);
+    } else if (message == &call->pulled && call->connection != NULL) {
+        write_chunk(call, &call->chunk);
+        pull_stream(call->connection);
+    }
 }
 
 void api_dispatch(struct http_context *http, struct thread_message *message)
@@ -164,10 +246,12 @@ void api_dispatch(struct http_context *http, struct thread_message *message)
     struct http_call *call = ((struct call_message *)message)->call;
     if (message->kind == MESSAGE_API_CALL)
         execute_call(http, call);
+    else if (message->kind == MESSAGE_API_PULL)
+        on_pulled(call);
     else if (message->kind == MESSAGE_API_CANCEL)
         cancel_call(call);
     else
-        on_call_returned(call);
+        on_call_returned(call, (struct call_message *)message);
 }
 
 static void on_close(struct client_connection *connection)
@@ -220,6 +304,17 @@ static const char *encode_call(struct api_request *request, size_t bytes_max,
     return problem != NULL ? problem : api_sessions_validate(&request->message, bytes_max, errmsg);
 }
 
+/* Returns why the call cannot have a streamed response, or NULL. */
+static const char *validate_stream(const struct http_call *call)
+{
+    if (call->is_idempotent)
+        return "a streamed response is not stored for retries; omit the Idempotency-Key";
+    if (http_server_request(call->connection)->is_http_1_0)
+        return "a streamed response needs HTTP/1.1, which can report that it is incomplete; "
+               "in nginx, set proxy_http_version 1.1";
+    return NULL;
+}
+
 /* Charges memory to the call's class. Beyond the budget, refuses the call and returns false. */
 static bool charge_call(struct http_call *call, size_t bytes)
 {
@@ -258,10 +353,16 @@ static void submit_call(struct http_call *call)
         request->cluster_key[0] = '\0';
     if (request->message.is_repeatable)
         call->is_idempotent = false;
-    if (problem == NULL)
-        send_to_first(call, &call->submitted, MESSAGE_API_CALL);
-    else
+    bool is_stream = api_stream_is_wanted(&request->params);
+    if (problem == NULL && is_stream)
+        problem = validate_stream(call);
+    if (problem != NULL) {
         refuse_call(call, 400, ERROR_INVALID_ARGUMENT, problem);
+        return;
+    }
+    send_to_first(call, &call->submitted, MESSAGE_API_CALL);
+    if (is_stream)
+        send_to_first(call, &call->pulled, MESSAGE_API_PULL);
 }
 
 static size_t on_body(struct client_connection *connection, uint8_t *data, size_t bytes,
@@ -391,7 +492,11 @@ static struct http_call *new_call(struct client_connection *connection,
                                                                    : API_CLASS_UNVERIFIED;
     call->unfinished.is_trusted = call->class == API_CLASS_VERIFIED;
     call->body_type = type_of_body(request);
+    trace_context_parse(&call->trace, span_text(request->headers[HEADER_TRACEPARENT]),
+                        span_text(request->headers[HEADER_TRACESTATE]));
+    call->request.params.trace = call->trace.parent[0] == '\0' ? nullptr : &call->trace;
     call->request.authenticated = on_authenticated;
+    call->request.streamed = return_pull;
     call->request.completed = on_completed;
     call->http = http;
     call->connection = connection;
@@ -424,7 +529,8 @@ static void on_request(struct client_connection *connection, struct http_request
         refuse_call(call, 400, ERROR_INVALID_ARGUMENT, errmsg);
 }
 
-const struct frontend api_frontend = {.open = on_request, .receive = on_body, .close = on_close};
+const struct frontend api_frontend = {
+    .open = on_request, .receive = on_body, .writable = on_writable, .close = on_close};
 
 void api_init(struct http_context *http)
 {

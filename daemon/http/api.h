@@ -11,7 +11,7 @@ extern const struct frontend api_frontend;
 /* Prepares the API's part of a context whose `io` and `shared` are set. */
 void api_init(struct http_context *http);
 
-/* Handles MESSAGE_API_CALL, MESSAGE_API_CANCEL or MESSAGE_API_RETURN. */
+/* Handles MESSAGE_API_CALL, MESSAGE_API_PULL, MESSAGE_API_CANCEL or MESSAGE_API_RETURN. */
 void api_dispatch(struct http_context *http, struct thread_message *message);
 
 /* Frees the calls that were in progress. Call it after all threads have ended. */

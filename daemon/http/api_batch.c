@@ -143,6 +143,7 @@ const char *api_batch_parse(struct api_request *call, char errmsg[PARAMS_ERRMSG_
         return "writes must be a list of 1 to 1,000 objects, such as "
                "{\"op\": \"set\", \"path\": \"prices/tea\", \"value\": 4.2}";
     for (unsigned i = 0; i < batch->count && json_slice_next_element(&rest, &json); i++) {
+        batch->writes[i].request.params.trace = call->params.trace;
         const char *problem = parse_write(&batch->writes[i], json, detail);
         if (problem != NULL) {
             (void)snprintf(errmsg, PARAMS_ERRMSG_BYTES, "writes[%u]: %.480s", i, problem);

@@ -3,11 +3,14 @@
 
 #include <sodium.h>
 #include <stdlib.h>
+#include <strings.h>
 
 #include "common/base64.h"
 #include "daemon/http/api_values.h"
 #include "daemon/http/json_slice.h"
 #include "daemon/http/json_write.h"
+
+enum { TRACE_GROUPS_BYTES_MAX = sizeof(struct trace_context) + 128 }; /* with names and framing */
 
 /* The only header whose value is binary. In JSON it is base64. */
 static const char correlation[] = ":correlation";
@@ -57,18 +60,52 @@ static const char *encode_header(struct span name, struct span value, uint8_t *t
     return NULL;
 }
 
+static bool has_header(struct span groups, const char *name)
+{
+    struct emit_header header;
+    enum error error;
+    while (schema_group_next(&emit_header_schema, &groups, &header, &error)) {
+        if (header.name.bytes == strlen(name) &&
+            strncasecmp((const char *)header.name.data, name, header.name.bytes) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* Encodes a header unless it is empty. Returns false if it does not fit. */
+static bool encode_text(const char *name, const char *value, struct writer *writer)
+{
+    const struct emit_header header = {.name = span_text(name), .value = span_text(value)};
+    if (sizeof(uint32_t) + schema_measure(&emit_header_schema, &header) > writer->left)
+        return false;
+    if (header.value.bytes > 0)
+        schema_group_encode(&emit_header_schema, &header, writer);
+    return true;
+}
+
+/* A tracestate belongs to its traceparent, so the body's own parent excludes both. Instrumentation
+ * adds these headers without the caller's knowledge, so they never make a call fail. */
+static void encode_trace(const struct trace_context *trace, struct span own, struct writer *writer)
+{
+    if (!has_header(own, "traceparent") && encode_text("traceparent", trace->parent, writer) &&
+        !has_header(own, "tracestate"))
+        (void)encode_text("tracestate", trace->state, writer);
+}
+
 const char *api_headers_encode(const struct api_params *params, struct api_message *message,
                                struct span *groups)
 {
-    if (!api_params_have(params, PARAM_HEADERS))
+    bool has_own = api_params_have(params, PARAM_HEADERS);
+    if (!has_own && params->trace == nullptr)
         return NULL;
-    struct span rest = params->headers, name = {0}, value = {0};
+    struct span rest = has_own ? params->headers : span_text("{}"), name = {0}, value = {0};
     char first = json_slice_first_char(rest);
     if (first != '{' && first != '[')
         return malformed_headers;
     /* A group is less than three times as large as its JSON, `"":"",` at the least. */
+    size_t wanted = 3 * rest.bytes + (params->trace == nullptr ? 0 : TRACE_GROUPS_BYTES_MAX);
     size_t limit = params->retain ? EMIT_RETAINED_HEADERS_BYTES_MAX : EMIT_HEADERS_BYTES_MAX;
-    size_t capacity = 3 * rest.bytes < limit ? 3 * rest.bytes : limit;
+    size_t capacity = wanted < limit ? wanted : limit;
     struct writer writer;
     message->headers = malloc(capacity + 2 * rest.bytes);
     if (message->headers == NULL)
@@ -77,6 +114,8 @@ const char *api_headers_encode(const struct api_params *params, struct api_messa
     const char *problem = NULL;
     while (problem == NULL && next_header(&rest, first == '{', &name, &value))
         problem = encode_header(name, value, message->headers + capacity, &writer);
+    if (problem == NULL && params->trace != nullptr)
+        encode_trace(params->trace, span_of(message->headers, capacity - writer.left), &writer);
     *groups = span_of(message->headers, capacity - writer.left);
     return problem;
 }

@@ -3,6 +3,7 @@
 #ifndef WEFT_DAEMON_HTTP_API_PARAMS_H
 #define WEFT_DAEMON_HTTP_API_PARAMS_H
 
+#include "common/trace_context.h"
 #include "proto/command.h"
 #include "proto/span.h"
 #include "proto/topic.h"
@@ -64,7 +65,10 @@ enum param_type {
     X(AFFINITY, "affinity", TEXT, affinity)                                                        \
     X(UNTIL_COMPLETE, "untilComplete", SWITCH, until_complete)                                     \
     X(IS_CONFLATED, "isConflated", SWITCH, is_conflated)                                           \
-    X(FIRE_WILL, "fireWill", SWITCH, fire_will)
+    X(FIRE_WILL, "fireWill", SWITCH, fire_will)                                                    \
+    X(STREAM, "stream", SWITCH, stream)                                                            \
+    X(RAW, "raw", SWITCH, raw)                                                                     \
+    X(TOTAL_TIMEOUT, "totalTimeout", TIME, total_timeout_ms)
 
 enum param {
 #define PARAMS_ENUM(NAME, name, kind, member) PARAM_##NAME,
@@ -82,11 +86,13 @@ struct api_params {
     struct span path, value, type, selector, filter, room, properties, keys, sort, reason, after;
     struct span add, remove, last_event_id, principal, records, headers, writes, op, author;
     struct span affinity;
-    uint64_t limit, last, expect_max, age_ms, timeout_ms, wait_ms, ttl_ms, delivery;
+    uint64_t limit, last, expect_max, age_ms, timeout_ms, wait_ms, ttl_ms, delivery,
+        total_timeout_ms;
     struct session_id session;
     struct topic_version if_version, before, version;
     bool authors, dry_run, if_absent, pieces, late, amendments, retain, emitted;
-    bool notify, with_sender, until_complete, is_conflated, fire_will;
+    bool notify, with_sender, until_complete, is_conflated, fire_will, stream, raw;
+    const struct trace_context *trace; /* from the HTTP headers; may be NULL */
     uint32_t applied_earlier; /* untilComplete: what earlier attempts add to the last one's count */
     enum value_type value_type; /* if `value` is the value itself; else 0 */
     uint8_t *texts;             /* decoded */

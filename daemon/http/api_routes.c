@@ -9,6 +9,7 @@
 #include "daemon/http/api_emit.h"
 #include "daemon/http/api_grants.h"
 #include "daemon/http/api_headers.h"
+#include "daemon/http/api_stream.h"
 #include "daemon/http/api_values.h"
 #include "daemon/http/json_slice.h"
 #include "daemon/http/json_write.h"
@@ -29,7 +30,7 @@ static void add_version(struct bytebuf *out, const char *name, uint64_t term, ui
     bytebuf_printf(out, VERSION_FORMAT, term, instance, n);
 }
 
-static void add_error(struct bytebuf *out, const struct api_error *failure)
+void api_routes_add_reason(struct bytebuf *out, const struct api_error *failure)
 {
     struct span errmsg = failure->errmsg;
     json_write_open(out, "error", '{');
@@ -345,7 +346,9 @@ static const char *encode_request(const struct api_params *params, struct api_me
     if (params->affinity.bytes > 0 &&
         (api_params_have(params, PARAM_SESSION) || api_params_have(params, PARAM_FILTER)))
         return "affinity chooses among the handlers of a path; omit it with session or filter";
-    const char *problem = api_headers_encode(params, message, &request->headers);
+    const char *problem = api_stream_encode(params, request);
+    if (problem == NULL)
+        problem = api_headers_encode(params, message, &request->headers);
     if (problem == NULL && request->headers.bytes > 0)
         problem = request_validate_headers(request->headers);
     return problem != NULL ? problem : api_values_encode(params, &request->type, message);
@@ -400,7 +403,7 @@ void api_routes_collect_part(struct api_parts *parts, const struct message *mess
     if (part.outcome == ERROR_OK)
         api_values_add(out, "value", part.type, message->body);
     else
-        add_error(out, &failure);
+        api_routes_add_reason(out, &failure);
     size_t before = out->bytes;
     if (parts->headers_bytes < PARTS_HEADERS_BYTES_MAX)
         api_headers_add(out, part.headers);
@@ -605,7 +608,7 @@ struct api_error api_routes_error_of(const struct message *reply)
 void api_routes_add_error(struct bytebuf *out, const struct api_error *failure)
 {
     json_write_open(out, NULL, '{');
-    add_error(out, failure);
+    api_routes_add_reason(out, failure);
     api_headers_add(out, failure->headers);
     json_write_close(out, "}");
 }
@@ -646,7 +649,7 @@ static const struct api_route routes[] = {
      render_history},
     {"request", false, BIT(PATH),
      BIT(PATH) | BIT(VALUE) | BIT(TYPE) | BIT(TIMEOUT) | BIT(WAIT) | BIT(SESSION) | BIT(FILTER) |
-         BIT(AFFINITY) | BIT(HEADERS),
+         BIT(AFFINITY) | BIT(HEADERS) | BIT(STREAM) | BIT(RAW) | BIT(TOTAL_TIMEOUT),
      encode_request, render_response},
     {"members", true, 0, 0, api_admin_encode_members, api_admin_render_members},
     {"handlers", true, 0, 0, api_admin_encode_handlers, api_admin_render_handlers},

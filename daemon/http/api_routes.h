@@ -83,6 +83,9 @@ void api_routes_add_update(struct bytebuf *out, const struct topic_update *updat
 void api_routes_add_user(struct bytebuf *out, const struct room_user *user);
 void api_routes_add_error(struct bytebuf *out, const struct api_error *failure);
 
+/* Adds only the member `error` to an object. */
+void api_routes_add_reason(struct bytebuf *out, const struct api_error *failure);
+
 /* Collect the sessions' responses to a filter request, and render them as an object's last
  * member. */
 void api_routes_collect_part(struct api_parts *parts, const struct message *message);

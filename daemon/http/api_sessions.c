@@ -6,12 +6,15 @@
 
 #include "daemon/http/api_admin.h"
 #include "daemon/http/http_context.h"
+#include "proto/response_stream.h"
 
 #define IDLE_NS (300 * CLOCK_S_NS)
 #define RETRY_NS (200 * CLOCK_MS_NS)
 
 /* No attempt of a write begins later. A silent node is declared dead within this time. */
 #define WRITE_RETRIES_NS (10 * CLOCK_S_NS)
+
+static const char pieces_lost[] = "pieces of the response were lost";
 
 struct api_session {
     struct api_sessions *sessions;
@@ -140,6 +143,11 @@ static void retire_session(struct api_session *session)
 static void set_error(struct api_request *call, const struct api_error *error)
 {
     const struct api_error unknown = api_routes_error(ERROR_OUTCOME_UNKNOWN, (struct span){0});
+    if (call->stream.pieces > 0) {
+        call->status = 200;
+        api_stream_fail(&call->stream, &call->params, error);
+        return;
+    }
     if (call->is_uncertain && !error->may_have_run && error->status != 400 && error->status != 409)
         error = &unknown;
     call->status = error->status;
@@ -159,6 +167,11 @@ void api_sessions_refuse(struct api_request *call, enum error code, const char *
 static void set_result(struct api_request *call, const struct message *message)
 {
     call->status = 200;
+    if (api_stream_is_wanted(&call->params)) {
+        if (!api_stream_complete(&call->stream, &call->params, message))
+            api_sessions_refuse(call, ERROR_OUTCOME_UNKNOWN, pieces_lost);
+        return;
+    }
     bytebuf_reset(&call->response);
     bytebuf_append(&call->response, "{", 1);
     call->route->render(&call->response, message, &call->params);
@@ -203,6 +216,23 @@ void api_sessions_withdraw(struct api_request *call)
     if (call->correlation != 0 && call->message.kind == KIND_REQUEST)
         local_session_cancel(call->session->local, call->correlation);
     detach_call(call);
+}
+
+static void abort_stream(struct api_request *call, enum error code, const char *errmsg)
+{
+    api_sessions_withdraw(call);
+    fail_call(call, code, errmsg);
+}
+
+void api_sessions_acknowledge(struct api_request *call)
+{
+    struct api_stream *stream = &call->stream;
+    if (call->session == nullptr ||
+        stream->taken - stream->acknowledged < STREAM_WINDOW_BYTES_DEFAULT / 2)
+        return;
+    stream->acknowledged = stream->taken;
+    if (!local_session_consumed(call->session->local, call->correlation, stream->taken))
+        abort_stream(call, ERROR_OUTCOME_UNKNOWN, "the node has no memory for the stream");
 }
 
 static void send_message(struct api_request *call)
@@ -309,7 +339,7 @@ static struct api_request *find_call(struct api_session *session, uint64_t corre
  * run for nobody, and later supersede what the other side has acknowledged meanwhile. */
 static bool should_retry(const struct api_request *call, enum error code)
 {
-    if (2 * count_members(call) < call->members)
+    if (call->stream.pieces > 0 || 2 * count_members(call) < call->members)
         return false;
     bool is_temporary =
         call->cluster_key[0] != '\0'
@@ -394,6 +424,12 @@ static void on_message(void *user, const struct local_delivery *delivery)
     case KIND_PART:
         if (call != NULL)
             api_routes_collect_part(&call->parts, message);
+        break;
+    case KIND_STREAM_DATA:
+        if (call != nullptr && api_stream_add(&call->stream, &call->params, message))
+            call->streamed(call);
+        else if (call != nullptr)
+            abort_stream(call, ERROR_OUTCOME_UNKNOWN, pieces_lost);
         break;
     case KIND_DONE:
     case KIND_EMITTED:

@@ -9,6 +9,7 @@
 #define WEFT_DAEMON_HTTP_API_SESSIONS_H
 
 #include "daemon/http/api_routes.h"
+#include "daemon/http/api_stream.h"
 #include "daemon/http/api_until_complete.h"
 #include "daemon/stream/local_session.h"
 
@@ -37,13 +38,15 @@ struct api_request {
     struct api_params params;
     struct api_message message;
     void (*authenticated)(struct api_request *call);
+    void (*streamed)(struct api_request *call); /* `stream` has further pieces */
     void (*completed)(struct api_request *call);
     /* The response: */
     int status;              /* 0: there is none yet */
     bool has_not_run;        /* nothing was done, so it may be retried .. */
     uint32_t retry_after_ms; /* .. then; 0: not known */
     struct bytebuf response;
-    struct api_parts parts; /* of a request to a filter: each session's response */
+    struct api_parts parts;   /* of a request to a filter: each session's response */
+    struct api_stream stream; /* replaces `response` if it is wanted, and the status is 200 */
     /* While it has a session: */
     struct api_session *session;
     struct list_node in_session, in_retries, in_flight;
@@ -102,6 +105,10 @@ void api_sessions_send_with(struct api_request *call, const struct api_request *
 
 /* Returns the number of calls in the session of an authenticated one. */
 unsigned api_sessions_count_calls(const struct api_request *authenticated);
+
+/* Lets the handler continue a stream, because all that was taken from it has been written. Without
+ * memory the call fails. */
+void api_sessions_acknowledge(struct api_request *call);
 
 /* Takes the call from its session without a callback. A request is cancelled. */
 void api_sessions_withdraw(struct api_request *call);

@@ -32,6 +32,8 @@ enum { HTTP_HEAD_BYTES_MAX = 32 * 1024 }; /* request line and headers */
     X(ORIGIN, "origin", NULL)                                                                      \
     X(REAL_IP, "x-real-ip", ", ")                                                                  \
     X(REQUEST_HEADERS, "access-control-request-headers", ", ")                                     \
+    X(TRACEPARENT, "traceparent", ", ")                                                            \
+    X(TRACESTATE, "tracestate", ", ")                                                              \
     X(TRANSFER_ENCODING, "transfer-encoding", ", ")                                                \
     X(UPGRADE, "upgrade", ", ")                                                                    \
     X(VIA, "via", ", ")                                                                            \

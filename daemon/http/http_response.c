@@ -46,7 +46,10 @@ void http_response_encode_head(struct bytebuf *out, const struct http_response *
     bytebuf_printf(out, "HTTP/1.1 %d %s\r\nContent-Type: %s\r\n", response->status,
                    reason_of(response->status), response->type);
     /* The resource policy keeps other sites from loading a response as a script or an image. */
-    if (!response->is_stream)
+    if (response->is_chunked)
+        append_text(out,
+                    "Transfer-Encoding: chunked\r\nCross-Origin-Resource-Policy: same-origin\r\n");
+    else if (!response->is_stream)
         bytebuf_printf(out, "Content-Length: %zu\r\nCross-Origin-Resource-Policy: same-origin\r\n",
                        response->body.bytes);
     if (response->headers != NULL)

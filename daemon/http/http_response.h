@@ -13,6 +13,7 @@ struct http_response {
     const char *headers; /* further lines, each with its CRLF; may be NULL */
     struct span body;    /* of a 304, only its length is sent */
     bool is_stream;      /* it has no length, and ends with the connection */
+    bool is_chunked;     /* it has no length, and `body` is empty: chunks follow */
 };
 
 /* Appends the status line, the headers and the empty line. */

@@ -14,6 +14,9 @@ enum {
     DISCARD_BYTES_MAX = 64 * 1024, /* of an unwanted body; closing is cheaper than reading more */
     COALESCE_BYTES_MAX = 8 * 1024, /* such a body shares a TLS record with its head */
     WEBSOCKET_KEY_BYTES = 24,
+    /* The reader of a chunked response sets its pace, and may pause for much longer than others.
+     * One that never continues must still free its worker's slot. */
+    CHUNKED_STALL_S = 600,
 };
 
 #define PROBE_NS (250 * CLOCK_MS_NS) /* most responses come sooner, and then in one piece */
@@ -23,10 +26,18 @@ enum {
 #define RESPONSE_NS                                                                                \
     (610 * CLOCK_S_NS) /* a request may wait 300 s for a handler, and as long again */
 
+enum response_state : uint8_t {
+    RESPONSE_NONE,
+    RESPONSE_WRITTEN,
+    RESPONSE_STREAM, /* the application writes until the connection ends */
+    RESPONSE_CHUNKS, /* it writes until http_server_end_chunks */
+};
+
 struct exchange {
     struct http_parser *parser;
     const char *subprotocol; /* that selected the application */
-    bool has_head, is_request_read, has_responded, is_stream;
+    bool has_head, is_request_read;
+    enum response_state response;
     bool is_reused; /* the connection has completed an exchange */
     bool is_half_closed;
     uint8_t early_bytes; /* of the response, which were sent ahead; see on_half_closed */
@@ -91,20 +102,10 @@ static void write_response(struct client_connection *connection,
         stream_write(&connection->stream, body);
 }
 
-void http_server_respond(struct client_connection *connection, const struct http_response *response)
+static void end_response(struct client_connection *connection, struct exchange *exchange,
+                         bool keeps_alive)
 {
-    struct exchange *exchange = connection->protocol_state;
-    bool keeps_alive = !response->is_stream && can_keep_alive(connection);
-    write_response(connection, response, keeps_alive);
-    exchange->has_responded = true;
-    if (response->is_stream) {
-        exchange->is_stream = true;
-        stream_set_timeout(&connection->stream, 0);
-        stream_resume(&connection->stream); /* input is discarded, but its end must be noticed */
-        if (http_server_request(connection)->method == METHOD_HEAD || exchange->is_half_closed)
-            stream_close(&connection->stream);
-        return;
-    }
+    exchange->response = RESPONSE_WRITTEN;
     connection->application = NULL;
     connection->application_state = NULL;
     connection_wait(connection);
@@ -112,6 +113,54 @@ void http_server_respond(struct client_connection *connection, const struct http
         stream_close(&connection->stream);
     else if (exchange->is_request_read)
         finish_exchange(connection, exchange);
+}
+
+void http_server_respond(struct client_connection *connection, const struct http_response *response)
+{
+    struct exchange *exchange = connection->protocol_state;
+    bool keeps_alive = !response->is_stream && can_keep_alive(connection);
+    write_response(connection, response, keeps_alive);
+    if (response->is_stream) {
+        exchange->response = RESPONSE_STREAM;
+        stream_set_timeout(&connection->stream, 0);
+        stream_resume(&connection->stream); /* input is discarded, but its end must be noticed */
+        if (http_server_request(connection)->method == METHOD_HEAD || exchange->is_half_closed)
+            stream_close(&connection->stream);
+    } else if (response->is_chunked) {
+        exchange->response = RESPONSE_CHUNKS;
+        stream_set_timeout(&connection->stream, 0);
+        stream_set_stall(&connection->stream, CHUNKED_STALL_S);
+    } else {
+        end_response(connection, exchange, keeps_alive);
+    }
+}
+
+void http_server_write_chunk(struct client_connection *connection, struct span bytes)
+{
+    struct bytebuf *head = &http_context_of(connection)->head;
+    bool coalesces = bytes.bytes <= COALESCE_BYTES_MAX;
+    if (bytes.bytes == 0)
+        return;
+    bytebuf_reset(head);
+    bytebuf_printf(head, "%zx\r\n", bytes.bytes);
+    if (coalesces) {
+        bytebuf_append(head, bytes.data, bytes.bytes);
+        bytebuf_append(head, "\r\n", 2);
+    }
+    if (head->has_failed)
+        connection_evict(connection);
+    stream_write(&connection->stream, span_of(head->data, head->bytes));
+    if (!coalesces) {
+        stream_write(&connection->stream, bytes);
+        stream_write(&connection->stream, span_text("\r\n"));
+    }
+}
+
+void http_server_end_chunks(struct client_connection *connection, bool is_complete)
+{
+    if (is_complete)
+        stream_write(&connection->stream, span_text("0\r\n\r\n"));
+    end_response(connection, connection->protocol_state, is_complete && can_keep_alive(connection));
 }
 
 void http_server_respond_text(struct client_connection *connection, int status, const char *text)
@@ -134,7 +183,7 @@ void http_server_respond_text(struct client_connection *connection, int status, 
 static void fail_exchange(struct client_connection *connection, int status, const char *errmsg)
 {
     struct exchange *exchange = connection->protocol_state;
-    if (exchange->has_responded) {
+    if (exchange->response != RESPONSE_NONE) {
         stream_close(&connection->stream);
         return;
     }
@@ -233,6 +282,7 @@ static void begin_request(struct client_connection *connection, struct exchange 
     const struct frontend_route *row = io->frontends;
     atomic_fetch_add(&io->counters->requests, 1);
     exchange->has_head = true;
+    stream_set_stall(&connection->stream, 0);
     while (row->frontend != NULL && !matches_row(connection, row, request))
         row++;
     if (has_body(request))
@@ -246,7 +296,7 @@ static void begin_request(struct client_connection *connection, struct exchange 
     exchange->subprotocol = row->subprotocol;
     connection->application = row->frontend;
     row->frontend->open(connection, request);
-    if (connection->protocol == &http_server_frontend && !exchange->has_responded &&
+    if (connection->protocol == &http_server_frontend && exchange->response == RESPONSE_NONE &&
         has_body(request) && !request->is_http_1_0 &&
         http_parser_has_token(request->headers[HEADER_EXPECT], "100-continue"))
         stream_write(&connection->stream, span_text("HTTP/1.1 100 Continue\r\n\r\n"));
@@ -262,7 +312,7 @@ static void pass_body(struct client_connection *connection, uint8_t *data, size_
 static void end_request(struct client_connection *connection, struct exchange *exchange)
 {
     exchange->is_request_read = true;
-    if (exchange->has_responded) {
+    if (exchange->response != RESPONSE_NONE) {
         finish_exchange(connection, exchange);
         return;
     }
@@ -280,7 +330,7 @@ static size_t on_receive(struct client_connection *connection, uint8_t *data, si
     struct http_event event = {.kind = HTTP_EVENT_NONE};
     size_t used = 0;
     (void)is_last;
-    if (exchange->is_stream)
+    if (exchange->response == RESPONSE_STREAM)
         return bytes;
     if (exchange->is_request_read || (!had_begun && stream_is_blocked(stream))) {
         stream_pause(stream);
@@ -312,7 +362,7 @@ static size_t on_receive(struct client_connection *connection, uint8_t *data, si
 static void on_writable(struct client_connection *connection)
 {
     const struct exchange *exchange = connection->protocol_state;
-    if (exchange->is_stream)
+    if (exchange->response == RESPONSE_STREAM || exchange->response == RESPONSE_CHUNKS)
         connection->application->writable(connection);
     else
         stream_resume(&connection->stream);
@@ -345,7 +395,9 @@ static void on_timeout(struct client_connection *connection)
 static bool on_half_closed(struct client_connection *connection)
 {
     struct exchange *exchange = connection->protocol_state;
-    if (!exchange->is_request_read || exchange->has_responded)
+    if (exchange->response == RESPONSE_CHUNKS)
+        return exchange->is_half_closed; /* otherwise the reader has just left */
+    if (!exchange->is_request_read || exchange->response != RESPONSE_NONE)
         return false;
     if (!exchange->is_half_closed)
         stream_set_timeout(&connection->stream, PROBE_NS);

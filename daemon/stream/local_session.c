@@ -2,6 +2,8 @@
 
 #include <stdlib.h>
 
+#include "proto/response_stream.h"
+
 enum { CREDIT_MESSAGES = 8192, CREDIT_BYTES = 256 * 1024 * 1024 };
 
 struct local_session {
@@ -40,6 +42,13 @@ uint64_t local_session_send(struct local_session *session, enum kind kind,
 void local_session_cancel(struct local_session *session, uint64_t correlation)
 {
     (void)send_message(session, KIND_CANCEL, correlation, NULL, NULL, (struct span){0});
+}
+
+bool local_session_consumed(struct local_session *session, uint64_t correlation, uint64_t offset)
+{
+    const struct stream_ack ack = {.consumed = offset};
+    return send_message(session, KIND_STREAM_ACK, correlation, &stream_ack_schema, &ack,
+                        (struct span){});
 }
 
 static void grant_credit(struct local_session *session, uint64_t sequence)

@@ -56,6 +56,9 @@ uint64_t local_session_send(struct local_session *session, enum kind kind,
 /* Cancels a request. */
 void local_session_cancel(struct local_session *session, uint64_t correlation);
 
+/* Reports how much of a request's streamed response was consumed. Returns false without memory. */
+bool local_session_consumed(struct local_session *session, uint64_t correlation, uint64_t offset);
+
 /* Acknowledges all deliveries up to that sequence number. The core sends at most 8,192 that are not
  * acknowledged. */
 void local_session_acknowledge(struct local_session *session, uint64_t sequence);

@@ -23,7 +23,8 @@ enum thread_message_kind {
     MESSAGE_STOP,
     /* Between I/O threads. */
     MESSAGE_CONNECTION, /* a connection moves to the receiver; see connection.h */
-    MESSAGE_API_CALL,   /* these three: see api.c */
+    MESSAGE_API_CALL,   /* these four: see api.c */
+    MESSAGE_API_PULL,
     MESSAGE_API_CANCEL,
     MESSAGE_API_RETURN,
 };

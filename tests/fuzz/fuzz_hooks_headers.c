@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "client/hooks/envelope_body.h"
-#include "client/hooks/trace_context.h"
+#include "common/trace_context.h"
 #include "proto/emit.h"
 #include "proto/request.h"
 #include "proto/value.h"

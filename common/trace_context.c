@@ -1,5 +1,5 @@
-/* trace_context.c - validates W3C trace headers, and turns them into HTTP headers. */
-#include "client/hooks/trace_context.h"
+/* trace_context.c - validates W3C trace headers. */
+#include "common/trace_context.h"
 
 #include <string.h>
 #include <strings.h>
@@ -102,5 +102,24 @@ void trace_context_read(struct trace_context *trace, struct span headers)
     if (has_parent)
         memcpy(trace->parent, parent.data, TRACE_CONTEXT_PARENT_BYTES);
     if (!has_parent || !has_valid_state)
+        trace->state[0] = '\0';
+}
+
+void trace_context_parse(struct trace_context *trace, struct span parent, struct span state)
+{
+    constexpr size_t BYTES = TRACE_CONTEXT_PARENT_BYTES;
+    unsigned members = 0;
+    bool is_extended = parent.bytes > BYTES && parent.data[BYTES] == '-' &&
+                       memcmp(parent.data, "00", 2) != 0 &&
+                       memchr(parent.data, ',', parent.bytes) == nullptr;
+    *trace = (struct trace_context){.parent = ""};
+    if (!is_valid_parent(is_extended ? span_of(parent.data, BYTES) : parent))
+        return;
+    memcpy(trace->parent, parent.data, BYTES);
+    if (is_extended) { /* of its flags, only `sampled` is known */
+        trace->parent[0] = trace->parent[1] = trace->parent[BYTES - 2] = '0';
+        trace->parent[BYTES - 1] = is_one_of(parent.data[BYTES - 1], "13579bdf") ? '1' : '0';
+    }
+    if (!append_state(trace, state, &members))
         trace->state[0] = '\0';
 }

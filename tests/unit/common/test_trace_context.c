@@ -1,5 +1,5 @@
 /* test_trace_context.c - tests that only valid trace headers reach an HTTP request. */
-#include "client/hooks/trace_context.h"
+#include "common/trace_context.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>
@@ -61,4 +61,22 @@ Test(trace_context, an_invalid_state_leaves_the_parent)
     snprintf(text, sizeof text, "a=%0254d", 1); /* two of them are one byte too long */
     EXPECT(PARENT, text, "traceparent", PARENT, "tracestate", text);
     EXPECT(PARENT, "", "traceparent", PARENT, "tracestate", text, "tracestate", text);
+}
+
+Test(trace_context, a_later_version_in_an_http_header_is_reduced_to_the_known_fields)
+{
+    static const char *const rows[][2] = {
+        {PARENT, PARENT},
+        {"cc-" TRACE_ID "-00f067aa0ba902b7-0b-more", PARENT},
+        {"cc-" TRACE_ID "-00f067aa0ba902b7-0b.more", ""},
+        {"cc-" TRACE_ID "-00f067aa0ba902b7-0b-more, " PARENT, ""},
+        {"ff-" TRACE_ID "-00f067aa0ba902b7-01-more", ""},
+        {PARENT "-more", ""},
+    };
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        struct trace_context trace;
+        trace_context_parse(&trace, span_text(rows[i][0]), span_text("a=1, b=2"));
+        cr_assert_str_eq(trace.parent, rows[i][1]);
+        cr_assert_str_eq(trace.state, rows[i][1][0] == '\0' ? "" : "a=1,b=2");
+    }
 }

@@ -1,8 +1,8 @@
-/* trace_context.h - turns a request's `traceparent` and `tracestate` into HTTP headers, if they are
- * valid by W3C Trace Context. They come from any caller, and the signature does not cover them.
+/* trace_context.h - validates `traceparent` and `tracestate` by W3C Trace Context, where they pass
+ * between the headers of HTTP and those of a request. They come from any caller.
  * Memory: the struct is fixed-size. */
-#ifndef WEFT_CLIENT_HOOKS_TRACE_CONTEXT_H
-#define WEFT_CLIENT_HOOKS_TRACE_CONTEXT_H
+#ifndef WEFT_COMMON_TRACE_CONTEXT_H
+#define WEFT_COMMON_TRACE_CONTEXT_H
 
 #include "proto/span.h"
 
@@ -20,5 +20,9 @@ struct trace_context {
 /* Reads a request's headers, which are groups of emit_header. An invalid or repeated traceparent
  * leaves both texts empty. Several tracestate headers are joined, and omitted if one is invalid. */
 void trace_context_read(struct trace_context *trace, struct span headers);
+
+/* Reads the two HTTP headers by the same rules; repeated ones are joined by commas. A later version
+ * of traceparent with further fields is reduced to version 00. */
+void trace_context_parse(struct trace_context *trace, struct span parent, struct span state);
 
 #endif
