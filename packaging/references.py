@@ -94,9 +94,9 @@ def checklist(data: str) -> list[str]:
 def labels(data: str, metric: str) -> str:
     """Lists a metric's labels, with their values if there is a fixed choice."""
     found: dict[str, dict[str, None]] = {}
-    for series in re.findall(rf"^{metric}{{(.*)}}", data, re.MULTILINE):
+    for series in re.findall(rf"^{metric}(?:_count)?{{(.*)}}", data, re.MULTILINE):
         for name, value in re.findall(r'(\w+)="(.*?)"', series):
-            found.setdefault(name, {})[value] = None
+            found.setdefault(name, {})["" if name == "path" else value] = None
     return "; ".join(code(name) + (f" ({', '.join(values)})" if len(values) > 1 else "")
                      for name, values in found.items())
 

@@ -5,8 +5,8 @@
 
 #include "daemon/http/api_routes.h"
 
-/* Encodes the field `headers`, if the call has it: an object of strings, or a list of pairs. Adds the
- * trace context of the HTTP headers. Returns NULL, or an error message. */
+/* Encodes the field `headers`, if the call has it: an object of strings, or a list of pairs. Adds
+ * the trace context of the HTTP headers. Returns NULL, or an error message. */
 const char *api_headers_encode(const struct api_params *params, struct api_message *message,
                                struct span *groups);
 

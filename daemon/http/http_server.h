@@ -21,8 +21,8 @@ void http_server_respond(struct client_connection *connection,
                          const struct http_response *response);
 
 /* After the head of a chunked response, the application stays too, and gets `writable`. These write
- * a chunk, unless it is empty, and end the application's part. An incomplete response lacks the last
- * chunk and closes the connection, which every HTTP client reports as an error. */
+ * a chunk, unless it is empty, and end the application's part. An incomplete response lacks the
+ * last chunk and closes the connection, which every HTTP client reports as an error. */
 void http_server_write_chunk(struct client_connection *connection, struct span bytes);
 void http_server_end_chunks(struct client_connection *connection, bool is_complete);
 

@@ -50,6 +50,9 @@ static bool is_in_handover(const void *self, const struct session *session)
 static void track_handlers(struct services *services)
 {
     struct requests *requests = &services->requests;
+    struct memory *memory = &services->env.context->memory;
+    requests->route_cache = memory_new(memory, MEMORY_TABLES, sizeof(struct route_cache));
+    requests->metrics = memory_new(memory, MEMORY_TABLES, sizeof(struct request_metrics));
     services->commands.next_login_queue = auth_handlers_next_queue;
     services->commands.auth = &services->auth;
     handler_health_init(&requests->health, &requests->env);
@@ -116,8 +119,6 @@ struct services *services_new(struct context *context, struct sessions *sessions
                  event_sender_init(&services->events) && room_watchers_init(&services->presence) &&
                  scatter_init(requests) && scatter_local_init(requests) &&
                  grant_confirm_init(&services->grants) && handler_silence_init(requests);
-    requests->route_cache = memory_new(&context->memory, MEMORY_TABLES, sizeof(struct route_cache));
-    requests->metrics = memory_new(&context->memory, MEMORY_TABLES, sizeof *requests->metrics);
     commands->dedup = command_dedup_new(context);
     auth->logins = pending_logins_new(context, sessions);
     auth->pending = auth_requests_new(context, sessions_capacity(sessions));

@@ -154,17 +154,20 @@ uint8_t request_metrics_search(struct request_metrics *metrics, struct span path
     return number;
 }
 
-uint8_t request_metrics_of_unserved(const struct request_metrics *metrics, struct span path)
+uint8_t request_metrics_of_unserved(const struct requests *requests, struct span path)
 {
     for (; path.bytes > 0; path = path_parent(path)) {
-        uint8_t number = find_series(&metrics->callers, path, (struct span){});
+        uint8_t number = find_series(&requests->metrics->callers, path, (struct span){});
         if (number != NO_SERIES)
             return number;
+        if (directory_registered_at(requests->env.directory, HANDLER_REQUEST, path) != nullptr)
+            return get_series(&requests->metrics->callers, path, (struct span){}, false,
+                              requests->env.context->now_ns);
     }
     return REQUEST_SUM_UNKNOWN;
 }
 
-void request_metrics_refused(struct request_metrics *metrics, const struct message *message,
+void request_metrics_refused(const struct requests *requests, const struct message *message,
                              enum counter outcome)
 {
     struct request request;
@@ -176,8 +179,8 @@ void request_metrics_refused(struct request_metrics *metrics, const struct messa
     if (!session_id_is_none(request.to))
         number = REQUEST_SUM_SESSION;
     else if (path_parse(request.path, &path) == ERROR_OK)
-        number = request_metrics_of_unserved(metrics, path);
-    metrics->callers.series[number].totals.outcomes[outcome - COUNTER_requests_ok]++;
+        number = request_metrics_of_unserved(requests, path);
+    requests->metrics->callers.series[number].totals.outcomes[outcome - COUNTER_requests_ok]++;
 }
 
 static void sweep_directory(struct request_metrics *metrics, const struct directory *directory,

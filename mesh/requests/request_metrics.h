@@ -60,7 +60,7 @@ static inline uint8_t request_metrics_of_path(struct request_metrics *metrics, s
 
 /* Returns the callers' series for a request for which no handler was selected: that of the most
  * specific path that is or lately was registered, or else REQUEST_SUM_UNKNOWN. O(depth). */
-uint8_t request_metrics_of_unserved(const struct request_metrics *metrics, struct span path);
+uint8_t request_metrics_of_unserved(const struct requests *requests, struct span path);
 
 /* Returns the workers' series of a new request handler. It lasts as long as the registration. */
 uint8_t request_metrics_of_worker(struct request_metrics *metrics, struct span path,
@@ -76,7 +76,7 @@ static inline void request_metrics_record(struct request_metrics_table *table, u
 }
 
 /* Counts a REQUEST that was refused on arrival. It has no duration. */
-void request_metrics_refused(struct request_metrics *metrics, const struct message *message,
+void request_metrics_refused(const struct requests *requests, const struct message *message,
                              enum counter outcome);
 
 /* Starts and ends series, with bounded work, and fills in the requests' part of `stats`. */

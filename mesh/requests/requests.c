@@ -147,7 +147,7 @@ static void label_unserved(const struct requests *requests, struct inflight *inf
                            struct span path)
 {
     if (!inflight->is_to_session && inflight->selection.path_bytes == 0)
-        inflight->selection.series = request_metrics_of_unserved(requests->metrics, path);
+        inflight->selection.series = request_metrics_of_unserved(requests, path);
 }
 
 static void hold_for_move(struct requests *requests, struct inflight *inflight,
@@ -556,7 +556,7 @@ static __attribute__((noinline)) bool admit_device_call(struct requests *request
     if (!direct_target_is_leaving(requests, session))
         return true;
     count(requests->env.context, COUNTER_requests_received);
-    request_metrics_refused(requests->metrics, message, responses_counter(ERROR_CLUSTER_ROUTING));
+    request_metrics_refused(requests, message, responses_counter(ERROR_CLUSTER_ROUTING));
     responses_refuse(requests, session, number, ERROR_CLUSTER_ROUTING,
                      span_text("this node is about to disconnect you; call again afterwards"));
     return false;
@@ -640,7 +640,7 @@ enum error requests_from_session(struct requests *requests, struct session *sess
             ? route_cached_from_session(requests, session, message, &refusal)
             : route_from_session(requests, session, message, &refusal);
     if (refusal.outcome != ERROR_OK) {
-        request_metrics_refused(requests->metrics, message, responses_counter(refusal.outcome));
+        request_metrics_refused(requests, message, responses_counter(refusal.outcome));
         responses_refuse(requests, session, message->correlation, refusal.outcome, refusal.text);
     }
     return error;

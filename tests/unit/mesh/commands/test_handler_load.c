@@ -148,8 +148,11 @@ Test(handler_load, a_running_job_counts_as_busy_time)
     start_alone();
     uint32_t worker = open_worker(0, "jobs", 1);
     call(cluster_open(0, NULL, NULL), 1, 60000);
-    for (uint64_t second = 1; second <= 3; second++)
-        cr_assert_eq(values_of(0, "jobs")[PATH_BUSY_US], second * 1000000);
+    for (uint64_t second = 1; second <= 3; second++) {
+        /* The node's clock stands at its last input. */
+        uint64_t busy_us = values_of(0, "jobs")[PATH_BUSY_US];
+        cr_assert(busy_us > (second - 1) * 1000000 && busy_us <= second * 1000000);
+    }
     answer(worker, ERROR_OK);
     cr_assert_eq(values_of(0, "jobs")[PATH_BUSY_US], 3000000);
 }
@@ -334,16 +337,19 @@ Test(handler_load, a_path_that_is_called_replaces_an_idle_one)
     cr_assert_null(totals_of(&stats.callers, "jobs", ""));
     call(caller, 1, 5000);
     answer(worker, ERROR_OK);
-    cluster_clients[caller].discards = true;
     for (int i = 199; i >= 0; i--) {
         char path[32];
         (void)snprintf(path, sizeof path, "devices/%d", i);
         call_path(caller, 2 + (uint64_t)i, path, VALUE_STRING);
+        cluster_say(caller, KIND_CANCEL, 2 + (uint64_t)i, NULL, NULL, (struct span){});
+        cluster_forget(caller);
     }
+    call_path(caller, 1, "devices/0", VALUE_INT64); /* is refused on arrival */
     sample(0);
+    cr_assert_eq(OUTCOMES(&stats.callers.sums[REQUEST_SUM_OTHER], other), 1);
     cr_assert_eq(stats.callers.count, STATS_PATHS_MAX / 2);
     cr_assert_eq(OUTCOMES(totals_of(&stats.callers, "jobs", ""), ok), 1);
-    cr_assert_eq(OUTCOMES(&stats.callers.sums[REQUEST_SUM_OTHER], timeout), 151);
+    cr_assert_eq(OUTCOMES(&stats.callers.sums[REQUEST_SUM_OTHER], cancelled), 151);
     open_with_paths("pools", 60, 1);
     sample(0);
     cr_assert(stats.callers.count == STATS_PATHS_MAX && stats.workers.count == STATS_PATHS_MAX);
