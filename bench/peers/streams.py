@@ -49,7 +49,7 @@ def run_weft(options: argparse.Namespace, nodes: list[Node], words: list[object]
     servers = [node.web if options.transport == "websocket" else node.clients for node in nodes]
     return run_weftbench(options, [
         *words, "-s", ",".join(servers), "--transport", options.transport, "-c", 1, "--route",
-        "local" if len(nodes) == 1 else "remote", "--warmup", "300ms", "-d", f"{options.seconds}s"],
+        "local" if len(nodes) == 1 else "remote", "--warmup", "0s", "-d", f"{options.seconds}s"],
         options.seconds)
 
 
