@@ -554,11 +554,6 @@ void migration_end_former(struct weft_client *client)
     migration_merge_advance(client, true);
     if (migration_is_aborted(client))
         return;
-    uint32_t at = 0;
-    for (struct slot *slot; (slot = slot_table_next(&client->slots, &at)) != NULL;) {
-        if (slot->route == SLOT_FORMER)
-            slot->route = SLOT_LOST;
-    }
     bool must_move_again = client->migration->must_move_again;
     if (!client->migration->is_drained)
         emit_subscriptions_note_gap(&client->emit_subscriptions, false);
@@ -595,6 +590,16 @@ void migration_return_unsent(struct weft_client *client)
     migration_clear(client);
 }
 
+/* Leaves no slot with a route to the former connection, which a callback could still use. */
+static void lose_former_slots(const struct weft_client *client)
+{
+    uint32_t at = 0;
+    for (struct slot *slot; (slot = slot_table_next(&client->slots, &at)) != NULL;) {
+        if (slot->route == SLOT_FORMER)
+            slot->route = SLOT_LOST;
+    }
+}
+
 void migration_clear(struct weft_client *client)
 {
     struct migration *migration = client->migration;
@@ -604,6 +609,7 @@ void migration_clear(struct weft_client *client)
     if (migration->scout != NULL) {
         teardown_release(migration->scout);
     } else {
+        lose_former_slots(client);
         transport_close(&migration->former.transport, LINGER_MS);
         send_buffer_clear(&migration->former.buffer);
         send_buffer_clear(&migration->held);

@@ -296,6 +296,30 @@ Test(stream_writer, every_fault_at_every_frame_continues_the_stream_or_cancels_i
     }
 }
 
+static void answer_both(struct weft_client *client, uint64_t, void *user)
+{
+    const uint64_t *responders = user;
+    for (int i = 0; i < 2; i++) {
+        (void)weft_stream_write(client, responders[i], nullptr, nullptr, nullptr);
+        cr_assert_eq(weft_respond(client, responders[i], nullptr), WEFT_CANCELLED);
+    }
+}
+
+Test(stream_writer, a_close_during_a_move_leaves_no_request_on_the_former_connection)
+{
+    uint64_t responders[2];
+    for (uint64_t i = 0; i < 2; i++) {
+        responder = 0;
+        send_request("rows", NUMBER + i, 1000);
+        scene_until(responder != 0);
+        responders[i] = responder;
+    }
+    weft_watch_cancelled(scene.client, answer_both, responders);
+    scene_move();
+    weft_close(scene.client);
+    scene_until(scene.closed != 0);
+}
+
 Test(stream_writer, pieces_that_the_node_has_missed_are_sent_again)
 {
     ask("rows", 1000);
