@@ -5,6 +5,7 @@
 #include <strings.h>
 
 #include "proto/emit.h"
+#include "proto/trace.h"
 
 enum { STATE_MEMBERS_MAX = 32, STATE_KEY_BYTES_MAX = 256, STATE_VALUE_BYTES_MAX = 256 };
 
@@ -17,23 +18,6 @@ static bool is_named(const struct emit_header *header, const char *name)
 static bool is_one_of(uint8_t byte, const char *set)
 {
     return byte != 0 && strchr(set, byte) != NULL;
-}
-
-static bool is_valid_parent(struct span text)
-{
-    /* Version, trace ID, parent ID and flags. An ID must not be zero. */
-    static const char form[] = "xx-tttttttttttttttttttttttttttttttt-pppppppppppppppp-xx";
-    static_assert(sizeof form == TRACE_CONTEXT_PARENT_BYTES + 1, "it has the standard's length");
-    bool has_trace = false, has_parent = false;
-    if (text.bytes != TRACE_CONTEXT_PARENT_BYTES || memcmp(text.data, "ff", 2) == 0)
-        return false;
-    for (size_t i = 0; i < text.bytes; i++) {
-        if (!is_one_of(text.data[i], form[i] == '-' ? "-" : "0123456789abcdef"))
-            return false;
-        has_trace |= form[i] == 't' && text.data[i] != '0';
-        has_parent |= form[i] == 'p' && text.data[i] != '0';
-    }
-    return has_trace && has_parent;
 }
 
 /* Returns whether a member of tracestate is KEY=VALUE. */
@@ -98,7 +82,7 @@ void trace_context_read(struct trace_context *trace, struct span headers)
         else if (is_named(&header, "tracestate") && has_valid_state)
             has_valid_state = append_state(trace, header.value, &members);
     }
-    bool has_parent = parents == 1 && is_valid_parent(parent);
+    bool has_parent = parents == 1 && trace_is_valid_parent(parent);
     if (has_parent)
         memcpy(trace->parent, parent.data, TRACE_CONTEXT_PARENT_BYTES);
     if (!has_parent || !has_valid_state)
@@ -113,7 +97,7 @@ void trace_context_parse(struct trace_context *trace, struct span parent, struct
                        memcmp(parent.data, "00", 2) != 0 &&
                        memchr(parent.data, ',', parent.bytes) == nullptr;
     *trace = (struct trace_context){.parent = ""};
-    if (!is_valid_parent(is_extended ? span_of(parent.data, BYTES) : parent))
+    if (!trace_is_valid_parent(is_extended ? span_of(parent.data, BYTES) : parent))
         return;
     memcpy(trace->parent, parent.data, BYTES);
     if (is_extended) { /* of its flags, only `sampled` is known */

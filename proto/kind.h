@@ -90,7 +90,8 @@
     X(90, REPLICATE, "node to node, forward")                                                      \
     X(91, REPLICATED, "node to node, forward")                                                     \
     X(92, STREAM_DATA, "handler to node, node to node, node to caller")                            \
-    X(93, STREAM_ACK, "caller to node, node to node, node to handler")
+    X(93, STREAM_ACK, "caller to node, node to node, node to handler")                             \
+    X(94, SERVED, "node to node, forward")
 
 enum kind {
 #define KIND_ENUM(number, name, where) KIND_##name = (number),
@@ -132,6 +133,7 @@ enum kind {
     case KIND_OFFER:                                                                               \
     case KIND_OFFER_DECLINED:                                                                      \
     case KIND_OFFER_WANTED:                                                                        \
+    case KIND_SERVED:                                                                              \
     case KIND_LINK_TEST:                                                                           \
     case KIND_LOG_VIEW:                                                                            \
     case KIND_TAKE:                                                                                \

@@ -9,6 +9,11 @@
 enum {
     TRACE_PAYLOAD_BYTES_MAX = 256, /* longer ones are truncated */
     TRACE_LEASE_MS = 5000,         /* a node ends a trace that is not polled for this long */
+    /* The header `traceparent` of W3C Trace Context, and the trace ID in it, both hexadecimal. */
+    TRACE_PARENT_BYTES = 55,
+    TRACE_ID_OFFSET = 3,
+    TRACE_ID_BYTES = 32,
+    SERVED_TEXT_BYTES_MAX = 128, /* longer ones are truncated */
 };
 
 /* `action` of TRACE and TOP. Both return rows. */
@@ -21,6 +26,13 @@ enum trace_action { TRACE_POLL, TRACE_STOP };
 #define TRACE_SUBSCRIBE_REFUSED "subscribe_refused"
 #define TRACE_DROPPED "dropped"
 #define TRACE_DISCONNECTED "disconnected"
+
+/* The events of a request. It ends with one of the last two, on its caller's node. */
+#define TRACE_REQUEST "request"
+#define TRACE_DELIVER_REQUEST "deliver_request"
+#define TRACE_SERVED "served"
+#define TRACE_RESPONSE "response"
+#define TRACE_CALL_FAILED "call_failed"
 
 /* Why a connection ended: an enum close_reason, or one of these, which clients and session events
  * all know as CONNECTION_LOST. X(number, NAME, text) */
@@ -53,9 +65,45 @@ struct trace_row {
     uint8_t type;      /* enum value_type of `payload`; 0: it is not shown */
     struct span payload;
     uint8_t cause; /* from a front end to its core: why the connection ended */
+    /* The rest is for the events of a request. */
+    uint64_t request; /* its ID, the same on every node */
+    struct span traceparent;
+    struct session_id worker;
+    struct span worker_principal, worker_name, worker_node;
+    uint64_t took_us, waited_us, travelled_us, ran_us;
+    bool is_timed;   /* the last three add up to the first; else only the first two are known */
+    uint32_t ahead;  /* requests that the worker had when it received this one */
+    uint8_t retries; /* after its worker was lost */
+};
+
+/* KIND_SERVED: requests have ended on their handler's node (mesh/requests/request_reports.h). */
+struct served {
+    uint64_t trace_key;       /* a multiple of 64 */
+    uint64_t which;           /* bit N stands for the request with the key trace_key + N */
+    struct session_id worker; /* none: they had none here */
+    struct span principal, name;
+    uint64_t waited_us, ran_us;
+    uint32_t ahead;
+    /* It corrects an earlier report: the worker's late answer shows that `waited_us` of the time in
+     * the worker had passed before the job began. */
+    bool is_correction;
 };
 
 extern const struct schema trace_row_schema;
+extern const struct schema served_schema;
+
+/* Returns the ID by which people know the request with that trace key. */
+uint64_t trace_request_id(uint64_t trace_key);
+
+/* Returns the first header `traceparent`, in any case, if it has TRACE_PARENT_BYTES; otherwise an
+ * empty span. `headers` are groups of emit_header. */
+struct span trace_find_parent(struct span headers);
+
+/* Returns whether the text is a traceparent by W3C Trace Context. */
+bool trace_is_valid_parent(struct span text);
+
+/* Returns whether two texts are equal apart from the case of ASCII letters. */
+bool trace_is_same_word(struct span a, struct span b);
 
 /* Returns the name of a close reason or a disconnect reason; "" for 0. */
 const char *trace_reason_name(unsigned reason);

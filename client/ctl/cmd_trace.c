@@ -1,5 +1,6 @@
 #include "client/ctl/cmd_trace.h"
 
+#include <stdckdint.h>
 #include <stdlib.h>
 
 #include "client/ctl/coverage.h"
@@ -32,8 +33,15 @@ enum {
 const struct argp_option cmd_trace_options[] = {
     CLIENT_OPTIONS,
     {"topic", FLAG_TOPIC, "SELECTOR", 0, "only events on these paths; MQTT's # works too", 0},
+    {"path", FLAG_TOPIC, "SELECTOR", 0, "the same as --topic", 0},
+    {"request", FLAG_REQUEST, "ID", 0, "only the request that an event has named", 0},
+    {"trace-id", FLAG_TRACE_ID, "ID", 0, "only requests of this W3C trace", 0},
+    {"traceparent", FLAG_TRACE_ID, "HEADER", 0, "the same, given a whole traceparent", 0},
+    {"failed", FLAG_FAILED, NULL, 0, "only the ends of failed requests", 0},
+    {"slow", FLAG_SLOW, "TIME", 0, "only the ends of requests that took at least this long", 0},
+    {"reason", FLAG_REASON, "WORD", 0, "only events with this reason, such as TIMEOUT", 0},
     {"no-payloads", FLAG_NO_PAYLOADS, NULL, 0, "show only the size of each message", 0},
-    {"past", FLAG_PAST, NULL, 0, "show the recent disconnects, refusals and drops, and exit", 0},
+    {"past", FLAG_PAST, NULL, 0, "show the recent problems and slow requests, and exit", 0},
     {"limit", FLAG_LIMIT, "N", 0, "with --past: the newest N (default 100)", 0},
     {0},
 };
@@ -83,6 +91,33 @@ static bool read_selector(struct diagnosis *run, const char *text)
     return !writer.is_bad;
 }
 
+/* Reads the options that select requests and reasons. Returns the exit code so far. */
+static int read_request_options(struct ctl *ctl, struct command *command)
+{
+    const char *request = ctl_flag(ctl, FLAG_REQUEST), *trace = ctl_flag(ctl, FLAG_TRACE_ID);
+    const char *slow = ctl_flag(ctl, FLAG_SLOW), *reason = ctl_flag(ctl, FLAG_REASON);
+    uint64_t slow_ms = 0;
+    if (request != nullptr &&
+        (strlen(request) != 2 * sizeof command->request ||
+         !span_parse_hex(span_text(request), &command->request) || command->request == 0))
+        return output_error_usage("--request takes the 16 digits that an event shows as request=");
+    command->trace_id = span_text(trace);
+    if (trace_is_valid_parent(command->trace_id))
+        command->trace_id = span_of(trace + TRACE_ID_OFFSET, TRACE_ID_BYTES);
+    else if (trace != nullptr && (strlen(trace) != TRACE_ID_BYTES ||
+                                  strspn(trace, "0123456789abcdefABCDEF") != TRACE_ID_BYTES))
+        return output_error_usage("--trace-id and --traceparent take a trace ID of 32 hexadecimal "
+                                  "digits, or a header such as 00-TRACE_ID-PARENT_ID-01");
+    if (slow != nullptr && (!values_parse_duration(slow, &slow_ms) || slow_ms == 0 ||
+                            ckd_mul(&command->took_us, slow_ms, 1000)))
+        return output_error_usage("--slow takes a duration such as 100ms or 2s");
+    command->reason = span_text(reason);
+    if (reason != nullptr && (reason[0] == '\0' || strlen(reason) > NAME_BYTES_MAX))
+        return output_error_usage("--reason takes one word, such as TIMEOUT or inbox_full");
+    command->only_failed = ctl_flag(ctl, FLAG_FAILED) != nullptr;
+    return EXIT_COMPLETE;
+}
+
 /* Prepares the command from the options, and connects. Returns the exit code so far. */
 static int begin_run(struct diagnosis *run, struct ctl *ctl, uint8_t verb, const char *selector)
 {
@@ -102,7 +137,8 @@ static int begin_run(struct diagnosis *run, struct ctl *ctl, uint8_t verb, const
     if (run->command.name.bytes > SESSION_NAME_BYTES_MAX ||
         run->command.address.bytes > ADDRESS_BYTES_MAX)
         return output_error_usage("--client or --address is too long");
-    return ctl_connect(ctl);
+    int code = read_request_options(ctl, &run->command);
+    return code != EXIT_COMPLETE ? code : ctl_connect(ctl);
 }
 
 static void pause_until(struct ctl *ctl, uint64_t until_ms)
@@ -179,9 +215,13 @@ static int show_past(struct diagnosis *run, uint64_t limit, uint64_t left)
     write_events(run, result, limit, &left);
     uint64_t shown = result->matched < limit ? result->matched : limit;
     if (result->total == 0)
-        (void)fputs("weftctl: no recent disconnect, refusal or drop matches\n", stderr);
+        (void)fputs("weftctl: no recent disconnect, refusal, drop, or failed or slow request "
+                    "matches\n",
+                    stderr);
     else if (shown < result->total)
-        (void)fprintf(stderr, "weftctl: the newest %llu of %u events; narrow it%s\n",
+        (void)fprintf(stderr,
+                      "weftctl: the newest %llu of %u events; narrow it with --reason, --path or "
+                      "--client%s\n",
                       (unsigned long long)shown, result->total,
                       shown == limit ? ", or use --limit" : "");
     int code = coverage_check(result);
@@ -205,7 +245,7 @@ static void report_losses(struct trace_gaps *gaps)
         return;
     output_error_note("LIMIT_REACHED",
                       "%llu events were left out, and at least %llu messages were not examined; "
-                      "narrow the trace with --client or --filter",
+                      "narrow the trace with --client, --filter or --failed",
                       (unsigned long long)gaps->lost, (unsigned long long)gaps->skipped);
     gaps->lost = gaps->skipped = 0;
     gaps->next_note_ms = ctl_now_ms() + NOTE_MS;

@@ -741,12 +741,17 @@ static const struct subcommand subcommands[] = {
      "closed sessions or changed roles, full queues, failed logins, new settings, and more. --kind "
      "log starts with up to 256 recent lines per node; --past shows them and exits.\n",
      events_options, cmd_events_run},
-    {"trace", NULL, NULL, 0, 0, SUBCOMMAND_STREAM, "follow what happens to clients and messages",
+    {"trace", NULL, NULL, 0, 0, SUBCOMMAND_STREAM,
+     "follow what happens to clients, messages and requests",
      "  weftctl trace --client pump-7\n"
      "  weftctl trace --topic 'plant/#' -o jsonl --for 60s\n"
-     "  weftctl trace --past --address 10.1.4.17\n\n"
+     "  weftctl trace --past --address 10.1.4.17\n"
+     "  weftctl trace --past --failed --path 'orders/#'\n"
+     "  weftctl trace --slow 500ms\n\n"
      "Shows connects, subscriptions, publishes, deliveries, acknowledgements, refusals and drops "
-     "on all nodes. Needs the permission trace, and read_topic for payloads; --past needs "
+     "on all nodes. A request ends with response or call_failed, which show its worker, and how "
+     "long it waited, travelled and ran. "
+     "Needs the permission trace, and read_topic for payloads; --past needs "
      "view_session.\n",
      cmd_trace_options, cmd_trace_run},
     {"grant", "set", "NAME KEY=VALUE,..", 1, CTL_WORDS_MAX, SUBCOMMAND_ACTION,

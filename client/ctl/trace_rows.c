@@ -52,6 +52,39 @@ void trace_rows_add_payload(cJSON *object, uint8_t type, struct span payload)
     }
 }
 
+static void add_duration(cJSON *object, const char *name, uint64_t us)
+{
+    cJSON_AddNumberToObject(object, name, (double)us / 1000);
+}
+
+static void add_request(cJSON *object, const struct trace_row *row)
+{
+    const struct weft_session_id worker = {row->worker.instance, row->worker.serial};
+    char id[WEFT_SESSION_ID_BYTES];
+    if (row->request != 0) {
+        (void)snprintf(id, sizeof id, "%016" PRIx64, row->request);
+        cJSON_AddStringToObject(object, "request", id);
+    }
+    trace_rows_add_text(object, "traceparent", row->traceparent);
+    if (!session_id_is_none(row->worker))
+        cJSON_AddStringToObject(object, "worker", weft_session_id_format(worker, id));
+    trace_rows_add_text(object, "worker_name", row->worker_name);
+    trace_rows_add_text(object, "worker_principal", row->worker_principal);
+    trace_rows_add_text(object, "worker_node", row->worker_node);
+    if (row->is_timed || row->took_us > 0)
+        add_duration(object, "took_ms", row->took_us);
+    if (row->is_timed || !session_id_is_none(row->worker))
+        add_duration(object, "waited_ms", row->waited_us);
+    if (row->is_timed) {
+        add_duration(object, "travelled_ms", row->travelled_us);
+        add_duration(object, "ran_ms", row->ran_us);
+    }
+    if (row->ahead != 0)
+        cJSON_AddNumberToObject(object, "ahead", row->ahead);
+    if (row->retries != 0)
+        cJSON_AddNumberToObject(object, "retries", row->retries);
+}
+
 static cJSON *convert_row(struct weft_text node, const struct trace_row *row)
 {
     cJSON *object = cJSON_CreateObject();
@@ -80,6 +113,7 @@ static cJSON *convert_row(struct weft_text node, const struct trace_row *row)
         cJSON_AddNumberToObject(object, "count", (double)row->count);
     if (row->bytes != 0)
         cJSON_AddNumberToObject(object, "bytes", (double)row->bytes);
+    add_request(object, row);
     trace_rows_add_payload(object, row->type, row->payload);
     return object;
 }
@@ -137,6 +171,11 @@ static void print_member(const cJSON *event, const char *lead, const char *name)
     if (cell == NULL)
         return;
     (void)fputs(lead, stdout);
+    if (cJSON_IsNumber(cell) && strstr(name, "_ms") != nullptr) {
+        double ms = cell->valuedouble;
+        (void)printf(ms > 0 && ms < 10 ? "%.1fms" : "%.0fms", ms);
+        return;
+    }
     if (cJSON_IsNumber(cell)) {
         (void)printf("%.0f", cell->valuedouble);
         return;
@@ -149,41 +188,66 @@ static void print_member(const cJSON *event, const char *lead, const char *name)
     cJSON_free(quoted);
 }
 
+/* In the order of a line. Newer columns come last, because scripts read them by position. */
+static const struct member {
+    const char *lead, *name;
+    uint8_t column;
+} members[] = {
+    {"", "time", 0},
+    {" ", "node", 1},
+    {" ", "event", 2},
+    {" name=", "name", 3},
+    {" principal=", "principal", 4},
+    {" address=", "address", 5},
+    {" session=", "session", 6},
+    {" path=", "path", 7},
+    {" request=", "request", 17},
+    {" traceparent=", "traceparent", 18},
+    {" worker=", "worker", 19},
+    {" worker_name=", "worker_name", 20},
+    {" worker_principal=", "worker_principal", 21},
+    {" worker_node=", "worker_node", 22},
+    {" took=", "took_ms", 23},
+    {" waited=", "waited_ms", 24},
+    {" travelled=", "travelled_ms", 25},
+    {" ran=", "ran_ms", 26},
+    {" ahead=", "ahead", 27},
+    {" retries=", "retries", 28},
+    {" qos=", "qos", 8},
+    {" group=", "group", 9},
+    {" position=", "position", 10},
+    {" bytes=", "bytes", 11},
+    {" count=", "count", 12},
+    {" reason=", "reason", 13},
+    {": ", "detail", 14},
+    {" encoding=", "encoding", 15},
+    {" payload=", "payload", 16},
+};
+
+/* A name stands in for a session's long ID, and a count of one says nothing. */
+static bool is_redundant(const struct output *output, const cJSON *event, const char *name)
+{
+    if (strcmp(name, "count") == 0)
+        return trace_rows_number(event, name) <= 1;
+    return output->format != OUTPUT_WIDE &&
+           ((strcmp(name, "session") == 0 && cJSON_HasObjectItem(event, "name")) ||
+            (strcmp(name, "worker") == 0 && cJSON_HasObjectItem(event, "worker_name")));
+}
+
 bool trace_rows_write_event(struct output *output, const cJSON *event)
 {
-    static const char *const members[][2] = {
-        {"", "time"},
-        {" ", "node"},
-        {" ", "event"},
-        {" name=", "name"},
-        {" principal=", "principal"},
-        {" address=", "address"},
-        {" session=", "session"},
-        {" path=", "path"},
-        {" qos=", "qos"},
-        {" group=", "group"},
-        {" position=", "position"},
-        {" bytes=", "bytes"},
-        {" count=", "count"},
-        {" reason=", "reason"},
-        {": ", "detail"},
-        {" encoding=", "encoding"},
-        {" payload=", "payload"},
-    };
     enum { MEMBERS = sizeof members / sizeof members[0] };
     if (output->format != OUTPUT_TABLE && output->format != OUTPUT_WIDE) {
         struct output_column columns[MEMBERS];
         for (size_t i = 0; i < MEMBERS; i++)
-            columns[i] = (struct output_column){.name = members[i][1], .title = members[i][1]};
+            columns[members[i].column] =
+                (struct output_column){.name = members[i].name, .title = members[i].name};
         return output_stream(output, event,
                              &(struct output_view){.columns = columns, .columns_count = MEMBERS});
     }
-    bool needs_id = output->format == OUTPUT_WIDE || !cJSON_HasObjectItem(event, "name");
     for (size_t i = 0; i < MEMBERS; i++) {
-        const char *name = members[i][1];
-        if ((needs_id || strcmp(name, "session") != 0) &&
-            (strcmp(name, "count") != 0 || trace_rows_number(event, name) > 1))
-            print_member(event, members[i][0], name);
+        if (!is_redundant(output, event, members[i].name))
+            print_member(event, members[i].lead, members[i].name);
     }
     (void)putchar('\n');
     (void)fflush(stdout);

@@ -12,9 +12,13 @@
 
 enum {
     RECENT_MAX = 8192,
-    /* The estimates for the pacer of filters: examining all recent events, and one subscription. */
+    /* The estimates for the pacer of filters: examining all recent events, one record of the
+     * history of requests, and one subscription. */
     RECENT_NS = 4 * 1000 * 1000,
+    REQUEST_RECORD_NS = 512,
     SUBSCRIPTION_NS = 64,
+    /* RECENT lists faster successes only on demand, or they would bury the problems. */
+    NOTABLE_US = 1000 * 1000,
 };
 
 struct trace_query {
@@ -42,9 +46,20 @@ static bool is_plain_address(struct span address)
     return colons == 0 ? dots == 3 : dots == 0;
 }
 
+static bool is_trace_id(struct span text)
+{
+    for (size_t i = 0; i < text.bytes; i++) {
+        if (strchr("0123456789abcdefABCDEF", text.data[i]) == nullptr)
+            return false;
+    }
+    return text.bytes == TRACE_ID_BYTES;
+}
+
 const char *command_trace_validate(const struct command *command)
 {
     struct span selector = {0};
+    if (command->trace_id.bytes > 0 && !is_trace_id(command->trace_id))
+        return "a trace ID has 32 hexadecimal digits";
     if (command->selector.bytes > 0 && selector_parse(command->selector, &selector) != ERROR_OK)
         return "a selector is a path in which `+` matches one segment and a final `**` matches the "
                "path and everything below it";
@@ -63,6 +78,11 @@ static bool parse_selection(struct trace_query *query)
     struct trace_selection *selection = &query->selection;
     selection->name = command->name;
     selection->address = command->address;
+    selection->reason = command->reason;
+    selection->request = command->request;
+    selection->trace_id = command->trace_id;
+    selection->only_failed = command->only_failed;
+    selection->took_us = command->took_us;
     if (command->selector.bytes > 0)
         require(selector_parse(command->selector, &selection->selector) == ERROR_OK);
     if (command->filter.bytes > 0 &&
@@ -229,6 +249,27 @@ static void select_recent(struct trace_query *query, const struct trace_buffer *
     }
 }
 
+/* Returns how many records it has examined. */
+static uint32_t select_requests(struct trace_query *query, struct recent_event *newest,
+                                uint32_t limit)
+{
+    const struct trace_selection *selection = &query->selection;
+    bool wants_all = selection->took_us > 0 || selection->request != 0 ||
+                     selection->trace_id.bytes > 0 || selection->reason.bytes > 0;
+    uint32_t *total = &query->reply->result.total, index = 0;
+    const struct trace_entry *entry;
+    struct trace_row row;
+    for (; (entry = request_history_at(query->tracer->history, index)) != nullptr; index++) {
+        const struct recent_event event = {entry, *total};
+        if (trace_buffer_decode(entry, &row) &&
+            (wants_all || row.took_us >= NOTABLE_US ||
+             !span_equal(row.event, span_text(TRACE_RESPONSE))) &&
+            tracer_selects(query->tracer, &query->selection, &row, nullptr))
+            heapsort_offer(newest, limit, sizeof event, (*total)++, &event, compare_newest_first);
+    }
+    return index;
+}
+
 static void list_recent(struct trace_query *query)
 {
     uint32_t limit = query->limit < RECENT_MAX ? query->limit : RECENT_MAX;
@@ -239,6 +280,7 @@ static void list_recent(struct trace_query *query)
         command_result_refuse(query->reply, ERROR_LIMIT_REACHED, "memory.queues is full");
     if (newest == NULL || !charge_scan(query, RECENT_NS))
         return;
+    uint64_t examined = select_requests(query, newest, limit);
     /* Within one millisecond, a problem is more often the cause of a disconnect than its result. */
     for (int i = TRACER_RINGS - 1; i >= 0; i--) {
         const struct trace_ring *ring = &query->tracer->rings[i];
@@ -250,7 +292,7 @@ static void list_recent(struct trace_query *query)
     heapsort_items(newest, found, sizeof *newest, compare_newest_first, NULL);
     for (uint32_t i = 0; i < found; i++)
         bytes += sizeof *newest[i].entry + newest[i].entry->bytes;
-    if (!charge_scan(query, 0) || !start_rows(query, bytes))
+    if (!charge_scan(query, examined * REQUEST_RECORD_NS) || !start_rows(query, bytes))
         return;
     for (uint32_t i = 0; i < found && trace_buffer_decode(newest[i].entry, &row); i++) {
         if (!add_row(query, &row))

@@ -174,16 +174,14 @@ static enum error handle_control(struct mesh *mesh, struct session *session,
 /* Counts a publish, and lets a refusal name the message's path until end_call. */
 static void begin_call(struct mesh *mesh, struct session *session, const struct message *message)
 {
-    mesh->sessions->tracer.caller = session;
-    mesh->sessions->tracer.call = message;
+    tracer_set_call(&mesh->sessions->tracer, session, message);
     if (session != NULL)
         session->stats.received += message->kind == KIND_EMIT || message->kind == KIND_SET;
 }
 
 static void end_call(struct mesh *mesh)
 {
-    mesh->sessions->tracer.caller = NULL;
-    mesh->sessions->tracer.call = NULL;
+    tracer_set_call(&mesh->sessions->tracer, nullptr, nullptr);
 }
 
 static enum error handle_pubsub(struct mesh *mesh, struct session *session,

@@ -80,6 +80,8 @@ static enum error dispatch_service_message(struct mesh *mesh, uint64_t sender,
     case KIND_OFFER_DECLINED:
     case KIND_OFFER_WANTED:
         return handler_slots_from_node(&services->requests, node, message);
+    case KIND_SERVED:
+        return request_reports_from_node(&services->requests, node, message);
     case KIND_SPREAD:
         return scatter_spread_from_node(&services->requests, node, message);
     case KIND_PART:

@@ -120,7 +120,9 @@ static void refuse_client(struct services *services, const struct scan_call *cal
         commands_refuse(&services->commands, call->session, correlation, ERROR_LIMIT_REACHED, why);
     } else {
         count(services->env.context, COUNTER_requests_received);
+        tracer_set_call(&services->env.sessions->tracer, call->session, call->message);
         responses_refuse(&services->requests, call->session, correlation, outcome, span_text(why));
+        tracer_set_call(&services->env.sessions->tracer, nullptr, nullptr);
     }
 }
 

@@ -26,6 +26,7 @@
 #include "mesh/requests/registrations.h"
 #include "mesh/requests/request_recovery.h"
 #include "mesh/requests/request_scheduler.h"
+#include "mesh/requests/request_trace.h"
 #include "mesh/requests/response_streams.h"
 #include "mesh/requests/scatter.h"
 #include "mesh/requests/scatter_local.h"
@@ -60,6 +61,7 @@ static void track_handlers(struct services *services)
     keyed_init(&requests->splits, &requests->env.context->memory, requests->env.context->instance);
     requests->on_limit_review = adaptive_limit_review;
     handler_slots_init(requests);
+    request_trace_init(requests);
     stream_backlog_init(&requests->backlogs, &requests->env);
     request_queues_init(requests, request_scheduler_poll);
 }

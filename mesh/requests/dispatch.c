@@ -8,6 +8,7 @@
 #include "mesh/node/peer_clock.h"
 #include "mesh/queue/send_queue.h"
 #include "mesh/requests/handler_slots.h"
+#include "mesh/requests/request_trace.h"
 #include "mesh/requests/stream_state.h"
 #include "mesh/requests/traffic_split.h"
 #include "mesh/requests/wait_chain.h"
@@ -130,6 +131,7 @@ enum error dispatch_by_route(struct requests *requests, struct inflight *infligh
         return ERROR_OK;
     }
     inflight->local_handler = local_handlers_number(route->local_handler);
+    inflight->ahead = load - inflight->count;
     inflight->sequence = (uint32_t)route->local_handler->requests;
     local_handlers_began(route->local_handler, inflight->count);
     requests->env.context->counters[COUNTER_requests_handed_over] += inflight->count;
@@ -231,6 +233,9 @@ enum error dispatch_to_node(struct requests *requests, struct inflight *inflight
     route->request.callers = claim.callers;
     route->request.lineage = inflight->chain.lineage;
     route->request.blocked = inflight->chain.blocked;
+    if (inflight->trace_key !=
+        request_trace_key(requests->env.context->instance, inflight_number(inflight)))
+        route->request.trace_key = inflight->trace_key;
     dispatch_fit_headers(&route->request);
     route_cache_encode(route);
     return dispatch_by_route(requests, inflight, route, payload->body);
@@ -268,6 +273,7 @@ void dispatch_cancel(struct requests *requests, struct inflight *inflight, uint6
         send_queue_waiting_replace(queue, inflight->queued, kind_of(inflight), number,
                                    KIND_CANCEL)) {
         requests->env.context->counters[COUNTER_requests_withdrawn] += inflight->left;
+        inflight->is_withdrawn = true;
         return;
     }
     if (session != NULL && sessions_is_attached(session))

@@ -6,6 +6,7 @@
 #include "mesh/requests/dispatch.h"
 #include "mesh/requests/handler_select.h"
 #include "mesh/requests/handler_slots.h"
+#include "mesh/requests/request_trace.h"
 #include "mesh/requests/responses.h"
 #include "mesh/requests/scatter_local.h"
 #include "mesh/requests/stream_state.h"
@@ -151,7 +152,11 @@ static enum error route_cached_from_node(struct requests *requests, const struct
         return ERROR_INVALID_MESSAGE;
     struct inflight *inflight =
         begin_forwarded(requests, node, &route->request, message->correlation);
-    if (inflight != NULL && dispatch_by_route(requests, inflight, route, message->body) != ERROR_OK)
+    if (inflight == nullptr)
+        return ERROR_OK;
+    request_trace_begin_forwarded(requests, inflight, route->request.path,
+                                  requests->route_cache->traceparent, 0);
+    if (dispatch_by_route(requests, inflight, route, message->body) != ERROR_OK)
         end_handler_full(requests, inflight);
     return ERROR_OK;
 }
@@ -194,6 +199,9 @@ enum error forwarded_request(struct requests *requests, struct node *node,
     struct inflight *inflight = begin_forwarded(requests, node, &request, message->correlation);
     if (inflight == NULL)
         return ERROR_OK;
+    request_trace_begin_forwarded(requests, inflight, payload.path,
+                                  request_trace_find_parent(requests, payload.headers),
+                                  request.trace_key);
     if (!stream_state_open(requests->env.context, inflight, &request, payload.path)) {
         responses_end(requests, inflight, ERROR_OVERLOADED, span_text(STREAM_NO_MEMORY));
         return ERROR_OK;

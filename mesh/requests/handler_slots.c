@@ -18,6 +18,7 @@ struct reservation {
     uint64_t handler;  /* local_handlers_number */
     uint32_t node;     /* the slot of the node that has the offer; 0: it is a request */
     uint64_t begun_ns; /* when the offer or the request was sent */
+    uint64_t trace_key, caller_instance; /* of that request, for request_reports_correct */
 };
 
 void handler_slots_init(struct requests *requests)
@@ -274,8 +275,13 @@ void handler_slots_keep(struct requests *requests, const struct inflight *inflig
     struct reservation *reservation =
         reserve_slot(requests, handler, key_of_request(handler->session, inflight_number(inflight)),
                      REGISTRATION_SLOT_GRACE_MS * MS_NS);
-    if (reservation != NULL)
-        reservation->begun_ns = inflight->handed_ns;
+    if (reservation == NULL)
+        return;
+    reservation->begun_ns = inflight->handed_ns;
+    reservation->trace_key = inflight->trace_key;
+    reservation->caller_instance = inflight->ends[INFLIGHT_CALLER].end_type == INFLIGHT_AT_NODE
+                                       ? inflight->caller_key
+                                       : requests->env.context->instance;
 }
 
 void handler_slots_answered_late(struct requests *requests, uint32_t session, uint64_t number,
@@ -289,6 +295,9 @@ void handler_slots_answered_late(struct requests *requests, uint32_t session, ui
     if (handler != NULL && handler->tuning != NULL && !response->is_stream)
         time_job(requests, handler, response,
                  requests->env.context->now_ns - reservation->begun_ns);
+    if (response->wait_us >= MS_NS / 1000)
+        request_reports_correct(requests, reservation->caller_instance, reservation->trace_key,
+                                response->wait_us);
     release_slot(requests, reservation);
 }
 

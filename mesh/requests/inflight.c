@@ -5,6 +5,8 @@
  * (F3) `loads` has the number of requests that each handler session serves; no zeros */
 #include "mesh/requests/inflight.h"
 
+#include "proto/trace.h"
+
 static_assert(2 * SETTING_IN_FLIGHT_MAX <= UINT32_MAX / PACK_MESSAGES_MAX,
               "local and forwarded requests all have a number");
 
@@ -16,6 +18,16 @@ enum {
 struct inflight_copy {
     struct payload payload;
     uint8_t content[];
+};
+
+/* What a trace shows of a request that has ended. It is apart from the entry, so that it is neither
+ * cleared nor loaded with it. */
+struct inflight_label {
+    union {
+        uint8_t path[INFLIGHT_PATH_BYTES];
+        uint8_t *long_path;
+    };
+    uint8_t traceparent[TRACE_PARENT_BYTES];
 };
 
 /* Index by the caller's number, for one end type. Entries are chained through `next_of_hash`, so
@@ -36,6 +48,7 @@ struct inflight_table {
     struct context *context;
     uint64_t copies_bytes;
     struct inflight *slots;
+    struct inflight_label *labels;       /* by slot */
     uint32_t capacity, used, first_free; /* free ones are linked by the caller's next */
     uint32_t own, own_max, foreign, foreign_max;
     uint32_t *first[INFLIGHT_SIDES][INFLIGHT_END_TYPES]; /* heads, by slot of the end */
@@ -192,6 +205,7 @@ struct inflight_table *inflight_new(struct context *context, uint32_t own_max, u
     *table = (struct inflight_table){
         .context = context,
         .slots = memory_new(memory, MEMORY_TABLES, capacity * sizeof(struct inflight)),
+        .labels = memory_new(memory, MEMORY_TABLES, capacity * sizeof(struct inflight_label)),
         .capacity = capacity,
         .first_free = INFLIGHT_NONE,
         .own_max = own_max,
@@ -206,7 +220,7 @@ struct inflight_table *inflight_new(struct context *context, uint32_t own_max, u
     numbers_init(&table->numbers[INFLIGHT_AT_SESSION], context, table->slots);
     numbers_init(&table->numbers[INFLIGHT_AT_NODE], context, table->slots);
     hashmap_init_trusted(&table->loads, memory, MEMORY_TABLES, random_u64(&context->random));
-    if (table->slots == NULL || !heads_new(table))
+    if (table->slots == NULL || table->labels == nullptr || !heads_new(table))
         inflight_destroy(&table);
     return table;
 }
@@ -227,6 +241,55 @@ void inflight_drop_copy(struct inflight_table *table, struct inflight *inflight)
     inflight->copy = NULL;
 }
 
+[[gnu::cold]] static void label_long_path(struct inflight_table *table, struct inflight *inflight,
+                                          struct span path)
+{
+    struct inflight_label *label = &table->labels[inflight->slot];
+    label->long_path = memory_new(&table->context->memory, MEMORY_TABLES, path.bytes);
+    if (label->long_path == nullptr)
+        path = span_truncated(path, INFLIGHT_PATH_BYTES);
+    inflight->path_bytes = (uint16_t)path.bytes;
+    memcpy(label->long_path == nullptr ? label->path : label->long_path, path.data, path.bytes);
+}
+
+void inflight_label(struct inflight_table *table, struct inflight *inflight, struct span path,
+                    struct span traceparent)
+{
+    struct inflight_label *label = &table->labels[inflight->slot];
+    if (traceparent.bytes > 0) {
+        inflight->has_traceparent = true;
+        memcpy(label->traceparent, traceparent.data, TRACE_PARENT_BYTES);
+    }
+    inflight->path_bytes = (uint16_t)path.bytes;
+    if (path.bytes > INFLIGHT_PATH_BYTES)
+        label_long_path(table, inflight, path);
+    else
+        memcpy(label->path, path.data, path.bytes);
+}
+
+struct span inflight_path(const struct inflight_table *table, const struct inflight *inflight)
+{
+    const struct inflight_label *label = &table->labels[inflight->slot];
+    return span_of(inflight->path_bytes > INFLIGHT_PATH_BYTES ? label->long_path : label->path,
+                   inflight->path_bytes);
+}
+
+struct span inflight_traceparent(const struct inflight_table *table,
+                                 const struct inflight *inflight)
+{
+    return span_of(table->labels[inflight->slot].traceparent,
+                   inflight->has_traceparent ? TRACE_PARENT_BYTES : 0);
+}
+
+static void drop_long_path(struct inflight_table *table, struct inflight *inflight)
+{
+    if (inflight->path_bytes <= INFLIGHT_PATH_BYTES)
+        return;
+    memory_free(&table->context->memory, MEMORY_TABLES, table->labels[inflight->slot].long_path,
+                inflight->path_bytes);
+    inflight->path_bytes = 0;
+}
+
 void inflight_destroy(struct inflight_table **table)
 {
     struct inflight_table *self = *table;
@@ -236,6 +299,7 @@ void inflight_destroy(struct inflight_table **table)
     for (uint32_t slot = 0; self->slots != NULL && slot < self->used; slot++) {
         timer_wheel_cancel(self->context->deadlines, &self->slots[slot].deadline);
         inflight_drop_copy(self, &self->slots[slot]);
+        drop_long_path(self, &self->slots[slot]);
     }
     for (int side = 0; side < INFLIGHT_SIDES; side++) {
         for (int end_type = INFLIGHT_AT_SESSION; end_type < INFLIGHT_END_TYPES; end_type++)
@@ -248,6 +312,8 @@ void inflight_destroy(struct inflight_table **table)
     numbers_clear(&self->numbers[INFLIGHT_AT_NODE]);
     hashmap_clear(&self->loads);
     memory_free(memory, MEMORY_TABLES, self->slots, self->capacity * sizeof(struct inflight));
+    memory_free(memory, MEMORY_TABLES, self->labels,
+                self->capacity * sizeof(struct inflight_label));
     memory_free(memory, MEMORY_TABLES, self, sizeof *self);
     *table = NULL;
 }
@@ -396,6 +462,8 @@ struct inflight *inflight_split(struct inflight_table *table, struct inflight *p
     part->slot = slot;
     part->generation = generation;
     part->caller_correlation += index;
+    part->trace_key += index;
+    inflight_label(table, part, inflight_path(table, pack), inflight_traceparent(table, pack));
     part->open = part->count = part->left = 1;
     part->copy = NULL;
     if (pack->copy != NULL)
@@ -472,6 +540,7 @@ void inflight_release(struct inflight_table *table, struct inflight *inflight)
     end_unlink(table, inflight, INFLIGHT_CALLER);
     timer_wheel_cancel(table->context->deadlines, &inflight->deadline);
     inflight_drop_copy(table, inflight);
+    drop_long_path(table, inflight);
     inflight->ends[INFLIGHT_CALLER].next = table->first_free;
     table->first_free = inflight->slot;
 }

@@ -4,7 +4,8 @@
  * The requests of a pack (proto/pack.h) share one entry. One that ends or is rerouted alone is
  * split off first (inflight_split). All limits and loads count requests, not entries.
  * Memory: a fixed table, touched as used, and hash tables in MEMORY_TABLES that double at a new
- * peak. Nothing is allocated per request, except a copy for retries or while it waits. */
+ * peak. Nothing is allocated per request, except a copy for retries or while it waits, and a path
+ * of more than INFLIGHT_PATH_BYTES. */
 #ifndef WEFT_MESH_REQUESTS_INFLIGHT_H
 #define WEFT_MESH_REQUESTS_INFLIGHT_H
 
@@ -21,6 +22,7 @@ enum {
     INFLIGHT_MOVES_MAX = 2,    /* "moved" replies before the request fails */
     INFLIGHT_RETRIES_MAX = 3,  /* retries of an idempotent request after a loss */
     INFLIGHT_COPIES_SHARE = 8, /* copies may use 1/8 of the queue memory */
+    INFLIGHT_PATH_BYTES = 104, /* fills the entry's label to 160 bytes */
 };
 
 /* No entry's number has this bit, so nodes use it to mark requests to filters. */
@@ -77,6 +79,7 @@ struct inflight {
     uint32_t next_of_hash;       /* next entry in the hash bucket of both */
     uint8_t count;               /* initial number of requests; above 1 for a pack */
     uint8_t left;                /* requests of them that have not ended */
+    uint16_t path_bytes;         /* in its label */
     uint64_t open;             /* one bit for each of those; the lowest bit is the first request */
     struct session_id sender;  /* the caller's session, here or on another node */
     struct session_id handler; /* the session chosen to serve it */
@@ -90,6 +93,8 @@ struct inflight {
     bool is_idempotent;
     bool skips_disconnected;   /* a handler's node has stopped waiting for its client */
     bool is_prefetched;        /* its local handler may hand it back (prefetch.h) */
+    bool has_traceparent;      /* in its label */
+    bool is_withdrawn;         /* it has ended in the queue to the handler's end, unsent */
     uint16_t moved_path_bytes; /* of the registered path that the last "moved" was about */
     struct selection selection;
     uint64_t begun_ns; /* when it was received */
@@ -104,6 +109,8 @@ struct inflight {
     uint32_t children;          /* the open requests that its job has made */
     uint64_t parent;            /* the number of the request whose job has made it; 0: none */
     struct wait_chain chain;
+    uint64_t trace_key;          /* of its first request (request_trace.h) */
+    uint32_t ahead;              /* the handler's load before it was handed over */
     struct stream_state *stream; /* NULL unless the caller takes a stream; never in a pack */
 };
 
@@ -132,6 +139,14 @@ struct inflight *inflight_split(struct inflight_table *table, struct inflight *i
 /* Sets the handler's end, or clears it with INFLIGHT_AT_NONE. Returns the handler's new load. */
 uint32_t inflight_assign(struct inflight_table *table, struct inflight *inflight,
                          enum inflight_end_type end_type, uint32_t slot, struct session_id handler);
+
+/* Labels a new entry with its request's path and traceparent, which has TRACE_PARENT_BYTES or none.
+ * Without memory, a long path is truncated. The spans last as long as the entry. */
+void inflight_label(struct inflight_table *table, struct inflight *inflight, struct span path,
+                    struct span traceparent);
+struct span inflight_path(const struct inflight_table *table, const struct inflight *inflight);
+struct span inflight_traceparent(const struct inflight_table *table,
+                                 const struct inflight *inflight);
 
 /* Retains a copy of the request, or of a whole pack, for retries; inflight_split splits it. Returns
  * false if copies already use their share (INFLIGHT_COPIES_SHARE) or there is no memory. */

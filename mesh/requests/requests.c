@@ -18,6 +18,7 @@
 #include "mesh/requests/dispatch.h"
 #include "mesh/requests/handler_select.h"
 #include "mesh/requests/prefetch.h"
+#include "mesh/requests/request_trace.h"
 #include "mesh/requests/responses.h"
 #include "mesh/requests/scatter.h"
 #include "mesh/requests/scatter_local.h"
@@ -523,6 +524,8 @@ static enum error route_cached_from_session(struct requests *requests,
     if (inflight == NULL)
         return ERROR_OK;
     init_inflight(requests, inflight, session, &route->request);
+    request_trace_begin(requests, inflight, route->request.path, requests->route_cache->traceparent,
+                        message->body);
     if (inflight->is_idempotent)
         retain_cached(requests, inflight, message->body);
     if (dispatch_by_route(requests, inflight, route, message->body) != ERROR_OK) {
@@ -569,6 +572,8 @@ static bool route_new(struct requests *requests, struct inflight *inflight,
 {
     inflight->is_to_session = !session_id_is_none(request->to);
     init_inflight(requests, inflight, session, request);
+    request_trace_begin(requests, inflight, payload->path,
+                        request_trace_find_parent(requests, payload->headers), payload->body);
     if (!stream_state_open(requests->env.context, inflight, request, payload->path)) {
         responses_end(requests, inflight, ERROR_OVERLOADED, span_text(STREAM_NO_MEMORY));
         return false;
@@ -635,6 +640,8 @@ enum error requests_from_session(struct requests *requests, struct session *sess
                                  const struct message *message)
 {
     struct refusal refusal = {.outcome = ERROR_OK};
+    struct tracer *tracer = &requests->env.sessions->tracer;
+    tracer_set_call(tracer, session, message);
     enum error error =
         route_cache_matches(requests->route_cache, INFLIGHT_AT_SESSION, session->slot, message)
             ? route_cached_from_session(requests, session, message, &refusal)
@@ -643,6 +650,7 @@ enum error requests_from_session(struct requests *requests, struct session *sess
         request_metrics_refused(requests, message, responses_counter(refusal.outcome));
         responses_refuse(requests, session, message->correlation, refusal.outcome, refusal.text);
     }
+    tracer_set_call(tracer, nullptr, nullptr);
     return error;
 }
 
@@ -802,10 +810,16 @@ bool requests_route_pack(struct requests *requests, enum inflight_end_type end_t
     dispatch_deadline(requests, inflight, route->request.timeout_ms);
     if (end_type == INFLIGHT_AT_SESSION && inflight->is_idempotent)
         retain_cached(requests, inflight, pack->body);
-    if (dispatch_by_route(requests, inflight, route, pack->body) == ERROR_OK)
-        return true;
-    inflight_release(table, inflight);
-    return false;
+    if (dispatch_by_route(requests, inflight, route, pack->body) != ERROR_OK) {
+        inflight_release(table, inflight);
+        return false;
+    }
+    struct span traceparent = requests->route_cache->traceparent;
+    if (end_type == INFLIGHT_AT_SESSION)
+        request_trace_begin(requests, inflight, route->request.path, traceparent, pack->body);
+    else
+        request_trace_begin_forwarded(requests, inflight, route->request.path, traceparent, 0);
+    return true;
 }
 
 /* Returns how many of a pack's requests remain in the run of the cached route's handler. */

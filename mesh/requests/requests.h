@@ -11,6 +11,7 @@
 #include "mesh/requests/recent_moves.h"
 #include "mesh/requests/request_metrics.h"
 #include "mesh/requests/request_queues.h"
+#include "mesh/requests/request_reports.h"
 #include "mesh/requests/route_cache.h"
 #include "mesh/requests/stream_backlog.h"
 #include "mesh/service_base/lost_names.h"
@@ -76,6 +77,7 @@ struct requests {
     struct log_limiter denied_recipients;
     struct strbuf default_key;                    /* of the cached route */
     uint8_t sender[REQUEST_PROPERTIES_BYTES_MAX]; /* properties of a caller (dispatch.h) */
+    struct request_reports reports;
 };
 
 /* Handles REQUEST from a local session. Returns ERROR_OK if it has or will have an outcome. After

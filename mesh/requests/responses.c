@@ -9,6 +9,7 @@
 #include "mesh/requests/dispatch.h"
 #include "mesh/requests/handler_slots.h"
 #include "mesh/requests/local_handlers.h"
+#include "mesh/requests/request_trace.h"
 #include "mesh/requests/scatter_local.h"
 #include "mesh/requests/stream_state.h"
 #include "mesh/requests/wait_chain.h"
@@ -61,7 +62,7 @@ static void record_outcome(struct requests *requests, struct inflight *inflight,
         handler->has_backlog = false;
 }
 
-void responses_forget(struct requests *requests, struct inflight *inflight, enum error outcome)
+static void release_entry(struct requests *requests, struct inflight *inflight, enum error outcome)
 {
     struct context *context = requests->env.context;
     const struct inflight_end caller = inflight->ends[INFLIGHT_CALLER];
@@ -84,10 +85,19 @@ void responses_forget(struct requests *requests, struct inflight *inflight, enum
         scatter_local_request_ended(requests, caller.slot);
 }
 
+void responses_forget(struct requests *requests, struct inflight *inflight, enum error outcome)
+{
+    request_trace_end(requests, inflight, outcome, (struct span){}, nullptr);
+    release_entry(requests, inflight, outcome);
+}
+
 void responses_lost(struct requests *requests, struct inflight *inflight)
 {
+    request_reports_discard(requests, inflight);
+    inflight->is_withdrawn = false;
     record_outcome(requests, inflight, ERROR_HANDLER_LOST, (struct span){0}, NULL);
-    (void)inflight_assign(requests->table, inflight, INFLIGHT_AT_NONE, 0, (struct session_id){0});
+    /* The handler's ID remains for the trace. */
+    (void)inflight_assign(requests->table, inflight, INFLIGHT_AT_NONE, 0, inflight->handler);
 }
 
 /* Counts the end of a stream. Returns true if the message waits behind the stream's pieces. */
@@ -139,15 +149,23 @@ static uint64_t first_open_index(const struct inflight *inflight)
     return (uint64_t)__builtin_ctzll(inflight->open);
 }
 
-void responses_end(struct requests *requests, struct inflight *inflight, enum error outcome,
-                   struct span text)
+/* replaced: the handler's response, in whose place the outcome is sent, or nullptr. */
+static void end_with_error(struct requests *requests, struct inflight *inflight, enum error outcome,
+                           struct span text, const struct response *replaced)
 {
     struct response response = {.outcome = (uint16_t)outcome, .message = text};
+    request_trace_end(requests, inflight, outcome, text, replaced);
     record_outcome(requests, inflight, outcome, text, NULL);
     for (uint64_t open = inflight->open; open != 0; open &= open - 1)
         send_to_caller(requests, inflight, KIND_RESPONSE, (uint64_t)__builtin_ctzll(open),
                        &response, (struct span){0}, (struct span){0});
-    responses_forget(requests, inflight, outcome);
+    release_entry(requests, inflight, outcome);
+}
+
+void responses_end(struct requests *requests, struct inflight *inflight, enum error outcome,
+                   struct span text)
+{
+    end_with_error(requests, inflight, outcome, text, nullptr);
 }
 
 void responses_end_moved(struct requests *requests, struct inflight *inflight,
@@ -165,7 +183,7 @@ void responses_end_moved(struct requests *requests, struct inflight *inflight,
     moving_handlers_flush(&requests->moving);
     send_to_caller(requests, inflight, KIND_RESPONSE, 0, &response, (struct span){0},
                    payload->body);
-    responses_forget(requests, inflight, ERROR_MOVED);
+    release_entry(requests, inflight, ERROR_MOVED);
 }
 
 void responses_refuse(struct requests *requests, struct session *session, uint64_t correlation,
@@ -275,9 +293,13 @@ static void relay_response(struct requests *requests, struct inflight *inflight,
     enum error outcome = (enum error)response->outcome;
     size_t bytes = message->fields.bytes + message->body.bytes;
     if (outcome == ERROR_HANDLER_ERROR && is_at_deadline(requests, inflight)) {
-        responses_end(requests, inflight, ERROR_TIMEOUT, span_text(RESPONSES_TIMED_OUT));
+        end_with_error(requests, inflight, ERROR_TIMEOUT, span_text(RESPONSES_TIMED_OUT), response);
         return;
     }
+    bool is_too_long = bytes > (size_t)inflight->left * QUEUE_SHORT_REPLY_BYTES &&
+                       is_handler_outcome(outcome) && !admit_response(requests, inflight, bytes);
+    if (!is_too_long)
+        request_trace_end(requests, inflight, outcome, response->message, response);
     record_outcome(requests, inflight, outcome, response->message, response);
     if (is_handler_outcome(outcome) && handler_health_applies(inflight) &&
         !stream_state_has_begun(inflight))
@@ -287,8 +309,7 @@ static void relay_response(struct requests *requests, struct inflight *inflight,
         handler_failures_record(&requests->failures, inflight->handler,
                                 inflight->selection.path_key, outcome == ERROR_HANDLER_ERROR,
                                 inflight->handed_ns);
-    if (bytes > (size_t)inflight->left * QUEUE_SHORT_REPLY_BYTES && is_handler_outcome(outcome) &&
-        !admit_response(requests, inflight, bytes)) {
+    if (is_too_long) {
         responses_end(
             requests, inflight, ERROR_OUTCOME_UNKNOWN,
             span_text(bytes > CLIENT_MESSAGE_BYTES_MAX
@@ -299,7 +320,7 @@ static void relay_response(struct requests *requests, struct inflight *inflight,
     }
     send_to_caller(requests, inflight, message->kind, first_open_index(inflight), response,
                    message->fields, message->body);
-    responses_forget(requests, inflight, outcome);
+    release_entry(requests, inflight, outcome);
 }
 
 bool responses_pack(struct requests *requests, enum inflight_end_type end_type, uint32_t slot,

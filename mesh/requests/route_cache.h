@@ -39,7 +39,8 @@ struct cached_route {
 struct route_cache {
     enum inflight_end_type end_type; /* the caller's end; INFLIGHT_AT_NONE: nothing is cached */
     uint32_t slot;
-    struct span fields; /* the fields as the caller sent them */
+    struct span fields;      /* the fields as the caller sent them */
+    struct span traceparent; /* in them */
     struct cached_route route;
     bool has_pool;
     struct span pool_path; /* of the request */

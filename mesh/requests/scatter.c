@@ -16,6 +16,7 @@
 #include "mesh/base/strbuf.h"
 #include "mesh/node/peer_clock.h"
 #include "mesh/requests/dispatch.h"
+#include "mesh/requests/request_trace.h"
 #include "mesh/requests/responses.h"
 #include "mesh/requests/scatter_follow.h"
 #include "mesh/requests/scatter_local.h"
@@ -201,6 +202,7 @@ static void send_response(struct requests *requests, struct scatter *scatter, en
     };
     struct session *requester = sessions_at(requests->env.sessions, scatter->requester);
     count(requests->env.context, responses_counter(outcome));
+    request_trace_end_scatter(requests, scatter, outcome, text);
     struct scatter_unreached *unreached = scatter->unreached;
     scatter->unreached = NULL; /* it must outlast the record */
     scatter_unreached_report(requests, unreached, requester, &response);
@@ -584,6 +586,7 @@ void scatter_from_session(struct requests *requests, struct session *session,
         responses_refuse(requests, session, number, ERROR_OVERLOADED, span_text(errmsg));
         return;
     }
+    request_trace_begin_scatter(requests, scatter, payload);
     request->path = payload->path;
     request->timeout_ms = timeout_ms;
     request->sender = session->id;
@@ -742,6 +745,7 @@ void scatter_session_ended(struct requests *requests, const struct session *sess
     while ((scatter = scatter_table_next_of(requests, session->slot, NULL)) != NULL) {
         abort_nodes(requests, scatter, ERROR_CANCELLED, NULL);
         count(requests->env.context, COUNTER_requests_cancelled);
+        request_trace_end_scatter(requests, scatter, ERROR_CANCELLED, (struct span){});
         scatter_table_release(requests, scatter);
     }
 }

@@ -8,6 +8,7 @@
 #include "mesh/base/strbuf.h"
 #include "mesh/requests/direct_target.h"
 #include "mesh/requests/dispatch.h"
+#include "mesh/requests/request_trace.h"
 #include "mesh/requests/scatter_window.h"
 #include "mesh/service_base/session_lookup.h"
 #include "proto/reader.h"
@@ -119,6 +120,9 @@ bool scatter_follow_begin(struct requests *requests, struct scatter *scatter,
     inflight->is_to_session = true;
     inflight->to = session;
     inflight->moves = retries;
+    request_trace_begin_forwarded(
+        requests, inflight, scatter->payload.path, trace_find_parent(scatter->payload.headers),
+        request_trace_key(context->instance, scatter_table_number(scatter)));
     inflight->deadline = deadline_make(extend_wait, requests);
     extend_wait(&inflight->deadline);
     (void)inflight_assign(requests->table, inflight, INFLIGHT_AT_MOVE, INFLIGHT_MOVE_PARTS,

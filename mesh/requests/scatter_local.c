@@ -13,6 +13,7 @@
 #include "mesh/filter/filter.h"
 #include "mesh/requests/direct_target.h"
 #include "mesh/requests/dispatch.h"
+#include "mesh/requests/request_trace.h"
 #include "mesh/requests/responses.h"
 #include "mesh/requests/scatter.h"
 #include "mesh/service_base/request_access.h"
@@ -430,6 +431,9 @@ static void send_to_session(struct requests *requests, struct scatter_share *sha
     inflight->is_idempotent = share->is_idempotent;
     inflight->is_to_session = true;
     inflight->to = id;
+    request_trace_begin_forwarded(requests, inflight, payload->path,
+                                  trace_find_parent(payload->headers),
+                                  request_trace_key(share->origin.instance, share->origin.number));
     uint64_t left_ms = (share->ends_ns - requests->env.context->now_ns + MS_NS - 1) / MS_NS;
     dispatch_deadline(requests, inflight, (uint32_t)left_ms);
     if (dispatch_to_session(requests, inflight, payload, session, local_handler) != ERROR_OK)

@@ -61,7 +61,8 @@ struct scatter {
     uint32_t sent, allowed, ended; /* all sessions; those released for sending; with an outcome */
     uint32_t outstanding, overdue; /* sums over the nodes: allowed, but without an outcome */
     uint32_t window;
-    size_t largest_bytes; /* largest PART so far */
+    size_t largest_bytes;                    /* largest PART so far */
+    uint8_t traceparent[TRACE_PARENT_BYTES]; /* zeros: none */
 };
 
 /* Returns how many requests may begin on a node, and of how many it may have a share. */

@@ -7,6 +7,8 @@
 #include "proto/emit.h"
 #include "proto/hash.h"
 #include "proto/kind.h"
+#include "proto/pack.h"
+#include "proto/path.h"
 
 /* Entries that one session may add per minute: this many with a path, and as many without. */
 enum { ENTRIES_MAX = 8 };
@@ -311,12 +313,66 @@ static bool describe_call(const struct message *call, struct trace_row *row)
     return true;
 }
 
+struct request_category client_events_classify_caller(const struct session *caller,
+                                                      enum error outcome)
+{
+    return (struct request_category){
+        outcome,
+        hash_fnv1a(~HASH_FNV1A_SEED, properties_fixed(&caller->properties, KEY_PRINCIPAL))};
+}
+
+/* Records the arrival and the end of a request, or of each in a pack, that gets no entry. */
+static void record_refused_requests(struct sessions *sessions, const struct session *session,
+                                    enum error outcome, struct span why)
+{
+    struct tracer *tracer = &sessions->tracer;
+    const struct request_category category = client_events_classify_caller(session, outcome);
+    struct message rest = *tracer->call, first = rest;
+    uint32_t left = rest.kind == KIND_REQUESTS ? pack_count(&rest) : 1;
+    bool is_kept = request_history_admit(tracer->history, category, 0, left);
+    struct request request;
+    if ((!is_kept && !tracer_is_active(tracer)) ||
+        schema_decode(&request_schema, rest.fields, &request) != ERROR_OK)
+        return;
+    struct trace_row arrival = {.event = span_text(TRACE_REQUEST),
+                                .traceparent = trace_find_parent(request.headers)};
+    if (path_parse(request.path, &arrival.path) != ERROR_OK)
+        arrival.path = request.path;
+    if (!trace_is_valid_parent(arrival.traceparent))
+        arrival.traceparent.bytes = 0;
+    client_events_identify(sessions, session, &arrival);
+    struct trace_row end = arrival;
+    end.event = span_text(TRACE_CALL_FAILED);
+    end.reason = span_text(error_name(outcome));
+    end.detail = why;
+    arrival.count = 1;
+    while (left-- > 0) {
+        if (rest.kind == KIND_REQUESTS)
+            (void)pack_next(&rest, KIND_REQUEST, &first);
+        /* The keys of entries count up from the instance, less its lowest six bits. */
+        arrival.request = end.request =
+            trace_request_id(sessions->context->instance - PACK_MESSAGES_MAX - tracer->refusals++);
+        arrival.bytes = first.body.bytes;
+        offer_row(sessions, session, &arrival);
+        offer_row(sessions, session, &end);
+        if (is_kept)
+            request_history_add(tracer->history, category, &end);
+        is_kept = is_kept && left > 0 && request_history_admit(tracer->history, category, 0, left);
+    }
+}
+
 void client_events_call_failed(struct sessions *sessions, const struct session *session,
                                unsigned code, struct span why)
 {
     const struct tracer *tracer = &sessions->tracer;
-    struct trace_row row = {
-        .event = span_text("call_failed"), .reason = span_text(error_name(code)), .detail = why};
+    if (tracer->caller == session &&
+        (tracer->call->kind == KIND_REQUEST || tracer->call->kind == KIND_REQUESTS)) {
+        record_refused_requests(sessions, session, (enum error)code, why);
+        return;
+    }
+    struct trace_row row = {.event = span_text(TRACE_CALL_FAILED),
+                            .reason = span_text(error_name(code)),
+                            .detail = why};
     bool is_known = tracer->caller == session && describe_call(tracer->call, &row);
     client_events_identify(sessions, session, &row);
     /* A failed condition is an ordinary result, and limits have log events of their own. */

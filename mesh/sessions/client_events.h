@@ -54,6 +54,10 @@ void client_events_login_refused(struct sessions *sessions, struct session *logi
 void client_events_call_failed(struct sessions *sessions, const struct session *session,
                                unsigned code, struct span why);
 
+/* Returns the category in the history for a request that has reached no handler. */
+struct request_category client_events_classify_caller(const struct session *caller,
+                                                      enum error outcome);
+
 /* Records a refused will, or a write that was denied, perhaps later and by another node. */
 void client_events_publish_refused(struct sessions *sessions, const struct session *session,
                                    struct span path, unsigned code, struct span why);

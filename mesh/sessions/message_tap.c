@@ -13,7 +13,6 @@ union fields {
     struct emit emit;
     struct topic_set set;
     struct subscription subscription;
-    struct request request;
     struct emit_delivery delivery;
     struct topic_update update;
     struct emit_result emitted;
@@ -46,18 +45,31 @@ static struct trace_row row_of(const char *event, struct span path, uint8_t type
 }
 
 /* Requests have no payload here, because no permission lets a third party read them. */
-static bool describe_request(const struct message *message, const char *event,
-                             struct trace_row *row)
+static void trace_deliveries(struct sessions *sessions, const struct message *message)
 {
-    union fields in;
-    if (!decode_as(message, KIND_REQUEST, &request_schema, &in) &&
-        !decode_as(message, KIND_REQUESTS, &request_schema, &in))
-        return false;
-    *row = row_of(event, in.request.path, 0, message->body);
-    row->count = message->kind == KIND_REQUESTS ? pack_count(message) : 1;
-    return true;
+    struct tracer *tracer = &sessions->tracer;
+    struct request request;
+    struct message rest = *message, first = *message;
+    if (schema_decode(&request_schema, message->fields, &request) != ERROR_OK)
+        return;
+    struct trace_row row = row_of(TRACE_DELIVER_REQUEST, request.path, 0, message->body);
+    struct span traceparent = trace_find_parent(request.headers);
+    if (trace_is_valid_parent(traceparent))
+        row.traceparent = traceparent;
+    row.count = 1;
+    client_events_identify(sessions, tracer->receiver, &row);
+    uint32_t count = message->kind == KIND_REQUESTS ? pack_count(message) : 1;
+    for (uint32_t i = 0; i < count; i++, tracer->examined++) {
+        if (message->kind == KIND_REQUESTS)
+            (void)pack_next(&rest, KIND_REQUEST, &first);
+        row.bytes = first.body.bytes;
+        row.request =
+            tracer->identify_delivery(tracer->requests, tracer->receiver, first.correlation);
+        tracer_offer(tracer, &row, tracer->receiver->properties.subject);
+    }
 }
 
+/* A request gets its event where it gets its ID: in request_trace.c, or in client_events.c. */
 static bool describe_received(const struct message *message, struct trace_row *row)
 {
     union fields in;
@@ -79,7 +91,7 @@ static bool describe_received(const struct message *message, struct trace_row *r
         row->delivery = in.subscription.delivery;
         row->group = in.subscription.group;
     } else {
-        return describe_request(message, "request", row);
+        return false;
     }
     return true;
 }
@@ -127,12 +139,12 @@ static bool describe_sent(const struct message *message, struct trace_row *row)
     } else if (decode_as(message, KIND_RESULT, &result_schema, &out) &&
                out.result.code != ERROR_OK) {
         /* Other texts can quote the shared configuration. */
-        *row = (struct trace_row){.event = span_text("call_failed"),
+        *row = (struct trace_row){.event = span_text(TRACE_CALL_FAILED),
                                   .reason = span_text(error_name(out.result.code))};
         if (out.result.code == ERROR_ACCESS_DENIED)
             row->detail = out.result.text;
     } else {
-        return describe_request(message, "deliver_request", row);
+        return false;
     }
     return true;
 }
@@ -162,7 +174,7 @@ void message_tap_output(struct sessions *sessions, struct mesh_output *output)
     }
     client_events_identify(sessions, session, &client);
     while ((trace = tracer_next(tracer, trace)) != NULL) {
-        if (trace->is_top)
+        if (trace->is_top || tracer_selects_only_ends(&trace->selection))
             continue;
         if (!tracer_selects_client(tracer, &trace->selection, &client, session->properties.subject))
             trace->skipped += trace->selection.budget.is_spent;
@@ -188,7 +200,9 @@ void message_tap_frame(struct sessions *sessions, const void *frame)
     reader_init(&reader, span_of(frame, tracer->frame_bytes));
     (void)reader_take(&reader, ENVELOPE_CLIENT_BYTES);
     for (; message_next(&reader, &message, &error); tracer->examined++) {
-        if (describe_sent(&message, &row))
+        if (message.kind == KIND_REQUEST || message.kind == KIND_REQUESTS)
+            trace_deliveries(sessions, &message);
+        else if (describe_sent(&message, &row))
             client_events_trace(sessions, tracer->receiver, row);
     }
 }

@@ -16,12 +16,14 @@ bool tracer_init(struct tracer *tracer, struct context *context)
     tracer->context = context;
     tracer->rings =
         memory_new(&context->memory, MEMORY_TABLES, TRACER_RINGS * sizeof *tracer->rings);
-    return tracer->rings != NULL;
+    tracer->history = request_history_new(context);
+    return tracer->rings != NULL && tracer->history != nullptr;
 }
 
 void tracer_clear(struct tracer *tracer)
 {
     require(!tracer_is_active(tracer));
+    request_history_destroy(&tracer->history);
     memory_free(&tracer->context->memory, MEMORY_TABLES, tracer->rings,
                 TRACER_RINGS * sizeof *tracer->rings);
 }
@@ -66,6 +68,8 @@ struct trace *tracer_start(struct tracer *tracer, const struct trace_selection *
     copy_text(&writer, &trace->selection.name);
     copy_text(&writer, &trace->selection.address);
     copy_text(&writer, &trace->selection.selector);
+    copy_text(&writer, &trace->selection.reason);
+    copy_text(&writer, &trace->selection.trace_id);
     require(!writer.is_bad);
     trace->lease = deadline_make(expire_lease, tracer);
     list_append(&tracer->traces, &trace->link);
@@ -112,7 +116,9 @@ bool tracer_selects_client(const struct tracer *tracer, struct trace_selection *
 {
     /* A failed handshake has only the name in the certificate, and so has the principal. */
     if (selection->name.bytes > 0 && !span_equal(selection->name, row->name) &&
-        !span_equal(selection->name, row->principal))
+        !span_equal(selection->name, row->principal) &&
+        !span_equal(selection->name, row->worker_name) &&
+        !span_equal(selection->name, row->worker_principal))
         return false;
     if (selection->address.bytes > 0 && !span_equal(selection->address, row->address) &&
         !span_equal(selection->address, trace_host(row->address)))
@@ -134,9 +140,28 @@ static bool selects_path(struct span selector, const struct trace_row *row)
     return selector_parse(row->path, &path) == ERROR_OK && selector_meets(selector, path);
 }
 
+static bool selects_request(const struct trace_selection *selection, const struct trace_row *row)
+{
+    if (selection->request != 0 && selection->request != row->request)
+        return false;
+    if (selection->trace_id.bytes > 0 &&
+        (row->traceparent.bytes != TRACE_PARENT_BYTES ||
+         !trace_is_same_word(selection->trace_id,
+                             span_of(row->traceparent.data + TRACE_ID_OFFSET, TRACE_ID_BYTES))))
+        return false;
+    if (!tracer_selects_only_ends(selection))
+        return true;
+    return row->request != 0 && row->took_us >= selection->took_us &&
+           (span_equal(row->event, span_text(TRACE_CALL_FAILED)) ||
+            (!selection->only_failed && span_equal(row->event, span_text(TRACE_RESPONSE))));
+}
+
 bool tracer_selects(const struct tracer *tracer, struct trace_selection *selection,
                     const struct trace_row *row, const struct subject *subject)
 {
+    if (!selects_request(selection, row) ||
+        (selection->reason.bytes > 0 && !trace_is_same_word(selection->reason, row->reason)))
+        return false;
     if (selection->selector.bytes > 0 && !selects_path(selection->selector, row))
         return false;
     return tracer_selects_client(tracer, selection, row, subject);

@@ -3,6 +3,8 @@
  *     client_events --+--> the rings of recent disconnects and problems --> RECENT, the log
  *                     |
  *     message_tap ----+--> the traces that select the event --> TRACE, TOP
+ *                     |
+ *     request_trace --+--> the history of failed and slow requests --> RECENT
  *
  * A trace collects events until its caller polls it with a command, and ends when the polls stop.
  * Nodes therefore need no subscriptions of each other: one that joins gets the next poll.
@@ -13,7 +15,9 @@
 #include "mesh/filter/filter.h"
 #include "mesh/node/context.h"
 #include "mesh/sessions/heavy_hitters.h"
-#include "mesh/sessions/trace_buffer.h"
+#include "mesh/sessions/request_history.h"
+
+struct session;
 
 enum { TRACES_MAX = 16 };
 
@@ -23,6 +27,9 @@ struct trace_selection {
     struct filter_budget budget;
     struct span name, address;
     struct span selector; /* parsed */
+    struct span reason, trace_id;
+    uint64_t request, took_us;
+    bool only_failed;
 };
 
 enum { TOP_TOPICS, TOP_PUBLISHERS, TOP_TABLES };
@@ -37,7 +44,8 @@ struct trace {
     bool is_top, wants_payloads;
     uint32_t matched; /* events since the last poll, also those that did not fit; TOP: all */
     uint32_t skipped; /* messages or frames that were not examined, for lack of budget */
-    uint8_t texts[SESSION_NAME_BYTES_MAX + ADDRESS_BYTES_MAX + PATH_BYTES_MAX];
+    uint8_t texts[SESSION_NAME_BYTES_MAX + ADDRESS_BYTES_MAX + PATH_BYTES_MAX + NAME_BYTES_MAX +
+                  TRACE_ID_BYTES];
     union {
         struct trace_buffer events;
         struct heavy_hitters top[TOP_TABLES];
@@ -51,7 +59,12 @@ struct tracer {
     struct context *context;
     struct list traces;
     struct trace_ring *rings;
-    /* The publish, subscription or HELLO being handled, from which a refusal takes its subject. */
+    struct request_history *history;
+    uint64_t refusals; /* requests without an entry so far, from which they get their IDs */
+    /* Returns the ID of the request that a handler's session knows by that number, or 0. */
+    uint64_t (*identify_delivery)(void *requests, const struct session *session, uint64_t number);
+    void *requests;
+    /* The call or HELLO being handled, from which a refusal takes its subject. */
     const struct message *call;
     const struct session *caller; /* NULL: a HELLO from `address` */
     struct span address;
@@ -77,6 +90,28 @@ static inline struct trace *tracer_next(const struct tracer *tracer, const struc
     return LIST_ITEM(after == NULL ? tracer->traces.first : after->link.next, struct trace, link);
 }
 
+/* Returns whether a trace is active that is not only a sample for TOP. */
+static inline bool tracer_wants_events(const struct tracer *tracer)
+{
+    const struct trace *trace = tracer_next(tracer, nullptr);
+    while (trace != nullptr && trace->is_top)
+        trace = tracer_next(tracer, trace);
+    return trace != nullptr;
+}
+
+/* Lets a refusal describe the session's message, until this is called with two null pointers. */
+static inline void tracer_set_call(struct tracer *tracer, const struct session *caller,
+                                   const struct message *call)
+{
+    tracer->caller = caller;
+    tracer->call = call;
+}
+
+static inline bool tracer_selects_only_ends(const struct trace_selection *selection)
+{
+    return selection->only_failed || selection->took_us > 0;
+}
+
 /* Starts a trace, which takes over the filter. Returns NULL at TRACES_MAX or without memory. */
 struct trace *tracer_start(struct tracer *tracer, const struct trace_selection *selection);
 
@@ -88,7 +123,7 @@ void tracer_stop(struct tracer *tracer, struct trace *trace);
 /* Stops all traces. Their filters must not outlive the filter engine. */
 void tracer_stop_all(struct tracer *tracer);
 
-/* Return whether the row's client, or the client and the path, are selected. `subject` has the
+/* Return whether the row's client, or the whole row, is selected. `subject` has the
  * session's properties; with NULL, a filter sees only those that the row has. */
 bool tracer_selects_client(const struct tracer *tracer, struct trace_selection *selection,
                            const struct trace_row *row, const struct subject *subject);

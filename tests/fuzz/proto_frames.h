@@ -22,6 +22,7 @@
 #include "proto/response_stream.h"
 #include "proto/session_record.h"
 #include "proto/topic_entry.h"
+#include "proto/trace.h"
 
 enum { FRAME_STRUCT_BYTES_MAX = 512, FRAME_FIELDS_BYTES_MAX = 1 << 20 };
 
@@ -72,6 +73,7 @@ static const struct schema *const frame_schemas[] = {
     [KIND_OFFER] = &offer_schema,
     [KIND_OFFER_DECLINED] = &offer_schema,
     [KIND_OFFER_WANTED] = &offer_schema,
+    [KIND_SERVED] = &served_schema,
     [KIND_JOIN] = &gossip_join_schema,
     [KIND_CHALLENGE] = &gossip_challenge_schema,
     [KIND_LINK_SURVEY] = &link_survey_schema,

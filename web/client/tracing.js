@@ -1,6 +1,7 @@
 // tracing.js - the commands that show what happens to other clients: docs/operations/tracing.md.
 import { readGroups } from './codec.js';
 import { milliseconds } from './durations.js';
+import { mistake } from './errors.js';
 import { checkSelector } from './hints.js';
 import { fromWire } from './values.js';
 
@@ -39,7 +40,37 @@ function traceRow(row) {
     return {
         event, node, session, principal, name, address, path, reason, detail, group, delivery,
         time: Number(row.at_ms ?? 0), count: Number(row.count ?? 1), bytes: Number(row.bytes ?? 0),
-        payload: readPayload(row.type, row.payload),
+        payload: readPayload(row.type, row.payload), traceparent: row.traceparent ?? '',
+        request: row.request ? row.request.toString(16).padStart(16, '0') : '',
+        ...readEnd(row),
+    };
+}
+
+/** Returns the worker and the times, if the row ends a request. @param {Fields} row */
+function readEnd(row) {
+    if (!row.is_timed && !row.took_us) return {};
+    const { worker_principal: principal = '', worker_name: name = '' } = row;
+    const ms = (/** @type {string} */ part) => Number(row[`${part}_us`] ?? 0) / 1000;
+    return {
+        worker: row.worker && { session: row.worker, principal, name, node: row.worker_node ?? '' },
+        took: ms('took'), ahead: row.ahead ?? 0, retries: row.retries ?? 0,
+        ...(row.is_timed || row.worker) && { waited: ms('waited') },
+        ...row.is_timed && { travelled: ms('travelled'), ran: ms('ran') },
+    };
+}
+
+/** Returns the fields that select requests. @param {TraceOptions} options */
+function selectRequests({ request, traceId, failed, slow, reason }) {
+    if (request && !/^(?!0+$)[0-9a-f]{16}$/.test(request))
+        throw mistake('request must be the 16 hexadecimal digits of an event\'s request');
+    const trace = /^(?:[0-9a-f]{2}-)?([0-9a-f]{32})(?:-[0-9a-f]{16}-[0-9a-f]{2})?$/i
+        .exec(traceId ?? '');
+    if (traceId && !trace)
+        throw mistake('traceId must be 32 hexadecimal digits, or a whole traceparent');
+    return {
+        request: request ? BigInt(`0x${request}`) : undefined, trace_id: trace?.[1], reason,
+        only_failed: failed,
+        took_us: slow ? Math.ceil(milliseconds(slow, 'slow') * 1000) : undefined,
     };
 }
 
@@ -48,7 +79,8 @@ function traceRow(row) {
 export async function query(send, options, fields) {
     const { filter, client, address, topic = '', limit, timeout, signal } = options;
     const answer = await send(
-        { filter, name: client, address, selector: checkSelector(topic), limit, ...fields },
+        { filter, name: client, address, selector: checkSelector(topic), limit,
+            ...selectRequests(options), ...fields },
         { timeout, signal });
     return { ...answer, rows: answer.rows.map(traceRow) };
 }

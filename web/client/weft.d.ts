@@ -3,8 +3,10 @@ import type {
     Answer, CallResult, HandleLoginsOptions, HandleOptions, Hooks, Matched, Part, RequestHeader,
     RequestMatchingOptions, RequestOptions, ResponseStream, StreamOptions,
 } from './weft.requests.js';
+import type { TraceOptions, TraceResult, TraceRow } from './weft.tracing.js';
 
 export * from './weft.requests.js';
+export * from './weft.tracing.js';
 
 export type Json = null | boolean | number | string | Json[] | { [key: string]: Json };
 /** What can be sent as JSON. Unlike `Json` it accepts interfaces, classes and readonly arrays. */
@@ -639,7 +641,7 @@ export interface Control {
     session(id: SessionId, options?: SessionOptions): Promise<SessionRow>;
     /** Passes batches of events to `then` until `signal` aborts or a poll fails. Needs `trace`. */
     trace(then: (batch: TraceResult) => unknown, options?: TraceOptions): Promise<void>;
-    /** Recent disconnects, refusals and drops, the newest first. */
+    /** Recent disconnects, refusals, drops, and failed and slow requests, the newest first. */
     recentEvents(options?: TraceOptions): Promise<TraceResult>;
     /** The subscriptions that match a path; `reason` has the verdict. */
     subscribers(path: string, options?: TraceOptions): Promise<TraceResult>;
@@ -764,24 +766,6 @@ export interface SessionRow {
     /** It has been offline for so long that a full inbox causes no warning. */
     isDormant?: boolean;
 }
-export interface TraceOptions extends CallOptions {
-    filter?: string;
-    /** A session name, MQTT client identifier or principal. */
-    client?: string;
-    address?: string;
-    topic?: string;
-    limit?: number;
-}
-export interface TraceRow extends Record<'time' | 'delivery' | 'count' | 'bytes', number>,
-    Record<'node' | 'principal' | 'name' | 'address' | 'path' | 'group' | 'detail', string> {
-    event: string;
-    reason: string;
-    session?: SessionId;
-    /** Absent without `read_topic` for the path. */
-    payload?: string | Uint8Array;
-}
-/** `total` also counts the rows that were left out. */
-export type TraceResult = Changed & { rows: TraceRow[] };
 export interface MemberRow {
     name: string;
     zone: string;

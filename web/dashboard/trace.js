@@ -1,13 +1,14 @@
-// trace.js - what happens to clients: their recent disconnects, refusals and drops, or a live trace
-// of everything. A trace starts only on request, because it costs every node some time.
+// trace.js - what happens to clients: their recent problems and slow requests, or a live trace of
+// everything. A trace starts only on request, because it costs every node some time.
 import { note, to } from './address.js';
 import { findWarnings } from './advice.js';
 import { el, field, get, say, show } from './dom.js';
-import { brief, bytes, count, moment, some } from './format.js';
+import { brief, bytes, count, duration, moment, some } from './format.js';
 import { isFilter, toSelector } from './search.js';
 
 const LINES_MAX = 200;
-const FIELDS = ['client', 'address', 'topic'];
+const FIELDS = ['client', 'address', 'topic', 'id', 'only'];
+const PARTS = /** @type {const} */ (['waited', 'travelled', 'ran']);
 const FAULT = /refused|failed|dropped/, ORDERLY = /^(closed_by_client|moved|rebalanced)$/;
 
 /**
@@ -29,11 +30,51 @@ export function absentNodes({ nodes }) {
         `Without ${node}: ${text || 'no answer'}.`).join(' ');
 }
 
+/** Shows how a request's time divides, as a bar and in words. @param {TraceRow} row */
+function timeLine(row) {
+    const { took = 0, ran, worker } = row;
+    const parts = PARTS.map(name => ({ name, ms: row[name] ?? 0 })).filter(({ ms }) => ms > 0);
+    if (took === 0) return false;
+    let end = 0;
+    const bar = el('svg.times', { 'aria-hidden': 'true' }, parts.map(({ name, ms }) => {
+        const x = end, width = 100 * ms / took;
+        end += width;
+        return el(`rect.${name}`, { x: `${x}%`, width: `${width}%`, height: '100%' });
+    }));
+    return el('span.line', parts.length > 0 && bar, el('b', duration(took * 1000)),
+        parts.map(({ name, ms }) => el(`span.part.${name}`, `${name} ${duration(ms * 1000)}`)),
+        ran === undefined && worker && el('span.soft', 'no report from the worker\'s node'));
+}
+
+/** Names a request's worker and its IDs, which link to its other events. @param {TraceRow} row */
+function requestLine({ request, traceparent, worker, ahead, retries }) {
+    const traceId = traceparent.slice(3, 35);
+    const link = (/** @type {string} */ id) => el('a', { href: to('trace', '', { id }) }, id);
+    return request !== '' && el('span.line.soft',
+        worker && el('span', 'worker ', el('a', { href: to('session', worker.session) },
+            worker.name || worker.principal || 'anonymous'),
+        worker.name && worker.principal && ` (${worker.principal})`,
+        worker.node && ` on ${worker.node}`),
+        !!ahead && el('span', `${some(ahead, 'request')} ahead`),
+        !!retries && el('span', some(retries, 'retry', 'retries')),
+        el('span', 'request ', link(request)), traceId && el('span', 'trace ', link(traceId)));
+}
+
+/** Returns the options for the two fields that select requests.
+ *  @param {string} id of a request or of a trace
+ *  @param {string} only empty, `failed`, a number of milliseconds, or an outcome */
+function selectRequests(id, only) {
+    return { [id.length === 16 ? 'request' : 'traceId']: id,
+        ...only === 'failed' ? { failed: true }
+        : Number(only) > 0 ? { slow: Number(only) } : { reason: only } };
+}
+
 /** @param {TraceRow} row @param {number} [key] */
 export function eventLine(row, key) {
     const { time, event, path, reason, detail, delivery, group, payload } = row;
     const isWarning = /^(disconnected|closed|queued)$/.test(event) && !ORDERLY.test(reason);
-    const chips = [reason, delivery > 0 && `QoS ${delivery}`, group && `group ${group}`];
+    const chips = [reason !== 'OK' && reason, delivery > 0 && `QoS ${delivery}`,
+        group && `group ${group}`];
     return el('li', { 'data-key': key }, el('time', { title: `on ${row.node}` }, moment(time)),
         el(FAULT.test(event) ? 'b.error' : isWarning ? 'b.warn' : 'b', event.replaceAll('_', ' '),
             row.count > 1 && ` ×${count(row.count)}`),
@@ -41,7 +82,7 @@ export function eventLine(row, key) {
         el('span', path !== '' && el('code', path),
             chips.filter(Boolean).map(chip => el('span.chip', chip)), el('span.soft', detail),
             payload === undefined ? row.bytes > 0 && el('span.soft', bytes(row.bytes))
-            : el('span.value.soft', brief(payload))));
+            : el('span.value.soft', brief(payload)), timeLine(row), requestLine(row)));
 }
 
 export class Trace {
@@ -55,6 +96,10 @@ export class Trace {
         this.#weft = weft;
         get('trace-form').addEventListener('submit', event => {
             event.preventDefault();
+            this.#select(true);
+            this.show();
+        });
+        get('trace-only').addEventListener('change', () => {
             this.#select(true);
             this.show();
         });
@@ -77,11 +122,12 @@ export class Trace {
 
     /** @param {boolean} showsRecent */
     #select(showsRecent) {
-        const [client, address, topic] = FIELDS.map(name => field(`trace-${name}`).value.trim());
+        const [client, address, topic, id, only] =
+            FIELDS.map(name => field(`trace-${name}`).value.trim());
         this.leave();
-        note(to('trace', '', { client, address, topic }));
+        note(to('trace', '', { client, address, topic, id, only }));
         this.#selection = { [isFilter(client) ? 'filter' : 'client']: client, address,
-            topic: toSelector(topic, true) };
+            topic: toSelector(topic, true), ...selectRequests(id, only) };
         this.#showsRecent = showsRecent;
         show(get('trace-lines'));
         say(get('trace-note'), '');
@@ -97,7 +143,7 @@ export class Trace {
                 { ...selection, limit: LINES_MAX });
             if (selection !== this.#selection) return;
             show(get('trace-lines'), found.rows.slice(0, LINES_MAX).map(row => eventLine(row)));
-            say(get('trace-note'), `Recent disconnects, refusals and drops: ${count(found.total)}`
+            say(get('trace-note'), `Recent problems and slow requests: ${count(found.total)}`
                 + (found.total > LINES_MAX ? `; these are the newest ${LINES_MAX}.` : '.'));
             say(get('trace-said'), absentNodes(found));
         } catch (error) {

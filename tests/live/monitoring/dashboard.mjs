@@ -525,7 +525,7 @@ test('traces a client, finds subscribers and publishers, and reports drops', () 
         const node = await mesh.start('a', '--set', 'sessions.inbox_messages=16');
         const fill = (id, value) => page.run(`document.getElementById('${id}').value = '${value}'`);
         await page.open(`${node.page}#/trace?topic=plant/%23`);
-        await shows('trace-note', 'drops: 0');
+        await shows('trace-note', 'slow requests: 0');
         await click('trace-live');
         await shows('trace-note', 'Tracing');
         const pump = await mesh.connect(node, { name: 'pump' }), writer = await mesh.connect(node);
@@ -553,6 +553,26 @@ test('traces a client, finds subscribers and publishers, and reports drops', () 
         await shows('session-event-lines', 'sessions.inbox_messages');
         assert.deepEqual(page.logs, []);
     }));
+
+test('explains a request that has timed out', () => withMesh(async mesh => {
+    const node = await mesh.start('a');
+    const worker = await mesh.connect(node, { name: 'painter' }), caller = await mesh.connect(node);
+    const trace = '0af7651916cd43dd8448eb211c80319c';
+    await worker.handle('paint', () => new Promise(() => {}));
+    await assert.rejects(caller.request('paint', 1,
+        { timeout: 200, headers: { traceparent: `00-${trace}-b7ad6b7169203331-01` } }));
+    await assert.rejects(caller.request(`absent/${EVIL}`, 1));
+    await page.open(`${node.page}#/trace?only=failed`);
+    await shows('trace-note', 'slow requests: 2');
+    for (const part of ['TIMEOUT', 'NO_HANDLER', 'worker painter', 'ran '])
+        await shows('trace-lines', part);
+    await hasNoImage();
+    await page.run(`document.querySelector('#trace-lines a[href*="${trace}"]').click()`);
+    await shows('trace-note', 'slow requests: 1');
+    await go('#/trace?id=nonsense');
+    await shows('trace-said', '32 hexadecimal digits');
+    assert.deepEqual(page.logs, []);
+}));
 
 test('warns of a misspelled key, and closes nobody for it', () => withMesh(async mesh => {
     const node = await mesh.start('a'), client = await mesh.connect(node);

@@ -39,6 +39,15 @@ VALID = [
          "name": "pump", "address": "10.0.0.7:4000", "transport": "mqtt", "path": "a/b",
          "reason": "shared", "detail": "x", "group": "g", "delivery": 1, "position": 7, "count": 2,
          "bytes": 2, "type": 2, "payload": b"on", "cause": 64}]))),
+    ("command_recent_requests", client("COMMAND", 33, 1, verb=45, reason="TIMEOUT", request=1 << 60,
+                                       trace_id="0af7651916cd43dd8448eb211c80319c",
+                                       only_failed=True, took_us=100000)),
+    ("result_recent_requests", client("RESULT", 33, code=0, node="eu-b", body=Groups("trace_row", [
+        {"event": "call_failed", "path": "a/b", "reason": "TIMEOUT", "request": 1 << 60,
+         "traceparent": "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01",
+         "worker": SESSION, "worker_principal": "billing", "worker_name": "w1",
+         "worker_node": "eu-a", "took_us": 2000000, "waited_us": 1000, "travelled_us": 200,
+         "ran_us": 1998800, "is_timed": True, "ahead": 3, "retries": 1}]))),
     ("result_details", client("RESULT", 33, code=0, node="eu-b", body=Groups("session_row", [
         {"id": SESSION, "state": 1, "has_stats": True, "calls": 9, "received": 8, "sent": 7,
          "dropped": 6, "in_flight": 5, "active_ms": 1700000000000, "disconnect_reason": "replaced",

@@ -123,6 +123,7 @@ const struct schema *const message_schemas[] = {
     &durable_name_schema,
     &condition_row_schema,
     &offer_schema,
+    &served_schema,
     &cancel_schema,
     &stream_data_schema,
     &stream_ack_schema,
