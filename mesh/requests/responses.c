@@ -305,6 +305,9 @@ static void relay_response(struct requests *requests, struct inflight *inflight,
         !stream_state_has_begun(inflight))
         handler_health_served(&requests->health, inflight->handler, inflight->handed_ns,
                               inflight->left);
+    else if (requests->health.unresponsive > 0 && inflight->selection.affinity != 0 &&
+             is_handler_outcome(outcome)) /* a key cannot harm a handler, but can restore it */
+        handler_health_answered(&requests->health, inflight->handler, inflight->handed_ns);
     if (inflight->selection.path_key != 0 && is_handler_outcome(outcome))
         handler_failures_record(&requests->failures, inflight->handler,
                                 inflight->selection.path_key, outcome == ERROR_HANDLER_ERROR,

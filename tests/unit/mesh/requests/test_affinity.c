@@ -210,3 +210,15 @@ Test(affinity, refuses_reserved_headers_and_a_key_for_a_session)
     workers_ask(callers[0], 4, (struct request){.headers = header_named("weft")});
     cr_assert_eq(workers_held(worker), 4);
 }
+
+Test(affinity, an_answer_to_a_key_restores_an_unresponsive_worker)
+{
+    uint32_t worker = workers_open(1, "jobs", 0);
+    workers_ask(callers[0], 1, (struct request){});
+    cluster_wait_ms(10100);
+    cr_assert_eq(cluster_count(0, COUNTER_handlers_unresponsive), 1);
+    cluster_forget(worker);
+    workers_ask(callers[0], 2, (struct request){.affinity = span_text("ann")});
+    (void)workers_answer(worker, ERROR_OK);
+    cr_assert(cluster_heard(0, NOTICE_HANDLER_RECOVERED));
+}
