@@ -53,6 +53,7 @@ nav:
       - guides/webhooks.md
       - guides/archive.md
       - guides/multi-tenancy.md
+      - guides/opentelemetry.md
       - guides/load-testing.md
   - Operations:
       - operations/deployment.md

@@ -15,7 +15,7 @@ function(weft_files name)
   list(FILTER files EXCLUDE REGEX "^examples/chat/")
   # The bridge is not a page, and its folder holds node_modules and a site's configuration.
   list(FILTER files EXCLUDE REGEX "^examples/bridge/")
-  list(FILTER files EXCLUDE REGEX "^examples/dispatch/") # has no page either
+  list(FILTER files EXCLUDE REGEX "^examples/(dispatch|opentelemetry)/") # have no page either
   set(source "${CMAKE_BINARY_DIR}/${name}.c")
   set(paths ${files})
   list(TRANSFORM paths PREPEND "${PROJECT_SOURCE_DIR}/")

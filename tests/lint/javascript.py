@@ -25,12 +25,15 @@ def main():
     parser.add_argument("--build", type=pathlib.Path, required=True)
     tools = parser.parse_args().build / "javascript"
     why = install(HERE, tools) or install(ROOT / "tests/live/helpers/mqttjs", tools / "bridge")
+    why = why or install(ROOT / "tests/live/helpers/opentelemetry", tools / "opentelemetry")
     if why is not None:
         print(f"SKIPPED: {why}")
         return SKIPPED
     shutil.copytree(ROOT / "web/client", tools / "node_modules/weft-client", dirs_exist_ok=True)
     chat = [shutil.copy(path, tools) for path in (ROOT / "examples/chat").glob("*.tsx")]
     bridge = [shutil.copy(path, tools / "bridge") for path in ROOT.glob("examples/bridge/*.mjs")]
+    traced = [shutil.copy(path, tools / "opentelemetry")
+              for path in ROOT.glob("examples/opentelemetry/*.ts")]
     programs = tools / "node_modules/.bin"
     commands = [
         [programs / "tsc", "-p", "web/tsconfig.json"],
@@ -43,6 +46,9 @@ def main():
          "tests/web/types.ts"],
         [programs / "tsc", "--strict", "--noEmit", "--target", "es2022", "--module", "nodenext",
          "--jsx", "react-jsx", tools / "types.tsx", *chat],
+        [programs / "tsc", "--strict", "--noEmit", "--target", "es2022", "--module", "nodenext",
+         "--allowImportingTsExtensions", "--skipLibCheck", "--typeRoots",
+         tools / "node_modules/@types", "--types", "node", *traced],
         [programs / "eslint", "--config", tools / "eslint.config.js", *JUDGED],
         ["node", tools / "bundle.mjs", ROOT / "web/client"],
         ["node", tools / "react.mjs", ROOT],

@@ -42,6 +42,10 @@ if(WEFT_PROFILE STREQUAL "release")
       COMMAND "${WEFT_NODE}" "${CMAKE_CURRENT_SOURCE_DIR}/examples/_chat_install.mjs")
     set_tests_properties(chat_packages PROPERTIES FIXTURES_SETUP chat)
     weft_needs_fixture(chat "^live_examples_(chat|.*_chat_offline.*)$")
+    weft_test(opentelemetry_packages LABEL live TIMEOUT 600 COMMAND "${WEFT_PYTHON}" -B
+      "${CMAKE_CURRENT_SOURCE_DIR}/examples/_opentelemetry_install.py")
+    set_tests_properties(opentelemetry_packages PROPERTIES FIXTURES_SETUP opentelemetry)
+    weft_needs_fixture(opentelemetry "^live_examples_opentelemetry$")
   endif()
 elseif(WEFT_PROFILE STREQUAL "dev")
   # Some tests cannot run with ASan, because they count the allocator's calls, need speed, or
@@ -49,10 +53,12 @@ elseif(WEFT_PROFILE STREQUAL "dev")
   weft_scripts(live ${common} HEAVY ${heavy}
     WITHOUT bench_emit bench_peers bench_weftbench clients_browser clients_javascript
       clients_javascript_emit clients_javascript_logins clients_javascript_package
-      clients_javascript_rooms clients_javascript_storage clients_library_deltas
+      clients_javascript_rooms clients_javascript_storage clients_javascript_streams
+      clients_library_deltas
       clients_library_examples clients_library_retry clients_library_workers clients_react
       cluster_lossy_links cluster_membership control_filter_commands delivery_conflation
-      delivery_fanout examples_chat examples_documents examples_quickstart examples_shop
+      delivery_fanout examples_chat examples_documents examples_opentelemetry
+      examples_quickstart examples_shop
       http_clients http_events http_examples http_openapi integrations_accounts integrations_archive
       integrations_accounts_service
       integrations_bridge limits_allocations limits_instructions limits_memory logins_browser_tokens

@@ -42,6 +42,7 @@ const ELSEWHERE = {
     'docs/guides/devices.md': { python: 'tests/live/devices/clients.py' },
     'docs/guides/python.md': { python: 'tests/live/clients/python_examples.py' },
     'docs/guides/javascript.md': { js: 'tests/live/clients/javascript_package.mjs' },
+    'docs/guides/opentelemetry.md': { python: 'tests/live/examples/opentelemetry.mjs' },
     'docs/guides/react.md': { jsx: 'tests/live/clients/react.mjs' },
 };
 const PROGRAMS = ['c', 'cmake', 'html', 'javascript', 'js', 'jsx', 'python'], READERS = 3;
