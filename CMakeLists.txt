@@ -35,7 +35,8 @@ find_package(Threads REQUIRED)
 find_package(OpenSSL 3 REQUIRED COMPONENTS Crypto SSL)
 
 # common: utilities that several programs share. libweft links only the key files (weft_keys).
-weft_library(weft_common FROM common POSIX WITHOUT ${WEFT_KEY_MODULES} LINK PkgConfig::CJSON)
+weft_library(weft_common FROM common POSIX WITHOUT ${WEFT_KEY_MODULES}
+  LINK weft_proto PkgConfig::CJSON)
 
 # mesh: the deterministic core. Like proto, it uses only ISO C.
 weft_library(weft_mesh FROM mesh LINK weft_common weft_proto PkgConfig::PCRE2)
