@@ -95,7 +95,8 @@ static void write_buffered(struct req_pieces *pieces, int timeout_ms)
         }
         pieces->written += written > 0 ? (size_t)written : 0;
     }
-    rewind(pieces->file);
+    if (fseek(pieces->file, 0, SEEK_SET) != 0)
+        abandon(pieces, errno);
     pieces->bytes = pieces->written = 0;
     (void)weft_stream_resume(pieces->ctl->client, pieces->stream);
 }

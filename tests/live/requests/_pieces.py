@@ -30,9 +30,10 @@ produced = 0
 
 
 async def endless(_: Any) -> AsyncIterator[str]:
-    global produced  # noqa: PLW0603
+    global produced
     try:
-        for produced in range(1, sys.maxsize):  # noqa: B007
+        while True:
+            produced += 1
             yield "x" * 999
     finally:
         print("closed", produced, flush=True)
