@@ -129,7 +129,8 @@ static enum weft_error put_message(struct slot *slot, struct send_buffer *buffer
         message_measure(&stream_data_schema, &fields) + body_bytes > client->message_bytes_max)
         return fail_request(slot, last_error_set(client, WEFT_LIMIT_REACHED,
                                                  "the handler's piece of %zu bytes is too large: "
-                                                 "messages.max_bytes is %u; write smaller pieces",
+                                                 "messages.max_bytes is %u, including the header; "
+                                                 "write smaller pieces",
                                                  piece.bytes, client->message_bytes_max));
     if (!send_buffer_put_piece(buffer, &fields, slot->of.correlation, piece))
         return fail_without_memory(slot);
