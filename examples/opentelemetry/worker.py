@@ -9,7 +9,7 @@ from collections.abc import AsyncIterator
 
 import weft
 from opentelemetry import trace
-from opentelemetry.exporter.otlp.json.http import OTLPSpanExporter
+from opentelemetry.exporter.otlp.proto.http.trace_exporter import OTLPSpanExporter
 from opentelemetry.sdk.resources import Resource
 from opentelemetry.sdk.trace import TracerProvider
 from opentelemetry.sdk.trace.export import BatchSpanProcessor

@@ -1,9 +1,8 @@
-"""Installs the packages of the OpenTelemetry example for its test, which has no network.
-
-Without PyPI, the test leaves out the Python worker."""
+"""Installs the packages of the OpenTelemetry example for its test, which has no network."""
 
 import os
 import pathlib
+import shutil
 import subprocess
 import sys
 
@@ -19,18 +18,17 @@ def install_python():
     wanted, installed = ROOT / "examples/opentelemetry/requirements.txt", FOLDER / "installed.txt"
     if installed.exists() and installed.read_text() == wanted.read_text():
         return None
+    if not shutil.which("micromamba"):
+        return "FAILED: this test needs `micromamba`, with which it installs Python's packages"
     installed.unlink(missing_ok=True)
-    for command in ([sys.executable, "-m", "venv", FOLDER / "env"],
-                    [FOLDER / "env/bin/pip", "install", "--quiet", "--retries=1", "-r", wanted]):
-        done = subprocess.run(command, capture_output=True, text=True, check=False)
-        if done.returncode != 0:
-            return " ".join((done.stdout + done.stderr).split())[-300:]
+    shutil.rmtree(FOLDER / "env", ignore_errors=True)
+    done = subprocess.run(["micromamba", "create", "-q", "-y", "-p", FOLDER / "env", "-c",
+                           "conda-forge", "python", *wanted.read_text().split()], check=False)
+    if done.returncode != 0:
+        return f"FAILED: micromamba could not install {wanted}"
     installed.write_text(wanted.read_text())
     return None
 
 
 if __name__ == "__main__":
-    if why := install(ROOT / "tests/live/helpers/opentelemetry", FOLDER):
-        sys.exit(why)
-    if why := install_python():
-        print(f"the Python packages are not installed: {why}")
+    sys.exit(install(ROOT / "tests/live/helpers/opentelemetry", FOLDER) or install_python())

@@ -1,12 +1,12 @@
 // opentelemetry.mjs - examples/opentelemetry/ with OpenTelemetry's own packages: an HTTP call, the
 // TypeScript service and the Python worker export one trace, in which each span has its parent.
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { cpSync, existsSync, readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { join } from 'node:path';
-import { json } from 'node:stream/consumers';
+import { buffer, json } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
 import { skip, until, withMesh } from '../helpers/_mesh.mjs';
 
@@ -15,18 +15,31 @@ const EXAMPLE = join(ROOT, 'examples/opentelemetry');
 const FOLDER = join(process.env.WEFT_BUILD, 'opentelemetry');
 const CALLER = '00f067aa0ba902b7', GOOD = 'a1'.repeat(16), BAD = 'b2'.repeat(16);
 const KINDS = { 1: 'internal', 2: 'server', 3: 'client' }, ERROR = 2;
-const hasPython = existsSync(join(FOLDER, 'installed.txt'));
+const PYTHON = join(FOLDER, 'env/bin/python');
+const DECODE = `import sys
+from google.protobuf.json_format import MessageToJson
+from opentelemetry.proto.collector.trace.v1.trace_service_pb2 import ExportTraceServiceRequest
+export = ExportTraceServiceRequest.FromString(sys.stdin.buffer.read())
+print(MessageToJson(export, use_integers_for_enums=True))`;
+
+/** Decodes an export. Python sends Protocol Buffers, whose JSON form has the IDs in base64. */
+async function decode(request) {
+    if (request.headers['content-type'].includes('json')) return json(request);
+    const text = execFileSync(PYTHON, ['-c', DECODE], { input: await buffer(request) });
+    return JSON.parse(text, (key, value) =>
+        (key.endsWith('Id') ? Buffer.from(value, 'base64').toString('hex') : value));
+}
 
 /** Receives spans as an OTLP collector does. */
 async function collect(spans) {
     const server = createServer(async (request, response) => {
-        for (const { resource, scopeSpans } of (await json(request)).resourceSpans ?? []) {
+        for (const { resource, scopeSpans } of (await decode(request)).resourceSpans ?? []) {
             const { value } = resource.attributes.find(({ key }) => key === 'service.name');
             for (const span of scopeSpans.flatMap(scope => scope.spans))
                 spans.push({ ...span,
                     label: `${value.stringValue} ${KINDS[span.kind]} ${span.name}` });
         }
-        response.setHeader('Content-Type', 'application/json').end('{}');
+        response.end();
     }).listen(0, '127.0.0.1').unref();
     await once(server, 'listening');
     return `http://127.0.0.1:${server.address().port}`;
@@ -47,18 +60,6 @@ async function run(collector, program, ...words) {
     };
 }
 
-/** Replaces the Python worker. It reports the context that it receives as its span. */
-async function standIn(weft, spans) {
-    await weft.handle('prices', function* (items, { headers }) {
-        const [, traceId, parentSpanId] = new Map(headers).get('traceparent').split('-');
-        const code = items.includes('gold') ? ERROR : 0;
-        spans.push({ label: 'prices server prices', traceId, parentSpanId, status: { code } });
-        yield 410;
-        yield code ? assert.fail('no price') : 170;
-    });
-    return () => weft.close();
-}
-
 const order = (node, traceId, value) => fetch(`${node.page}api/request`, {
     method: 'POST', body: JSON.stringify({ path: 'orders', value, timeout: 60000 }),
     headers: { traceparent: `00-${traceId}-${CALLER}-01`, 'Content-Type': 'application/json' },
@@ -75,13 +76,12 @@ function tree(spans, traceId, parent = CALLER, indent = '') {
 
 function expected(item, failed) {
     return [`orders server orders${failed}`, `  orders client prices${failed}`,
-        `    prices server prices${failed}`, ...hasPython ? [
-            '      prices client discount', '        prices server discount',
-            `      prices internal look up ${item}${failed}`, '      prices internal look up tea',
-        ] : []];
+        `    prices server prices${failed}`, '      prices client discount',
+        '        prices server discount', `      prices internal look up ${item}${failed}`,
+        '      prices internal look up tea'];
 }
 
-if (!existsSync(join(FOLDER, 'installed.json'))) skip('_opentelemetry_install.py has not run');
+if (!existsSync(join(FOLDER, 'installed.txt'))) skip('_opentelemetry_install.py has not run');
 cpSync(EXAMPLE, FOLDER, { recursive: true, filter: path => !/package|node_modules|env/.test(
     path.slice(EXAMPLE.length)) });
 cpSync(join(ROOT, 'web/client'), join(FOLDER, 'node_modules/weft-client'), { recursive: true });
@@ -96,8 +96,7 @@ await withMesh(async mesh => {
     const a = await mesh.start('a', '--set', 'web.api=true'), b = await mesh.start('b');
     const spans = [], collector = await collect(spans), probe = await mesh.connect(a);
     const stops = await Promise.all([run(collector, process.execPath, 'service.ts', a.url),
-        hasPython ? run(collector, join(FOLDER, 'env/bin/python'), '-B', 'worker.py', b.url)
-            : standIn(await mesh.connect(b), spans)]);
+        run(collector, PYTHON, '-B', 'worker.py', b.url)]);
     await until(async () => (await probe.control.handlers()).some(
         ({ path }) => path === 'prices'), 'the worker is known');
     const [good, bad] = await Promise.all(
@@ -109,5 +108,4 @@ await withMesh(async mesh => {
     assert.deepEqual(tree(spans, BAD), expected('gold', ', failed'));
     assert.equal(spans.length, 2 * expected('rice', '').length, 'no span is in another trace');
     console.log(tree(spans, GOOD).join('\n'));
-    if (!hasPython) console.log('python_worker: SKIPPED: its packages could not be installed');
 });
