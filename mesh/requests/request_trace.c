@@ -6,6 +6,7 @@
  *     travelled  the rest */
 #include "mesh/requests/request_trace.h"
 
+#include "mesh/requests/local_handlers.h"
 #include "mesh/requests/scatter_table.h"
 #include "mesh/sessions/client_events.h"
 #include "proto/hash.h"
@@ -115,15 +116,32 @@ static uint64_t waited_us(const struct requests *requests, const struct inflight
                : took_us(requests, inflight);
 }
 
+/* Returns whether a request that was sent ahead has ended before a slot was free for it. Its own
+ * slot has been reserved by then (handler_slots_keep), like those of earlier ones that still run. */
+static bool has_never_started(const struct requests *requests, const struct inflight *inflight)
+{
+    const struct local_handler *handler =
+        inflight->is_prefetched
+            ? local_handlers_of_number(requests->local_handlers, inflight->local_handler)
+            : nullptr;
+    if (handler == nullptr)
+        return false;
+    int64_t earlier = (int32_t)(inflight->sequence - (uint32_t)handler->ended);
+    return earlier + (handler->reserved > 0 ? handler->reserved - 1 : 0) >= handler->concurrency;
+}
+
 /* Describes what has happened since the request was handed to a local worker, which may be nullptr.
  * `held_us` is the time since then. */
-static struct served measure_worker(const struct inflight *inflight, const struct session *worker,
+static struct served measure_worker(const struct requests *requests,
+                                    const struct inflight *inflight, const struct session *worker,
                                     uint64_t held_us, const struct response *response)
 {
     struct served served = {.ran_us = held_us};
     if (response != nullptr && response->run_us + (uint64_t)response->wait_us > 0) {
         served.ran_us = response->run_us;
         served.waited_us = response->wait_us;
+    } else if (response == nullptr && has_never_started(requests, inflight)) {
+        served = (struct served){.waited_us = held_us};
     }
     if (worker == nullptr)
         return served;
@@ -152,7 +170,7 @@ static void describe_remote(const struct requests *requests, const struct inflig
         request_reports_apply(served, row);
         return;
     }
-    const struct served own = measure_worker(inflight, nullptr, 0, response);
+    const struct served own = measure_worker(requests, inflight, nullptr, 0, response);
     if (inflight->is_withdrawn || own.ran_us > 0)
         request_reports_apply(&own, row);
     if ((served = request_reports_find_worker(requests, row->worker)) != nullptr) {
@@ -224,7 +242,7 @@ static struct request_category classify(const struct requests *requests,
     row.retries = inflight->retries;
     if (worker != nullptr || !has_worker(inflight, outcome)) {
         const struct served served =
-            measure_worker(inflight, worker, row.took_us - row.waited_us, response);
+            measure_worker(requests, inflight, worker, row.took_us - row.waited_us, response);
         request_reports_apply(&served, &row);
         if (worker != nullptr)
             row.worker_node = peers_name(&requests->env.peers->slots[0]);
@@ -250,7 +268,7 @@ static struct request_category classify(const struct requests *requests,
     struct sessions *sessions = requests->env.sessions;
     const struct session *worker = find_local_worker(requests, inflight, outcome);
     uint64_t took = took_us(requests, inflight), waited = waited_us(requests, inflight, outcome);
-    struct served served = measure_worker(inflight, worker, took - waited, response);
+    struct served served = measure_worker(requests, inflight, worker, took - waited, response);
     served.waited_us += waited;
     if (inflight->ends[INFLIGHT_CALLER].end_type == INFLIGHT_AT_NODE)
         request_reports_send(requests, inflight, served);

@@ -82,6 +82,27 @@ static void advance_stream(struct requests *requests, struct inflight *inflight)
                     at_ns < stream->total_end_ns ? at_ns : stream->total_end_ns);
 }
 
+/* Ends the stream, and returns true, if its caller has been disconnected for a whole timeout. The
+ * session of a crashed program lasts for a minute, and the stream would keep its worker's slot. */
+static bool end_if_abandoned(struct requests *requests, struct inflight *inflight)
+{
+    const struct inflight_end *caller = &inflight->ends[INFLIGHT_CALLER];
+    struct stream_state *stream = inflight->stream;
+    uint64_t now_ns = requests->env.context->now_ns;
+    if (caller->end_type != INFLIGHT_AT_SESSION ||
+        sessions_is_attached(sessions_at(requests->env.sessions, caller->slot))) {
+        stream->absent_ns = 0;
+        return false;
+    }
+    if (stream->absent_ns == 0)
+        stream->absent_ns = now_ns;
+    if (now_ns - stream->absent_ns < stream->gap_ms * MS_NS)
+        return false;
+    fail_stream(requests, inflight, ERROR_TIMEOUT,
+                "the caller was disconnected for longer than the timeout");
+    return true;
+}
+
 /* Replaces the request's timeout once the stream has begun. */
 static void stream_due(struct deadline *due)
 {
@@ -93,7 +114,7 @@ static void stream_due(struct deadline *due)
         fail_stream(requests, inflight, ERROR_TIMEOUT, "the stream has reached its total timeout");
     } else if (!is_paused(stream) && now_ns >= stream->gap_end_ns) {
         fail_stream(requests, inflight, ERROR_TIMEOUT, "no further piece before the timeout");
-    } else {
+    } else if (!end_if_abandoned(requests, inflight)) {
         if (is_paused(stream))
             send_probe(requests, inflight);
         advance_stream(requests, inflight);
@@ -182,7 +203,8 @@ static void relay_pieces(struct requests *requests, struct inflight *inflight,
         context->counters[COUNTER_stream_pauses] += is_paused(stream);
     }
     stream->gap_end_ns = context->now_ns + stream->gap_ms * MS_NS;
-    advance_stream(requests, inflight);
+    if (!end_if_abandoned(requests, inflight))
+        advance_stream(requests, inflight);
 }
 
 /* Smaller steps than a quarter of the window are not passed on, so that a caller cannot flood its

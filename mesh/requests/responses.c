@@ -46,8 +46,9 @@ static void record_outcome(struct requests *requests, struct inflight *inflight,
     if (handler == NULL)
         return;
     uint64_t now_ns = requests->env.context->now_ns;
-    local_handlers_ended(requests->local_handlers, handler, inflight->left, outcome, errmsg,
-                         now_ns - inflight->handed_ns);
+    bool is_left = outcome == ERROR_CANCELLED && stream_state_has_begun(inflight);
+    local_handlers_ended(requests->local_handlers, handler, inflight->left,
+                         is_left ? ERROR_OK : outcome, errmsg, now_ns - inflight->handed_ns);
     request_metrics_record(&requests->metrics->workers, handler->series, responses_counter(outcome),
                            stream_state_answered_ns(inflight, now_ns) - inflight->handed_ns,
                            inflight->left);

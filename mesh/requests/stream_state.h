@@ -13,11 +13,12 @@
 /* passed <= granted <= offset */
 struct stream_state {
     uint32_t window, gap_ms;
-    uint64_t offset;       /* of the next STREAM_DATA */
-    uint64_t granted;      /* what the caller has consumed, in steps of a quarter window or more */
-    uint64_t passed;       /* the last value of `granted` that was sent toward the handler */
-    uint64_t first_ns;     /* when its first piece has passed */
-    uint64_t gap_end_ns;   /* when the next piece is overdue, if the window has room */
+    uint64_t offset;     /* of the next STREAM_DATA */
+    uint64_t granted;    /* what the caller has consumed, in steps of a quarter window or more */
+    uint64_t passed;     /* the last value of `granted` that was sent toward the handler */
+    uint64_t first_ns;   /* when its first piece has passed */
+    uint64_t gap_end_ns; /* when the next piece is overdue, if the window has room */
+    uint64_t absent_ns;  /* since when its local caller is known to be disconnected; 0: it is not */
     uint64_t total_end_ns; /* UINT64_MAX: no limit */
     uint64_t last_held;    /* its newest message in a backlog (stream_backlog.h); 0: none yet */
     uint16_t path_bytes;

@@ -86,8 +86,9 @@ class Reader:
             self._task = self._session.loop.create_task(self._request(), context=self._context)
             self._task.add_done_callback(self._ended)
 
-    async def take(self) -> Any:
-        """Returns the next piece. A cancelled call loses nothing, and can be repeated."""
+    async def take(self, is_loop: bool = False) -> Any:
+        """Returns the next piece. A cancelled call loses nothing, and can be repeated. That of a
+        loop stops the stream, because a traceback can keep a comprehension's iterator alive."""
         while not self._pieces:
             self._session.check_loop()
             if self._messages:
@@ -95,7 +96,12 @@ class Reader:
             elif self._is_over:
                 raise self._error()
             else:
-                await self._wait()
+                try:
+                    await self._wait()
+                except asyncio.CancelledError:
+                    if is_loop:
+                        self.stop()
+                    raise
         piece = self._pieces.pop()
         if not self._pieces:
             self._acknowledge()
@@ -322,7 +328,7 @@ class _Loop(AsyncIterator[Any]):
         self._stream, self._reader = stream, stream._reader
 
     def __anext__(self) -> Coroutine[Any, Any, Any]:
-        return self._reader.take()
+        return self._reader.take(is_loop=True)
 
     def aclose(self) -> Coroutine[Any, Any, None]:
         return self._reader.close()

@@ -304,6 +304,17 @@ class Leaving(StreamTest):
         task.cancel()
         await self.ends()
 
+    async def test_cancelling_a_comprehension_cancels_although_its_task_is_kept(self):
+        stream, begun = await self.served(self.slow_numbers), asyncio.Event()
+
+        async def collect():
+            return [begun.set() async for _ in stream]
+        task = asyncio.create_task(collect())
+        await begun.wait()
+        task.cancel()
+        await self.ends()
+        self.assertTrue(task.cancelled())
+
     async def test_dropping_the_stream_cancels(self):
         self.assertEqual(await anext(await self.served(self.numbers)), 1)
         await self.ends()

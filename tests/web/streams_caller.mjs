@@ -172,6 +172,7 @@ for (let sent = 0; sent <= PIECES.length; sent++) {
         run.mesh.say(...run.rest);
         assert.deepEqual([await run.ended, run.pieces], [undefined, PIECES.slice(0, sent)]);
         assert.equal((await run.mesh.all('CANCEL')).length, 1);
+        await assert.rejects(Array.fromAsync(run.stream), /has been read or left/);
     });
 
     if (sent === 0) continue;

@@ -90,6 +90,9 @@ export class ResponseStream {
     }
 
     [Symbol.asyncIterator]() {
+        // A second loop would end normally, as if it had received every piece.
+        if (this.#state === 'finished')
+            throw mistake('this stream has been read or left; call stream() again');
         return this;
     }
 

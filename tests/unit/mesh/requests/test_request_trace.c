@@ -167,6 +167,26 @@ Test(request_trace, a_late_answer_shows_that_a_request_had_waited_in_its_worker)
     }
 }
 
+Test(request_trace, a_request_behind_a_blocked_job_has_waited)
+{
+    const struct response quick = {.type = VALUE_STRING, .run_us = 1000};
+    uint32_t worker = cluster_open(0, nullptr, nullptr);
+    workers_register(worker, "jobs", (struct registration){.concurrency = 1, .hands_back = true});
+    for (uint64_t number = 1; number <= 4; number++) {
+        workers_ask(caller, number, (struct request){});
+        cluster_wait_ms(3);
+        cluster_say(worker, KIND_RESPONSE, cluster_find(worker, KIND_REQUEST, 0)->correlation,
+                    &response_schema, &quick, (struct span){});
+        cluster_forget(worker);
+    }
+    workers_ask(caller, 10, (struct request){});
+    workers_ask(caller, 11, (struct request){.timeout_ms = 500});
+    cr_assert_eq(cluster_letters(worker, KIND_REQUEST), 2, "the second is sent ahead");
+    cluster_wait_ms(600);
+    const struct trace_row row = only_failure("TIMEOUT");
+    cr_assert(is_about_ms(row.waited_us, 500) && row.ran_us == 0);
+}
+
 Test(request_trace, a_slow_link_shows_as_travel)
 {
     uint32_t worker = workers_open(1, "jobs", 0);

@@ -128,6 +128,33 @@ Test(response_streams, the_total_limit_also_ends_a_paused_stream)
     }
 }
 
+Test(response_streams, a_disconnected_caller_keeps_its_stream_for_one_timeout)
+{
+    const struct client_hello hello = {.version_min = 1, .version_max = 1, .reconnect_ms = 60000};
+    for (uint32_t node = 0; node < 2; node++) {
+        open_clients(node, 1);
+        caller = cluster_connect(0);
+        cluster_say(caller, KIND_HELLO, 1, &client_hello_schema, &hello, (struct span){});
+        workers_ask(caller, CALL, (struct request){.window = WINDOW, .timeout_ms = TIMEOUT_MS});
+        job = take_job(worker);
+        cluster_disconnect(caller);
+        send_piece(WINDOW);
+        cluster_wait_ms(TIMEOUT_MS);
+        cr_assert_null(cluster_find(worker, KIND_CANCEL, job.correlation));
+        cluster_wait_ms(5000);
+        cr_assert_not_null(cluster_find(worker, KIND_CANCEL, job.correlation));
+    }
+}
+
+Test(response_streams, leaving_a_stream_is_no_error_of_its_worker)
+{
+    begin(0);
+    send_piece(1);
+    cluster_say(caller, KIND_CANCEL, CALL, nullptr, nullptr, (struct span){});
+    expect_failure(ERROR_CANCELLED);
+    cr_assert_eq(cluster_handler_stats(caller, 9, "jobs").errors, 0);
+}
+
 Test(response_streams, a_handler_cannot_exceed_the_window_or_skip_pieces)
 {
     for (uint32_t node = 0; node < 2; node++) {
