@@ -126,12 +126,12 @@ class Jobs(dict[Work, Job]):
         self._unanswered.discard(job)
         return True
 
-    def drop_deadline(self, job: Job, gap: float) -> None:
+    def drop_deadline(self, job: Job) -> None:
         """Lets a job whose stream has begun run until the node cancels it. It leaves the window,
         because enough streams would fill that, and their acknowledgements could not arrive."""
         job.deadline = math.inf
         if job.parent is not None:
-            job.parent.drop_deadline(gap)
+            job.parent.deadline = math.inf
         self._leave_window(job)
 
     def end(self, job: Job) -> None:

@@ -13,6 +13,7 @@ from .errors import Error
 from .numbers import Code, Kind
 
 _CANCELLED = "the request that its handler serves was cancelled or has expired"
+_ANSWERED = "the handler that opened it has ended; use parent=None for a lasting stream"
 
 
 class Parent:
@@ -26,15 +27,11 @@ class Parent:
         self.work, self.deadline, self.clock = work, deadline, clock
         self.is_open = True  # its handler has not ended
         self.is_cancelled = False
-        self._children: dict[tuple[Channel, int], None] | None = None
+        self._children: dict[tuple[Channel, int], bool] | None = None  # True: a stream
 
     def left(self) -> float:
         """Returns the seconds until its deadline."""
         return self.deadline - self.clock()
-
-    def drop_deadline(self, gap: float) -> None:
-        """Its stream has begun, so the time left is always the longest gap between two pieces."""
-        self.deadline, self.clock = gap, lambda: 0.0
 
     def inherit(self, channel: Channel, timeout: float) -> tuple[float, int]:
         """Returns the timeout and the field `parent` of a child on this channel. Raises Error if
@@ -47,11 +44,11 @@ class Parent:
         return timeout, self.work[1] if channel is self.work[0] else 0
 
     @contextmanager
-    def adopt(self, channel: Channel, number: int) -> Iterator[None]:
+    def adopt(self, channel: Channel, number: int, is_stream: bool = False) -> Iterator[None]:
         """Makes a request in flight its child."""
         if self._children is None:
             self._children = {}
-        self._children[channel, number] = None
+        self._children[channel, number] = is_stream
         try:
             yield
         finally:
@@ -62,18 +59,28 @@ class Parent:
         if not self.is_open or self.is_cancelled:
             return
         self.is_cancelled = True
-        for channel, number in list(self._children or ()):
+        self._cancel_children(list(self._children or ()), _CANCELLED)
+
+    def close(self) -> None:
+        """Its handler has ended. Streams are cancelled, because no deadline would end them."""
+        self.is_open = False
+        if self._children:
+            self._cancel_children([child for child, is_stream in list(self._children.items())
+                                   if is_stream], _ANSWERED)
+
+    def _cancel_children(self, children: list[tuple[Channel, int]], why: str) -> None:
+        for channel, number in children:
             if channel.loop is self.work[0].loop:
-                _cancel_child(channel, number)
+                _cancel_child(channel, number, why)
             else:
                 with suppress(RuntimeError):  # that loop has closed
-                    channel.loop.call_soon_threadsafe(_cancel_child, channel, number)
+                    channel.loop.call_soon_threadsafe(_cancel_child, channel, number, why)
 
 
-def _cancel_child(channel: Channel, number: int) -> None:
+def _cancel_child(channel: Channel, number: int, why: str) -> None:
     if channel.has_call(number):
         abandon(channel, number)
-        channel.end_call(number, Code.CANCELLED, _CANCELLED)
+        channel.end_call(number, Code.CANCELLED, why)
 
 
 def abandon(channel: Channel, number: int) -> None:

@@ -213,7 +213,7 @@ class Producer:
                                              "headers": headers})
         channel.reply(Kind.STREAM_DATA, fields, body, number)
         if not self.offset:
-            self._producers.jobs.drop_deadline(self._job, self._gap)
+            self._producers.jobs.drop_deadline(self._job)
         self.offset += len(body) + wire.STREAM_MESSAGE_BYTES
 
     def acknowledge(self, consumed: int) -> None:

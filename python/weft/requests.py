@@ -623,7 +623,7 @@ class Requests:
             if jobs.claim_answer(job):
                 self._failed(job.work, request, why, self._times(job), _failure_fields(job))
         finally:
-            parent.is_open = False
+            parent.close()
             jobs.end(job)
 
     async def _handle_around(self, hook: Hook[Request], handler: RequestHandler, request: Request

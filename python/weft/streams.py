@@ -216,7 +216,7 @@ class Reader:
         self._watch()
         try:
             with session.window.awaiting(self._is_waiting), \
-                    nullcontext() if parent is None else parent.adopt(channel, self._number):
+                    nullcontext() if parent is None else parent.adopt(channel, self._number, True):
                 if session.window.held:
                     session.grant()
                 answer = await answered

@@ -230,14 +230,14 @@ class FlowControl(StreamTest):
                 if each.kind == Kind.RESPONSE]
         self.assertEqual([end["run_us"] // 10 ** 6 for end in ends], [101, 0])
 
-    async def test_a_nested_request_has_a_gap_from_now(self):
+    async def test_a_nested_request_keeps_its_own_timeout(self):
         async def work(_):
             yield 1
             await asyncio.sleep(60)
-            yield await self.worker.request("left")
+            yield await self.worker.request("left", timeout=40)
 
         await self.worker.handle("left", lambda request: round(request.timeout))
-        self.assertEqual(await read(await self.served(work, timeout=3)), ([1, 3], None))
+        self.assertEqual(await read(await self.served(work, timeout=3)), ([1, 40], None))
 
     async def test_a_shutdown_waits_for_a_stream(self):
         stream = await self.served(self.slow_numbers, 300)
@@ -357,6 +357,18 @@ class Leaving(StreamTest):
         await anext(await self.served(work))
         await until(lambda: not self.open)
         self.assertEqual((await read(inner[0]))[1].code, Code.CANCELLED)
+
+    async def test_a_nested_stream_ends_with_its_handler(self):
+        await self.worker.handle("inner", self.numbers)
+        inner = []
+
+        async def work(_):
+            inner.append(self.worker.stream("inner", 0))
+            return await anext(inner[0])
+
+        await read(await self.served(work))
+        await until(lambda: not self.open)
+        self.assertIn("parent=None", (await read(inner[0]))[1].text)
 
 
 class Failures(StreamTest):

@@ -254,7 +254,7 @@ test('a stream that is returned after the deadline is not started', async contex
         [HANDLER_ERROR, 0]);
 });
 
-test("a generator has its handler's context, and its children inherit the gap", async context => {
+test("a generator has its handler's context, and its children have no deadline", async context => {
     const storage = new AsyncLocalStorage(), stores = [];
     const run = await serve(context, () => {
         storage.enterWith('ada');
@@ -269,11 +269,24 @@ test("a generator has its handler's context, and its children inherit the gap", 
         })();
     }, { timeout_ms: 100, to: SESSION });
     const { correlation, fields } = await run.mesh.heard('REQUEST');
-    assert.deepEqual([fields.timeout_ms, fields.parent], [5000, 1]);
+    assert.deepEqual([fields.timeout_ms, fields.parent], [10000, 1]);
     run.mesh.say(data(correlation, 0, ['a']));
     assert.deepEqual(await sent(run.mesh), [['null'], ['a']]);
     run.mesh.say(cancel(1));
     assert.equal((await run.mesh.heard('CANCEL')).correlation, correlation);
     await run.mesh.heard('RESPONSE');
     assert.deepEqual(stores, ['ada']);
+});
+
+test('a child stream ends with its handler', async context => {
+    let inner;
+    const run = await serve(context, async () => {
+        await sleep(1);
+        inner = run.client.stream('inner');
+        return (await inner.next()).value;
+    });
+    const { correlation } = await run.mesh.heard('REQUEST');
+    run.mesh.say(data(correlation, 0, ['a']));
+    assert.equal((await run.mesh.heard('CANCEL')).correlation, correlation);
+    await assert.rejects(inner.next(), { code: 'CANCELLED', incomplete: true });
 });

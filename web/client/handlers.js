@@ -187,7 +187,6 @@ class RequestTask {
         this.wire.reply(this.connection, { kind: 'STREAM_DATA', correlation, fields, body });
         if (!isFirst || !job) return;
         job.deadline = parent.deadline = Infinity;
-        parent.gapMs = this.fields.gap_ms ?? this.fields.timeout_ms ?? Infinity;
         job.leaveWindow();
     }
 

@@ -270,7 +270,7 @@ export class Jobs {
             outcome = error;
             hasFailed = true;
         }
-        if (task.parent) task.parent.isOpen = false;
+        task.parent?.close();
         if (performance.now() - this.#arrivedAt > STALL_MS) this.#backlog.endSlice();
         try {
             if (job.requests !== job.connection.requests) return; // cancelled with its node

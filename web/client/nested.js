@@ -11,17 +11,18 @@ const storage = Storage && new Storage();
 export const AS_PARENT = Symbol('parent');
 
 const ENDED = 'the request that its handler serves was cancelled or has expired';
+const ANSWERED = 'the handler that opened it has ended; use parent: null for a lasting stream';
 
 /** @typedef {import('./connection.js').Connection} Connection */
 
 /** An incoming request, as its children see it. It holds no value, because the timers and sockets
  *  that its handler creates keep it alive. */
 export class Parent {
-    deadline = Infinity; // by performance.now()
-    gapMs = Infinity; // limits each child instead, once its handler has sent a piece
+    deadline = Infinity; // by performance.now(); none once its handler has sent a piece
     isOpen = true; // its handler has not ended
     #isCancelled = false;
-    /** @type {Set<AbortController> | undefined} */ #children;
+    /** With whether each is a stream. @type {Map<AbortController, boolean> | undefined} */
+    #children;
     #connection;
     #correlation;
 
@@ -32,7 +33,7 @@ export class Parent {
     }
 
     get leftMs() {
-        return this.isOpen ? Math.min(this.deadline - performance.now(), this.gapMs) : Infinity;
+        return this.isOpen ? this.deadline - performance.now() : Infinity;
     }
 
     /** Makes it the parent in the present context, which must be that of a single call. */
@@ -54,13 +55,13 @@ export class Parent {
 
     /** Runs a child with a signal that is aborted with its own, and with this request.
      *  @template T @param {AbortSignal | undefined} own
-     *  @param {(signal: AbortSignal) => Promise<T>} run */
-    async adopt(own, run) {
+     *  @param {(signal: AbortSignal) => Promise<T>} run @param {boolean} isStream */
+    async adopt(own, run, isStream) {
         const child = new AbortController(), abort = () => child.abort(own?.reason);
         if (own?.aborted) abort();
         else if (this.#isCancelled) child.abort(reason());
         own?.addEventListener('abort', abort);
-        (this.#children ??= new Set()).add(child);
+        (this.#children ??= new Map()).set(child, isStream);
         try {
             return await run(child.signal);
         } finally {
@@ -73,11 +74,18 @@ export class Parent {
     cancel() {
         if (!this.isOpen) return;
         this.#isCancelled = true;
-        for (const child of this.#children ?? []) child.abort(reason());
+        for (const child of this.#children?.keys() ?? []) child.abort(reason());
+    }
+
+    /** Its handler has ended. Streams are cancelled, because no deadline would end them. */
+    close() {
+        this.isOpen = false;
+        if (!this.#children) return;
+        for (const [child, isStream] of this.#children) if (isStream) child.abort(reason(ANSWERED));
     }
 }
 
-const reason = () => Object.assign(new Error(ENDED), { name: 'AbortError' });
+const reason = (text = ENDED) => Object.assign(new Error(text), { name: 'AbortError' });
 
 /** Returns the unanswered request from which a new one inherits, if any.
  *  @param {any} option `parent` @returns {Parent | undefined} */

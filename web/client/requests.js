@@ -167,7 +167,8 @@ export class Requests {
                 : this.#ask(request, options);
         checkSignal(options.signal);
         return parent.adopt(options.signal,
-            signal => this.#askUntilServed(request, { ...options, signal }, parent));
+            signal => this.#askUntilServed(request, { ...options, signal }, parent),
+            request.sink !== undefined);
     }
 
     /** @param {Request} request @param {RequestOptions} options @param {Parent} [parent] */

@@ -6,6 +6,7 @@
 
 #include "client/lib/api/concurrency.h"
 #include "client/lib/api/serve_options.h"
+#include "client/lib/core/nested.h"
 #include "client/lib/core/restoration.h"
 #include "client/lib/core/slot_table.h"
 #include "client/lib/core/timer_heap.h"
@@ -144,6 +145,8 @@ struct slot *handlers_slot(const struct weft_client *client, uint64_t responder,
 /* Releases that slot once its answer is queued. Returns the result of weft_respond. */
 static inline enum weft_error handlers_answered(struct slot_table *slots, struct slot *slot)
 {
+    if (slot->is_linked)
+        nested_cancel_streams(slot);
     if (slot->user != NULL)
         return concurrency_finish(slot);
     slot_table_release(slots, slot);

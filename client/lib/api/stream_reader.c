@@ -624,7 +624,7 @@ static enum weft_error start_reader(struct stream_reader *reader, const struct c
     if (call->parent == nullptr)
         return WEFT_OK;
     nested_adopt(call->parent, client, &slot->child, cancel_child);
-    slot->is_linked = true;
+    slot->is_linked = slot->child.is_stream = true;
     if (reader->attempts != nullptr && slot->child.parent == nullptr)
         reader->attempts->parent_ns = nested_deadline_ns(call->parent);
     return WEFT_OK;

@@ -92,3 +92,15 @@ void nested_cancel(struct slot *parent)
         child->cancel(child);
     }
 }
+
+void nested_cancel_streams(struct slot *parent)
+{
+    for (struct list_node *node = parent->children.first, *next; node != nullptr; node = next) {
+        struct child_link *child = CONTAINER_OF(node, struct child_link, node);
+        next = node->next;
+        if (!child->is_stream)
+            continue;
+        slot_table_unlink_child(child);
+        child->cancel(child);
+    }
+}

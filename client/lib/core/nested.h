@@ -25,12 +25,10 @@ static inline uint32_t nested_gap_ms(const struct slot *parent)
     return parent->gap_ms > 0 ? parent->gap_ms : REQUEST_TIMEOUT_MS_MAX;
 }
 
-/* Returns the deadline that a child inherits now. Once the parent streams, that is one gap away. */
+/* Returns the deadline that a child inherits now. UINT64_MAX: the parent streams, and has none. */
 static inline uint64_t nested_deadline_ns(const struct slot *parent)
 {
-    return parent->deadline_ns != SLOT_DEADLINE_STREAMING
-               ? parent->deadline_ns
-               : reactor_now_ns() + nested_gap_ms(parent) * UINT64_C(1000000);
+    return parent->deadline_ns != SLOT_DEADLINE_STREAMING ? parent->deadline_ns : UINT64_MAX;
 }
 
 /* Limits a child's timeout, and sets its field `parent`. Returns WEFT_TIMEOUT or WEFT_CANCELLED if
@@ -44,5 +42,9 @@ void nested_adopt(struct slot *parent, const struct weft_client *client, struct 
 
 /* Cancels the children of an incoming request, and refuses further ones. Runs no callback. */
 void nested_cancel(struct slot *parent);
+
+/* Cancels the streams among the children of a linked request that was answered, because no deadline
+ * would end them. Runs no callback. */
+void nested_cancel_streams(struct slot *parent);
 
 #endif

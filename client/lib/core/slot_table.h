@@ -51,6 +51,7 @@ struct child_link {
     struct list_node node;
     struct slot *parent; /* NULL: none */
     child_cancel_fn *cancel;
+    bool is_stream;
 };
 
 /* The response to an incoming request, if it is a stream: stream_writer.h. */

@@ -191,7 +191,7 @@ Test(stream_writer, every_failure_after_a_piece_is_a_handler_error)
     expect_sent("PLAIN REJECTED out of stock;");
 }
 
-Test(stream_writer, the_first_piece_replaces_the_deadline_with_the_gap)
+Test(stream_writer, the_first_piece_ends_the_deadline)
 {
     struct weft_call_options options = {.timeout_ms = 100000};
     ask("one", 1000);
@@ -203,12 +203,25 @@ Test(stream_writer, the_first_piece_replaces_the_deadline_with_the_gap)
         weft_request_with(scene.client, "silent", nullptr, &options, nullptr, nullptr, nullptr),
         WEFT_OK);
     scene_until(scene.first.requests == 1);
-    cr_assert(scene.first.timeout_ms <= 7000 && scene.first.parent == NUMBER);
+    cr_assert(scene.first.timeout_ms == 100000 && scene.first.parent == NUMBER);
     todo = "ab";
     send_request("rows", NUMBER + 1, 1);
     uint64_t first = responder;
     scene_until(responder != first);
     cr_assert(!request_slot()->timer.is_set);
+}
+
+Test(stream_writer, a_child_stream_ends_with_its_parent)
+{
+    struct weft_stream_options options = {};
+    ask("rows", 1000);
+    weft_set_parent(&options.call, scene.client, responder);
+    cr_assert_eq(
+        weft_stream(scene.client, "silent", nullptr, &options, nullptr, nullptr, nullptr, nullptr),
+        WEFT_OK);
+    scene_until(scene.first.requests == 1);
+    cr_assert_eq(weft_stream_end(scene.client, responder, nullptr), WEFT_OK);
+    scene_until(scene.first.cancels == 1);
 }
 
 Test(stream_writer, a_stream_keeps_its_place_until_its_end_even_if_cancelled)
