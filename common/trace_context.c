@@ -91,18 +91,18 @@ void trace_context_read(struct trace_context *trace, struct span headers)
 
 void trace_context_parse(struct trace_context *trace, struct span parent, struct span state)
 {
-    constexpr size_t BYTES = TRACE_CONTEXT_PARENT_BYTES;
+    constexpr size_t bytes = TRACE_CONTEXT_PARENT_BYTES;
     unsigned members = 0;
-    bool is_extended = parent.bytes > BYTES && parent.data[BYTES] == '-' &&
+    bool is_extended = parent.bytes > bytes && parent.data[bytes] == '-' &&
                        memcmp(parent.data, "00", 2) != 0 &&
                        memchr(parent.data, ',', parent.bytes) == nullptr;
     *trace = (struct trace_context){.parent = ""};
-    if (!trace_is_valid_parent(is_extended ? span_of(parent.data, BYTES) : parent))
+    if (!trace_is_valid_parent(is_extended ? span_of(parent.data, bytes) : parent))
         return;
-    memcpy(trace->parent, parent.data, BYTES);
+    memcpy(trace->parent, parent.data, bytes);
     if (is_extended) { /* of its flags, only `sampled` is known */
-        trace->parent[0] = trace->parent[1] = trace->parent[BYTES - 2] = '0';
-        trace->parent[BYTES - 1] = is_one_of(parent.data[BYTES - 1], "13579bdf") ? '1' : '0';
+        trace->parent[0] = trace->parent[1] = trace->parent[bytes - 2] = '0';
+        trace->parent[bytes - 1] = is_one_of(parent.data[bytes - 1], "13579bdf") ? '1' : '0';
     }
     if (!append_state(trace, state, &members))
         trace->state[0] = '\0';

@@ -31,15 +31,15 @@ static_assert((int)STATS_VERSION_BYTES_MAX == (int)REGISTRATION_VERSION_BYTES_MA
 /* Returns a hash that is not 0. It needs no salt, because a table has only 100 names to compare. */
 static uint8_t tag_of(struct span path)
 {
-    constexpr uint64_t GOLDEN_RATIO = 0x9e3779b97f4a7c15;
+    constexpr uint64_t golden_ratio = 0x9e3779b97f4a7c15;
     uint64_t hash = 0, word;
     size_t at = 0;
     for (; at + sizeof word <= path.bytes; at += sizeof word) {
         memcpy(&word, path.data + at, sizeof word);
-        hash = (hash ^ word) * GOLDEN_RATIO;
+        hash = (hash ^ word) * golden_ratio;
     }
     for (; at < path.bytes; at++)
-        hash = (hash ^ path.data[at]) * GOLDEN_RATIO;
+        hash = (hash ^ path.data[at]) * golden_ratio;
     return (uint8_t)(hash >> 56) | 1;
 }
 

@@ -117,7 +117,7 @@ static uint64_t waited_us(const struct requests *requests, const struct inflight
 }
 
 /* Returns whether a request that was sent ahead has ended before a slot was free for it. Its own
- * slot has been reserved by then (handler_slots_keep), like those of earlier ones that still run. */
+ * slot has been reserved by then (handler_slots_keep), like those of earlier running ones. */
 static bool has_never_started(const struct requests *requests, const struct inflight *inflight)
 {
     const struct local_handler *handler =

@@ -3,8 +3,7 @@
 #ifndef WEFT_TESTS_CONFORMANCE_RUNNER_STREAMS_H
 #define WEFT_TESTS_CONFORMANCE_RUNNER_STREAMS_H
 
-#include <weft_streams.h>
-
+#include "client/weft_streams.h"
 #include "tests/conformance/runner_json.h"
 
 /* Returns the options of a step `handle`. */
