@@ -156,6 +156,7 @@
     X(requests_prefetched, "Requests sent to a busy handler here, to hide the round trip.") \
     X(handlers_limited, "Times that this node gave a concurrency to an overloaded handler.") \
     X(requests_handed_back, "Requests that a busy handler here has returned unstarted.")    \
+    X(requests_packed, "Requests that this node has joined into packs.")                    \
     X(responses_late, "Responses that arrived when their request was no longer in flight.")        \
     X(requests_withdrawn,                                                                          \
       "Requests withdrawn from their handler, or expired on arrival from a peer.")                 \

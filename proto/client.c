@@ -41,6 +41,7 @@ FIELDS(client_hello) = {
     FIELD(client_hello, 45, takes_any_node, BOOL, OPTIONAL, 0),
     FIELD(client_hello, 46, nodes, TEXT, OPTIONAL, MOVE_NODES_BYTES_MAX),
     FIELD(client_hello, 47, ping_interval_s, UINT, OPTIONAL, UINT16_MAX),
+    FIELD(client_hello, 48, takes_paths, BOOL, OPTIONAL, 0),
 };
 SCHEMA(client_hello);
 
@@ -66,6 +67,7 @@ FIELDS(client_welcome) = {
     FIELD(client_welcome, 19, principal, TEXT, OPTIONAL, PRINCIPAL_BYTES_MAX),
     FIELD(client_welcome, 20, acknowledges, BOOL, OPTIONAL, 0),
     FIELD(client_welcome, 21, sends_progress, BOOL, OPTIONAL, 0),
+    FIELD(client_welcome, 22, takes_paths, BOOL, OPTIONAL, 0),
 };
 SCHEMA(client_welcome);
 

@@ -25,6 +25,7 @@ enum message_flag {
     /* Only to a client with `takes_mergeable`: */
     MESSAGE_MERGEABLE = 2,   /* an UPDATE that the path's next one replaces, if that has it too */
     MESSAGE_UNCONFLATED = 4, /* conflation is off for it and for the rest of the frame */
+    MESSAGE_HAS_PATHS = 8,   /* REQUESTS, only to a receiver with `takes_paths`: see pack.h */
 };
 
 struct message {

@@ -243,9 +243,10 @@ static bool is_handler_outcome(enum error outcome)
     return outcome == ERROR_OK || outcome == ERROR_REJECTED || outcome == ERROR_HANDLER_ERROR;
 }
 
-static bool has_valid_headers(const struct response *response)
+static bool has_valid_metadata(const struct response *response)
 {
-    return response->headers.bytes == 0 || request_validate_headers(response->headers) == NULL;
+    return (response->headers.bytes == 0 || request_validate_headers(response->headers) == NULL) &&
+           (response->app_code.bytes == 0 || request_is_app_code(response->app_code));
 }
 
 /* Returns whether the queue to the caller, or to its node, has space for a long response. */
@@ -333,8 +334,8 @@ bool responses_pack(struct requests *requests, enum inflight_end_type end_type, 
     enum error error;
     const struct response *response = decode_response(requests, pack->fields, &error);
     struct inflight *inflight = responses_find_served(requests, end_type, slot, pack->correlation);
-    if (response == NULL || inflight == NULL || response->is_stream ||
-        !has_valid_headers(response) || !is_handler_outcome((enum error)response->outcome) ||
+    if (response == NULL || inflight == NULL || response->is_stream || response->is_overloaded ||
+        !has_valid_metadata(response) || !is_handler_outcome((enum error)response->outcome) ||
         response->type == VALUE_INT64 || response->type == VALUE_DOUBLE || /* of a fixed size */
         (response->outcome == ERROR_OK && !requests_value_is_valid(response->type, pack->body)))
         return false;
@@ -374,6 +375,16 @@ static enum error handle_unstarted(struct requests *requests, const struct sessi
     return ERROR_OK;
 }
 
+/* Ends a request that its handler was too busy for. After a retry, an earlier attempt may have
+ * run, which OVERLOADED would deny. */
+static void end_overloaded(struct requests *requests, struct inflight *inflight,
+                           const struct response *response)
+{
+    end_with_error(requests, inflight,
+                   inflight->retries > 0 ? ERROR_HANDLER_LOST : ERROR_OVERLOADED, response->message,
+                   response);
+}
+
 enum error responses_from_session(struct requests *requests, struct session *session,
                                   const struct message *message)
 {
@@ -387,7 +398,7 @@ enum error responses_from_session(struct requests *requests, struct session *ses
     bool is_allowed =
         is_handler_outcome((enum error)response->outcome) ||
         (response->outcome == ERROR_UNHANDLED && session->transport == MESH_TRANSPORT_MQTT);
-    if (!is_allowed || !has_valid_headers(response) ||
+    if (!is_allowed || !has_valid_metadata(response) ||
         (response->outcome == ERROR_OK && !response->is_stream &&
          !requests_value_is_valid(response->type, message->body)))
         return ERROR_INVALID_MESSAGE;
@@ -395,7 +406,11 @@ enum error responses_from_session(struct requests *requests, struct session *ses
         split_answered(requests, INFLIGHT_AT_SESSION, session->slot, message->correlation);
     if (inflight == NULL)
         handler_slots_answered_late(requests, session->slot, message->correlation, response);
-    else if (!end_if_broken(requests, inflight, response))
+    else if (end_if_broken(requests, inflight, response))
+        return ERROR_OK;
+    else if (response->is_overloaded && response->outcome == ERROR_REJECTED)
+        end_overloaded(requests, inflight, response);
+    else
         relay_response(requests, inflight, message, response);
     return ERROR_OK;
 }
@@ -475,7 +490,7 @@ enum error responses_from_node(struct requests *requests, struct node *node,
                               .headers = response->headers,
                               .affinity = response->affinity};
     bool is_moved = response->outcome == ERROR_MOVED;
-    if (!has_valid_headers(response) ||
+    if (!has_valid_metadata(response) ||
         (is_moved && path_parse(response->message, &payload.path) != ERROR_OK))
         return ERROR_INVALID_MESSAGE;
     struct inflight *inflight =

@@ -371,7 +371,8 @@ void scatter_followed_part(struct requests *requests, const struct inflight *inf
                               .outcome = response->outcome,
                               .type = response->type,
                               .message = response->message,
-                              .headers = response->headers};
+                              .headers = response->headers,
+                              .app_code = response->app_code};
     /* The directory may have the session's end on one node before its arrival on the next. */
     if ((part.outcome == ERROR_NO_SUCH_SESSION || part.outcome == ERROR_CLUSTER_ROUTING) &&
         inflight->moves < SCATTER_FOLLOW_RETRIES_MAX &&

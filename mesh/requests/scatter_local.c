@@ -356,6 +356,7 @@ void scatter_local_respond(struct requests *requests, const struct inflight *inf
         .type = response->type,
         .message = response->message,
         .headers = response->headers,
+        .app_code = response->app_code,
     };
     send_part(requests, share, &part, body);
 }

@@ -79,6 +79,7 @@ static void take_login(struct sessions *sessions, struct session *session, struc
     session->hello_correlation = login->hello_correlation;
     session->large_bytes_max = login->large_bytes_max;
     session->supports_packs = login->supports_packs;
+    session->supports_paths = login->supports_paths;
     session->supports_pieces = login->supports_pieces;
     session->supports_deltas = login->supports_deltas;
     session->outbound.marks_mergeable = login->outbound.marks_mergeable;

@@ -187,6 +187,7 @@ static enum error begin_session(struct sessions *sessions, uint32_t connection, 
     session->large_bytes_max =
         hello->takes_large ? large_messages_capacity(sessions->context->config) : 0;
     session->supports_packs = hello->takes_packs;
+    session->supports_paths = hello->takes_paths;
     session->supports_pieces = hello->takes_pieces;
     session->window = hello->window;
     session->closes_at_limit = hello->closes_at_limit;

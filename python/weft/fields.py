@@ -41,7 +41,8 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
         (44, "takes_progress", "bool", False, False, 0),
         (45, "takes_any_node", "bool", False, False, 0),
         (46, "nodes", "text", False, False, 2048),
-        (47, "ping_interval_s", "uint", False, False, 65535)],
+        (47, "ping_interval_s", "uint", False, False, 65535),
+        (48, "takes_paths", "bool", False, False, 0)],
     "client_welcome": [
         (1, "version", "uint", True, False, 255),
         (2, "session", "id", True, False, 0),
@@ -63,7 +64,8 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
         (18, "expiry_s", "uint", False, False, 4294967295),
         (19, "principal", "text", False, False, 256),
         (20, "acknowledges", "bool", False, False, 0),
-        (21, "sends_progress", "bool", False, False, 0)],
+        (21, "sends_progress", "bool", False, False, 0),
+        (22, "takes_paths", "bool", False, False, 0)],
     "client_refused": [
         (1, "code", "uint", True, False, 65535),
         (2, "text", "text", False, False, 1024),
@@ -132,7 +134,9 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
         (15, "run_us", "uint", False, False, 4294967295),
         (16, "wait_us", "uint", False, False, 4294967295),
         (17, "is_stream", "bool", False, False, 0),
-        (18, "offset", "uint", False, False, 18446744073709551615)],
+        (18, "offset", "uint", False, False, 18446744073709551615),
+        (19, "app_code", "text", False, False, 64),
+        (20, "is_overloaded", "bool", False, False, 0)],
     "cancel": [
         (1, "is_recall", "bool", False, False, 0)],
     "stream_data": [
@@ -166,7 +170,8 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
         (4, "message", "text", False, False, 1024),
         (6, "name", "text", False, False, 256),
         (7, "headers", "groups", False, False, 65535),
-        (8, "principal", "text", False, False, 256)],
+        (8, "principal", "text", False, False, 256),
+        (9, "app_code", "text", False, False, 64)],
     "subscription": [
         (1, "selector", "text", True, False, 1024),
         (2, "wants_end", "bool", False, False, 0),

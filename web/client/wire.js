@@ -94,6 +94,7 @@ export const TABLES = {
         '45 takes_any_node bool',
         '46 nodes text 2048',
         '47 ping_interval_s uint 65535',
+        '48 takes_paths bool',
     ],
     client_welcome: [
         '1 version! uint 255',
@@ -117,6 +118,7 @@ export const TABLES = {
         '19 principal text 256',
         '20 acknowledges bool',
         '21 sends_progress bool',
+        '22 takes_paths bool',
     ],
     client_refused: [
         '1 code! uint 65535',
@@ -196,6 +198,8 @@ export const TABLES = {
         '16 wait_us uint 4294967295',
         '17 is_stream bool',
         '18 offset uint',
+        '19 app_code text 64',
+        '20 is_overloaded bool',
     ],
     cancel: [
         '1 is_recall bool',
@@ -236,6 +240,7 @@ export const TABLES = {
         '6 name text 256',
         '7 headers groups 65535',
         '8 principal text 256',
+        '9 app_code text 64',
     ],
     subscription: [
         '1 selector! text 1024',
